@@ -13,6 +13,6 @@ namespace consim::base {
 inline constexpr std::int64_t kNumericsVersion = 4;
 
 /// Raise it when runs of networks only round differently: one that is resumed then says so.
-inline constexpr int kKernelsVersion = 2;
+inline constexpr int kKernelsVersion = 3;
 
 }  // namespace consim::base

@@ -21,13 +21,14 @@ namespace {
 const kernels::Convolution* method_for(const kernels::Layer& layer) {
   constexpr std::int64_t kFewestPixels = 512;     // below, arranging the filters takes too long
   constexpr std::int64_t kMostWeights = 1 << 16;  // patches need them in the second-level cache
+  constexpr std::int64_t kShortestLine = 4;       // of patches; fewer leave multipliers idle
   const auto [x, y, size, stride, padding, filters] = layer;
   if (y.channels % kernels::kGroup != 0 || y.count * y.height * y.width < kFewestPixels)
     return nullptr;
   if ((size == 3 || size == 5) && stride == 1 && x.channels % kernels::kGroup == 0)
     return kernels_of_processor().winograd;
-  return size * size * x.channels * y.channels <= kMostWeights ? kernels_of_processor().patches
-                                                               : nullptr;
+  const bool fits = size * size * x.channels * y.channels <= kMostWeights;
+  return fits && y.width >= kShortestLine ? kernels_of_processor().patches : nullptr;
 }
 
 at::Tensor empty_pictures(const kernels::Pictures& p) {

@@ -7,8 +7,8 @@
 //   std::vector<float> memory(avx2::kWinograd.memory(layer));
 //   avx2::kWinograd.forward(layer, x, y, memory.data());
 //
-// kPatches copies the r × r × C numbers that a result depends on into a row, and multiplies these
-// rows with the filters. It takes any r, C and stride.
+// kPatches multiplies the r × r × C numbers that a result depends on with the filters, for a line
+// of y at a time. It takes any r, C and stride.
 //
 // kWinograd needs fewer multiplications (lavin2016fast). It requires r = 3 or 5, stride 1,
 // and that C is a multiple of 16. Directly, a tile of m × m results takes m²r²

@@ -67,36 +67,30 @@ Factor close_together(const Factor left, float* memory) {
   return {memory, left.rows, left.columns, 1, kRows};
 }
 
-// Inlined, its loop would have too few registers and take a fifth longer. It needs fewer if it
-// knows which of the steps is 1.
-[[gnu::noinline]] void multiply_panel(const Factor& left, const float* panel, Panel<float> out,
-                                      Panel<const float> added) {
-  const auto [first, rows, columns, row_step, step] = left;
-  if (step == 1)
-    multiply({first, rows, columns, row_step, 1}, {panel}, out, added);
-  else
-    multiply({first, rows, columns, 1, step}, {panel}, out, added);
+// Inlined, its loops would have too few registers and take a fifth longer. They need fewer the more
+// numbers the compiler knows.
+[[gnu::noinline]] void multiply_panels(const Product& product, std::int64_t columns) {
+  Product p = product;
+  p.left.count = 1;
+  p.right.step = p.out.across = p.added.across = kGroup;
+  if (p.left.first.step == 1) {
+    multiply<8, 4>(p, columns);
+  } else {
+    p.left.first.row_step = 1;
+    multiply<12, 2>(p, columns);
+  }
 }
 
-// A block of the result, and what is added to it.
-struct Block {
-  Panel<float> out;
-  Panel<const float> added;
-  std::int64_t columns;
-};
-
-void multiply_panels(const Factor& left, const float* panels, Block block) {
-  auto& [out, added, columns] = block;
-  for (; columns >= kGroup; columns -= kGroup, panels += kGroup * left.columns) {
-    multiply_panel(left, panels, out, added);
-    out.first += kGroup;
-    if (added.first != nullptr) added.first += kGroup;
-  }
-  if (columns == 0) return;
+// Any number of columns.
+void multiply_block(const Product& product, std::int64_t columns) {
+  const std::int64_t rest = columns % kGroup;
+  multiply_panels(product, columns - rest);
+  if (rest == 0) return;
+  const auto [left, right, out, added] = product.from_column(columns - rest);
   float last[kRows * kGroup];
-  multiply_panel(left, panels, {last}, {});
-  for (std::int64_t i = 0; i < left.rows; ++i)
-    for (std::int64_t j = 0; j < columns; ++j)
+  multiply_panels({left, right, {last}}, kGroup);
+  for (std::int64_t i = 0; i < left.first.rows; ++i)
+    for (std::int64_t j = 0; j < rest; ++j)
       out.first[i * out.step + j] =
           last[i * kGroup + j] + (added.first != nullptr ? added.first[i * added.step + j] : 0);
 }
@@ -114,7 +108,11 @@ void product(const Factor& left, const Factor& right, const float* bias, float* 
         float* corner = out + i * right.columns + j;
         const Panel<const float> so_far{corner, right.columns},
             biases{bias != nullptr ? bias + j : nullptr, 0};
-        multiply_panels(a, panels, {{corner, right.columns}, k > 0 ? so_far : biases, b.columns});
+        multiply_block({.left = {a},
+                        .right = {panels, kGroup, kGroup * b.rows},
+                        .out = {corner, right.columns},
+                        .added = k > 0 ? so_far : biases},
+                       b.columns);
       }
     }
 }

@@ -29,14 +29,23 @@ inline std::int64_t smaller(std::int64_t a, std::int64_t b) { return a < b ? a :
 inline void clear(float* first, std::int64_t count) {
   for (std::int64_t i = 0; i < count; ++i) first[i] = 0;
 }
+inline void copy(const float* from, std::int64_t count, float* to) {
+#pragma GCC ivdep
+  for (std::int64_t i = 0; i < count; ++i) to[i] = from[i];
+}
 
-/// Rows of kGroup numbers that begin `step` numbers apart.
+/// Rows of kGroup numbers that begin `step` numbers apart. The panel with the next kGroup columns
+/// begins `across` numbers further on.
 template <class Number>
 struct Panel {
   Number* first;
-  std::int64_t step = kGroup;
+  std::int64_t step = kGroup, across = kGroup;
   auto& operator()(std::int64_t row, int vector) const {
-    return at(first + row * step + vector * kLanes);
+    return at(first + row * step + vector / kVectors * across + vector % kVectors * kLanes);
+  }
+  operator Panel<const float>() const { return {first, step, across}; }
+  Panel from_column(std::int64_t column) const {
+    return {first == nullptr ? first : first + column / kGroup * across, step, across};
   }
 };
 
@@ -45,39 +54,76 @@ inline std::int64_t in_panels(std::int64_t row, std::int64_t column, std::int64_
   return (column / kGroup * rows + row) * kGroup + column % kGroup;
 }
 
-/// out = left · right, plus `added` if it is given. Twelve sums at once keep the multipliers busy;
-/// the last rows take fewer.
-template <int Rows = 12 / kVectors>
-[[gnu::always_inline]] inline void multiply(Factor left, Panel<const float> right, Panel<float> out,
-                                            Panel<const float> added = {}) {
-  for (; left.rows >= Rows; left.rows -= Rows) {
-    Vector sums[Rows][kVectors] = {};
-    for (int i = 0; i < Rows; ++i) __builtin_prefetch(&out(i, 0));
-#pragma GCC unroll 2
-    for (std::int64_t k = 0; k < left.columns; ++k)
-      for (int i = 0; i < Rows; ++i)
-        for (int v = 0; v < kVectors; ++v)
-          sums[i][v] += left.first[i * left.row_step + k * left.step] * right(k, v);
-    if (added.first != nullptr) {
-#pragma GCC unroll 12
-      for (int i = 0; i < Rows; ++i)
-        for (int v = 0; v < kVectors; ++v) sums[i][v] += added(i, v);
-      added.first += Rows * added.step;
-    }
-#pragma GCC unroll 12
-    for (int i = 0; i < Rows; ++i)
-#pragma GCC unroll 2
-      for (int v = 0; v < kVectors; ++v) out(i, v) = sums[i][v];
-    left.first += Rows * left.row_step;
-    out.first += Rows * out.step;
+/// A left factor in `count` blocks of columns, which begin `step` numbers apart.
+struct Blocks {
+  Factor first;
+  std::int64_t count = 1, step = 0;
+};
+
+/// out = left · right, plus `added` if it is given. `added` may be `out`, and its rows may overlap.
+struct Product {
+  Blocks left;
+  Panel<const float> right;
+  Panel<float> out;
+  Panel<const float> added = {};
+
+  Product from_column(std::int64_t column) const {
+    return {left, right.from_column(column), out.from_column(column), added.from_column(column)};
   }
-  if constexpr (Rows > 1)
-    multiply<Rows % 3 == 0 ? Rows * 2 / 3 : Rows / 2>(left, right, out, added);
+};
+
+/// Three quarters of the registers hold sums. AVX2 has too few for more than one panel.
+inline constexpr int kSums = kVectors == 1 ? 24 : 12, kMostPanels = kVectors == 1 ? 4 : 1;
+
+template <int Rows, int Width>
+[[gnu::always_inline]] inline void add_terms(const Blocks& left, Panel<const float> right,
+                                             Vector (&sums)[Rows][Width]) {
+  const Factor& block = left.first;
+  for (std::int64_t b = 0; b < left.count; ++b) {
+    const float* column = block.first + b * left.step;
+#pragma GCC unroll 2
+    for (std::int64_t k = 0; k < block.columns;
+         ++k, column += block.step, right.first += right.step)
+#pragma GCC unroll 24
+      for (int i = 0; i < Rows; ++i)
+        for (int v = 0; v < Width; ++v) sums[i][v] += column[i * block.row_step] * right(0, v);
+  }
 }
 
-[[gnu::always_inline]] inline void add_product(Factor left, Panel<const float> right,
-                                               Panel<float> out) {
-  multiply(left, right, out, {out.first, out.step});
+/// The first `Width` vectors of each row, `Rows` rows at a time; the last ones take fewer.
+template <int Rows, int Width>
+[[gnu::always_inline]] inline void multiply_rows(Product p) {
+  for (Factor& left = p.left.first; left.rows >= Rows; left.rows -= Rows) {
+    Vector sums[Rows][Width] = {};
+    add_terms(p.left, p.right, sums);
+    const auto write = [&](const auto& value) __attribute__((always_inline)) {
+#pragma GCC unroll 24
+      for (int i = 0; i < Rows; ++i, p.out.first += p.out.step)
+#pragma GCC unroll 4
+        for (int v = 0; v < Width; ++v) p.out(0, v) = value(i, v);
+    };
+    if (p.added.first == nullptr) {
+      write([&](int i, int v) { return sums[i][v]; });
+    } else {
+      write([&](int i, int v) { return sums[i][v] + p.added(i, v); });
+      p.added.first += Rows * p.added.step;
+    }
+    left.first += Rows * left.row_step;
+  }
+  if constexpr (Rows > 1) multiply_rows<(Rows > 12 ? Rows / 2 : Rows - 1), Width>(p);
+}
+
+/// Computes `columns` columns, a multiple of kGroup. The more panels it takes at once, the fewer
+/// numbers it loads for a multiplication. Each row needs a register for its address, unless the
+/// compiler knows the left factor's `row_step`: only then should `MostRows` be above 8.
+template <int MostRows, int Panels>
+[[gnu::always_inline]] inline void multiply(Product p, std::int64_t columns) {
+  constexpr int kPanels = Panels < kMostPanels ? Panels : kMostPanels, kWidth = kPanels * kVectors;
+  for (; columns >= kPanels * kGroup; columns -= kPanels * kGroup) {
+    multiply_rows<(MostRows < kSums / kWidth ? MostRows : kSums / kWidth), kWidth>(p);
+    p = p.from_column(kPanels * kGroup);
+  }
+  if constexpr (kPanels > 1) multiply<MostRows, kPanels / 2>(p, columns);
 }
 
 /// Where a square of pixels begins. It may reach beyond the picture.

@@ -6,6 +6,8 @@ namespace {
 constexpr int kPoints = 6;  // α
 constexpr std::int64_t kAllPoints = kPoints * kPoints;
 constexpr std::int64_t kTiles = 48;  // that are computed at once
+constexpr int kPanels = kMostPanels > 1 ? 2 : 1;
+constexpr std::int64_t kOutputs = kPanels * kGroup;  // channels of y that are computed at once
 
 // A row for each point.
 template <int Terms>
@@ -145,17 +147,20 @@ class Pixels {
   int rows_, columns_;
 };
 
-// A matrix for each point. A gap keeps them out of each other's way in the cache.
+// A panel for each point. A gap keeps them out of each other's way in the cache.
 struct Values {
   float* numbers;
-  std::int64_t rows, columns;
+  std::int64_t rows;
 
-  std::int64_t step() const { return rows * columns + kGroup; }
+  std::int64_t step() const { return (rows + 1) * kGroup; }
+  std::int64_t size() const { return kAllPoints * step(); }
   float* at_point(std::int64_t point) const { return numbers + point * step(); }
-  float* end() const { return at_point(kAllPoints); }
-  Square of(std::int64_t row, std::int64_t column = 0) const {
-    return {numbers + row * columns + column, kPoints, step()};
+  Panel<float> panels(std::int64_t point, std::int64_t row = 0) const {
+    return {at_point(point) + row * kGroup, kGroup, size()};
   }
+  Square of(std::int64_t row) const { return {numbers + row * kGroup, kPoints, step()}; }
+  /// Those of the group of channels that begins with c, if these are of the first one.
+  Values group(std::int64_t c) const { return {numbers + c / kGroup * size(), rows}; }
 };
 
 // The steps of a convolution from x to y, for kTiles tiles of y at a time.
@@ -164,10 +169,7 @@ class Pass {
  public:
   /// `is_reversed`: the filters are turned by half a circle, with K and C swapped.
   Pass(const Layer& layer, bool is_reversed, float* memory)
-      : layer_(layer),
-        is_reversed_(is_reversed),
-        of_x_{memory, kTiles, layer.x.channels},
-        of_y_{of_x_.end(), kTiles, kGroup} {}
+      : layer_(layer), is_reversed_(is_reversed), memory_(memory) {}
 
   void read_filters() const {
     for_each_filter_group([&](std::int64_t k, std::int64_t c, float* taps) {
@@ -181,7 +183,7 @@ class Pass {
     for (count_ = 0; count_ < kTiles && next_.picture < layer_.y.count; ++count_) {
       const Place in_x{next_.picture, next_.top - layer_.padding, next_.left - layer_.padding};
       for (std::int64_t c = 0; c < layer_.x.channels; c += kGroup)
-        on_both_sides<ToPoints<kBt>>(Pixels(layer_.x, x + c, in_x), of_x_.of(count_, c));
+        on_both_sides<ToPoints<kBt>>(Pixels(layer_.x, x + c, in_x), of_x(c).of(count_));
       places_[count_] = next_;
       next_.advance(layer_.y, kTile<Size>);
     }
@@ -189,11 +191,11 @@ class Pass {
   }
 
   void write_tiles(float* y) const {
-    for (std::int64_t k = 0; k < layer_.y.channels; k += kGroup) {
-      for (std::int64_t point = 0; point < kAllPoints; ++point)
-        multiply(tiles(point), {filters(k).at_point(point)}, {of_y_.at_point(point)});
-      for (std::int64_t tile = 0; tile < count_; ++tile)
-        on_both_sides<FromPoints<kA<Size>>>(of_y_.of(tile), Pixels(layer_.y, y + k, places_[tile]));
+    for (std::int64_t k = 0; k < layer_.y.channels; k += kOutputs) {
+      multiply_with_filters(k);
+      for_each_output(k, y, [](const Square& values, const Pixels<float>& pixels) {
+        on_both_sides<FromPoints<kA<Size>>>(values, pixels);
+      });
     }
   }
 
@@ -204,13 +206,11 @@ class Pass {
   }
 
   void add_to_gradient(const float* weights) const {
-    for (std::int64_t k = 0; k < layer_.y.channels; k += kGroup) {
-      for (std::int64_t tile = 0; tile < count_; ++tile)
-        on_both_sides<ToPoints<kA<Size>>>(Pixels(layer_.y, weights + k, places_[tile]),
-                                          of_y_.of(tile));
-      for (std::int64_t point = 0; point < kAllPoints; ++point)
-        add_product(tiles(point).transposed(), {of_y_.at_point(point)},
-                    {gradient(k).at_point(point)});
+    for (std::int64_t k = 0; k < layer_.y.channels; k += kOutputs) {
+      for_each_output(k, weights, [](const Square& values, const Pixels<const float>& pixels) {
+        on_both_sides<ToPoints<kA<Size>>>(pixels, values);
+      });
+      add_products(k);
     }
   }
 
@@ -224,14 +224,51 @@ class Pass {
  private:
   static constexpr int kTaps = Size * Size;
 
-  Factor tiles(std::int64_t point) const {
-    return {of_x_.at_point(point), count_, layer_.x.channels, layer_.x.channels};
-  }
+  // A row for each tile: of kOutputs of y's channels, and of the group of x that begins with c.
+  Values of_y() const { return {memory_, kTiles}; }
+  Values of_x(std::int64_t c) const { return of_y().group(kOutputs + c); }
   // Of the group of outputs that begins with k.
   Values filters(std::int64_t k) const {
-    return {of_y_.end() + k * kAllPoints * (layer_.x.channels + 1), layer_.x.channels, kGroup};
+    return Values{of_x(layer_.x.channels).numbers, layer_.x.channels}.group(k);
   }
   Values gradient(std::int64_t k) const { return filters(layer_.y.channels + k); }
+
+  Factor tiles(std::int64_t c, std::int64_t point) const {
+    return {of_x(c).at_point(point), count_, kGroup, kGroup};
+  }
+
+  std::int64_t outputs_from(std::int64_t k) const {
+    return smaller(kOutputs, layer_.y.channels - k);
+  }
+
+  // Calls each(values, pixels) for all tiles, and the groups of the outputs from k on.
+  template <class Number, class Each>
+  [[gnu::always_inline]] void for_each_output(std::int64_t k, Number* y, const Each& each) const {
+    for (std::int64_t tile = 0; tile < count_; ++tile)
+      for (std::int64_t c = 0; c < outputs_from(k); c += kGroup)
+        each(of_y().group(c).of(tile), Pixels(layer_.y, y + k + c, places_[tile]));
+  }
+
+  // Not inlined, the products have all registers.
+  [[gnu::noinline]] void multiply_with_filters(std::int64_t k) const {
+    for (std::int64_t point = 0; point < kAllPoints; ++point)
+      multiply<24, kPanels>({.left = {tiles(0, point), layer_.x.channels / kGroup, of_y().size()},
+                             .right = filters(k).panels(point),
+                             .out = of_y().panels(point)},
+                            outputs_from(k));
+  }
+
+  [[gnu::noinline]] void add_products(std::int64_t k) const {
+    for (std::int64_t point = 0; point < kAllPoints; ++point)
+      for (std::int64_t c = 0; c < layer_.x.channels; c += kGroup) {
+        const Panel<float> sums = gradient(k).panels(point, c);
+        multiply<8, kPanels>({.left = {tiles(c, point).transposed()},
+                              .right = of_y().panels(point),
+                              .out = sums,
+                              .added = sums},
+                             outputs_from(k));
+      }
+  }
 
   template <class Each>
   void for_each_filter_group(const Each& each) const {
@@ -252,7 +289,7 @@ class Pass {
 
   Layer layer_;
   bool is_reversed_;
-  Values of_x_, of_y_;  ///< a row for each tile; of y, one group of channels
+  float* memory_;
   Place places_[kTiles], next_;
   std::int64_t count_ = 0;
 };
@@ -260,7 +297,7 @@ class Pass {
 // Enough for a Pass in either direction.
 std::int64_t memory_of_pass(const Layer& layer) {
   const std::int64_t inputs = layer.x.channels, outputs = layer.y.channels;
-  return kAllPoints * ((kTiles + 2) * (inputs + outputs) + 2 * inputs * outputs + 2 * kGroup);
+  return kAllPoints * ((kTiles + 3) * (inputs + outputs + kOutputs) + 2 * inputs * outputs);
 }
 
 template <int Size>
