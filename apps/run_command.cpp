@@ -150,7 +150,7 @@ run::RunSummary execute_one(const scenarios::Scenario& scenario, const run::RunO
   note_gpu(options, run.parts());
   const std::int64_t steps = run.parts().plan.steps;
   if (options.batch_parent != 0) {
-    ProgressLines lines(steps);
+    ProgressLines lines(steps, run.parts().plan.record_every);
     run::RunSummary summary = run.execute(&lines);
     if (summary.branched_seconds) lines.tell_branched(*summary.branched_seconds);
     return summary;

@@ -34,17 +34,22 @@ double fraction_done(const RunProgress& progress) {
   return static_cast<double>(progress.step) / static_cast<double>(progress.steps);
 }
 
+double fraction_inherited(const RunProgress& progress) {
+  return fraction_done({.step = progress.inherited, .steps = progress.steps});
+}
+
 std::string to_line(const RunProgress& progress) {
-  return fmt::format("{} {} {:.6g} {:.6g} {:.6g}\n", progress.step, progress.steps,
-                     progress.branched_seconds, progress.distance, progress.accuracy);
+  return fmt::format("{} {} {} {:.6g} {:.6g} {:.6g}\n", progress.step, progress.steps,
+                     progress.inherited, progress.branched_seconds, progress.distance,
+                     progress.accuracy);
 }
 
 std::optional<RunProgress> parse_progress(const std::string& line) {
   RunProgress progress;
   std::istringstream words(line);
   std::string distance, accuracy;
-  if (!(words >> progress.step >> progress.steps >> progress.branched_seconds >> distance >>
-        accuracy))
+  if (!(words >> progress.step >> progress.steps >> progress.inherited >>
+        progress.branched_seconds >> distance >> accuracy))
     return std::nullopt;
   progress.distance = std::strtod(distance.c_str(), nullptr);
   progress.accuracy = std::strtod(accuracy.c_str(), nullptr);
@@ -64,6 +69,7 @@ void ProgressLines::append(const results::EvaluationRow& row) {
 }
 
 void ProgressLines::append(const results::StepRow& row) {
+  if (progress_.step == 0) progress_.inherited = (row.step - 1) / record_every_ * record_every_;
   progress_.step = row.step;
   progress_.distance = row.consensus_distance;
   tell_parent();

@@ -29,11 +29,12 @@ namespace consim::apps {
 // a line at a time, how far it is:
 //
 //   follow_parent(pid, SIGTERM);        // in the run, before anything else, with signals caught
-//   ProgressLines lines(plan.steps);    // a RowSink
-//   parse_progress("150 1000 0 0.063 nan")->step == 150          // in the batch
+//   ProgressLines lines(plan.steps, plan.record_every);            // a RowSink
+//   parse_progress("150 1000 100 0 0.063 nan")->step == 150        // in the batch
 
 struct RunProgress {
   std::int64_t step = 0, steps = 0;
+  std::int64_t inherited = 0;  ///< steps of the checkpoint that it began at, to a recorded step
   double branched_seconds = 0;
   double distance = std::numeric_limits<double>::quiet_NaN();
   double accuracy = std::numeric_limits<double>::quiet_NaN();
@@ -41,6 +42,8 @@ struct RunProgress {
 
 /// In [0, 1]; 0 before the first line.
 double fraction_done(const RunProgress& progress);
+/// The part of it that other processes have done.
+double fraction_inherited(const RunProgress& progress);
 
 std::string to_line(const RunProgress& progress);
 std::optional<RunProgress> parse_progress(const std::string& line);
@@ -51,7 +54,9 @@ void follow_parent(pid_t parent, int signal);
 
 class ProgressLines final : public record::RowSink {
  public:
-  explicit ProgressLines(std::int64_t steps) { progress_.steps = steps; }
+  ProgressLines(std::int64_t steps, std::int64_t record_every) : record_every_(record_every) {
+    progress_.steps = steps;
+  }
 
   void append(const results::StepRow& row) override;
   void append(const results::EvaluationRow& row) override;
@@ -61,6 +66,7 @@ class ProgressLines final : public record::RowSink {
  private:
   void tell_parent();
 
+  std::int64_t record_every_;
   RunProgress progress_;
   std::chrono::steady_clock::time_point last_{};
 };

@@ -363,6 +363,7 @@ class Scheduler {
     RunTimes& times = times_[one.run];
     times.wall_seconds = one.child->seconds();
     done_ += 1;
+    inherited_ += fraction_inherited(one.child->progress());
     run.state = {.status = RunStatus::kFailed,
                  .reason = ending_text(status, one.child->complaint())};
     const int code = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
@@ -389,12 +390,13 @@ class Scheduler {
     Overview result;
     result.elsewhere = elsewhere_;
     result.stopping = signal_ != 0;
-    double done = done_;
+    double done = done_, inherited = inherited_;
     for (const Running& one : running_) {
       const RunProgress progress = one.child->progress();
       result.running.push_back(
           {runs_[one.run].output.stem().string(), progress, one.child->seconds()});
       done += fraction_done(progress);
+      inherited += fraction_inherited(progress);
     }
     double left = static_cast<double>(result.running.size()) + done_ - done;
     for (std::size_t i = 0; i < runs_.size(); ++i) {
@@ -406,8 +408,8 @@ class Scheduler {
       else if (!waiting_[i] && !runs_now(i))
         ++result.failed;
     }
-    if (done > 0) {
-      result.seconds_left = seconds_since(begin_) * left / done;
+    if (done > inherited) {
+      result.seconds_left = seconds_since(begin_) * left / (done - inherited);
       result.fraction = done / (done + left);
     }
     return result;
@@ -428,6 +430,7 @@ class Scheduler {
   std::size_t started_ = 0;    ///< runs of this batch
   std::size_t elsewhere_ = 0;  ///< runs that other batches made when this one could start more
   double done_ = 0;            ///< runs that have ended
+  double inherited_ = 0;       ///< the parts of them that came from checkpoints, and took no time
   int signal_ = 0;
   std::int64_t stopped_ = 0;  ///< by monotonic_nanoseconds()
 };

@@ -38,6 +38,7 @@ axes = { optimizer.learning_rate = [0.01, 0.05] }
 """
 
 ENDED = re.compile(r"^complete +\d", re.MULTILINE)
+DIVERGED = re.compile(r"^diverged +[\d:]+  ([\w=.,]+)", re.MULTILINE)
 
 
 class BatchesTogether(program.ProgramTest):
@@ -100,11 +101,37 @@ class BatchesTogether(program.ProgramTest):
 
     def test_a_diverged_point_is_tried_by_one_of_them(self):
         sweep = self.sweep(SWEEP + "[set]\noptimizer.learning_rate = 1000.0\n")
-        for options in ([], ["--retry-failed"]):
-            batches = [self.start(sweep, *options) for _ in range(2)]
-            texts = [batch.communicate(timeout=300)[1] for batch in batches]
-            self.assertEqual([batch.returncode for batch in batches], [3, 3])
-            self.assertEqual(sum(len(re.findall(r"^diverged +\d", text, re.M)) for text in texts), 8, texts)
+        batches = [self.start(sweep) for _ in range(2)]
+        texts = [batch.communicate(timeout=300)[1] for batch in batches]
+        self.assertEqual([batch.returncode for batch in batches], [3, 3])
+        self.assertEqual(len(DIVERGED.findall("".join(texts))), 8, texts)
+
+    def test_what_another_has_retried_since_the_plan_is_not_retried_again(self):
+        """A batch that plans later rightly retries all, so the first one is held until the second has ended."""
+        sweep, out = self.sweep(SWEEP + "[set]\noptimizer.learning_rate = 1000.0\n"), self.folder / "out"
+        self.start(sweep).communicate(timeout=300)
+        (out / "batch.json").unlink()  # a batch writes it once it has planned
+        first = self.start(sweep, "--retry-failed")
+        program.wait_for((out / "batch.json").exists, first)
+        first.send_signal(signal.SIGSTOP)
+        try:
+            second = self.start(sweep, "--retry-failed")
+            retried = DIVERGED.findall(second.communicate(timeout=300)[1])
+            written = [(out / f"{name}.h5").stat().st_mtime_ns for name in retried]
+        finally:
+            first.send_signal(signal.SIGCONT)
+        others = DIVERGED.findall(first.communicate(timeout=300)[1])
+        self.assertEqual([first.returncode, second.returncode], [3, 3])
+        self.assertEqual(len({*retried, *others}), 8)
+        self.assertEqual([(out / f"{name}.h5").stat().st_mtime_ns for name in retried], written)
+
+    def test_a_resumed_run_tells_its_batch_which_steps_took_no_time(self):
+        """The batch foresees the time that is left from the others."""
+        self.sweep(SWEEP)
+        command = ["run", self.folder / "scenario.toml", "-o", self.folder / "one.h5", "--quiet", "--batch-parent", os.getpid()]
+        # A line begins with the step, all steps, and those of the checkpoint.
+        for option, told in (("--until=0.6", ["300", "500", "0"]), ("--resume", ["500", "500", "300"])):
+            self.assertEqual(self.run_ok(*command, option).stdout.splitlines()[-1].split()[:3], told)
 
     def test_trial_runs_that_fail_end_all_batches(self):
         """None waits for what another one has given up."""
