@@ -7,6 +7,7 @@
 #include <torch/nn/modules/pooling.h>
 
 #include "models/networks/convolution.h"
+#include "models/networks/max_pool.h"
 #include "models/networks/norm_relu.h"
 #include "models/torch/model.h"
 
@@ -42,12 +43,11 @@ struct GnLenetNetwork : nn::Module {
     const auto convolution = [](std::int64_t inputs, std::int64_t outputs) {
       return nn::Conv2d(nn::Conv2dOptions(inputs, outputs, 5).padding(2));
     };
-    const auto pool = nn::MaxPool2dOptions(3).stride(2);
-    features = nn::Sequential(
-        convolution(data.picture().channels, 32), nn::MaxPool2d(pool), GroupNormRelu(2, 32),
-        nn::ReLU(),  //
-        convolution(32, 32), GroupNormRelu(2, 32), nn::MaxPool2d(pool), nn::ReLU(),
-        convolution(32, 64), GroupNormRelu(2, 64), nn::MaxPool2d(pool), nn::ReLU());
+    features = nn::Sequential(convolution(data.picture().channels, 32), MaxPool(3, 2),
+                              GroupNormRelu(2, 32),
+                              nn::ReLU(),  //
+                              convolution(32, 32), GroupNormRelu(2, 32), MaxPool(3, 2), nn::ReLU(),
+                              convolution(32, 64), GroupNormRelu(2, 64), MaxPool(3, 2), nn::ReLU());
     fc = nn::Linear(numbers_after(features, data.picture()), data.outputs);
     register_module("features", features);
     register_module("fc", fc);
@@ -79,7 +79,7 @@ struct Vgg11Network : nn::Module {
     // 0: halve the picture.
     for (const int factor : {1, 0, 2, 0, 4, 4, 0, 8, 8, 0, 8, 8, 0}) {
       if (factor == 0) {
-        features->push_back(nn::MaxPool2d(2));
+        features->push_back(MaxPool(2, 2));
         continue;
       }
       const std::int64_t outputs = std::int64_t{factor} * config.width;

@@ -97,6 +97,35 @@ SetMoments moments_of(const Set& set, const float* x) {
 
 double over_root(double variance) { return 1 / std::sqrt(variance + kNormEpsilon); }
 
+// `parameters`: rows of the weight and the bias.
+Scaling scaling_of(const Picture& picture, const SetMoments& moments, const at::Tensor& parameters,
+                   const NormKind& kind) {
+  const float *weights = parameters.data_ptr<float>(), *biases = weights + picture.channels;
+  Numbers factor = moments.variance, offset = moments.mean;
+  for (std::size_t c = 0; c < factor.size(); ++c) {
+    const double by = weights[c] * over_root(moments.variance[c]);
+    factor[c] = static_cast<float>(by);
+    offset[c] = static_cast<float>(biases[c] - by * moments.mean[c]);
+  }
+  return {spread(picture, factor), spread(picture, offset), kind.least()};
+}
+
+// A batch norm outside of training, without slopes.
+at::Tensor by_running_moments(const BatchNormRelu& norm, const at::Tensor& given,
+                              const Shortcut& shortcut, const NormKind& kind) {
+  const auto numbers = [](const at::Tensor& row) {
+    return Numbers(numbers_of(row), numbers_of(row) + row.numel());
+  };
+  const at::Tensor x = given.contiguous(at::MemoryFormat::ChannelsLast), y = at::empty_like(x),
+                   added = shortcut ? shortcut->contiguous(at::MemoryFormat::ChannelsLast)
+                                    : at::Tensor();
+  const Picture all = Set(x, 0).all();
+  const Numbers mean = numbers(norm.running_mean), variance = numbers(norm.running_var);
+  scale(all, {numbers_of(x), numbers_of(added), numbers_of(y)},
+        scaling_of(all, {mean, variance}, at::stack({norm.weight, norm.bias}), kind));
+  return y;
+}
+
 struct NormTask {
   NormKind kind;
   at::Tensor moments;  ///< receives rows of means and variances, two for each set of pictures
@@ -112,23 +141,16 @@ struct FusedNormRelu : torch::autograd::Function<FusedNormRelu> {
                      added = has_shortcut ? inputs[2].contiguous(at::MemoryFormat::ChannelsLast)
                                           : at::Tensor();
     const Set set(x, kind.groups);
-    const float *weights = parameters.data_ptr<float>(), *biases = weights + x.size(1);
     float* row = moments.data_ptr<float>();
     for (std::int64_t i = 0; i < x.numel(); i += set.size()) {
-      const auto [mean, variance] = moments_of(set, x.data_ptr<float>() + i);
-      Numbers factor = variance, offset = mean;
-      for (std::size_t c = 0; c < factor.size(); ++c) {
-        const double by = weights[c] * over_root(variance[c]);
-        factor[c] = static_cast<float>(by);
-        offset[c] = static_cast<float>(biases[c] - by * mean[c]);
-      }
-      const Scaling scaling{spread(set.picture, factor), spread(set.picture, offset), kind.least()};
+      const SetMoments found = moments_of(set, x.data_ptr<float>() + i);
+      const Scaling scaling = scaling_of(set.picture, found, parameters, kind);
       scale(set.all(),
             {x.data_ptr<float>() + i, has_shortcut ? added.data_ptr<float>() + i : nullptr,
              y.data_ptr<float>() + i},
             scaling);
-      row = std::ranges::copy(mean, row).out;
-      row = std::ranges::copy(variance, row).out;
+      row = std::ranges::copy(found.mean, row).out;
+      row = std::ranges::copy(found.variance, row).out;
     }
     // Without a ReLU, y may be changed later.
     context->save_for_backward({given, parameters, kind.has_relu ? y : given, moments});
@@ -231,6 +253,8 @@ at::Tensor BatchNormRelu::forward_with(const at::Tensor& x, const Shortcut& shor
   const NormKind kind{0, has_relu || shortcut.has_value()};
   TORCH_CHECK(!is_training() || x.numel() > x.size(1),
               "a batch norm needs more than one number for each channel: take a larger batch");
+  if (!needs_operators(x) && !is_training() && !at::GradMode::is_enabled())
+    return by_running_moments(*this, x, shortcut, kind);
   if (needs_operators(x) || !is_training() || !at::GradMode::is_enabled()) {
     if (is_training()) num_batches_tracked += 1;  // PyTorch's module does so, which takes time
     const at::Tensor y = at::batch_norm(x, weight, bias, running_mean, running_var, is_training(),

@@ -7,7 +7,7 @@ consim_add_module(torch_learner
           own_kernels.h lower_precision.cpp lower_precision.h model.cpp model.h one_thread.cpp
           recorded_step.cpp recorded_step.h script_export.cpp thread_arguments.cpp thread_arguments.h torch_learner.cpp torch_worker.cpp work_counter.cpp
           ../networks/attention.cpp ../networks/attention.h ../networks/convolution.cpp ../networks/convolution.h ../networks/evonorm.cpp ../networks/evonorm.h
-          ../networks/norm_relu.cpp ../networks/norm_relu.h
+          ../networks/max_pool.cpp ../networks/max_pool.h ../networks/norm_relu.cpp ../networks/norm_relu.h
           ${networks_sources}
   PUBLIC consim::models
   PRIVATE consim_libtorch ${CMAKE_DL_LIBS})
@@ -15,7 +15,8 @@ consim_add_module(torch_learner
 target_compile_options(consim_torch_learner PRIVATE -ffp-contract=off)
 consim_optimise_less(consim_torch_learner) # LibTorch computes
 
-add_library(consim_plain_loops OBJECT mlp_gradient.cpp mlp_gradient.h norm_loops.cpp norm_loops.h)
+add_library(consim_plain_loops OBJECT mlp_gradient.cpp mlp_gradient.h norm_loops.cpp norm_loops.h pool_loops.cpp
+  pool_loops.h)
 consim_compile_settings(consim_plain_loops)
 target_include_directories(consim_plain_loops PRIVATE "${PROJECT_SOURCE_DIR}")
 target_compile_options(consim_plain_loops PRIVATE -ffp-contract=off)

@@ -14,7 +14,8 @@ if(CONSIM_TORCH)
   if(NOT TARGET consim_bare_loop)
     add_subdirectory("${PROJECT_SOURCE_DIR}/tests/support/bare_loop" bare_loop)
   endif()
-  consim_add_test(models_torch SOURCES batch_statistics_test.cpp fast_convolution_test.cpp fast_product_test.cpp kernels_test.cpp norm_relu_test.cpp network_test.cpp plain_loop_test.cpp sample_gradient_test.cpp
+  consim_add_test(models_torch SOURCES batch_statistics_test.cpp fast_convolution_test.cpp fast_product_test.cpp kernels_test.cpp
+      max_pool_test.cpp norm_relu_test.cpp network_test.cpp plain_loop_test.cpp sample_gradient_test.cpp
       torch_learner_test.cpp work_counter_test.cpp write_networks.cpp ../support/mixing_builders.cpp
     LINK consim_training_support consim::torch_learner consim::bare_loop consim_libtorch LABELS training)
   consim_add_test(models_gpu SOURCES gpu_test.cpp

@@ -112,6 +112,28 @@ BOOST_AUTO_TEST_CASE(a_shortcut_is_added_before_the_relu) {
   compare(results(given, at::kFloat, found), results(given, at::kDouble, expected));
 }
 
+BOOST_DATA_TEST_CASE(an_evaluation_takes_the_running_statistics,
+                     boost::unit_test::data::make({true, false}), has_shortcut) {
+  const consim::models::OwnRandom random(5);
+  const at::NoGradGuard without_gradients;
+  const Given given;
+  BatchNormRelu norm(kChannels, false);
+  norm.eval();
+  norm.weight = given.weight;
+  norm.bias = given.bias;
+  norm.running_mean = at::randn({kChannels});
+  norm.running_var = at::randn({kChannels}).exp();
+  const auto exact = [](const at::Tensor& numbers) { return numbers.to(at::kDouble); };
+  const at::Tensor y =
+      at::batch_norm(exact(given.x), exact(norm.weight), exact(norm.bias), exact(norm.running_mean),
+                     exact(norm.running_var), /*training=*/false, /*momentum=*/0.1, /*eps=*/1e-5,
+                     /*cudnn_enabled=*/false);
+  if (has_shortcut)
+    compare({norm.forward_with(given.x, given.slopes)}, {(y + given.slopes).relu()});
+  else
+    compare({norm.forward(given.x)}, {y});
+}
+
 BOOST_AUTO_TEST_CASE(a_single_number_for_each_channel_has_no_variance) {
   BatchNormRelu norm(kChannels, true);
   BOOST_CHECK_THROW(norm.forward(at::randn({1, kChannels, 1, 1})), c10::Error);

@@ -77,7 +77,7 @@ Factor close_together(const Factor left, float* memory) {
     multiply<8, 4>(p, columns);
   } else {
     p.left.first.row_step = 1;
-    multiply<12, 2>(p, columns);
+    multiply<8, 4>(p, columns);
   }
 }
 
