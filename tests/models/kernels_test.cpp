@@ -53,8 +53,8 @@ struct Chance {
 // A kernel that reads one of these before it has written it spoils its results.
 Floats unwritten(std::int64_t count) { return Floats(static_cast<std::size_t>(count), NAN); }
 
-// Sums of up to 2,000 terms in float32 are up to 1e-6 of their norm away, with Winograd's method
-// 3e-6. A term that is missing or too many is at least 1e-4 of it.
+// Rounding moves these results by up to 1.5e-6 of their norm. A row or column of a tile that is
+// missing moves them by far more than 1e-5.
 void check_close(const Floats& found, const Exact& exact) {
   double error = 0, norm = 0;
   for (std::size_t i = 0; i < exact.size(); ++i) {
