@@ -1,6 +1,6 @@
-"""Draws a picture in docs/study/ from a folder of results of a sweep in scenarios/study/laptop/.
+"""Draws a picture in docs/study/ from a folder of results of a sweep in scenarios/study/.
 
-    /usr/bin/python3 docs/study/curves.py results/study docs/study/curves.svg [loss]     # needs python3-matplotlib
+    /usr/bin/python3 docs/study/curves.py docs/study/tenth docs/study/curves.svg [loss]     # needs python3-matplotlib
 
 Top: test accuracy of the averaged model, or with "loss" how much its test loss is above that of all-reduce with the same
 seed. Bottom: consensus distance at the end of each step, the mean of each epoch. One line an arm, mean over seeds, with a
