@@ -34,7 +34,7 @@ namespace consim::apps {
 
 struct RunProgress {
   std::int64_t step = 0, steps = 0;
-  std::int64_t inherited = 0;  ///< steps of the checkpoint that it began at, to a recorded step
+  std::int64_t inherited = 0;  ///< steps that came from a checkpoint, rounded down to a record
   double branched_seconds = 0;
   double distance = std::numeric_limits<double>::quiet_NaN();
   double accuracy = std::numeric_limits<double>::quiet_NaN();
@@ -42,7 +42,7 @@ struct RunProgress {
 
 /// In [0, 1]; 0 before the first line.
 double fraction_done(const RunProgress& progress);
-/// The part of it that other processes have done.
+/// The part of the run's steps that came from a checkpoint.
 double fraction_inherited(const RunProgress& progress);
 
 std::string to_line(const RunProgress& progress);

@@ -6,8 +6,8 @@
 // They have the parameters and buffers of LibTorch's modules, with the same names, and the same
 // results up to rounding. They pass over the numbers twice in each direction, the ReLU and a
 // shortcut included. LibTorch's operators are used when the work of a step is counted, when the
-// network is exported, on GPUs, for second derivatives, and for batch norms that train without
-// slopes or have slopes outside of training.
+// network is exported, on GPUs, and for second derivatives. Batch norms also use them to recompute
+// their statistics, and for gradients in an evaluation.
 #pragma once
 
 #include <torch/nn/module.h>

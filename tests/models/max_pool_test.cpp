@@ -6,6 +6,7 @@
 #include <ATen/ops/max_pool2d.h>
 #include <ATen/ops/randn.h>
 #include <torch/csrc/autograd/autograd.h>
+#include <torch/csrc/autograd/function.h>
 
 #include <boost/test/data/monomorphic.hpp>
 #include <boost/test/data/test_case.hpp>
@@ -38,6 +39,8 @@ BOOST_DATA_TEST_CASE(results_and_slopes_are_those_of_libtorch,
   const at::Tensor x = pictures(channels), found = MaxPool(size, stride).forward(x),
                    expected = at::max_pool2d(x, size, stride), dy = at::randn(expected.sizes());
   BOOST_TEST(at::equal(found, expected));
+  const bool is_own = found.grad_fn()->name() != expected.grad_fn()->name();
+  BOOST_TEST(is_own == (channels % 8 == 0));
   BOOST_TEST(at::equal(torch::autograd::grad({found}, {x}, {dy})[0],
                        torch::autograd::grad({expected}, {x}, {dy})[0]));
 }

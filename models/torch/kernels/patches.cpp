@@ -54,7 +54,8 @@ const float* padded(const Layer& layer, const float* x, std::int64_t picture, fl
   return memory;
 }
 
-// Not inlined, the loops have all registers. They need fewer if the compiler knows which step is 1.
+// These two aren't inlined, so that their loops can use all registers. Their assignments change no
+// value: they tell the compiler which step is 1.
 [[gnu::noinline]] void multiply_lines(const Product& product, std::int64_t columns) {
   Product p = product;
   p.left.first.step = 1;

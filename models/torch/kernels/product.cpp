@@ -67,8 +67,8 @@ Factor close_together(const Factor left, float* memory) {
   return {memory, left.rows, left.columns, 1, kRows};
 }
 
-// Inlined, its loops would have too few registers and take a fifth longer. They need fewer the more
-// numbers the compiler knows.
+// Inlined, its loops would have too few registers and take a fifth longer. The assignments change
+// no value: they tell the compiler the constants, which saves registers.
 [[gnu::noinline]] void multiply_panels(const Product& product, std::int64_t columns) {
   Product p = product;
   p.left.count = 1;

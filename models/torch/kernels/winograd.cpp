@@ -159,7 +159,7 @@ struct Values {
     return {at_point(point) + row * kGroup, kGroup, size()};
   }
   Square of(std::int64_t row) const { return {numbers + row * kGroup, kPoints, step()}; }
-  /// Those of the group of channels that begins with c, if these are of the first one.
+  /// The groups of channels follow each other in memory. This is the one c channels further on.
   Values group(std::int64_t c) const { return {numbers + c / kGroup * size(), rows}; }
 };
 
@@ -224,7 +224,7 @@ class Pass {
  private:
   static constexpr int kTaps = Size * Size;
 
-  // A row for each tile: of kOutputs of y's channels, and of the group of x that begins with c.
+  // Both have a row for each tile. of_y holds kOutputs channels; of_x(c) begins at channel c.
   Values of_y() const { return {memory_, kTiles}; }
   Values of_x(std::int64_t c) const { return of_y().group(kOutputs + c); }
   // Of the group of outputs that begins with k.
@@ -249,7 +249,7 @@ class Pass {
         each(of_y().group(c).of(tile), Pixels(layer_.y, y + k + c, places_[tile]));
   }
 
-  // Not inlined, the products have all registers.
+  // These two aren't inlined, so that their loops can use all registers.
   [[gnu::noinline]] void multiply_with_filters(std::int64_t k) const {
     for (std::int64_t point = 0; point < kAllPoints; ++point)
       multiply<24, kPanels>({.left = {tiles(0, point), layer_.x.channels / kGroup, of_y().size()},
