@@ -82,16 +82,12 @@ Layer layer_of(const at::Tensor& parameters, std::int64_t groups) {
   return {parameters[0], parameters[1], parameters[2], groups};
 }
 
-at::Tensor channels_side_by_side(const at::Tensor& x) {
-  return x.contiguous(at::MemoryFormat::ChannelsLast);
-}
-
 struct Fused : torch::autograd::Function<Fused> {
   static at::Tensor forward(AutogradContext* context, const at::Tensor& x,
                             const at::Tensor& parameters, std::int64_t groups) {
     const Layer layer = layer_of(parameters, groups);
     const Picture picture{x.size(1), x.size(2) * x.size(3), groups};
-    const at::Tensor inputs = channels_side_by_side(x), sigmoid = at::empty_like(inputs),
+    const at::Tensor inputs = side_by_side(x), sigmoid = at::empty_like(inputs),
                      y = at::empty_like(inputs);
     for (std::int64_t i = 0; i < inputs.numel(); i += picture.size()) {
       const EvonormForward numbers{inputs.data_ptr<float>() + i, sigmoid.data_ptr<float>() + i,
@@ -116,7 +112,7 @@ struct Fused : torch::autograd::Function<Fused> {
       return slopes;
     }
     const Picture picture{x.size(1), x.size(2) * x.size(3), groups};
-    const at::Tensor inputs = channels_side_by_side(x), d = channels_side_by_side(gradients[0]),
+    const at::Tensor inputs = side_by_side(x), d = side_by_side(gradients[0]),
                      dx = at::empty_like(inputs), slopes = at::zeros_like(parameters);
     for (std::int64_t i = 0; i < inputs.numel(); i += picture.size())
       differentiate(picture,

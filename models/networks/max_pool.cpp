@@ -43,8 +43,7 @@ struct OwnMaxPool : torch::autograd::Function<OwnMaxPool> {
           torch::autograd::grad({y}, {x}, gradients, /*retain_graph=*/true, /*create_graph=*/true);
       return {slopes[0], {}, {}};
     }
-    const at::Tensor dy = gradients[0].contiguous(at::MemoryFormat::ChannelsLast),
-                     dx = at::empty_like(x);
+    const at::Tensor dy = side_by_side(gradients[0]), dx = at::empty_like(x);
     pass_back(pool, numbers_of(dy), places.data_ptr<std::int32_t>(), numbers_of(dx));
     return {dx, {}, {}};
   }

@@ -116,9 +116,8 @@ at::Tensor by_running_moments(const BatchNormRelu& norm, const at::Tensor& given
   const auto numbers = [](const at::Tensor& row) {
     return Numbers(numbers_of(row), numbers_of(row) + row.numel());
   };
-  const at::Tensor x = given.contiguous(at::MemoryFormat::ChannelsLast), y = at::empty_like(x),
-                   added = shortcut ? shortcut->contiguous(at::MemoryFormat::ChannelsLast)
-                                    : at::Tensor();
+  const at::Tensor x = side_by_side(given), y = at::empty_like(x),
+                   added = shortcut ? side_by_side(*shortcut) : at::Tensor();
   const Picture all = Set(x, 0).all();
   const Numbers mean = numbers(norm.running_mean), variance = numbers(norm.running_var);
   scale(all, {numbers_of(x), numbers_of(added), numbers_of(y)},
@@ -137,9 +136,8 @@ struct FusedNormRelu : torch::autograd::Function<FusedNormRelu> {
     const auto& [kind, moments] = task;
     const bool has_shortcut = inputs.size() > 2;
     const at::Tensor &given = inputs[0], &parameters = inputs[1];
-    const at::Tensor x = given.contiguous(at::MemoryFormat::ChannelsLast), y = at::empty_like(x),
-                     added = has_shortcut ? inputs[2].contiguous(at::MemoryFormat::ChannelsLast)
-                                          : at::Tensor();
+    const at::Tensor x = side_by_side(given), y = at::empty_like(x),
+                     added = has_shortcut ? side_by_side(inputs[2]) : at::Tensor();
     const Set set(x, kind.groups);
     float* row = moments.data_ptr<float>();
     for (std::int64_t i = 0; i < x.numel(); i += set.size()) {
@@ -190,9 +188,8 @@ struct FusedNormRelu : torch::autograd::Function<FusedNormRelu> {
   // dx = r (γ d − mean(γ d) − r² (x − x̄) mean(γ d (x − x̄)))
   static variable_list differentiated(const variable_list& saved, const NormKind& kind,
                                       const at::Tensor& given, bool has_shortcut) {
-    const at::Tensor x = saved[0].contiguous(at::MemoryFormat::ChannelsLast),
-                     y = saved[2].contiguous(at::MemoryFormat::ChannelsLast),
-                     dy = given.contiguous(at::MemoryFormat::ChannelsLast), dx = at::empty_like(x),
+    const at::Tensor x = side_by_side(saved[0]), y = side_by_side(saved[2]),
+                     dy = side_by_side(given), dx = at::empty_like(x),
                      d = has_shortcut ? at::empty_like(x) : dx,
                      of_parameters = at::zeros_like(saved[1]);
     const Set set(x, kind.groups);

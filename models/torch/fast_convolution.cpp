@@ -36,10 +36,6 @@ at::Tensor empty_pictures(const kernels::Pictures& p) {
                    at::MemoryFormat::ChannelsLast);
 }
 
-at::Tensor side_by_side(const at::Tensor& x) {
-  return x.contiguous(at::MemoryFormat::ChannelsLast);
-}
-
 // What LibTorch's operators say about a convolution: their arguments from `stride` on.
 struct Settings {
   explicit Settings(std::span<const c10::IValue> values)

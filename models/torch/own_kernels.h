@@ -33,6 +33,12 @@ inline Kernels kernels_of_processor() {
   return {};
 }
 
+/// The layout of pictures that the loops take: a pixel's channels lie side by side. Copies only if
+/// x has another one.
+inline at::Tensor side_by_side(const at::Tensor& x) {
+  return x.contiguous(at::MemoryFormat::ChannelsLast);
+}
+
 /// Null if the tensor is undefined.
 inline float* numbers_of(const at::Tensor& tensor) {
   return tensor.defined() ? tensor.data_ptr<float>() : nullptr;
