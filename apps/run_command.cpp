@@ -245,6 +245,10 @@ int run(RunCommandOptions options) {
   if (std::filesystem::exists(record::checkpoint_path(summary.output)))
     note(options, advice_to_go_on(outcome, options));
   if (summary.reason == run::kPauseReason) return kDone;
+  if (options.until < 1 && summary.status == results::Status::kComplete && !summary.nothing_to_do)
+    note(options,
+         "the run ended before it could pause; it pauses only at evaluations, which "
+         "run.evaluate_every_epochs sets");
   if (summary.status == results::Status::kInterrupted) return 128 + g_signal;
   return summary.status == results::Status::kComplete ? kDone : kEndedEarly;
 }

@@ -22,10 +22,10 @@ namespace consim::models {
 
 namespace {
 
-base::InputError refusal(const std::string& name, const std::string& reason) {
-  return base::InputError({.file = "--device " + name,
-                           .what = reason,
-                           .allowed = "expected auto, cpu, or a GPU such as cuda or cuda:1"});
+base::InputError refusal(
+    const std::string& name, const std::string& reason,
+    const char* allowed = "expected auto, cpu, or a GPU such as cuda or cuda:1") {
+  return base::InputError({.file = "--device " + name, .what = reason, .allowed = allowed});
 }
 
 // Nothing if LibTorch is built without them.
@@ -76,8 +76,8 @@ std::vector<at::Device> compute_devices(const std::string& name) {
   if (device.is_cpu()) return {at::kCPU};
   const std::optional<int> count = devices_of_type(device.type());
   if (!count)
-    throw refusal(
-        name, fmt::format("this LibTorch ({}) isn't built for it; see docs/gpu.md", TORCH_VERSION));
+    throw refusal(name, fmt::format("this LibTorch ({}) isn't built for it", TORCH_VERSION),
+                  "expected auto or cpu; docs/gpu.md says how to use a GPU");
   if (!device.has_index()) device.set_index(0);
   if (device.index() >= *count)
     throw refusal(name, *count == 0 ? "LibTorch finds none"

@@ -133,9 +133,11 @@ class Resume(program.ProgramTest):
         for until, resume, steps in ((0.25, (), 200), (0.25, ("--resume",), 200), (0.5, ("--resume",), 300)):
             answer = json.loads(self.run_ok(*words, parts, "--until", until, "--json", *resume).stdout)
             self.assertEqual((answer["status"], answer["steps_done"]), ("interrupted", steps))
-        self.run_ok(*words, parts, "--resume")
+        self.assertNotIn("pause", self.run_ok(*words, parts, "--resume").stderr)
         self.assert_same_result(whole, parts)
         self.refused(*words, parts, "--until", 0.5, "--set", "run.evaluate_every_epochs=0", "--overwrite", says=["--until"])
+        late = self.run_ok(*words, parts, "--until", 0.95, "--overwrite")
+        self.assertIn("before it could pause", late.stderr)
 
 
 if __name__ == "__main__":
