@@ -21,7 +21,7 @@ from consim import _engine
 
 
 class Topology:
-    """What is known of a graph and its mixing matrix. docs/topologies.md explains the values, which are attributes."""
+    """What is known of a graph and its mixing matrix. docs/json.md explains the values, which are attributes."""
 
     def __init__(self, keys: str | dict[str, Any], eigenvalues: bool = False) -> None:
         self.keys = keys
