@@ -22,9 +22,10 @@ namespace consim::models {
 
 namespace {
 
-base::InputError refusal(
-    const std::string& name, const std::string& reason,
-    const char* allowed = "expected auto, cpu, or a GPU such as cuda or cuda:1") {
+constexpr const char* kAnyDevice = "expected auto, cpu, or a GPU such as cuda or cuda:1";
+
+base::InputError refusal(const std::string& name, const std::string& reason,
+                         const char* allowed = kAnyDevice) {
   return base::InputError({.file = "--device " + name, .what = reason, .allowed = allowed});
 }
 
