@@ -16,7 +16,7 @@ Numbers spread(const Picture& picture, const float* channels) {
   return strip;
 }
 
-CONSIM_VECTOR_CLONES
+CONSIM_WIDE_VECTOR_CLONES
 Numbers gather(const Picture& picture, const Numbers& strip) {
   Numbers channels(static_cast<std::size_t>(picture.channels));
   for (auto pixel = strip.begin(); pixel != strip.end(); pixel += picture.channels)
@@ -66,13 +66,13 @@ template <class Each>
 
 }  // namespace
 
-CONSIM_VECTOR_CLONES
+CONSIM_WIDE_VECTOR_CLONES
 void add_up(const Picture& picture, const float* x, Numbers& sums) {
   for_each_number(picture,
                   [=, to = sums.data()](std::int64_t i, std::int64_t place) { to[place] += x[i]; });
 }
 
-CONSIM_VECTOR_CLONES
+CONSIM_WIDE_VECTOR_CLONES
 void add_up(const Picture& picture, const float* x, const Numbers& point, TwoSums& to) {
   const float* from = point.data();
   float *sums = to.first.data(), *squares = to.second.data();
@@ -83,7 +83,7 @@ void add_up(const Picture& picture, const float* x, const Numbers& point, TwoSum
   });
 }
 
-CONSIM_VECTOR_CLONES
+CONSIM_WIDE_VECTOR_CLONES
 void scale(const Picture& picture, const NormForward& numbers, const Scaling& by) {
   const auto [x, added, y] = numbers;
   const float *factor = by.factor.data(), *offset = by.offset.data(), least = by.least;
@@ -94,7 +94,7 @@ void scale(const Picture& picture, const NormForward& numbers, const Scaling& by
   });
 }
 
-CONSIM_VECTOR_CLONES
+CONSIM_WIDE_VECTOR_CLONES
 void add_up(const Picture& picture, const NormBackward& numbers, const Numbers& mean, TwoSums& to) {
   const auto [x, y, dy, least, d, dx] = numbers;
   const float* from = mean.data();
@@ -107,7 +107,7 @@ void add_up(const Picture& picture, const NormBackward& numbers, const Numbers& 
   });
 }
 
-CONSIM_VECTOR_CLONES
+CONSIM_WIDE_VECTOR_CLONES
 void differentiate(const Picture& picture, const NormBackward& numbers, const Back& by) {
   const auto [x, y, dy, least, d, dx] = numbers;
   const float *mean = by.mean.data(), *factor = by.factor.data(), *offset = by.offset.data(),
@@ -117,7 +117,7 @@ void differentiate(const Picture& picture, const NormBackward& numbers, const Ba
   });
 }
 
-CONSIM_VECTOR_CLONES
+CONSIM_WIDE_VECTOR_CLONES
 void activate(const Picture& picture, const EvonormForward& numbers, const Evonorm& layer) {
   const auto [x, z, y] = numbers;
   const float *v = layer.v.data(), *scale = layer.scale.data(), *bias = layer.bias.data();
@@ -127,7 +127,7 @@ void activate(const Picture& picture, const EvonormForward& numbers, const Evono
   });
 }
 
-CONSIM_VECTOR_CLONES
+CONSIM_WIDE_VECTOR_CLONES
 void add_up(const Picture& picture, const EvonormBackward& numbers, EvonormSums& sums) {
   const auto [x, z, d, unused] = numbers;
   float *of_weight = sums.weight.data(), *of_bias = sums.bias.data(), *of_v = sums.v.data();
@@ -139,7 +139,7 @@ void add_up(const Picture& picture, const EvonormBackward& numbers, EvonormSums&
   });
 }
 
-CONSIM_VECTOR_CLONES
+CONSIM_WIDE_VECTOR_CLONES
 void differentiate(const Picture& picture, const EvonormBackward& numbers, const Evonorm& layer,
                    const Numbers& back_strip) {
   const auto [x, z, d, dx] = numbers;
