@@ -84,6 +84,7 @@ SHRUNK = {
     r"batch scenarios/study/\S+": r"\g<0> --only seed=1" + DIGITS + SMALL + SHORT,
     r"estimate scenarios/study/\S+": "estimate sweep.toml",
     r"batch \S+/(baselines|algorithms|gut-short).toml": r"\g<0> --only dsgd,seed=1" + DIGITS + SMALL + SHORT,
+    r"batch \S+/ring-64.toml": r"\g<0> --only iid,seed=1 --set topology.nodes=4 --set run.steps=10" + DIGITS + SMALL,
     r"batch \S+/attackers.toml": r"\g<0> --only median,attackers=none,seed=1 --set run.epochs=1",
     r"batch \S+/networks.toml": r"\g<0> --only DiLoCo",
     r"estimate mine.toml": "estimate scenario.toml",
