@@ -33,7 +33,8 @@ function(consim_add_kernels name)
   target_sources(consim_torch_learner PRIVATE $<TARGET_OBJECTS:consim_kernels_${name}>)
 endfunction()
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
-  consim_add_kernels(avx2 -mavx2 -mfma -mno-avx512f) # also after -march=native: the flags choose the namespace
+  # The flags choose the namespace (kernels/vectors.h), and a user's -march=native may switch AVX-512 on.
+  consim_add_kernels(avx2 -mavx2 -mfma -mno-avx512f)
   consim_add_kernels(avx512 -mavx512f -mavx2 -mfma)
 endif()
 

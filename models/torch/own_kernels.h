@@ -33,8 +33,7 @@ inline Kernels kernels_of_processor() {
   return {};
 }
 
-/// The layout of pictures that the loops take: a pixel's channels lie side by side. Copies only if
-/// x has another one.
+/// x with the channels of each pixel side by side, as the loops need them. Copies only if it must.
 inline at::Tensor side_by_side(const at::Tensor& x) {
   return x.contiguous(at::MemoryFormat::ChannelsLast);
 }

@@ -1,9 +1,8 @@
-// Marks a function to be compiled twice, for AVX2 and for any machine; the machine decides at
-// start.
+// Marks a function to be compiled for AVX2 and for any machine; the machine decides at start.
+// CONSIM_WIDE_VECTOR_CLONES adds a version for AVX-512. The loops of norms are faster with it.
 //
-// Only the width differs: contraction of a·b + c is off for these sources, so both give the same
+// Only the width differs: contraction of a·b + c is off for these sources, so all give the same
 // bits. The thread sanitizer can't start a program with such functions, and gets one version.
-// CONSIM_WIDE_VECTOR_CLONES adds AVX-512, for loops over numbers that lie in the cache.
 #pragma once
 
 #if defined(__x86_64__) && !defined(__SANITIZE_THREAD__)

@@ -9,9 +9,9 @@
 //
 //   AsyncGossip run(std::make_unique<Swift>(), w, {.steps = 1000});
 //
-// With period = 1 it stands still where D-SGD that combines first does, however fast each node is.
-// On quadratics with minima B, and with c = ηh, that is at X = WX − c(X − B). With a longer period
-// the data of fast nodes count more, since these take more steps alone. Source: bornstein2023swift.
+// With period = 1 it has the fixed point of D-SGD that combines first, however fast each node is.
+// On quadratics with minima B that is X = WX − c(X − B), with c = ηh. With a longer period the data
+// of fast nodes count more, since these take more steps alone. Source: bornstein2023swift.
 #pragma once
 
 #include <cstdint>
