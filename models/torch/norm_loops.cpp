@@ -53,12 +53,19 @@ namespace {
   return (t < 0 ? e : 1) / (1 + e);
 }
 
-// Calls each(i, its place in the strip) for all numbers i of a picture.
-template <class Each>
-[[gnu::always_inline]] inline void for_each_number(const Picture& picture, const Each& each) {
+// Calls each(i, its place in the strip) for all numbers i of a picture. The loops wait for memory,
+// so the arrays that they go through are prefetched. These may be null.
+template <std::size_t Count, class Each>
+[[gnu::always_inline]] inline void for_each_number(const Picture& picture,
+                                                   const float* const (&arrays)[Count],
+                                                   const Each& each) {
+  constexpr std::int64_t kCacheLine = 16, kAhead = 512;  // in numbers
   const std::int64_t strip = picture.strip(), size = picture.size();
   for (std::int64_t first = 0; first < size; first += strip) {
     const std::int64_t count = std::min(strip, size - first);
+    for (std::int64_t place = 0; place < count; place += kCacheLine)
+      for (const float* array : arrays)
+        if (array != nullptr) __builtin_prefetch(array + first + place + kAhead);
 #pragma GCC ivdep
     for (std::int64_t place = 0; place < count; ++place) each(first + place, place);
   }
@@ -68,7 +75,7 @@ template <class Each>
 
 CONSIM_WIDE_VECTOR_CLONES
 void add_up(const Picture& picture, const float* x, Numbers& sums) {
-  for_each_number(picture,
+  for_each_number(picture, {x},
                   [=, to = sums.data()](std::int64_t i, std::int64_t place) { to[place] += x[i]; });
 }
 
@@ -76,7 +83,7 @@ CONSIM_WIDE_VECTOR_CLONES
 void add_up(const Picture& picture, const float* x, const Numbers& point, TwoSums& to) {
   const float* from = point.data();
   float *sums = to.first.data(), *squares = to.second.data();
-  for_each_number(picture, [=](std::int64_t i, std::int64_t place) {
+  for_each_number(picture, {x}, [=](std::int64_t i, std::int64_t place) {
     const float difference = x[i] - from[place];
     sums[place] += difference;
     squares[place] += difference * difference;
@@ -87,7 +94,7 @@ CONSIM_WIDE_VECTOR_CLONES
 void scale(const Picture& picture, const NormForward& numbers, const Scaling& by) {
   const auto [x, added, y] = numbers;
   const float *factor = by.factor.data(), *offset = by.offset.data(), least = by.least;
-  for_each_number(picture, [=](std::int64_t i, std::int64_t place) {
+  for_each_number(picture, {x, added, y}, [=](std::int64_t i, std::int64_t place) {
     float value = factor[place] * x[i] + offset[place];
     if (added != nullptr) value += added[i];
     y[i] = value < least ? least : value;
@@ -99,7 +106,7 @@ void add_up(const Picture& picture, const NormBackward& numbers, const Numbers& 
   const auto [x, y, dy, least, d, dx] = numbers;
   const float* from = mean.data();
   float *sums = to.first.data(), *products = to.second.data();
-  for_each_number(picture, [=](std::int64_t i, std::int64_t place) {
+  for_each_number(picture, {x, y, dy, d}, [=](std::int64_t i, std::int64_t place) {
     const float given = dy[i], slope = y[i] > least ? given : 0;
     sums[place] += slope;
     products[place] += slope * (x[i] - from[place]);
@@ -112,7 +119,7 @@ void differentiate(const Picture& picture, const NormBackward& numbers, const Ba
   const auto [x, y, dy, least, d, dx] = numbers;
   const float *mean = by.mean.data(), *factor = by.factor.data(), *offset = by.offset.data(),
               *back = by.back.data();
-  for_each_number(picture, [=](std::int64_t i, std::int64_t place) {
+  for_each_number(picture, {x, d, dx}, [=](std::int64_t i, std::int64_t place) {
     dx[i] = factor[place] * d[i] - offset[place] - back[place] * (x[i] - mean[place]);
   });
 }
@@ -121,7 +128,7 @@ CONSIM_WIDE_VECTOR_CLONES
 void activate(const Picture& picture, const EvonormForward& numbers, const Evonorm& layer) {
   const auto [x, z, y] = numbers;
   const float *v = layer.v.data(), *scale = layer.scale.data(), *bias = layer.bias.data();
-  for_each_number(picture, [=](std::int64_t i, std::int64_t place) {
+  for_each_number(picture, {x, z, y}, [=](std::int64_t i, std::int64_t place) {
     z[i] = sigmoid(v[place] * x[i]);
     y[i] = scale[place] * x[i] * z[i] + bias[place];
   });
@@ -131,7 +138,7 @@ CONSIM_WIDE_VECTOR_CLONES
 void add_up(const Picture& picture, const EvonormBackward& numbers, EvonormSums& sums) {
   const auto [x, z, d, unused] = numbers;
   float *of_weight = sums.weight.data(), *of_bias = sums.bias.data(), *of_v = sums.v.data();
-  for_each_number(picture, [=](std::int64_t i, std::int64_t place) {
+  for_each_number(picture, {x, z, d}, [=](std::int64_t i, std::int64_t place) {
     const float swish = d[i] * x[i] * z[i];
     of_weight[place] += swish;
     of_bias[place] += d[i];
@@ -145,7 +152,7 @@ void differentiate(const Picture& picture, const EvonormBackward& numbers, const
   const auto [x, z, d, dx] = numbers;
   const float *v = layer.v.data(), *scale = layer.scale.data(), *mean = layer.mean.data(),
               *back = back_strip.data();
-  for_each_number(picture, [=](std::int64_t i, std::int64_t place) {
+  for_each_number(picture, {x, z, d, dx}, [=](std::int64_t i, std::int64_t place) {
     dx[i] = scale[place] * d[i] * z[i] * (1 + v[place] * x[i] * (1 - z[i])) -
             back[place] * (x[i] - mean[place]);
   });

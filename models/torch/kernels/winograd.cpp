@@ -136,6 +136,12 @@ class Pixels {
   bool has(int i, int j) const { return (columns_ >> j & 1) != 0 && (rows_ >> i & 1) != 0; }
   Number* operator()(int i, int j) const { return numbers_ + (first_ + i * down_ + j * across_); }
 
+  /// Into the second cache: pixels for the next row of tiles, which are `tile` pixels wide.
+  [[gnu::always_inline]] void prefetch_below(int tile) const {
+    for (int i = kPoints; i < kPoints + tile; ++i)
+      for (int j = 0; j < tile; ++j) __builtin_prefetch((*this)(i, j), /*write*/ 0, /*locality*/ 2);
+  }
+
  private:
   // Bit i says whether 0 ≤ first + i < size.
   static int inside(std::int64_t first, std::int64_t size) {
@@ -182,8 +188,11 @@ class Pass {
   bool read_tiles(const float* x) {
     for (count_ = 0; count_ < kTiles && next_.picture < layer_.y.count; ++count_) {
       const Place in_x{next_.picture, next_.top - layer_.padding, next_.left - layer_.padding};
-      for (std::int64_t c = 0; c < layer_.x.channels; c += kGroup)
-        on_both_sides<ToPoints<kBt>>(Pixels(layer_.x, x + c, in_x), of_x(c).of(count_));
+      for (std::int64_t c = 0; c < layer_.x.channels; c += kGroup) {
+        const Pixels pixels(layer_.x, x + c, in_x);
+        pixels.prefetch_below(kTile<Size>);
+        on_both_sides<ToPoints<kBt>>(pixels, of_x(c).of(count_));
+      }
       places_[count_] = next_;
       next_.advance(layer_.y, kTile<Size>);
     }
@@ -245,8 +254,11 @@ class Pass {
   template <class Number, class Each>
   [[gnu::always_inline]] void for_each_output(std::int64_t k, Number* y, const Each& each) const {
     for (std::int64_t tile = 0; tile < count_; ++tile)
-      for (std::int64_t c = 0; c < outputs_from(k); c += kGroup)
-        each(of_y().group(c).of(tile), Pixels(layer_.y, y + k + c, places_[tile]));
+      for (std::int64_t c = 0; c < outputs_from(k); c += kGroup) {
+        const Pixels pixels(layer_.y, y + k + c, places_[tile]);
+        pixels.prefetch_below(kTile<Size>);
+        each(of_y().group(c).of(tile), pixels);
+      }
   }
 
   // These two aren't inlined, so that their loops can use all registers.
