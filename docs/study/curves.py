@@ -19,6 +19,7 @@ import matplotlib.pyplot as pyplot
 import numpy
 
 ARMS = ["all-reduce", "ring", "dec-phase-1-free", "dec-phase-1,fraction=0.5", "dec-phase-1,fraction=0.25"]
+COVERS_THE_RING = ARMS[2]  # both are the same run until phase 1 ends, so this one is dashed
 
 
 def seeds(folder, arm):
@@ -60,7 +61,7 @@ def draw(axes, folder, quantity, name):
     for arm in ARMS:
         curves = [quantity(path) for path in seeds(folder, arm)]
         x, values = curves[0][0], numpy.array([y for _, y in curves])
-        (line,) = axes.plot(x, values.mean(axis=0), label=arm)
+        (line,) = axes.plot(x, values.mean(axis=0), label=arm, linestyle="--" if arm == COVERS_THE_RING else "-")
         axes.fill_between(x, values.min(axis=0), values.max(axis=0), color=line.get_color(), alpha=0.2, linewidth=0)
     for end in ends_of_phases(seeds(folder, ARMS[0])[0]):
         axes.axvline(end, color="0.7", linewidth=0.8, linestyle=":")
