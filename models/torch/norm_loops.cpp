@@ -54,7 +54,7 @@ namespace {
 }
 
 // Calls each(i, its place in the strip) for all numbers i of a picture. The loops wait for memory,
-// so the arrays that they go through are prefetched. These may be null.
+// so this prefetches the `arrays` that `each` reads or writes. Null arrays are skipped.
 template <std::size_t Count, class Each>
 [[gnu::always_inline]] inline void for_each_number(const Picture& picture,
                                                    const float* const (&arrays)[Count],

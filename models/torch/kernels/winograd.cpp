@@ -136,7 +136,7 @@ class Pixels {
   bool has(int i, int j) const { return (columns_ >> j & 1) != 0 && (rows_ >> i & 1) != 0; }
   Number* operator()(int i, int j) const { return numbers_ + (first_ + i * down_ + j * across_); }
 
-  /// Into the second cache: pixels for the next row of tiles, which are `tile` pixels wide.
+  /// Prefetches the `tile` × `tile` pixels below this square into the second-level cache.
   [[gnu::always_inline]] void prefetch_below(int tile) const {
     for (int i = kPoints; i < kPoints + tile; ++i)
       for (int j = 0; j < tile; ++j) __builtin_prefetch((*this)(i, j), /*write*/ 0, /*locality*/ 2);
