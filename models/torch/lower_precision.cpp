@@ -1,7 +1,11 @@
 #include "models/torch/lower_precision.h"
 
 #include <ATen/autocast_mode.h>
+#include <ATen/core/dispatch/Dispatcher.h>
+#include <torch/library.h>
 #include <torch/version.h>
+
+#include <span>
 
 #include "base/errors.h"
 
@@ -35,6 +39,25 @@ void set_autocast(at::DeviceType type, at::ScalarType numbers, bool on) {
 #endif
 }
 
+void call_in_32_bits(const c10::OperatorHandle& operation, torch::jit::Stack* stack) {
+  const c10::impl::ExcludeDispatchKeyGuard not_again(c10::DispatchKey::AutocastCPU);
+  for (c10::IValue& argument : std::span(*stack).last(operation.schema().arguments().size()))
+    if (argument.isTensor() && argument.toTensor().scalar_type() == at::kBFloat16)
+      argument = argument.toTensor().to(at::kFloat);
+  operation.callBoxed(stack);
+}
+
+// On processors, these norms of LibTorch 1 refuse inputs of 16 bits beside weights of 32. So they
+// compute in 32 bits, as autocast has them do on GPUs.
+torch::Library norms_in_32_bits() {
+  torch::Library library(torch::Library::IMPL, "aten", c10::DispatchKey::AutocastCPU, __FILE__,
+                         __LINE__);
+  if (TORCH_VERSION_MAJOR < 2)
+    for (const char* norm : {"group_norm", "layer_norm"})
+      library.impl(norm, torch::CppFunction::makeFromBoxedFunction<&call_in_32_bits>());
+  return library;
+}
+
 }  // namespace
 
 void require_precision(Precision precision, at::Device device) {
@@ -55,6 +78,7 @@ LowerPrecision::LowerPrecision(Precision precision, at::Device device)
       numbers_(precision == Precision::kFloat16 ? at::kHalf : at::kBFloat16),
       is_lower_(has_16_bits(precision)) {
   if (!is_lower_) return;
+  [[maybe_unused]] static const torch::Library norms = norms_in_32_bits();
   at::autocast::set_autocast_cache_enabled(false);
   set_autocast(type_, numbers_, true);
 }

@@ -170,7 +170,8 @@ class TorchWorker final : public sim::LearnerWorker {
     return batch.targets.size(0);
   }
 
-  // H v is the gradient of ∇f·v, for which the first backward pass is recorded too.
+  // H v is the gradient of ∇f·v, for which the first backward pass is recorded too. It never has 16
+  // bits: they are too few for eigenvalues, and LibTorch 1 fails at convolutions with them.
   std::int64_t hessian_product(std::int64_t part, sim::ConstRow parameters, sim::ConstRow buffers,
                                sim::Row vector) override {
     const BatchTensors batch =
@@ -179,8 +180,9 @@ class TorchWorker final : public sim::LearnerWorker {
     const at::AutoGradMode with_gradients(true);
     std::vector<at::Tensor> tensors;
     for (const NamedTensor& parameter : model_.parameters) tensors.push_back(parameter.tensor);
-    const at::Tensor loss = loss_of(learner_.loss(), forward(there(batch.inputs)),
-                                    there(batch.targets), at::Reduction::Sum);
+    const at::Tensor outputs = model_.forward(there(batch.inputs)).to(at::kFloat);
+    const at::Tensor loss =
+        loss_of(learner_.loss(), outputs, there(batch.targets), at::Reduction::Sum);
     const auto gradients =
         torch::autograd::grad({loss}, tensors, {}, /*retain_graph=*/true, /*create_graph=*/true,
                               /*allow_unused=*/true);

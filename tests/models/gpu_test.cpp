@@ -214,6 +214,22 @@ BOOST_AUTO_TEST_CASE(sixteen_bits_are_nearly_as_good) {
   BOOST_TEST(error > 1e-4);
 }
 
+BOOST_AUTO_TEST_CASE(the_hessian_keeps_32_bits) {
+  const Dataset data = data_for(kCases[1].network);
+  const auto product = [&](Precision precision) {
+    NetworkLearnerConfig config{
+        .device = "auto", .nodes = 4, .network = kCases[1].network, .precision = precision};
+    config.gradient_samples = 16;
+    const TorchLearner learner(config, data);
+    Numbers x(static_cast<std::size_t>(learner.layout().dimension)), v(x.size(), 1),
+        buffers(static_cast<std::size_t>(learner.layout().buffers));
+    learner.initial_point(0, row(x), row(buffers));
+    learner.make_worker()->hessian_product(0, row(x), row(buffers), row(v));
+    return v;
+  };
+  BOOST_TEST((product(Precision::kBfloat16) == product(Precision::kFloat32)));
+}
+
 #if TORCH_VERSION_MAJOR >= 2  // processors can't multiply such numbers in older versions
 // The factors have 11 bits here. With small last weights the first layer's gradients are too small
 // for float16, with large ones too large, if the loss isn't scaled or its scale never changes. The

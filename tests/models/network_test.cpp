@@ -1,12 +1,16 @@
 #include "models/network.h"
 
+#include <ATen/ops/layer_norm.h>
+
 #include <algorithm>
 #include <boost/test/data/monomorphic.hpp>
 #include <boost/test/data/test_case.hpp>
 #include <boost/test/unit_test.hpp>
 #include <cmath>
 
+#include "models/torch/lower_precision.h"
 #include "models/torch/model.h"
+#include "models/torch/thread_arguments.h"
 
 using namespace consim;
 using namespace consim::models;
@@ -59,6 +63,44 @@ BOOST_DATA_TEST_CASE(each_has_its_number_of_parameters, boost::unit_test::data::
   BOOST_TEST(layout_of(model).dimension == c.parameters);
   const std::int64_t targets = 2 * (c.data.text ? c.data.input.back() : 1);
   BOOST_TEST((model.forward(ones(c.data)).sizes() == at::IntArrayRef{targets, c.data.outputs}));
+}
+
+namespace {
+
+// Rounding to bfloat16 changes a number by up to 2⁻⁸ of it. Some twenty layers in a row round a few
+// times each, and their errors add up like random ones: √60 · 2⁻⁸ = 0.03. An error near that of
+// 32 bits would mean that nothing was rounded.
+template <class Function>
+void check_bfloat16(const Function& function) {
+  const at::Tensor exact = function();
+  const LowerPrecision lower(Precision::kBfloat16, at::kCPU);
+  const double error = std::sqrt(mean_square(function() - exact) / mean_square(exact));
+  BOOST_TEST(error < 0.03);
+  BOOST_TEST(error > 1e-4);
+}
+
+const NetworkConfig kSmallNetworks[] = {Lenet{},
+                                        GnLenet{},
+                                        Resnet{.depth = 8, .norm = Norm::kBatch},
+                                        Resnet{.depth = 8, .norm = Norm::kGroup},
+                                        Resnet{.depth = 8, .norm = Norm::kEvonorm},
+                                        Resnet{.depth = 8, .norm = Norm::kNone}};
+
+}  // namespace
+
+BOOST_DATA_TEST_CASE(each_norm_takes_bfloat16,
+                     boost::unit_test::data::xrange(std::size(kSmallNetworks)), i) {
+  const Model model = make_model(kSmallNetworks[i], kCifar, 1);
+  const OwnRandom random(2);
+  const at::Tensor x = at::randn({4, 3, 32, 32});
+  check_bfloat16([&] { return model.forward(x); });
+}
+
+// Users' networks may have this order.
+BOOST_AUTO_TEST_CASE(a_layer_norm_takes_bfloat16_from_a_linear_layer) {
+  const OwnRandom random(3);
+  const at::Tensor x = at::randn({4, 20}), w = at::randn({16, 20}), scale = at::randn({16});
+  check_bfloat16([&] { return at::layer_norm(at::linear(x, w), {16}, scale); });
 }
 
 BOOST_AUTO_TEST_CASE(gpt2_small_has_its_published_number_of_parameters) {
