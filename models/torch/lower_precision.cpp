@@ -47,8 +47,6 @@ void call_in_32_bits(const c10::OperatorHandle& operation, torch::jit::Stack* st
   operation.callBoxed(stack);
 }
 
-// On processors, these norms of LibTorch 1 refuse inputs of 16 bits beside weights of 32. So they
-// compute in 32 bits, as autocast has them do on GPUs.
 torch::Library norms_in_32_bits() {
   torch::Library library(torch::Library::IMPL, "aten", c10::DispatchKey::AutocastCPU, __FILE__,
                          __LINE__);
@@ -59,6 +57,10 @@ torch::Library norms_in_32_bits() {
 }
 
 }  // namespace
+
+void let_norms_take_bfloat16() {
+  [[maybe_unused]] static const torch::Library library = norms_in_32_bits();
+}
 
 void require_precision(Precision precision, at::Device device) {
   const auto refuse = [](const char* what) {
@@ -78,7 +80,6 @@ LowerPrecision::LowerPrecision(Precision precision, at::Device device)
       numbers_(precision == Precision::kFloat16 ? at::kHalf : at::kBFloat16),
       is_lower_(has_16_bits(precision)) {
   if (!is_lower_) return;
-  [[maybe_unused]] static const torch::Library norms = norms_in_32_bits();
   at::autocast::set_autocast_cache_enabled(false);
   set_autocast(type_, numbers_, true);
 }

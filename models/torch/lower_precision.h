@@ -12,6 +12,10 @@
 
 namespace consim::models {
 
+/// On processors, the group and layer norms of LibTorch 1 refuse inputs of 16 bits beside weights
+/// of 32. After this call they compute in 32 bits, as on GPUs. Call it before threads compute.
+void let_norms_take_bfloat16();
+
 /// Throws InputError, for the key "precision", if the device can't.
 void require_precision(Precision precision, at::Device device);
 

@@ -72,6 +72,7 @@ TorchLearner::TorchLearner(const NetworkLearnerConfig& config, Dataset data)
       loss_(loss_of(config_, data_)),
       fingerprint_(fingerprint_of(config_.network, data_, samples_.partition())) {
   use_fast_convolutions();
+  let_norms_take_bfloat16();
   if (!config_.device.empty()) require_precision(config_.precision, at::Device(devices_.front()));
   if (devices_.front() != "cpu") set_up_gpus(config_.precision == Precision::kTf32);
   const Model model = make_model(config_.network, data_.shape(), config_.seed);

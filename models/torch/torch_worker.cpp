@@ -170,8 +170,8 @@ class TorchWorker final : public sim::LearnerWorker {
     return batch.targets.size(0);
   }
 
-  // H v is the gradient of ∇f·v, for which the first backward pass is recorded too. It never has 16
-  // bits: they are too few for eigenvalues, and LibTorch 1 fails at convolutions with them.
+  // H v is the gradient of ∇f·v, for which the first backward pass is recorded too. It has 32 bits:
+  // 16 are too few for eigenvalues, and LibTorch 1 can't differentiate 16-bit convolutions twice.
   std::int64_t hessian_product(std::int64_t part, sim::ConstRow parameters, sim::ConstRow buffers,
                                sim::Row vector) override {
     const BatchTensors batch =

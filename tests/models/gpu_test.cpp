@@ -216,9 +216,9 @@ BOOST_AUTO_TEST_CASE(sixteen_bits_are_nearly_as_good) {
 
 BOOST_AUTO_TEST_CASE(the_hessian_keeps_32_bits) {
   const Dataset data = data_for(kCases[1].network);
-  const auto product = [&](Precision precision) {
+  const auto product = [&](const char* device, Precision precision) {
     NetworkLearnerConfig config{
-        .device = "auto", .nodes = 4, .network = kCases[1].network, .precision = precision};
+        .device = device, .nodes = 4, .network = kCases[1].network, .precision = precision};
     config.gradient_samples = 16;
     const TorchLearner learner(config, data);
     Numbers x(static_cast<std::size_t>(learner.layout().dimension)), v(x.size(), 1),
@@ -227,7 +227,11 @@ BOOST_AUTO_TEST_CASE(the_hessian_keeps_32_bits) {
     learner.make_worker()->hessian_product(0, row(x), row(buffers), row(v));
     return v;
   };
-  BOOST_TEST((product(Precision::kBfloat16) == product(Precision::kFloat32)));
+  BOOST_TEST((product("auto", Precision::kBfloat16) == product("auto", Precision::kFloat32)));
+#ifdef __x86_64__
+  if (__builtin_cpu_supports("avx512bf16"))
+    BOOST_TEST((product("cpu", Precision::kBfloat16) == product("cpu", Precision::kFloat32)));
+#endif
 }
 
 #if TORCH_VERSION_MAJOR >= 2  // processors can't multiply such numbers in older versions

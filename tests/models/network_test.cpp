@@ -1,6 +1,8 @@
 #include "models/network.h"
 
+#include <ATen/ops/group_norm.h>
 #include <ATen/ops/layer_norm.h>
+#include <torch/csrc/autograd/autograd.h>
 
 #include <algorithm>
 #include <boost/test/data/monomorphic.hpp>
@@ -67,40 +69,54 @@ BOOST_DATA_TEST_CASE(each_has_its_number_of_parameters, boost::unit_test::data::
 
 namespace {
 
-// Rounding to bfloat16 changes a number by up to 2⁻⁸ of it. Some twenty layers in a row round a few
-// times each, and their errors add up like random ones: √60 · 2⁻⁸ = 0.03. An error near that of
-// 32 bits would mean that nothing was rounded.
-template <class Function>
-void check_bfloat16(const Function& function) {
-  const at::Tensor exact = function();
-  const LowerPrecision lower(Precision::kBfloat16, at::kCPU);
-  const double error = std::sqrt(mean_square(function() - exact) / mean_square(exact));
+// Rounding to bfloat16 changes a number by up to 2⁻⁸ of it. These networks round up to 60 times in
+// a row, and the errors add up like random ones: √60 · 2⁻⁸ = 0.03. An error near that of 32 bits
+// would mean that nothing was rounded.
+void check_near(const at::Tensor& found, const at::Tensor& exact) {
+  const double error = std::sqrt(mean_square(found - exact) / mean_square(exact));
   BOOST_TEST(error < 0.03);
   BOOST_TEST(error > 1e-4);
 }
 
-const NetworkConfig kSmallNetworks[] = {Lenet{},
-                                        GnLenet{},
-                                        Resnet{.depth = 8, .norm = Norm::kBatch},
-                                        Resnet{.depth = 8, .norm = Norm::kGroup},
-                                        Resnet{.depth = 8, .norm = Norm::kEvonorm},
-                                        Resnet{.depth = 8, .norm = Norm::kNone}};
+template <class Function>
+at::Tensor in_bfloat16(const Function& function) {
+  let_norms_take_bfloat16();
+  const LowerPrecision lower(Precision::kBfloat16, at::kCPU);
+  return function().to(at::kFloat);
+}
+
+const Case kConvolutional[] = {{"LeNet-5", Lenet{}, kCifar, 0},
+                               {"GN-LeNet", GnLenet{}, kCifar, 0},
+                               {"batch norm", Resnet{.depth = 8, .norm = Norm::kBatch}, kCifar, 0},
+                               {"group norm", Resnet{.depth = 8, .norm = Norm::kGroup}, kCifar, 0},
+                               {"EvoNorm", Resnet{.depth = 8, .norm = Norm::kEvonorm}, kCifar, 0},
+                               {"no norm", Resnet{.depth = 8, .norm = Norm::kNone}, kCifar, 0}};
 
 }  // namespace
 
-BOOST_DATA_TEST_CASE(each_norm_takes_bfloat16,
-                     boost::unit_test::data::xrange(std::size(kSmallNetworks)), i) {
-  const Model model = make_model(kSmallNetworks[i], kCifar, 1);
+BOOST_DATA_TEST_CASE(outputs_in_bfloat16_are_near_those_of_32_bits,
+                     boost::unit_test::data::make(kConvolutional), c) {
+  const Model model = make_model(c.network, c.data, 1);
   const OwnRandom random(2);
   const at::Tensor x = at::randn({4, 3, 32, 32});
-  check_bfloat16([&] { return model.forward(x); });
+  check_near(in_bfloat16([&] { return model.forward(x); }), model.forward(x));
 }
 
-// Users' networks may have this order.
-BOOST_AUTO_TEST_CASE(a_layer_norm_takes_bfloat16_from_a_linear_layer) {
+// A linear layer gives the norm 16 bits, as it may in users' networks.
+BOOST_DATA_TEST_CASE(gradients_pass_through_group_and_layer_norms_in_bfloat16,
+                     boost::unit_test::data::make({true, false}), is_group_norm) {
   const OwnRandom random(3);
-  const at::Tensor x = at::randn({4, 20}), w = at::randn({16, 20}), scale = at::randn({16});
-  check_bfloat16([&] { return at::layer_norm(at::linear(x, w), {16}, scale); });
+  const at::AutoGradMode with_gradients(true);
+  const at::Tensor x = at::randn({4, 20}), w = at::randn({16, 20}).requires_grad_(true),
+                   scale = at::randn({16}), slopes = at::randn({4, 16});
+  const auto network = [&] {
+    const at::Tensor y = at::linear(x, w);
+    return is_group_norm ? at::group_norm(y, 2, scale) : at::layer_norm(y, {16}, scale);
+  };
+  const auto gradient = [&](const at::Tensor& y) {
+    return torch::autograd::grad({y}, {w}, {slopes})[0];
+  };
+  check_near(gradient(in_bfloat16(network)), gradient(network()));
 }
 
 BOOST_AUTO_TEST_CASE(gpt2_small_has_its_published_number_of_parameters) {
