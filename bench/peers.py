@@ -7,7 +7,8 @@ consim trains 8 nodes on a ring with two threads. A plain loop trains one networ
 with a thread each. Both have the same network, batches, optimizer and precision; pictures have their channels side by
 side. For small networks there is a third loop, which trains all nodes at once, with batched matrix products.
 
-All that is compared runs in turn, several times; the table has medians and the ratio to the fastest loop.
+All that is compared runs in turn, several times; the table has medians and the ratio to the fastest loop. On processors
+with AVX512_BF16 consim also runs in bfloat16; the ratio ignores that run.
 """
 
 from __future__ import annotations
@@ -100,13 +101,14 @@ SYSTEMS = [
 ]
 
 
-def consim(program: str, system: System) -> float:
+def consim(program: str, system: System, precision: str = "float32") -> float:
     """Samples per second."""
     with tempfile.TemporaryDirectory() as folder:
         scenario = pathlib.Path(folder) / "scenario.toml"
         scenario.write_text(system.scenario(scenario.parent))
         output = scenario.with_suffix(".h5")
         command = [program, "run", str(scenario), "-o", str(output), "--threads", "2", "--json", "--quiet"]
+        command += ["--set", f"workload.precision={precision}"]
         return json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout)["samples_per_second"]
 
 
@@ -184,12 +186,14 @@ def main() -> None:
         }
         if system.nodes > 8:
             programs["all nodes in one loop"] = functools.partial(stacked, system)
+        if "avx512_bf16" in pathlib.Path("/proc/cpuinfo").read_text():
+            programs["consim in bfloat16"] = functools.partial(consim, options.program, system, "bfloat16")
         found: dict[str, list[float]] = {name: [] for name in programs}
         for _ in range(options.rounds):
             for name, program in programs.items():
                 found[name].append(program())
         rates = {name: statistics.median(values) for name, values in found.items()}
-        best = max(rate for name, rate in rates.items() if name != "consim")
+        best = max(rate for name, rate in rates.items() if not name.startswith("consim"))
         print(f"{system.name:20}", *(f"{name} {rate:.0f}," for name, rate in rates.items()),
               f"ratio {rates['consim'] / best:.2f}", flush=True)  # fmt: skip
 
