@@ -1,5 +1,6 @@
 // Trains in fewer bits (models/network_learner.h).
 //
+//   let_norms_take_bfloat16();
 //   require_precision(Precision::kBfloat16, device);
 //   const LowerPrecision lower(Precision::kBfloat16, device);
 //   y = network->forward(x);

@@ -225,6 +225,7 @@ BOOST_AUTO_TEST_CASE(the_hessian_keeps_32_bits) {
         buffers(static_cast<std::size_t>(learner.layout().buffers));
     learner.initial_point(0, row(x), row(buffers));
     learner.make_worker()->hessian_product(0, row(x), row(buffers), row(v));
+    BOOST_TEST((v != Numbers(v.size(), v.front())));  // unwritten rows or zeros would be equal too
     return v;
   };
   BOOST_TEST((product("auto", Precision::kBfloat16) == product("auto", Precision::kFloat32)));

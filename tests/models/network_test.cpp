@@ -70,8 +70,8 @@ BOOST_DATA_TEST_CASE(each_has_its_number_of_parameters, boost::unit_test::data::
 namespace {
 
 // Rounding to bfloat16 changes a number by up to 2⁻⁸ of it. These networks round up to 60 times in
-// a row, and the errors add up like random ones: √60 · 2⁻⁸ = 0.03. An error near that of 32 bits
-// would mean that nothing was rounded.
+// a row, and the errors add up like random ones: √60 · 2⁻⁸ = 0.03. One rounding alone gives about
+// 1e-3, and 32 bits give about 1e-6. So an error below 1e-4 means that nothing had 16 bits.
 void check_near(const at::Tensor& found, const at::Tensor& exact) {
   const double error = std::sqrt(mean_square(found - exact) / mean_square(exact));
   BOOST_TEST(error < 0.03);
