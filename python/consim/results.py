@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 import h5py
 import numpy
 
-from consim import _engine
+from consim import _engine, state_dicts
 
 TABLES = tuple(_engine.columns)
 PATIENCE = 2.0  # seconds; a write takes a millisecond, but a busy computer may interrupt it
@@ -42,7 +42,7 @@ class Result:
         """`folder`: of a result that nobody has named, removed with this object. `model`: that was trained."""
         self.path = pathlib.Path(path)
         self.summary = summary or {}
-        self._names, self._rest = _layout(model) if model is not None else ({}, {})
+        self._template = None if model is None else state_dicts.Template(model)
         if folder is not None:
             weakref.finalize(self, shutil.rmtree, folder, ignore_errors=True)
 
@@ -122,20 +122,23 @@ class Result:
         return self.table("evaluations")
 
     def state_dict(self) -> dict[str, Any]:
-        """The mean of the nodes' models, for load_state_dict. Of a file that consim.open_result has opened, only what
-        was trained: load it with strict=False where a module has more."""
-        import torch
+        """The average of the nodes' models, for load_state_dict.
 
-        step, numbers = self._read(_model)
+        A file opened with consim.open_result holds only what training changes. Load it with strict=False if the model
+        also has frozen parameters."""
+        return state_dicts.of_model(self._stored_arrays(), self._template)
+
+    def loss_state_dict(self) -> dict[str, Any]:
+        """The averaged parameters and buffers that training changed in a loss module, such as an ArcFace head."""
+        return state_dicts.of_loss(self._stored_arrays())
+
+    def _stored_arrays(self) -> dict[str, Any]:
+        step, arrays = self._read(_model)
         if step is None:
             raise ValueError(f'{self.path} has no model; set output.models = "averaged"')
         if not step:
             raise ValueError(f"{self.path} has no model yet: the run stores it when it ends")
-        trained = {name: torch.from_numpy(values) for name, values in numbers.items()}
-        if not self._names:
-            return trained
-        rest = {name: tensor.clone() for name, tensor in self._rest.items()}
-        return {name: trained[own] if own in trained else rest[name] for name, own in self._names.items()}
+        return arrays
 
     def plot(self, y: str | None = None, x: str = "simulated_time", ax: Any = None, **style: Any) -> Any:
         """Draws a column of `evaluations` or `steps`, by default the test accuracy. Returns the Axes of matplotlib."""
@@ -193,13 +196,3 @@ def _model(file: h5py.File) -> tuple[int | None, dict[str, Any]]:
     model = file["model"]
     names = [name for name in model if not h5py.h5ds.is_scale(model[name].id)]
     return int(model.attrs["step"]), {name: numpy.asarray(model[name][()]) for name in names}
-
-
-def _layout(model: Any) -> tuple[dict[str, str], dict[str, Any]]:
-    """The entries of a module's state_dict: under which name each was trained, and those that weren't."""
-    names = {id(tensor): name for name, tensor in [*model.named_parameters(), *model.named_buffers()]}
-    state = model.state_dict(keep_vars=True)
-    return (
-        {name: names.get(id(tensor), name) for name, tensor in state.items()},
-        {name: tensor.detach().clone() for name, tensor in state.items() if not tensor.requires_grad},
-    )

@@ -12,9 +12,9 @@
 
 #include "base/numerics_version.h"
 #include "base/random.h"
-#include "models/operator_work.h"
 #include "models/partition.h"
 #include "python/engine/callback.h"
+#include "python/engine/counted_work.h"
 
 namespace consim::python {
 namespace {
@@ -45,18 +45,6 @@ sim::ModelInputs inputs_of(nb::handle inputs) {
           .text = nb::cast<bool>(inputs.attr("text")),
           .mean = nb::cast<std::vector<double>>(inputs.attr("mean")),
           .deviation = nb::cast<std::vector<double>>(inputs.attr("deviation"))};
-}
-
-models::TensorShape shape_of(nb::handle tensor) {
-  return {.sizes = nb::cast<std::vector<std::int64_t>>(tensor[0]),
-          .elements = nb::cast<std::int64_t>(tensor[1]),
-          .bytes = nb::cast<std::int64_t>(tensor[2])};
-}
-
-std::vector<models::TensorShape> shapes_of(nb::handle tensors) {
-  std::vector<models::TensorShape> shapes;
-  for (nb::handle tensor : tensors) shapes.push_back(shape_of(tensor));
-  return shapes;
 }
 
 std::uintptr_t address(sim::ConstRow row) { return reinterpret_cast<std::uintptr_t>(row.data()); }
@@ -215,19 +203,8 @@ sim::StepWork PythonLearner::work() const {
   std::vector<std::int64_t> samples(static_cast<std::size_t>(config_.batch_size));
   samples_->batch({0, 0}, samples);
   const nb::gil_scoped_acquire lock;
-  sim::StepWork work{.operators = {}, .samples = config_.batch_size};
-  for (nb::handle call : task_.attr("count_work")(samples)) {
-    const models::OperatorCall one{
-        .name = nb::cast<std::string>(call.attr("name")),
-        .inputs = shapes_of(call.attr("inputs")),
-        .outputs = shapes_of(call.attr("outputs")),
-        .output_mask = nb::cast<std::array<bool, 3>>(call.attr("output_mask")),
-        .training = nb::cast<bool>(call.attr("training")),
-        .scaled = nb::cast<bool>(call.attr("scaled"))};
-    work.operators.push_back(models::operator_work(one));
-    work.operators.back().layer = nb::cast<std::string>(call.attr("layer"));
-  }
-  return work;
+  return {.operators = counted_work(task_.attr("count_work")(samples)),
+          .samples = config_.batch_size};
 }
 
 std::unique_ptr<sim::LearnerWorker> PythonLearner::make_worker() const {

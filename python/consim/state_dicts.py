@@ -1,0 +1,58 @@
+"""Turns the arrays that a result file stores into state dicts for PyTorch.
+
+The file has an array for each trained parameter and for each piece of state that nodes keep (node_state.py). Names are
+those of `named_parameters()` and `named_buffers()`, with the markers below for everything else."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+LOSS = "(loss)"  # the first component of names that belong to the loss module
+ATTRIBUTE = "@"  # precedes the name of a plain attribute, which no state dict has
+
+
+class Template:
+    """The keys of a model's state dict, and the values that the result file doesn't store."""
+
+    def __init__(self, model: Any) -> None:
+        names = {id(tensor): name for name, tensor in [*model.named_parameters(), *model.named_buffers()]}
+        state = model.state_dict(keep_vars=True)
+        self.stored_as = {key: names.get(id(value), key) for key, value in state.items()}  # tied weights: once
+        self.dtypes = {key: getattr(value, "dtype", None) for key, value in state.items()}
+        self.constants = {key: _copy(value) for key, value in state.items() if not _is_trained(value)}
+
+
+def of_model(arrays: Mapping[str, Any], template: Template | None) -> dict[str, Any]:
+    """The model's state dict. Without a template it has only the stored entries."""
+    stored = _tensors({name: array for name, array in arrays.items() if not name.startswith(LOSS)})
+    if template is None:
+        return stored
+    return {
+        key: _as_type(stored[name], template.dtypes[key]) if name in stored else _copy(template.constants[key])
+        for key, name in template.stored_as.items()
+    }
+
+
+def of_loss(arrays: Mapping[str, Any]) -> dict[str, Any]:
+    """The stored entries of the loss module's state dict."""
+    return _tensors({name[len(LOSS) + 1 :]: array for name, array in arrays.items() if name.startswith(LOSS)})
+
+
+def _tensors(arrays: Mapping[str, Any]) -> dict[str, Any]:
+    import torch
+
+    return {name: torch.from_numpy(array) for name, array in arrays.items() if ATTRIBUTE not in name}
+
+
+def _as_type(tensor: Any, dtype: Any) -> Any:
+    return (tensor if dtype.is_floating_point else tensor.round()).to(dtype)
+
+
+def _is_trained(value: Any) -> bool:
+    return bool(getattr(value, "requires_grad", False))
+
+
+def _copy(value: Any) -> Any:
+    """A state dict may also hold the objects of `get_extra_state()`."""
+    return value.detach().clone() if hasattr(value, "detach") else value
