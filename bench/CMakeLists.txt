@@ -14,8 +14,7 @@ function(consim_add_bench name)
 endfunction()
 
 consim_add_bench(event_engine SOURCES event_engine.cpp LINK consim::algorithms)
-find_library(SIMGRID_LIBRARY simgrid)
-if(SIMGRID_LIBRARY)
+if(consim_has_simgrid)
   consim_add_bench(networks SOURCES networks.cpp ../tests/support/mixing_builders.cpp LINK consim::algorithms "${SIMGRID_LIBRARY}")
 endif()
 

@@ -8,8 +8,7 @@ consim_add_test(cluster
   LINK consim::cluster consim_flow_case rapidcheck)
 consim_optimise_less(test_cluster) # its oracles compute for some time
 
-find_library(SIMGRID_LIBRARY simgrid)
-if(SIMGRID_LIBRARY)
+if(consim_has_simgrid)
   consim_add_test(simgrid SOURCES simgrid.cpp LINK consim::cluster consim_flow_case "${SIMGRID_LIBRARY}")
 else()
   add_test(NAME simgrid COMMAND "${CMAKE_COMMAND}" -E echo "skipped: needs libsimgrid-dev")
