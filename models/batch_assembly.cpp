@@ -152,15 +152,21 @@ TextBatch BatchAssembler::texts(std::span<const std::int64_t> indices) const {
 
 void BatchAssembler::augment(const Augmentation& augmentation, std::uint64_t seed,
                              sim::BatchPlace place, std::span<float> pixels) const {
+  ImageBatch images{pixels, DataShape{samples_.shape}.picture(), {}};
+  for (const Scale scale : scales_) images.black.push_back(scale.offset);
+  models::augment(augmentation, seed, place, images);
+}
+
+void augment(const Augmentation& augmentation, std::uint64_t seed, sim::BatchPlace place,
+             const ImageBatch& images) {
   base::RandomStream random(
       seed, base::Purpose::kAugmentation,
       {static_cast<std::uint64_t>(place.node), static_cast<std::uint64_t>(place.step)});
-  const ImageShape shape = DataShape{samples_.shape}.picture();
-  Cutter cutter(shape.height, shape.width);
-  for (std::size_t at = 0; at < pixels.size();) {
+  Cutter cutter(images.shape.height, images.shape.width);
+  for (std::size_t at = 0; at < images.pixels.size();) {
     const Window window = draw_window(random, augmentation);
-    for (const Scale scale : scales_) {
-      cutter.cut(window, scale.offset, pixels.subspan(at, cutter.plane()));
+    for (const float black : images.black) {
+      cutter.cut(window, black, images.pixels.subspan(at, cutter.plane()));
       at += cutter.plane();
     }
   }

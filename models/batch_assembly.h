@@ -24,6 +24,17 @@ struct Augmentation {
   bool mirror = true;  ///< horizontal flips
 };
 
+/// Images of N × C × H × W numbers.
+struct ImageBatch {
+  std::span<float> pixels;
+  ImageShape shape;
+  std::vector<float> black;  ///< the padding value of each channel
+};
+
+/// Crops and mirrors the images of a training step in place.
+void augment(const Augmentation& augmentation, std::uint64_t seed, sim::BatchPlace place,
+             const ImageBatch& images);
+
 /// A mini-batch of text.
 struct TextBatch {
   std::int64_t length = 0;            ///< T

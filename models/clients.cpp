@@ -42,6 +42,7 @@ class ClientWorker final : public sim::LearnerWorker {
                            Row gradient) override {
     return worker_->loss_and_gradient(of_client(place), parameters, buffers, gradient);
   }
+  sim::StepEffects effects() override { return worker_->effects(); }
   void half_gradient(BatchPlace place, ConstRow parameters, Row buffers, Row gradient) override {
     worker_->half_gradient(of_client(place), parameters, buffers, gradient);
   }
@@ -51,6 +52,10 @@ class ClientWorker final : public sim::LearnerWorker {
   sim::Score evaluate(sim::Split split, std::int64_t part, ConstRow parameters,
                       ConstRow buffers) override {
     return worker_->evaluate(split, part, parameters, buffers);
+  }
+  sim::WeightedScore evaluate_weighted(sim::Split split, std::int64_t part, ConstRow parameters,
+                                       ConstRow buffers) override {
+    return worker_->evaluate_weighted(split, part, parameters, buffers);
   }
   std::int64_t sample_gradient(std::int64_t part, ConstRow parameters, ConstRow buffers,
                                Row gradient) override {

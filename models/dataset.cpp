@@ -54,8 +54,7 @@ NextTokens marked_of(NextTokens& targets, const std::vector<bool>& /*marked*/) {
 
 }  // namespace
 
-void hold_out(Dataset& data, std::int64_t samples) {
-  const std::int64_t all = data.train.size();
+std::vector<bool> held_out(std::int64_t all, std::int64_t samples) {
   if (samples >= all)
     throw base::InputError({.key = "validation_samples",
                             .what = fmt::format("{} of {} training samples", samples, all),
@@ -63,6 +62,11 @@ void hold_out(Dataset& data, std::int64_t samples) {
   const KeyedPermutation order(static_cast<std::uint64_t>(all), {0, base::Purpose::kValidation});
   std::vector<bool> marked(static_cast<std::size_t>(all));
   for (std::int64_t i = 0; i < samples; ++i) marked[order(static_cast<std::uint64_t>(i))] = true;
+  return marked;
+}
+
+void hold_out(Dataset& data, std::int64_t samples) {
+  const std::vector<bool> marked = held_out(data.train.size(), samples);
   const auto take_marked = [&]<class Either>(Either& from) {
     return std::visit([&](auto& values) -> Either { return marked_of(values, marked); }, from);
   };

@@ -57,6 +57,9 @@ Dataset load(const DatasetConfig& config, std::uint64_t seed = 1);
 /// samples are left.
 void hold_out(Dataset& data, std::int64_t samples);
 
+/// Which of `all` training samples hold_out takes. Throws as it does.
+std::vector<bool> held_out(std::int64_t all, std::int64_t samples);
+
 /// How many training samples are used; nothing where only the files tell.
 std::optional<std::int64_t> known_train_samples(const DatasetConfig& config);
 

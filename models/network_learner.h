@@ -101,11 +101,12 @@ struct NetworkLearnerConfig {
   std::vector<sim::NodeId> flipped_labels = {};  ///< nodes that train on class C − 1 − c for c
   std::int64_t train_samples_evaluated = 10000;  ///< at most; 0: the training split isn't evaluated
   std::int64_t test_samples_evaluated = std::numeric_limits<std::int64_t>::max();  ///< at most
-  std::int64_t local_samples = 1000;   ///< at most; 0: no node's own model is evaluated
-  std::int64_t gradient_samples = 0;   ///< at most; 0: no gradient of the averaged model
-  std::int64_t translations = 0;       ///< test sentences for BLEU, at most
-  std::int64_t evaluation_part = 500;  ///< at most
-  bool recompute_statistics = false;   ///< batch norm's, for evaluations of the averaged model
+  std::int64_t local_samples = 1000;      ///< at most; 0: no node's own model is evaluated
+  std::int64_t gradient_samples = 0;      ///< at most; 0: no gradient of the averaged model
+  std::int64_t translations = 0;          ///< test sentences for BLEU, at most
+  std::int64_t evaluation_part = 500;     ///< at most
+  bool recompute_statistics = false;      ///< batch norm's, for evaluations of the averaged model
+  bool is_evaluation_part_given = false;  ///< by the user: it then holds for text too
 };
 
 /// The partition that the configuration asks for, of so many training samples.

@@ -27,7 +27,9 @@ SamplePlan::SamplePlan(const NetworkLearnerConfig& config, const Deck& deck, con
       partition_(make_partition(config, deck)),
       test_samples_(std::min(sizes.test, config.test_samples_evaluated)),
       local_samples_(std::min(sizes.test, config.local_samples)),
-      evaluation_part_(std::min(config.evaluation_part, sizes.part)),
+      evaluation_part_(config.is_evaluation_part_given
+                           ? config.evaluation_part
+                           : std::min(config.evaluation_part, sizes.part)),
       gradient_part_(std::min(kGradientPart, sizes.part)),
       evaluated_train_(evaluated_train_samples(deck.samples, config.train_samples_evaluated)),
       gradient_train_(evaluated_train_samples(deck.samples, config.gradient_samples)) {}

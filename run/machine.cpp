@@ -156,6 +156,8 @@ models::NetworkLearnerConfig network_learner_config(const Scenario& scenario,
     config.test_samples_evaluated = kTextsEvaluated;
   if (const auto given = scenario.run.test_samples_evaluated)
     config.test_samples_evaluated = *given;
+  config.evaluation_part = scenario.run.evaluation_batch_size.value_or(config.evaluation_part);
+  config.is_evaluation_part_given = scenario.run.evaluation_batch_size.has_value();
   config.local_samples = scenario.run.local_samples;
   config.gradient_samples = scenario.run.gradient_samples;
   config.translations = scenario.run.translations;

@@ -202,6 +202,8 @@ struct RunConfig {
   /// The number of the phase that the run ends with; all that counts in epochs or fractions of the
   /// run goes by the whole of it.
   std::optional<std::int64_t> end_after_phase;
+  /// Not given: it follows from the model and the training batch (run/machine.cpp).
+  std::optional<std::int64_t> evaluation_batch_size = {};
   bool operator==(const RunConfig&) const = default;
 };
 

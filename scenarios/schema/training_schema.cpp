@@ -87,6 +87,11 @@ Fields<RunConfig> evaluation_keys() {
                     fmt::format("all of them; {} with `dataset = \"text\"`", kTextsEvaluated)),
            {.name = "test_samples_evaluated",
             .doc = "largest number of test samples in an evaluation; the first ones"})
+      .add(&RunConfig::evaluation_batch_size,
+           optional(
+               whole<std::int64_t>(1, 100'000'000),
+               "four training batches, at most 500; built-in models: 500, or one batch of text"),
+           {.name = "evaluation_batch_size", .doc = "samples in a forward pass of an evaluation"})
       .add(
           &RunConfig::batch_norm_statistics,
           choice<BatchNormStatistics>({{"average", BatchNormStatistics::kAverage},

@@ -105,9 +105,9 @@ void add_row(Scalar scalar, const std::vector<std::byte>& row, std::vector<doubl
   });
 }
 
-Score total(const std::vector<Score>& scores) {
-  Score sum;
-  for (const Score& score : scores) sum += score;
+template <class Part>
+Part total(const std::vector<Part>& scores, Part sum = {}) {
+  for (const Part& score : scores) sum += score;
   return sum;
 }
 
@@ -216,18 +216,19 @@ std::optional<Evaluation> evaluate(TensorWork& work, TensorWork::Lock& lock,
   if (recomputed) state.buffers = narrow(work.store.scalar, *recomputed);
   score_splits(work, lock, state);
   if (work.is_stopped()) return std::nullopt;
-  const Score train = total(state.train);
-  const Score test = total(state.test);
+  const WeightedScore train = total(state.train, {.log_loss = 0});
+  const WeightedScore test = total(state.test, {.log_loss = 0});
   Evaluation result;
   result.train_loss = train.mean_loss();
-  result.train_accuracy = train.accuracy();
+  result.train_accuracy = train.score.accuracy();
   result.test_loss = test.mean_loss();
-  result.test_accuracy = test.accuracy();
+  result.test_accuracy = test.score.accuracy();
   result.generalization_gap = result.train_accuracy - result.test_accuracy;
-  result.test_top5_accuracy = test.top5_accuracy();
-  result.test_bleu = bleu(test.translations);
+  result.test_top5_accuracy = test.score.top5_accuracy();
+  result.test_bleu = bleu(test.score.translations);
   add_local_models(model, result);
-  if (work.learner.predicts_text()) result.test_perplexity = std::exp(result.test_loss);
+  const double log_loss = test.log_loss / static_cast<double>(test.score.samples);
+  result.test_perplexity = std::exp(work.learner.predicts_text() ? result.test_loss : log_loss);
   if (work.learner.gradient_parts() > 0) {
     result.mean_model_gradient_norm = length_of(mean_over_sample(work, lock, state));
     if (model.measure_sharpness) add_sharpness(work, lock, state, result);
@@ -239,7 +240,7 @@ std::optional<Evaluation> evaluate(TensorWork& work, TensorWork::Lock& lock,
 
 void Evaluate::run(Store& store, Workplace& workplace) const {
   if (workplace.is_stopped()) return;
-  evaluation->scores(split)[static_cast<std::size_t>(part)] = workplace.worker->evaluate(
+  evaluation->scores(split)[static_cast<std::size_t>(part)] = workplace.worker->evaluate_weighted(
       split, part, store.row_in(evaluation->parameters), store.buffers_in(evaluation->buffers));
 }
 

@@ -17,6 +17,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <limits>
 #include <memory>
 #include <span>
 #include <string>
@@ -118,6 +119,15 @@ struct ParameterLayout {
   std::int64_t buffers = 0;    ///< untrained numbers a node (batch-norm statistics)
   std::vector<ParameterBlock> blocks;
   std::vector<ParameterBlock> buffer_blocks = {};  ///< likewise of the row of buffers
+  bool has_effects = false;  ///< workers report StepEffects, which requires Scalar::kFloat
+};
+
+/// What a training step did besides computing the gradient. The optimizer's next update takes it
+/// into account, as torch.optim does (sim/learning/node_effects.h).
+struct StepEffects {
+  std::vector<std::int32_t> idle = {};  ///< blocks that got no gradient, in ascending order
+  /// What the forward pass added to the parameters, as a max-norm layer does: d numbers, or none.
+  std::vector<float> change = {};
 };
 
 /// What a network takes and returns, for those who use it after the run.
@@ -156,6 +166,22 @@ struct Score {
   }
 };
 
+/// The score of the averaged model, whose loss need not be a plain mean over the scored targets.
+struct WeightedScore {
+  Score score = {};
+  double weight = 0;  ///< score.loss / weight is the mean loss; with class weights, their sum
+  /// The sum of −log p(target) over a language model's tokens, without smoothing or penalties.
+  double log_loss = std::numeric_limits<double>::quiet_NaN();
+
+  double mean_loss() const { return score.loss / weight; }
+  WeightedScore& operator+=(const WeightedScore& other) {
+    score += other.score;
+    weight += other.weight;
+    log_loss += other.log_loss;
+    return *this;
+  }
+};
+
 /// Which training samples each node has, where that is fixed for the run.
 struct SamplesOfNodes {
   std::vector<std::int32_t> node = {};    ///< of each sample; −1: none. Empty: it isn't fixed
@@ -184,8 +210,10 @@ class LearnerWorker {
   /// The parameters aren't changed; weight decay is the optimizer's.
   virtual double loss_and_gradient(BatchPlace place, ConstRow parameters, Row buffers,
                                    Row gradient) = 0;
-  /// The same of the mean loss of the first half of the mini-batch's samples; what is shared by the
-  /// samples, such as batch-norm statistics, is that of the whole mini-batch. Only for learners
+  /// The effects of the last call of loss_and_gradient. Only for layouts with `has_effects`.
+  virtual StepEffects effects() { return {}; }
+  /// Writes the gradient of the mean loss of the first half of the mini-batch; what is shared by
+  /// the samples, such as batch-norm statistics, is that of the whole mini-batch. Only for learners
   /// with Learner::half_batch_share() > 0.
   virtual void half_gradient(BatchPlace place, ConstRow parameters, Row buffers, Row gradient) {
     CONSIM_ASSERT(false, place.node, parameters.size(), buffers.size(), gradient.size());
@@ -198,6 +226,12 @@ class LearnerWorker {
   }
   /// Loss and correct answers over part `part` of `evaluation_parts(split)`, in evaluation mode.
   virtual Score evaluate(Split split, std::int64_t part, ConstRow parameters, ConstRow buffers) = 0;
+  /// As evaluate(). By default each sample has the weight 1.
+  virtual WeightedScore evaluate_weighted(Split split, std::int64_t part, ConstRow parameters,
+                                          ConstRow buffers) {
+    const Score score = evaluate(split, part, parameters, buffers);
+    return {.score = score, .weight = static_cast<double>(score.samples)};
+  }
   /// Writes the gradient of the *summed* loss over part `part` of the gradient sample, in
   /// evaluation mode and of samples as they are (no augmentation, no weight decay), and returns how
   /// many samples the part has. Requires part < Learner::gradient_parts().

@@ -151,13 +151,13 @@ struct EvaluationState {
   std::vector<std::byte> parameters;
   std::vector<std::byte> buffers;
   std::vector<std::vector<std::byte>> statistics = {};  ///< of each part, if there are any
-  std::vector<Score> train = {};
-  std::vector<Score> test = {};
+  std::vector<WeightedScore> train = {};
+  std::vector<WeightedScore> test = {};
   std::vector<std::vector<std::byte>> gradients = {};  ///< of some parts of the gradient sample
   std::vector<std::byte> direction = {};  ///< there: products with the Hessian, not gradients
   std::vector<std::int64_t> gradient_samples = {};  ///< in these parts
 
-  std::vector<Score>& scores(Split split) { return split == Split::kTrain ? train : test; }
+  std::vector<WeightedScore>& scores(Split split) { return split == Split::kTrain ? train : test; }
 };
 
 /// A Gram matrix under way: its parts, each of its own columns and with n² + 1 numbers of its own,

@@ -13,6 +13,7 @@
 
 #include "sim/learning/column_kernels.h"
 #include "sim/learning/learner.h"
+#include "sim/learning/node_effects.h"
 #include "sim/learning/tensor_task.h"
 #include "sim/learning/versions.h"
 
@@ -46,6 +47,7 @@ class Store {
         nodes(learner.nodes()),
         pool(static_cast<std::size_t>(dimension) * size_of(scalar)),
         all_buffers(static_cast<std::size_t>(nodes) * bytes_of_buffers()),
+        effects(learner.layout().has_effects ? static_cast<std::size_t>(nodes) : 0),
         buffer_tasks_(static_cast<std::size_t>(nodes)) {}
 
   Row row(RowId id) { return {scalar, pool.data(id), dimension}; }
@@ -92,6 +94,7 @@ class Store {
   const int nodes;
   RowPool pool;
   std::vector<std::byte> all_buffers;
+  std::vector<NodeEffects> effects;  ///< by node, or none; tasks use them in turn, like buffers
   std::vector<DecayRange> decay = {{{0, dimension}, true}};
   double clip_norm = 0;  ///< > 0: the gradients that are used have at most this norm
 

@@ -233,8 +233,12 @@ void Swarm::apply(NodeId id, Variable direction) {
     store.pool.use(v);
     after_.push_back(store.writer(v));
     const StepAlong step{update, v};
-    ref = updates_matrices(*update.optimizer) ? work_.submit(StepAlongMatrices{step}, after_)
-                                              : work_.submit(step, after_);
+    const bool has_effects = !store.effects.empty();
+    if (has_effects) after_.push_back(store.buffer_tasks(id).writer);
+    ref = has_effects || updates_matrices(*update.optimizer)
+              ? work_.submit(StepAlongMatrices{step, id, direction == kGradient}, after_)
+              : work_.submit(step, after_);
+    if (has_effects) store.buffer_tasks(id).writer = ref;
   }
   store.writer(update.out) = ref;
   for (const RowId state : update.next_state)
@@ -557,6 +561,7 @@ void Swarm::persist(Archive& archive) {
   archive(work_.store.pool, versions_);
   archive.in_place(nodes_, work_.store.all_buffers);
   archive(measures_);
+  for (NodeEffects& effects : work_.store.effects) archive.since(9, effects);
 }
 
 void Swarm::save(base::Saver& saver) {
@@ -575,6 +580,8 @@ void Swarm::load(base::Loader& loader) {
   for (const std::vector<RowId>& rows : {versions_.rows_in_use(), measures_.rows_in_use()})
     for (const RowId row : rows)
       base::require_loaded(work_.store.pool.has(row), "a row that isn't there");
+  for (const NodeEffects& effects : work_.store.effects)
+    effects.require_fit(work_.learner.layout());
   work_.store.forget_tasks();
 }
 

@@ -98,9 +98,12 @@ struct StepAlong {
   void finish(RowPool& pool) const;
 };
 
-/// The same by an optimizer that has to see whole matrices.
+/// The same step on a whole row: for an optimizer that has to see whole matrices, and for a learner
+/// with effects (node_effects.h).
 struct StepAlongMatrices {
   StepAlong step;
+  NodeId node = 0;
+  bool is_gradient = false;  ///< the direction is the node's own gradient
   void run(Store& store, Workplace& workplace) const;
   void finish(RowPool& pool) const { step.finish(pool); }
 };

@@ -3,6 +3,7 @@
 #include <array>
 #include <cmath>
 
+#include "base/errors.h"
 #include "sim/learning/compression.h"
 #include "sim/learning/gram.h"
 #include "sim/learning/measurement.h"
@@ -48,6 +49,7 @@ void for_each_part(const Store& store, ColumnRange columns, const Use& use) {
   }
 }
 
+// Requires whole blocks if the optimizer updates matrices.
 template <class T>
 void take_step(const OptimizerStep& step, Store& store, ColumnRange columns,
                const Direction<T>& along) {
@@ -66,14 +68,90 @@ void take_step(const OptimizerStep& step, Store& store, ColumnRange columns,
                decays ? decaying : without_decay(decaying));
   };
   if (!updates_matrices(decaying)) return for_each_part(store, columns, update_part);
-  CONSIM_ASSERT(columns.size() == static_cast<std::size_t>(store.dimension), columns.begin);
   for (const ParameterBlock& block : store.blocks) {
+    if (block.offset < columns.begin || block.offset >= columns.end) continue;
+    CONSIM_ASSERT(block.offset + block.size <= columns.end, block.offset, columns.end);
     height = block.shape.size() > 1 ? block.shape.front() : 0;
     for_each_part(store, {block.offset, block.offset + block.size},
                   [&](bool decays, ColumnRange part, std::size_t) {
-                    update_part(decays, part, static_cast<std::size_t>(part.begin));
+                    update_part(decays, part, static_cast<std::size_t>(part.begin - columns.begin));
                   });
   }
+}
+
+// Null if the node's steps had none.
+NodeEffects* effects_of(Store& store, NodeId node) {
+  if (store.effects.empty()) return nullptr;
+  NodeEffects& effects = store.effects[static_cast<std::size_t>(node)];
+  return effects.any() ? &effects : nullptr;
+}
+
+// values + change, where `change` may be empty.
+template <class T>
+void add_change(std::span<T> out, std::span<const T> values, const std::vector<float>& change) {
+  for (std::size_t i = 0; i < out.size(); ++i)
+    out[i] = change.empty() ? values[i] : values[i] + static_cast<T>(change[i]);
+}
+
+struct EffectsOfStep {
+  NodeEffects* effects;
+  bool skips_idle;  ///< else idle blocks only go without weight decay
+};
+
+// The step on a whole row, by the formulas of node_effects.h.
+template <class T>
+void take_whole_step(OptimizerStep step, Store& store, Direction<T> along, EffectsOfStep with) {
+  if (with.effects == nullptr) return take_step<T>(step, store, {0, store.dimension}, along);
+  NodeEffects& effects = *with.effects;
+  const std::vector<float> change = std::exchange(effects.last.change, {});
+  std::vector<T> changed_point(change.size());
+  add_change<T>(changed_point, along.point, change);
+  if (!change.empty()) along.point = changed_point;
+  add_change<T>(store.row(step.out).as<T>(), store.row(step.x).as<T>(), change);
+  step.x = step.out;
+  if (with.skips_idle && !effects.last.idle.empty()) effects.skipped.resize(store.blocks.size());
+  const Optimizer undecayed = without_decay(*step.optimizer);
+  for (std::size_t b = 0; b < store.blocks.size(); ++b) {
+    const ColumnRange columns{store.blocks[b].offset,
+                              store.blocks[b].offset + store.blocks[b].size};
+    if (with.skips_idle && effects.is_idle(b)) {
+      ++effects.skipped[b];
+      for (std::size_t k = 0; k < kMostStates; ++k) state_of_step<T>(step, k, store, columns);
+      continue;
+    }
+    OptimizerStep own = step;
+    if (effects.is_idle(b)) own.optimizer = &undecayed;
+    if (!effects.skipped.empty()) own.size.count -= effects.skipped[b];
+    const auto at = static_cast<std::size_t>(columns.begin);
+    take_step<T>(
+        own, store, columns,
+        {along.point.subspan(at, columns.size()), along.values.subspan(at, columns.size())});
+  }
+}
+
+// The gradient with weight decay is that of the changed parameters, and stays 0 in idle blocks.
+template <class T>
+void correct_decay(const TakeGradient& task, Store& store, const NodeEffects& effects) {
+  const std::span<T> g = store.row(task.out).as<T>();
+  const std::vector<float>& change = effects.last.change;
+  for (const DecayRange& range : store.decay)
+    if (range.decays && !change.empty())
+      for (auto i = static_cast<std::size_t>(range.columns.begin);
+           i < static_cast<std::size_t>(range.columns.end); ++i)
+        g[i] += static_cast<T>(task.weight_decay) * static_cast<T>(change[i]);
+  for (std::size_t b = 0; b < store.blocks.size(); ++b)
+    if (effects.is_idle(b))
+      std::fill_n(g.begin() + store.blocks[b].offset, store.blocks[b].size, T{0});
+}
+
+void keep_effects(NodeEffects& effects, StepEffects last) {
+  if (!effects.last.change.empty())
+    throw base::InputError(
+        {.key = "model",
+         .what = "its forward pass changes trained parameters, but the algorithm takes a step "
+                 "without the optimizer's update, which would keep that change",
+         .allowed = "express the constraint with torch.nn.utils.parametrize instead"});
+  effects.last = std::move(last);
 }
 
 void finish_update(const OptimizerStep& step, RowPool& pool) {
@@ -110,6 +188,7 @@ void take_gradient(const NodeGradient& task, Store& store, Workplace& workplace,
   const auto place = static_cast<std::size_t>(task.node);
   task.moments->loss[place] += workplace.worker->loss_and_gradient(
       {task.node, task.batch}, store.row(task.point), store.buffers(task.node), out);
+  if (!store.effects.empty()) keep_effects(store.effects[place], workplace.worker->effects());
   if (!task.moments->gradient_square.empty())
     task.moments->gradient_square[place] += measured_square(ConstRow(out).as<T>());
   if (task.copy != kNoRow && store.row(task.copy).data() != out.data())
@@ -167,7 +246,8 @@ void LocalStep::run(Store& store, Workplace& workplace) const {
     take_gradient<T>(gradient, store, workplace, g);
     clip<T>(g, store.clip_norm);
     const ConstRow point = store.row(gradient.point);
-    take_step<T>(update, store, {0, store.dimension}, {point.as<T>(), ConstRow(g).as<T>()});
+    take_whole_step<T>(update, store, {point.as<T>(), ConstRow(g).as<T>()},
+                       {effects_of(store, gradient.node), /*skips_idle=*/true});
     if (gradient.probes)
       probe<T>(gradient, store, workplace, {store.row(gradient.copy), store.row(update.out)});
   });
@@ -197,6 +277,8 @@ void TakeGradient::run(Store& store, Workplace& workplace) const {
                       else
                         combine<T>(to, std::array{plain});
                     });
+    if (const NodeEffects* effects = effects_of(store, gradient.node); effects && weight_decay != 0)
+      correct_decay<T>(*this, store, *effects);
     if (!gradient.probes) return;
     const ConstRow plain = store.row(gradient.copy);
     const Row other = scratch(workplace.other_point, store);
@@ -292,7 +374,11 @@ void StepAlong::run(Store& store, ColumnRange columns) const {
 }
 
 void StepAlongMatrices::run(Store& store, Workplace&) const {
-  step.run(store, {0, store.dimension});
+  with_type(store.scalar, [&]<class T>(T) {
+    take_whole_step<T>(step.update, store,
+                       {store.row(step.update.x).as<T>(), store.row(step.direction).as<T>()},
+                       {effects_of(store, node), is_gradient});
+  });
 }
 
 void StepAlong::finish(RowPool& pool) const {
@@ -420,8 +506,11 @@ template <class T>
 void fold_buffers(const Fold& task, Store& store) {
   const std::span<const T> values = ConstRow(store.buffers(task.buffers_of)).as<T>();
   std::vector<double>& mean = task.stage->buffers;
-  for (std::size_t i = 0; i < values.size(); ++i)
-    mean[i] += (static_cast<double>(values[i]) - mean[i]) / static_cast<double>(task.k);
+  for (std::size_t i = 0; i < values.size(); ++i) {
+    const auto value = static_cast<double>(values[i]);
+    // An attention mask holds −∞, which the difference would turn into NaN.
+    mean[i] += std::isinf(mean[i]) ? value : (value - mean[i]) / static_cast<double>(task.k);
+  }
 }
 
 template <class Work>

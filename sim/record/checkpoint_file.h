@@ -38,7 +38,7 @@
 namespace consim::record {
 
 /// Of the format that this program writes.
-inline constexpr std::uint32_t kCheckpointVersion = 8;
+inline constexpr std::uint32_t kCheckpointVersion = 9;
 /// The oldest that it reads.
 inline constexpr std::uint32_t kOldestCheckpointVersion = 4;
 
