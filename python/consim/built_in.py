@@ -37,6 +37,7 @@ class Split(Samples):
     ) -> None:
         """`origin`: from which another process reads the same data."""
         self._data, self._of_training, self._augment, self._origin = data, of_training, augment, origin
+        self.augments = augment
         self.labels: numpy.ndarray = data.labels(of_training)
         self.vectors = False  # classes as vectors, for squared errors
         self.fingerprint = data.fingerprint(of_training) % 2**32
@@ -105,6 +106,7 @@ class Loss:
         self.label_smoothing = label_smoothing
 
     def __call__(self, outputs: Tensor, targets: Tensor) -> Tensor:
+        outputs = outputs.float()
         if self.label_smoothing is None:
             return F.mse_loss(outputs, targets)
         smoothing = self.label_smoothing if torch.is_grad_enabled() else 0.0
@@ -126,7 +128,9 @@ def task(
         made = _make(data.shape, data.outputs, model)
     train, test = Split(data, True, augment), Split(data, False, False)
     train.vectors = test.vectors = label_smoothing is None
-    return Task(made, Loss(label_smoothing), train, test, device, in_processes)
+    made_task = Task(made, Loss(label_smoothing), train, test, device, in_processes)
+    made_task.trial_size = 2  # enough for batch norm
+    return made_task
 
 
 def write_script(

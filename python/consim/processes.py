@@ -1,30 +1,32 @@
 """Gradients computed in processes of their own.
 
-Python runs one thread at a time, and PyTorch has one random generator for all threads. So networks that spend their
-time in Python, and those that draw random numbers, are faster in processes. A process is forked with the network and
-the data in its memory; parameters and gradients travel through memory that both share."""
+Python runs one thread at a time, and PyTorch has one random generator for all threads. So models that spend their time
+in Python, draw random numbers or can't be copied are faster in processes. A process is forked with the model and the
+data in its memory; parameters and gradients travel through shared memory."""
 
 from __future__ import annotations
 
 import atexit
 import contextlib
-import ctypes
+import fcntl
 import mmap
 import multiprocessing
 import os
 import pickle
 import signal
+import stat
 import threading
 import traceback
 import warnings
 from multiprocessing.connection import Connection
 from typing import TYPE_CHECKING, Any
 
-if TYPE_CHECKING:
-    from consim.samples import Place
-    from consim.training import Task
+import numpy
 
-_FLOAT = 4  # bytes
+from consim.replica import Rows
+
+if TYPE_CHECKING:
+    from consim.training import Training
 
 _forking = threading.Lock()
 _ends: set[Connection] = set()  # this process's, of the connections to all workers
@@ -37,34 +39,24 @@ def _close_ends() -> None:
         end.close()
 
 
-class _Row:
-    """Numbers that two processes share."""
-
-    def __init__(self, numbers: int) -> None:
-        self.bytes = _FLOAT * numbers
-        self._memory = mmap.mmap(-1, max(self.bytes, 1))
-        self.address = ctypes.addressof(ctypes.c_char.from_buffer(self._memory))
-
-    def fill(self, address: int) -> None:
-        ctypes.memmove(self.address, address, self.bytes)
-
-    def copy_to(self, address: int) -> None:
-        ctypes.memmove(address, self.address, self.bytes)
+def _shared(size: int) -> numpy.ndarray:
+    return numpy.frombuffer(mmap.mmap(-1, 4 * max(size, 1)), numpy.float32, size)
 
 
 class ProcessWorker:
-    """A training.Worker in another process, with the same methods."""
+    """A worker.Worker in another process, with the same methods."""
 
-    def __init__(self, task: Task) -> None:
-        self._parameters, self._out = _Row(task.initial_parameters.size), _Row(task.initial_parameters.size)
-        self._buffers = _Row(task.initial_buffers.size)
-        rows = (self._parameters.address, self._buffers.address, self._out.address)
+    def __init__(self, training: Training) -> None:
+        parameters, state = training.initial_parameters.size, training.initial_buffers.size
+        self._rows = Rows(_shared(parameters), _shared(state), _shared(parameters))
+        self._findings = training.replicas.findings
         with _forking, warnings.catch_warnings():
             # Python 3.12 warns of threads whose locks a fork may copy. The child uses none of theirs.
             warnings.simplefilter("ignore", DeprecationWarning)
             self._connection, theirs = multiprocessing.Pipe()
             _ends.add(self._connection)
-            self._process = multiprocessing.get_context("fork").Process(target=_serve, args=(task, theirs, rows))
+            arguments = (training, theirs, self._rows)
+            self._process = multiprocessing.get_context("fork").Process(target=_serve, args=arguments)
             self._process.start()
             theirs.close()
 
@@ -78,96 +70,83 @@ class ProcessWorker:
         if hasattr(self, "_process") and self._process.pid is not None:
             self.close()
 
-    def gradient(
-        self, seed: int, place: Place, samples: int, count: int, wanted: int, parameters: int, buffers: int, out: int
-    ) -> float:
-        loss = self._call("gradient", (seed, place), samples, count, (wanted,), parameters, buffers)
-        self._out.copy_to(out)
-        self._buffers.copy_to(buffers)
-        return float(loss)
+    def gradient(self, arrays: Any, *arguments: Any) -> Any:
+        return self._call("gradient", Rows(*arrays), arguments)
 
-    def evaluate(
-        self, seed: int, of_training: bool, samples: int, count: int, parameters: int, buffers: int
-    ) -> tuple[float, float, float, int]:
-        loss, right, among_5, scored = self._call(
-            "evaluate", (seed, of_training), samples, count, (), parameters, buffers
-        )
-        return loss, right, among_5, scored
+    def evaluate(self, arrays: Any, *arguments: Any) -> Any:
+        return self._call("evaluate", Rows(*arrays), arguments)
 
-    def statistics(self, seed: int, samples: int, count: int, parameters: int, buffers: int) -> None:
-        self._call("statistics", (seed,), samples, count, (), parameters, buffers)
-        self._buffers.copy_to(buffers)
+    def statistics(self, arrays: Any, *arguments: Any) -> Any:
+        return self._call("statistics", Rows(*arrays), arguments)
 
-    def sample_gradient(self, seed: int, samples: int, count: int, parameters: int, buffers: int, out: int) -> int:
-        scored = self._call("sample_gradient", (seed,), samples, count, (), parameters, buffers)
-        self._out.copy_to(out)
-        return int(scored)
+    def sample_gradient(self, arrays: Any, *arguments: Any) -> Any:
+        return self._call("sample_gradient", Rows(*arrays), arguments)
 
-    def hessian_product(self, seed: int, samples: int, count: int, parameters: int, buffers: int, vector: int) -> int:
-        self._out.fill(vector)
-        scored = self._call("hessian_product", (seed,), samples, count, (), parameters, buffers)
-        self._out.copy_to(vector)
-        return int(scored)
+    def hessian_product(self, arrays: Any, *arguments: Any) -> Any:
+        self._rows.out[:] = Rows(*arrays).out
+        return self._call("hessian_product", Rows(*arrays), arguments)
 
-    def _call(
-        self,
-        method: str,
-        first: tuple[Any, ...],
-        samples: int,
-        count: int,
-        rest: tuple[int, ...],
-        parameters: int,
-        buffers: int,
-    ) -> Any:
-        self._parameters.fill(parameters)
-        self._buffers.fill(buffers)
+    def _call(self, method: str, rows: Rows, arguments: tuple[Any, ...]) -> Any:
+        self._rows.parameters[:] = rows.parameters
+        self._rows.state[:] = rows.state
         try:
-            self._connection.send((method, first, ctypes.string_at(samples, 8 * count), rest))
-            answer, error = self._connection.recv()
+            self._connection.send((method, arguments))
+            answer, error, notes = self._connection.recv()
         except (EOFError, OSError):
             self._process.join(5)
             raise RuntimeError(
                 f"a process that computed gradients has ended with exit code {self._process.exitcode}; "
                 "−9 mostly means that the machine has too little memory"
             ) from None
+        for note in notes:
+            self._findings.note(note)
         if error is not None:
             self.close()  # the error keeps this object alive
             raise error
+        if rows.out.size > 0:
+            rows.out[:] = self._rows.out
+        if method in ("gradient", "statistics"):
+            rows.state[:] = self._rows.state
         return answer
 
 
-_WITH_OUT = ("gradient", "sample_gradient", "hessian_product")
-
-
-def _serve(task: Task, connection: Connection, rows: tuple[int, int, int]) -> None:
+def _serve(training: Training, connection: Connection, rows: Rows) -> None:
     """Answers calls until the other end is closed, as it is when its process dies."""
     _close_ends()  # copies, which would keep them open
-    _drop_locks()
+    _detach_files()
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.SIG_IGN)  # they are for the process that asks
-    worker = task.make_local_worker()
+    worker, notes = training.make_local_worker(), training.replicas.findings.notes
     while True:
         try:
-            method, first, samples, rest = connection.recv()
+            method, arguments = connection.recv()
         except (EOFError, OSError):
             return
-        indices = ctypes.create_string_buffer(samples, len(samples))
-        places = rows if method in _WITH_OUT else rows[:2]
+        known = len(notes)
         try:
-            answer = getattr(worker, method)(*first, ctypes.addressof(indices), len(samples) // 8, *rest, *places)
-            reply: tuple[Any, Exception | None] = (answer, None)
+            reply: tuple[Any, Exception | None] = (getattr(worker, method)(rows, *arguments), None)
         except Exception as error:
             reply = (None, _as_sent(error))
         with contextlib.suppress(OSError):  # nobody is there any more
-            connection.send(reply)
+            connection.send((*reply, notes[known:]))
 
 
-def _drop_locks() -> None:
-    """Of results: they are the other process's alone, and go with it."""
-    for name in os.listdir("/proc/self/fd"):
+def _detach_files() -> None:
+    """Forked processes share the position in each open file, so one's seek would disturb another's read.
+
+    Each readable file is opened again at its position. The locks of results are closed: they go with the parent."""
+    for descriptor in map(int, os.listdir("/proc/self/fd")):
+        path = f"/proc/self/fd/{descriptor}"
         with contextlib.suppress(OSError):
-            if os.readlink(f"/proc/self/fd/{name}").endswith(".lock"):
-                os.close(int(name))
+            flags = fcntl.fcntl(descriptor, fcntl.F_GETFL)
+            is_readable = flags & os.O_ACCMODE != os.O_WRONLY and stat.S_ISREG(os.fstat(descriptor).st_mode)
+            if os.readlink(path).endswith(".lock"):
+                os.close(descriptor)
+            elif descriptor > 2 and is_readable:
+                own = os.open(path, flags & (os.O_ACCMODE | os.O_APPEND))
+                os.lseek(own, os.lseek(descriptor, 0, os.SEEK_CUR), os.SEEK_SET)
+                os.dup2(own, descriptor, os.get_inheritable(descriptor))
+                os.close(own)
 
 
 def _as_sent(error: Exception) -> Exception:

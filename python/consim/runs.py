@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
+import functools
 import os
 import shutil
 import tempfile
@@ -38,21 +39,33 @@ def run(
 ) -> Result:
     """Trains the nodes of a simulated cluster, and returns what was recorded.
 
-    scenario:  a file, an example such as "quickstart", or keys: {"topology": {"family": "ring", "nodes": 16}, …}
-    model:     a module of PyTorch, with `loss`, `train` and `test`; without it, the scenario names the network
-    loss:      a function of (outputs, targets) that returns the samples' mean loss
-    train:     samples that are dealt out to the nodes: a pair (inputs, targets) of tensors or arrays, or a Dataset
-    test:      samples on which the averaged model is evaluated
-    rule:      an algorithm of your own, a subclass of consim.Rule or an instance of one
-    set:       keys that replace those of the scenario: {"topology.nodes": 32}
-    output:    the result file; without it, the result lasts as long as the returned object
-    threads:   that compute gradients; without it, one for each core. They don't change any result
-    processes: that compute gradients, in place of threads: for networks that spend their time in Python. Networks that
-               draw random numbers, as dropout does, get processes by themselves
-    device:    where gradients are computed: "cpu", "cuda", "cuda:1", …
-    resume:    go on with an interrupted run of the same scenario
-    overwrite: replace an older result
-    progress:  show a bar for runs of more than some seconds, in a terminal or a notebook; it needs tqdm
+    With a custom model, the run equals a PyTorch program in which each node has its own copy of the model and its own
+    optimizer. The caller's model is left as it was.
+
+    Args:
+        scenario: A file, an example such as "quickstart", or keys: {"topology": {"family": "ring", "nodes": 16}, …}.
+        model: A PyTorch module, with `loss`, `train` and `test`. Without it, the scenario names the model.
+        loss: A function of (outputs, targets) that returns the batch's mean loss. The parameters of a loss module are
+            trained with the model.
+        train: The samples to partition among the nodes: a pair (inputs, targets) of tensors, arrays or DataFrames, or
+            a Dataset of (input, target) pairs.
+        test: The samples on which the averaged model is evaluated.
+        rule: A custom algorithm: a subclass of consim.Rule, or an instance of one.
+        set: Keys that replace those of the scenario: {"topology.nodes": 32}.
+        output: The result file. Without it, the result lasts as long as the returned object.
+        threads: The number of workers that compute gradients; by default one for each usable core. It doesn't change
+            any result. Models that draw random numbers or can't be copied get processes instead.
+        processes: The number of worker processes, for models that spend their time in Python.
+        device: Where gradients are computed: "cpu", "cuda", "cuda:1", …, or "auto" for a GPU if there is one.
+        resume: Continue an interrupted run of the same scenario.
+        overwrite: Replace an existing result.
+        progress: Show a progress bar for runs of more than a few seconds, in a terminal or a notebook.
+
+    Returns:
+        The result. Notes on the run, such as a key without effect, are issued as warnings.
+
+    Raises:
+        InputError: If an argument or a key is wrong, or if the model does something that nodes can't reproduce.
     """
     given, file = _read(scenario)
     folder = None if output is not None else tempfile.mkdtemp(prefix="consim-")
@@ -90,35 +103,46 @@ class Work:
 
     @property
     def workers(self) -> int:
-        return self.processes or self.threads or len(os.sched_getaffinity(0))
+        return self.processes or self.threads or _engine.usable_cores()
 
 
 def execute(work: Work, what: Mapping[str, Any], **more: Any) -> dict[str, Any]:
     """The engine's run; `what` and `more` are its own arguments."""
     if work.model is None and not (work.loss is work.train is work.test is None):
         raise _engine.InputError("model: missing; loss, train and test are for one")
-    others = {"keep_phases": [], "begin_from": [], "progress": None, **more}
+    if work.threads and work.processes:
+        warnings.warn("threads has no effect, since processes is given", stacklevel=3)
+    arguments = {"keep_phases": [], "begin_from": [], "progress": None, **what, **more}
     with contextlib.ExitStack() as kept:
-        if work.model is not None:
+        tasks = []
+
+        def prepare_pytorch() -> str:
             kept.enter_context(torch_state.state.kept())
+            device = torch_state.device_named(str(work.device))
+            if device != "cpu":
+                torch_state.state.make_gpus_exact()
+            return device
 
         def make_task(data: _engine.Data, model: Mapping[str, Any], **settings: Any) -> Any:
             from consim import built_in
 
-            kept.enter_context(torch_state.state.kept())
-            if work.device != "cpu":
-                torch_state.state.make_gpus_exact()
-            return built_in.task(data, model, **settings, in_processes=_in_processes(work))
+            settings["device"] = prepare_pytorch()
+            tasks.append(built_in.task(data, model, **settings, in_processes=_in_processes(work)))
+            return tasks[-1]
 
-        return _engine.run(
-            **what,
-            **others,
-            task=task_of(work),
-            rule=instance_of(work.rule),
-            make_task=make_task,
-            threads=work.workers,
-            device=work.device,
-        )
+        rule, device = instance_of(work.rule), str(work.device)
+        engine = functools.partial(_engine.run, rule=rule, make_task=make_task, threads=work.workers, device=device)
+        if work.model is None:
+            summary = engine(**arguments, task=None)
+        else:
+            from consim import restarts
+
+            prepare_pytorch()
+            tasks.append(task_of(work))
+            kept.callback(tasks[0].close)
+            summary = restarts.run(tasks[0], functools.partial(engine, task=tasks[0]), arguments)
+    notes = [*summary["notes"], *(note for task in tasks for note in task.findings.notes)]
+    return {**summary, "notes": list(dict.fromkeys(notes))}
 
 
 def task_of(work: Work) -> Any:
@@ -140,12 +164,14 @@ def task_of(work: Work) -> Any:
     if getattr(work.loss, "reduction", "mean") != "mean":
         raise _engine.InputError(f'loss: found reduction = "{work.loss.reduction}"; expected the mean of the samples')
     train, test = samples.samples_of(work.train, "train"), samples.samples_of(work.test, "test")
-    return training.Task(work.model, work.loss, train, test, work.device, _in_processes(work))
+    return training.Task(
+        work.model, work.loss, train, test, torch_state.device_named(str(work.device)), _in_processes(work)
+    )
 
 
 def _in_processes(work: Work) -> bool | None:
-    """Whether workers are processes; None: if the network draws random numbers."""
-    obstacle = torch_state.obstacle_to_processes(work.device)
+    """Whether workers are processes; None: if threads would have to take turns."""
+    obstacle = torch_state.obstacle_to_processes(torch_state.device_named(str(work.device)))
     if work.processes and obstacle:
         raise _engine.InputError(f"processes: {obstacle}; give threads")
     if work.processes:

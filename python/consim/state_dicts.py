@@ -28,6 +28,9 @@ def of_model(arrays: Mapping[str, Any], template: Template | None) -> dict[str, 
     stored = _tensors({name: array for name, array in arrays.items() if not name.startswith(LOSS)})
     if template is None:
         return stored
+    for key, name in template.stored_as.items():  # buffers that got their shape in training
+        if (resized := f"{name}{ATTRIBUTE}{template.dtypes[key]}") in arrays:
+            stored.update(_tensors({name: arrays[resized]}))
     return {
         key: _as_type(stored[name], template.dtypes[key]) if name in stored else _copy(template.constants[key])
         for key, name in template.stored_as.items()

@@ -9,50 +9,145 @@ import os
 import random
 import re
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, TypeVar
 
 from consim import _engine
 
 Result = TypeVar("Result")
 
-_one_draws = threading.Lock()  # of all threads, since they share the generators
+
+class _Turns:
+    """A readers–writer lock on the global random generators. Waiting writers go first."""
+
+    def __init__(self) -> None:
+        self.reset()
+
+    def reset(self) -> None:
+        self._changed, self._writer = threading.Condition(), threading.Lock()
+        self._readers = self._writers = 0
+
+    @contextlib.contextmanager
+    def together(self) -> Iterator[None]:
+        with self._changed:
+            while self._writers > 0:
+                self._changed.wait()
+            self._readers += 1
+        try:
+            yield
+        finally:
+            with self._changed:
+                self._readers -= 1
+                self._changed.notify_all()
+
+    @contextlib.contextmanager
+    def alone(self) -> Iterator[None]:
+        try:
+            with self._changed:
+                self._writers += 1
+                while self._readers > 0:
+                    self._changed.wait()
+            with self._writer:
+                yield
+        finally:
+            with self._changed:
+                self._writers -= 1
+                self._changed.notify_all()
 
 
-def _new_lock() -> None:
-    """A process is forked while another thread may hold the old one."""
-    global _one_draws
-    _one_draws = threading.Lock()
-
-
-os.register_at_fork(after_in_child=_new_lock)
+_turns = _Turns()
+os.register_at_fork(after_in_child=_turns.reset)  # another thread may hold it during the fork
 
 
 @contextlib.contextmanager
-def seeded(seed: int) -> Iterator[None]:
-    """All random numbers that are drawn meanwhile are functions of the seed."""
-    import numpy
-    import torch
-
-    with _one_draws:
-        torch.manual_seed(seed)
-        random.seed(seed)
-        numpy.random.seed(seed % 2**32)
+def seeded(seed: int, device: Any = None, generators: Sequence[Any] = ()) -> Iterator[None]:
+    """All random numbers that are drawn within the block are functions of the seed. Other steps wait meanwhile."""
+    with _turns.alone():
+        seed_all(seed, device, generators)
         yield
 
 
-def draws(work: Callable[[], Result]) -> tuple[Result, bool]:
-    """What the work returns, and whether it has drawn random numbers."""
-    with _one_draws:
-        before = _generators()
-        return work(), _generators() != before
-
-
-def _generators() -> tuple[bytes, Any, str]:
+def seed_all(seed: int, device: Any, generators: Sequence[Any]) -> None:
+    """Seeds the global generators and the listed ones. Requires a `seeded` block."""
     import numpy
     import torch
 
-    return torch.get_rng_state().numpy().tobytes(), random.getstate(), str(numpy.random.get_state())
+    if device is None or device.type == "cpu":
+        torch.default_generator.manual_seed(seed)
+    else:
+        torch.manual_seed(seed)
+    random.seed(seed)
+    numpy.random.seed(seed % 2**32)
+    for place, generator in enumerate(generators):
+        own = int(numpy.random.SeedSequence([seed, place]).generate_state(1)[0])
+        if isinstance(generator, numpy.random.Generator):
+            generator.bit_generator.state = type(generator.bit_generator)(own).state  # type: ignore[call-arg]
+        elif isinstance(generator, torch.Generator):
+            generator.manual_seed(own)
+        else:
+            generator.seed(own)
+
+
+def unseeded(work: Callable[[], Result]) -> tuple[Result, bool]:
+    """Runs `work` alongside other unseeded work. Returns its result, and whether a random number was drawn."""
+    with _turns.together():
+        before = generator_states()
+        return work(), generator_states() != before
+
+
+def generator_states() -> tuple[Any, ...]:
+    import numpy
+    import torch
+
+    of_numpy: Any = numpy.random.get_state()
+    return torch.get_rng_state().numpy().tobytes(), random.getstate(), of_numpy[1].tobytes(), of_numpy[2:]
+
+
+@contextlib.contextmanager
+def generators_kept(generators: Sequence[Any]) -> Iterator[None]:
+    """Restores the caller's own generators afterwards."""
+    with contextlib.ExitStack() as restoring:
+        for one in generators:
+            if hasattr(one, "bit_generator"):
+                restoring.callback(setattr, one.bit_generator, "state", one.bit_generator.state)
+            elif hasattr(one, "get_state"):
+                restoring.callback(one.set_state, one.get_state())
+            elif not isinstance(one, random.SystemRandom):
+                restoring.callback(one.setstate, one.getstate())
+        yield
+
+
+@contextlib.contextmanager
+def plain_kernels() -> Iterator[None]:
+    """Turns off the fused kernels that lack some derivatives. Requires a `seeded` block, since it is global."""
+    import torch
+
+    with contextlib.ExitStack() as restoring:
+        if hasattr(torch.nn, "attention"):
+            restoring.enter_context(torch.nn.attention.sdpa_kernel(torch.nn.attention.SDPBackend.MATH))
+        elif hasattr(torch.backends.cuda, "sdp_kernel"):
+            restoring.enter_context(torch.backends.cuda.sdp_kernel(enable_flash=False, enable_mem_efficient=False))
+        _set(restoring, torch.backends.cudnn, "enabled", False)
+        _set(restoring, torch.backends.mkldnn, "enabled", False)
+        yield
+
+
+def _set(restoring: contextlib.ExitStack, owner: Any, name: str, value: Any) -> None:
+    restoring.callback(setattr, owner, name, getattr(owner, name))
+    setattr(owner, name, value)
+
+
+def _set_tf32(restoring: contextlib.ExitStack, backend: Any, is_allowed: bool) -> None:
+    """PyTorch 2.9 added `fp32_precision`, and refuses to read `allow_tf32` where the two disagree."""
+    for part in (backend, getattr(backend, "conv", None), getattr(backend, "rnn", None)):
+        if hasattr(part, "fp32_precision"):
+            restoring.callback(setattr, part, "fp32_precision", part.fp32_precision)  # type: ignore[union-attr]
+    with contextlib.suppress(RuntimeError):
+        restoring.callback(setattr, backend, "allow_tf32", backend.allow_tf32)
+    backend.allow_tf32 = is_allowed
+    for part in (getattr(backend, "conv", None), getattr(backend, "rnn", None)):
+        if hasattr(part, "fp32_precision"):
+            part.fp32_precision = "tf32" if is_allowed else "ieee"  # type: ignore[union-attr]
 
 
 @contextlib.contextmanager
@@ -62,12 +157,13 @@ def _exact_gpus() -> Iterator[None]:
 
     before = torch.are_deterministic_algorithms_enabled(), torch.is_deterministic_algorithms_warn_only_enabled()
     os.environ.setdefault("CUBLAS_WORKSPACE_CONFIG", ":4096:8")  # without it cuBLAS may vary
-    torch.use_deterministic_algorithms(True, warn_only=True)
-    try:
-        with torch.backends.cudnn.flags(enabled=True, deterministic=True, allow_tf32=False):
-            yield
-    finally:
-        torch.use_deterministic_algorithms(before[0], warn_only=before[1])
+    with contextlib.ExitStack() as restoring:
+        restoring.callback(torch.use_deterministic_algorithms, before[0], warn_only=before[1])
+        torch.use_deterministic_algorithms(True, warn_only=True)
+        _set(restoring, torch.backends.cudnn, "deterministic", True)
+        _set(restoring, torch.backends.cudnn, "benchmark", False)
+        _set_tf32(restoring, torch.backends.cudnn, False)
+        yield
 
 
 def device_named(name: str) -> str:
@@ -91,7 +187,8 @@ def obstacle_to_processes(device: str) -> str:
     """Why gradients can't be computed in forked processes; empty if they can."""
     import torch
 
-    if device != "cpu" or torch.cuda.is_available():
+    accelerator = getattr(torch, "accelerator", None)
+    if device != "cpu" or torch.cuda.is_available() or (accelerator is not None and accelerator.is_available()):
         return "PyTorch can't train in forked processes where it uses a GPU"
     if multiprocessing.current_process().daemon:
         return "this process may have none, since it belongs to a pool"
@@ -147,6 +244,15 @@ class _State:
             if self.of_gpus is None:
                 self.of_gpus = contextlib.ExitStack()
                 self.of_gpus.enter_context(_exact_gpus())
+
+    def allow_tf32(self) -> None:
+        """Until the last run ends. Requires `make_gpus_exact`."""
+        import torch
+
+        with self.lock:
+            assert self.of_gpus is not None
+            _set_tf32(self.of_gpus, torch.backends.cudnn, True)
+            _set_tf32(self.of_gpus, torch.backends.cuda.matmul, True)
 
     def _take_one_thread(self) -> None:
         """The engine has threads of its own. In a forked process PyTorch would wait forever for those of its parent."""

@@ -1,221 +1,44 @@
-"""Networks of PyTorch as the engine trains them: python/engine/python_learner.h has the other side.
+"""A PyTorch model as the engine trains it: python/engine/python_learner.h has the other side.
 
-The engine keeps the parameters of all nodes as rows of float32 and deals out the samples. A worker has a copy of the
-network whose parameters lie in one piece of memory: a row is copied there, and the gradient back. The rows' addresses
-are valid for a call alone."""
+The contract: a run equals the program that gives each node its own copy of the model and its own optimizer, or it is
+rejected with the cause. The parts that keep it:
+
+    Task, Training   what is trained, and one run of it, which starts with trial steps
+    Replicas         copies of the model, or the model itself where copies would differ (replicas.py)
+    Replica          binds a model to a node's rows for one step, and checks what the step changes (replica.py)
+    hidden_state     tells state that a node must keep from scratch
+    Worker           gradients and evaluations for one thread (worker.py) or process (processes.py)
+"""
 
 from __future__ import annotations
 
 import contextlib
-import copy
-import ctypes
+import functools
 import math
 import zlib
-from collections.abc import Callable, Iterable, Mapping
-from contextlib import AbstractContextManager
+from collections.abc import Callable
 from typing import Any
 
 import numpy
 import torch
 from torch import Tensor, nn
+from torch.nn import functional as F
 
-from consim import _engine, identity, torch_state
-from consim.networks import Arranged
-from consim.operators import Call, Counter
+from consim import _engine, identity, reach, torch_state
+from consim.batches import Batches, Settings, tensors_in
+from consim.operators import Call
+from consim.precision import Precision
 from consim.processes import ProcessWorker
-from consim.samples import NO_TARGET, Place, Samples, bytes_of
+from consim.replica import Discovery, Findings, Rows
+from consim.replicas import Replicas, lock_of
+from consim.samples import Samples, bytes_of
+from consim.worker import Worker
 
 Loss = Callable[[Any, Any], Tensor]
 
 
-def _view(address: int, size: int, kind: Any, dtype: torch.dtype) -> Tensor:
-    """The engine's memory."""
-    if size == 0:
-        return torch.empty(0, dtype=dtype)
-    return torch.frombuffer((kind * size).from_address(address), dtype=dtype)
-
-
-class Worker:
-    """Computes for one thread, with a copy of the network."""
-
-    def __init__(self, task: Task, device: str) -> None:
-        self._task, self._device = task, torch.device(device)
-        self.network = _copy_of(task.network).to(self._device)
-        self._parameters = [p for p in self.network.parameters() if p.requires_grad]
-        self._row = torch.cat([p.detach().reshape(-1) for p in self._parameters])
-        for parameter, part in zip(self._parameters, self._row.split([p.numel() for p in self._parameters])):
-            parameter.data = part.view(parameter.shape)
-
-    def gradient(
-        self, seed: int, place: Place, samples: int, count: int, wanted: int, parameters: int, buffers: int, out: int
-    ) -> float:
-        """Of the mean loss of the first `wanted` samples of a mini-batch. Returns the loss."""
-        with self._task.drawing(seed):
-            self._place(parameters, buffers, training=True)
-            inputs, targets = self._batch(self._task.train, samples, count, place)
-            loss = self.differentiate(inputs, targets, wanted if wanted < count else None)
-        self._take_gradient(out)
-        self._take_buffers(buffers)
-        return float(loss)
-
-    def differentiate(self, inputs: Any, targets: Any, wanted: int | None = None) -> Tensor:
-        """The mean loss, of the first samples or of all. Leaves its gradient in the parameters."""
-        outputs = self.network(inputs)
-        if wanted is not None:
-            outputs, targets = _first(outputs, wanted), _first(targets, wanted)
-        loss = self._task.loss(outputs, targets)
-        loss.backward()
-        return loss.detach()
-
-    def evaluate(
-        self, seed: int, of_training: bool, samples: int, count: int, parameters: int, buffers: int
-    ) -> tuple[float, float, float, int]:
-        """The summed loss, the number of right answers, that of answers among the five largest outputs, and how many
-        there are: one for each sample, or for each token of a text."""
-        self._place(parameters, buffers, training=False)
-        with self._task.drawing(seed), torch.no_grad():
-            inputs, targets = self._batch(self._task.train if of_training else self._task.test, samples, count)
-            outputs = self.network(inputs)
-            loss = float(self._task.loss(outputs, targets))
-        scored = _scored(targets, count)
-        scores = getattr(outputs, "logits", outputs)  # as those of Hugging Face have them
-        answers = _answers(scores, targets, self._task.classes)
-        if answers is None or answers[0].shape[1] < max(self._task.classes, 2):
-            return scored * loss, math.nan, math.nan, scored
-        scores, classes = answers
-        right = float((scores.argmax(1) == classes).sum())
-        among_5 = float((scores.topk(5).indices == classes[:, None]).sum()) if scores.shape[1] > 5 else math.nan
-        return scored * loss, right, among_5, scored
-
-    def statistics(self, seed: int, samples: int, count: int, parameters: int, buffers: int) -> None:
-        """Replaces running statistics by those of these samples alone."""
-        self._place(parameters, buffers, training=True)
-        norms = [
-            m
-            for m in self.network.modules()
-            if isinstance(m, nn.modules.batchnorm._BatchNorm) and m.track_running_stats
-        ]
-        momenta = [norm.momentum for norm in norms]
-        for norm in norms:
-            norm.reset_running_stats()
-            norm.momentum = None  # type: ignore[assignment]  # a plain mean, here of one batch
-        with self._task.drawing(seed), torch.no_grad():
-            self.network(self._batch(self._task.train, samples, count)[0])
-        for norm, momentum in zip(norms, momenta):
-            norm.momentum = momentum
-        self._take_buffers(buffers)
-
-    def sample_gradient(self, seed: int, samples: int, count: int, parameters: int, buffers: int, out: int) -> int:
-        """Of the summed loss, in evaluation mode. Returns how many losses that are."""
-        self._place(parameters, buffers, training=False)
-        with self._task.drawing(seed):
-            inputs, targets = self._batch(self._task.train, samples, count)
-            scored = _scored(targets, count)
-            (scored * self._task.loss(self.network(inputs), targets)).backward()
-        self._take_gradient(out)
-        return scored
-
-    def hessian_product(self, seed: int, samples: int, count: int, parameters: int, buffers: int, vector: int) -> int:
-        """Replaces the vector by its product with the Hessian of that loss."""
-        self._place(parameters, buffers, training=False)
-        with self._task.drawing(seed):
-            inputs, targets = self._batch(self._task.train, samples, count)
-            scored = _scored(targets, count)
-            loss = scored * self._task.loss(self.network(inputs), targets)
-        slopes = torch.autograd.grad(loss, self._parameters, create_graph=True, allow_unused=True)
-        row = _view(vector, self._row.numel(), ctypes.c_float, torch.float32).to(self._device, copy=True)
-        parts = row.split([p.numel() for p in self._parameters])
-        slope = sum((s.reshape(-1) * part).sum() for s, part in zip(slopes, parts) if s is not None)
-        if isinstance(slope, Tensor) and slope.requires_grad:
-            slope.backward()
-        self._take_gradient(vector)
-        return scored
-
-    def _batch(self, data: Samples, samples: int, count: int, place: Place | None = None) -> tuple[Any, Any]:
-        inputs, targets = data.batch(_view(samples, count, ctypes.c_int64, torch.int64), place)
-        return _to(inputs, self._device), _to(targets, self._device)
-
-    def _buffers(self) -> list[Tensor]:
-        """Of the node, as the module has them now: it may have put others in their places."""
-        return [b for name, b in self.network.named_buffers() if self._task.is_carried(name, b)]
-
-    def _place(self, parameters: int, buffers: int, training: bool) -> None:
-        self.network.train(training)
-        self._row.copy_(_view(parameters, self._row.numel(), ctypes.c_float, torch.float32))
-        own = self._buffers()
-        sizes = [b.numel() for b in own]
-        for buffer, part in zip(own, _view(buffers, sum(sizes), ctypes.c_float, torch.float32).split(sizes)):
-            buffer.copy_((part if buffer.is_floating_point() else part.round()).view(buffer.shape))
-
-    def _take_buffers(self, buffers: int) -> None:
-        own = self._buffers()
-        if own:
-            row = _view(buffers, sum(b.numel() for b in own), ctypes.c_float, torch.float32)
-            row.copy_(_row_of(own))
-
-    def _take_gradient(self, out: int) -> None:
-        parts = [torch.zeros_like(p) if p.grad is None else p.grad for p in self._parameters]
-        row = _view(out, self._row.numel(), ctypes.c_float, torch.float32)
-        flat = [part.reshape(-1) for part in parts]
-        if self._device.type == "cpu":
-            torch.cat(flat, out=row)
-        else:
-            row.copy_(torch.cat(flat))
-        for parameter in self._parameters:
-            parameter.grad = None
-
-
-def _copy_of(network: nn.Module) -> nn.Module:
-    copied = copy.deepcopy(network)
-    for own, given in zip(copied.parameters(), network.parameters()):
-        own.detach_().requires_grad_(given.requires_grad)  # in TorchScript, copies are results of an operation
-    return copied
-
-
-def _is_text(targets: Any) -> bool:
-    """Whether each sample has several classes, one for each token."""
-    return isinstance(targets, Tensor) and targets.dim() == 2 and targets.dtype == torch.int64
-
-
-def _scored(targets: Any, samples: int) -> int:
-    """How many losses the mean loss of so many samples is of."""
-    return int((targets != NO_TARGET).sum()) if _is_text(targets) else samples
-
-
-def _answers(scores: Any, targets: Any, classes: int) -> tuple[Tensor, Tensor] | None:
-    """A row of scores for each class that is to be found; None where targets aren't classes."""
-    if not isinstance(scores, Tensor) or not isinstance(targets, Tensor):
-        return None
-    if _is_text(targets) and scores.shape[:-1] == targets.shape:
-        return scores[targets != NO_TARGET], targets[targets != NO_TARGET]
-    if targets.is_floating_point():  # vectors in place of classes, or just numbers
-        return (scores, targets.argmax(1)) if classes > 0 and scores.shape == targets.shape else None
-    return (scores, targets) if targets.dim() == 1 and scores.dim() == 2 else None
-
-
-def _to(value: Any, device: torch.device) -> Any:
-    return _each(value, lambda tensor: tensor.to(device))
-
-
-def _first(value: Any, samples: int) -> Any:
-    return _each(value, lambda tensor: tensor[:samples])
-
-
-def _each(value: Any, work: Callable[[Tensor], Tensor]) -> Any:
-    """Of a tensor, or of those in a dict or list."""
-    if isinstance(value, Tensor):
-        return work(value)
-    if isinstance(value, Mapping):
-        make: Any = type(value)
-        return make({key: _each(part, work) for key, part in value.items()})
-    if isinstance(value, (tuple, list)):
-        some = [_each(part, work) for part in value]
-        return type(value)(*some) if hasattr(value, "_fields") else type(value)(some)
-    return value
-
-
 class Task:
-    """A network, its loss and its samples. The engine reads the attributes."""
+    """A model, its loss and its samples. The engine reads the attributes. Call `close` after the runs."""
 
     def __init__(
         self,
@@ -226,87 +49,203 @@ class Task:
         device: str,
         in_processes: bool | None = None,
     ) -> None:
-        """`in_processes`: whether workers are processes; None: if the network draws random numbers."""
+        """`in_processes`: whether workers are processes; None: if threads would have to take turns."""
         self.network, self.loss, self.train, self.test, self.device = network, loss, train, test, device
+        self.in_processes = in_processes
         self.library = torch.__version__
-        trained = {name: p for name, p in network.named_parameters() if p.requires_grad}
-        floats = {name: b for name, b in network.named_buffers() if b.is_floating_point()}
-        for name, tensor in {**trained, **floats}.items():
-            if tensor.dtype != torch.float32:
-                raise _engine.InputError(
-                    f"model: {name} is {tensor.dtype}; expected float32, as model.float() makes it"
-                )
-        if not trained:
-            raise _engine.InputError("model: has no parameters to train")
-        self.parameters = [(name, list(p.shape)) for name, p in trained.items()]
-        self.initial_parameters = _row(trained.values())
-        self.train_samples, self.test_samples = len(train), len(test)
-        self.labels = train.labels
-        self.inputs = train.model_inputs()
-        self.classes = self.inputs.outputs if len(train.labels) else 0
-        # A trial step finds out what the network changes beside its parameters, and whether it draws random numbers.
-        self._counters: frozenset[str] = frozenset()
-        self._draws = False
-        self.initial_buffers = _row(floats.values())
-        self._counters, self._draws = self._try_step()
-        buffers = {name: b for name, b in network.named_buffers() if self.is_carried(name, b)}
-        self.buffers = [(name, list(b.shape)) for name, b in buffers.items()]
-        self.initial_buffers = _row(buffers.values())
-        self._in_processes = self._draws if in_processes is None else in_processes
-        everything = network.state_dict(keep_vars=True).values()
-        rest = b"".join(bytes_of(t) for t in everything if isinstance(t, Tensor) and not t.requires_grad)
-        code = [f"{name} {identity.described(module)}" for name, module in network.named_modules()]
-        self.fingerprint = train.fingerprint ^ (test.fingerprint << 32) ^ zlib.crc32(rest)
-        self.type = f"{type(network).__name__} " + identity.short_hash(
-            [*code, identity.described(loss), str(self.parameters), str(self.fingerprint)]
-        )
+        self.train_samples = len(train)
+        self.findings = Findings()
+        self.trial_size: int | None = None  # samples of a trial step; None: a whole batch
+        self.replicas: Replicas | None = None
+        self._cleanup = contextlib.ExitStack()
+        with lock_of(network):
+            _check_parameters(network)
+            everything = network.state_dict(keep_vars=True).values()
+            rest = b"".join(bytes_of(t) for t in everything if isinstance(t, Tensor) and not t.requires_grad)
+            code = [f"{name} {identity.described(module)}" for name, module in network.named_modules()]
+            parameters = [(name, list(p.shape)) for name, p in network.named_parameters() if p.requires_grad]
+            self.fingerprint = train.fingerprint ^ (test.fingerprint << 32) ^ zlib.crc32(rest)
+            self.type = f"{type(network).__name__} " + identity.short_hash(
+                [*code, identity.described(loss), str(parameters), str(self.fingerprint)]
+            )
 
-    def is_carried(self, name: str, buffer: Tensor) -> bool:
-        """Whether each node has a buffer of its own: not one of whole numbers that never changes."""
-        return buffer.is_floating_point() or name in self._counters
+    def start(self, **settings: Any) -> Training:
+        """Prepares a run. The runs of one task, such as pilots, share its replicas."""
+        while True:
+            try:
+                return Training(self, Settings(**settings))
+            except Discovery as discovery:
+                self.learn(discovery)
 
-    def drawing(self, seed: int) -> AbstractContextManager[None]:
-        """Random numbers that are a function of the seed. Networks without any don't wait for each other."""
-        return torch_state.seeded(seed) if self._draws else contextlib.nullcontext()
+    def learn(self, discovery: Discovery) -> None:
+        """Makes the next run's replicas fit what a step has revealed."""
+        self.close()
+        findings = self.findings
+        findings.reformed |= discovery.kept.keys() & findings.kept.keys()
+        findings.kept.update(discovery.kept)
+        findings.needs_original |= discovery.needs_original
+
+    def replicas_for(self, loss: Loss) -> Replicas:
+        if self.replicas is None:
+            self.replicas = Replicas(self.network, loss, torch.device(self.device), self.findings)
+            self._cleanup.callback(self.replicas.close)
+            generators = [*self.replicas.first.inside.generators, *self.shared_generators()]
+            self._cleanup.enter_context(torch_state.generators_kept(generators))
+        return self.replicas
+
+    def shared_generators(self) -> list[Any]:
+        """The random generators that the code or the datasets have made themselves."""
+        assert self.replicas is not None
+        return [*self.replicas.outside.generators, *self.train.generators, *self.test.generators]
+
+    def close(self) -> None:
+        """Gives the caller's model back as it was."""
+        self._cleanup.close()
+        self.replicas = None
+
+
+class Training:
+    """One run of a task. The engine reads the attributes."""
+
+    def __init__(self, task: Task, settings: Settings) -> None:
+        self._task, findings = task, task.findings
+        self.precision = Precision(settings.precision, torch.device(task.device), findings.note)
+        with self.precision.step():
+            with torch_state.seeded(0), task.train.unopened():
+                self.batches = Batches(task.train, task.test, settings, findings.note)
+            is_first = task.replicas is None
+            self.replicas = task.replicas_for(_loss_for(task.loss, settings, findings.note))
+        self.shared_generators = task.shared_generators()
+        replica = self.replicas.first
+        self.parameters = [(name, list(one.shape)) for name, one in replica.trained.items()]
+        self.buffers = replica.state.blocks
+        self.initial_parameters, self.initial_buffers = replica.initial, replica.state.initial
+        self.train_samples, self.test_samples = len(self.batches.train), len(self.batches.test)
+        self.labels, self.inputs = self.batches.train.labels, self.batches.inputs
+        self.classes = self.inputs.outputs if len(self.labels) else 0
+        if is_first:
+            with task.train.unopened():
+                self._try_steps(min(task.trial_size or settings.batch_size, self.train_samples))
+            task.in_processes = self._wants_processes() if task.in_processes is None else task.in_processes
 
     def make_worker(self) -> Worker | ProcessWorker:
-        return ProcessWorker(self) if self._in_processes else self.make_local_worker()
+        return ProcessWorker(self) if self._task.in_processes else self.make_local_worker()
 
     def make_local_worker(self) -> Worker:
         torch.set_num_threads(1)  # of this thread: the engine has its own
-        return Worker(self, self.device)
-
-    def _try_step(self) -> tuple[frozenset[str], bool]:
-        """The buffers of whole numbers that a step changes, and whether it draws random numbers."""
-        some = list(range(min(2, self.train_samples)))  # batch norm needs two
-        (worker, _), draws = torch_state.draws(lambda: self._take_step(some))
-        old = dict(self.network.named_buffers())
-        new = worker.network.named_buffers()
-        changed = (name for name, b in new if not b.is_floating_point() and not torch.equal(b, old[name].cpu()))
-        return frozenset(changed), draws
+        with self.precision.step():
+            return Worker(self, self.replicas.make())
 
     def count_work(self, samples: list[int]) -> list[Call]:
         """The operators of one step with a mini-batch."""
-        with self.drawing(0):
-            return self._take_step(samples)[1]
+        with self._task.train.unopened():
+            return Worker(self, self.replicas.first).count_work(self._initial_rows(), numpy.asarray(samples))
 
-    def _take_step(self, samples: list[int]) -> tuple[Worker, list[Call]]:
-        """At the initial point. How numbers lie in memory makes no difference to the simulated time."""
-        worker = Worker(self, "cpu")
-        worker.network.train()
-        for module in worker.network.modules():
-            if isinstance(module, Arranged):
-                module.pixels_together = False
-        inputs, targets = _each(self.train.batch(torch.tensor(samples)), lambda tensor: tensor.cpu().contiguous())
-        with Counter(worker.network) as counter:
-            worker.differentiate(inputs, targets)
-        return worker, counter.calls
+    def _initial_rows(self) -> Rows:
+        return Rows(self.initial_parameters, self.initial_buffers, numpy.empty_like(self.initial_parameters))
+
+    def _try_steps(self, size: int) -> None:
+        """Finds out early what later steps would: the state of a node, random draws, and what isn't reproducible."""
+        replica, findings = self.replicas.first, self._task.findings
+        worker, rows = Worker(self, replica), self._initial_rows()
+        batch, reading_draws = self._try_reading(size)
+        first, drew = worker.trial_step(rows, 1, batch, size)
+        has_generators = bool(replica.inside.generators or self.shared_generators)
+        findings.draws |= drew or reading_draws or has_generators or replica.device.type != "cpu"
+        is_repeatable = _is_same(first, worker.trial_step(rows, 1, batch, size)[0])
+        if not findings.draws:  # within torch.random.fork_rng, draws leave no trace
+            findings.draws = not _is_same(first, worker.trial_step(rows, 2, batch, size)[0])
+        # An EMA teacher starts as a copy of the student, so it changes only once the parameters have moved.
+        worker.trial_step(rows._replace(parameters=rows.parameters * 1.01 + 1e-3), 1, batch, size)
+        findings.is_layout_stored = False
+        values, grown = self.replicas.shared_changes()
+        if not is_repeatable and values + grown:
+            raise _engine.InputError(
+                f"model: the loss depends on {(values + grown)[0]}, which each step changes but which is outside the "
+                "model, so all nodes would share it; make it an attribute of the model or of a loss module"
+            )
+        if not is_repeatable:
+            findings.note(_UNREPEATABLE.format("model: the same step gives different losses"))
+
+    def _try_reading(self, size: int) -> tuple[Any, bool]:
+        """Returns a batch, and whether reading it drew random numbers."""
+        batches = []
+        for _ in range(2):
+            with self.precision.step(), torch_state.seeded(1, generators=self.shared_generators):
+                before = torch_state.generator_states()
+                batches.append(self.batches.plain(self.batches.trial(size, 0), True))
+                drew = torch_state.generator_states() != before
+        first, second = ([bytes(bytes_of(one)) for one in tensors_in(batch)] for batch in batches)
+        if first != second:
+            self._task.findings.note(_UNREPEATABLE.format("train: the same index gives different samples"))
+        return batches[0], drew
+
+    def _wants_processes(self) -> bool:
+        findings = self._task.findings
+        if not (findings.draws or self.replicas.is_borrowed):
+            return False
+        values, grown = self.replicas.shared_changes()
+        if values + grown and not findings.draws:
+            findings.note(
+                f"threads take turns, so that all steps can update {(values + grown)[0]}; with processes=… they run in "
+                "parallel, and each process updates only its own copy"
+            )
+            return False
+        return True
 
 
-def _row_of(tensors: Iterable[Tensor]) -> Tensor:
-    return torch.cat([tensor.detach().reshape(-1).float() for tensor in tensors])
+_UNREPEATABLE = (
+    "{}, so the run isn't reproducible; draw random numbers from the global generators of PyTorch, NumPy or Python, "
+    "which consim seeds"
+)
 
 
-def _row(tensors: Iterable[Tensor]) -> numpy.ndarray:
-    parts = list(tensors)
-    return _row_of(parts).cpu().numpy() if parts else numpy.zeros(0, numpy.float32)
+def _is_same(one: float, other: float) -> bool:
+    return one == other or (math.isnan(one) and math.isnan(other))
+
+
+def _check_parameters(network: Any) -> None:
+    if not isinstance(network, nn.Module):
+        raise _engine.InputError(f"model: found {type(network).__name__}; expected a torch.nn.Module")
+    addresses: dict[int, str] = {}
+    for name, tensor in [*network.named_parameters(), *network.named_buffers()]:
+        if nn.parameter.is_lazy(tensor):
+            raise _engine.InputError(f"model: {name} has no shape yet; call the model once with a batch before the run")
+        if not (isinstance(tensor, nn.Parameter) or tensor.is_leaf) or not tensor.requires_grad:
+            continue
+        if tensor.dtype != torch.float32:
+            raise _engine.InputError(
+                f"model: {name} is {tensor.dtype}; expected float32, as model.float() makes it; for mixed precision, "
+                "set workload.precision"
+            )
+        if tensor.is_meta or tensor.layout != torch.strided:
+            raise _engine.InputError(f"model: {name} is sparse or on the meta device; expected a dense tensor")
+        if tensor.numel() > 0 and addresses.setdefault(tensor.data_ptr(), name) != name:
+            raise _engine.InputError(
+                f"model: {name} and {addresses[tensor.data_ptr()]} are different parameters in the same memory; to tie "
+                "them, assign the parameter itself: b.weight = a.weight"
+            )
+    if not addresses:
+        raise _engine.InputError("model: has no parameters to train")
+
+
+def _loss_for(loss: Loss, settings: Settings, note: Callable[[str], None]) -> Loss:
+    """`workload.loss` can add label smoothing to a plain cross-entropy, but can't replace the caller's loss."""
+    if settings.loss is None:
+        return loss
+    name, smoothing = settings.loss
+    function, kind = (F.cross_entropy, nn.CrossEntropyLoss) if name == "cross_entropy" else (F.mse_loss, nn.MSELoss)
+    module: Any = reach.loss_module(loss)
+    if loss is not function and (type(module) is not kind or getattr(module, "label_smoothing", 0) != 0):
+        note(f"workload.loss has no effect, since loss= is not a plain {function.__name__}")
+        return loss
+    if smoothing == 0:
+        return loss
+    options = {} if module is None else {"weight": module.weight, "ignore_index": module.ignore_index}
+    return functools.partial(_smoothed, smoothing=smoothing, **options)
+
+
+def _smoothed(outputs: Tensor, targets: Tensor, smoothing: float, weight: Any = None, **options: Any) -> Tensor:
+    """Evaluations report the loss without smoothing, as they do for built-in models."""
+    weight = None if weight is None else weight.to(outputs.device)
+    return F.cross_entropy(outputs, targets, weight, label_smoothing=smoothing * torch.is_grad_enabled(), **options)

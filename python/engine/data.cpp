@@ -128,6 +128,17 @@ nb::object network_keys(const nb::dict& given, const models::DataShape& data) {
   return to_python(models::network_format().write(network));
 }
 
+using Images = nb::ndarray<float, nb::ndim<4>, nb::c_contig, nb::device::cpu>;
+
+// The caller's images, in place. They are padded with 0, since their normalization is unknown.
+void augment_images(const Images& images, std::uint64_t seed, const Place& place) {
+  const auto size = [&](std::size_t axis) { return static_cast<std::int64_t>(images.shape(axis)); };
+  models::augment({}, seed, {place.first, place.second},
+                  {{images.data(), images.size()},
+                   {size(1), size(2), size(3)},
+                   std::vector<float>(images.shape(1))});
+}
+
 }  // namespace
 
 std::unique_ptr<sim::Learner> make_built_in(const nb::object& make_task,
@@ -141,11 +152,11 @@ std::unique_ptr<sim::Learner> make_built_in(const nb::object& make_task,
   nb::object network = to_python(models::network_format().write(config.network));
   nb::object loaded =
       nb::cast(new Data(std::move(data), config.seed), nb::rv_policy::take_ownership);
-  nb::object task = make_task(
+  const nb::object task = make_task(
       loaded, network, "initial_seed"_a = random.bits64(),
       "label_smoothing"_a = entropy == nullptr ? nb::none() : nb::cast(entropy->label_smoothing),
       "augment"_a = config.augmentation.has_value(), "device"_a = config.device);
-  return std::make_unique<PythonLearner>(std::move(task), config);
+  return std::make_unique<PythonLearner>(task, config);
 }
 
 void bind_data(nb::module_& module) {
@@ -172,6 +183,7 @@ void bind_data(nb::module_& module) {
       .def_prop_ro("statistics", &statistics)
       .def_prop_ro("has_pictures",
                    [](const Data& data) { return data.all().train.has_pictures(); });
+  module.def("augment", &augment_images, "images"_a.noconvert(), "seed"_a, "place"_a);
   module.def(
       "network_keys",
       [](const nb::dict& given, models::Shape shape, std::int64_t outputs, bool text) {

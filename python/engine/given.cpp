@@ -1,7 +1,9 @@
 #include "python/engine/given.h"
 
+#include <fmt/format.h>
 #include <nanobind/stl/string.h>
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 #include <variant>
@@ -40,6 +42,26 @@ void as_arguments(std::string& text) {
   for (const std::string option : {"resume", "overwrite"})
     for (std::size_t at = 0; (at = text.find("--" + option, at)) != std::string::npos;)
       text.replace(at, option.size() + 2, option + "=True");
+}
+
+// The first `train_samples` of the caller's samples, or all of them.
+models::GivenData given_data(const NetworkWorkload& workload, std::int64_t all) {
+  const auto* data = std::get_if<models::GivenData>(&workload.dataset);
+  const std::int64_t wanted = data == nullptr ? all : data->train_samples.value_or(all);
+  if (wanted > all)
+    nb::module_::import_("warnings")
+        .attr("warn")(fmt::format(
+            "workload.train_samples: {} has no effect, since train has only {}", wanted, all));
+  return {std::min(wanted, all)};
+}
+
+void warn_of_replaced(const Scenario& scenario) {
+  const auto& workload = std::get<NetworkWorkload>(scenario.workload);
+  const nb::object warn = nb::module_::import_("warnings").attr("warn");
+  if (!std::holds_alternative<models::GivenData>(workload.dataset))
+    warn("workload.dataset and its keys have no effect, since train= and test= replace them");
+  if (!std::holds_alternative<models::GivenNetwork>(workload.model))
+    warn("workload.model has no effect, since model= replaces it");
 }
 
 }  // namespace
@@ -85,9 +107,10 @@ Scenario scenario_of(const Wanted& wanted) {
 void put(const Given& given, Scenario& scenario) {
   if (!given.task.is_none()) {
     auto& workload = std::get<NetworkWorkload>(scenario.workload);
-    workload.dataset = models::GivenData{nb::cast<std::int64_t>(given.task.attr("train_samples"))};
+    warn_of_replaced(scenario);
+    workload.dataset =
+        given_data(workload, nb::cast<std::int64_t>(given.task.attr("train_samples")));
     workload.model = models::GivenNetwork{nb::cast<std::string>(given.task.attr("type"))};
-    workload.augment = false;
     if (scenario.output.models == scenarios::StoredModels::kNone && !scenario.run.timing_only)
       scenario.output.models = scenarios::StoredModels::kAveraged;  // for state_dict()
   }

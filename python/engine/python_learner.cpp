@@ -9,12 +9,14 @@
 #include <array>
 #include <limits>
 #include <utility>
+#include <variant>
 
 #include "base/numerics_version.h"
 #include "base/random.h"
 #include "models/partition.h"
 #include "python/engine/callback.h"
 #include "python/engine/counted_work.h"
+#include "python/engine/values.h"
 
 namespace consim::python {
 namespace {
@@ -47,7 +49,49 @@ sim::ModelInputs inputs_of(nb::handle inputs) {
           .deviation = nb::cast<std::vector<double>>(inputs.attr("deviation"))};
 }
 
-std::uintptr_t address(sim::ConstRow row) { return reinterpret_cast<std::uintptr_t>(row.data()); }
+// Python checks every copy against the array's size, so no model can reach beyond a row.
+template <class T>
+nb::object view_of(const T* data, std::size_t size) {
+  static T nothing{};  // NumPy would allocate for a null pointer
+  return nb::cast(nb::ndarray<nb::numpy, T>(size == 0 ? &nothing : const_cast<T*>(data), 1, &size,
+                                            nb::handle()),
+                  nb::rv_policy::reference);
+}
+
+nb::object view_of(sim::ConstRow row) {
+  return view_of(row.as<float>().data(), static_cast<std::size_t>(row.size()));
+}
+
+nb::object view_of(const std::vector<std::int64_t>& samples) {
+  return view_of(samples.data(), samples.size());
+}
+
+// The keys of the scenario that Python applies: batches.Settings.
+nb::dict python_keys(const models::NetworkLearnerConfig& config) {
+  nb::dict settings;
+  settings["seed"] = config.seed;
+  settings["batch_size"] = config.batch_size;
+  settings["precision"] = to_python(models::precision_format().write(config.precision));
+  settings["augment"] = config.augmentation.has_value();
+  settings["flipped_nodes"] = config.flipped_labels;
+  settings["needs_classes"] =
+      std::visit([]<class Kind>(const Kind&) { return requires { requires Kind::kNeedsClasses; }; },
+                 config.partition);
+  const auto* data = std::get_if<models::GivenData>(&config.dataset);
+  if (data == nullptr) return settings;  // the engine has applied the rest to its own data
+  settings["train_samples"] = data->train_samples.value();
+  if (config.validation_samples > 0)
+    settings["held_out"] = models::held_out(*data->train_samples, config.validation_samples);
+  if (const auto* entropy =
+          config.loss ? std::get_if<models::CrossEntropy>(&*config.loss) : nullptr)
+    settings["loss"] = nb::make_tuple("cross_entropy", entropy->label_smoothing);
+  else if (config.loss)
+    settings["loss"] = nb::make_tuple("squared_error", 0.0);
+  return settings;
+}
+
+// Evaluation keeps no activations for a backward pass, so it fits where a training step does.
+constexpr std::int64_t kEvaluatedBatches = 4;
 
 class PythonWorker final : public sim::LearnerWorker {
  public:
@@ -73,6 +117,7 @@ class PythonWorker final : public sim::LearnerWorker {
                            sim::Row gradient) override {
     return train(place, learner_.batch_size(), {parameters, buffers, gradient});
   }
+  sim::StepEffects effects() override { return std::move(effects_); }
   void half_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
                      sim::Row gradient) override {
     train(place, learner_.batch_size() / 2, {parameters, buffers, gradient});
@@ -80,21 +125,27 @@ class PythonWorker final : public sim::LearnerWorker {
   void statistics(std::int64_t part, sim::ConstRow parameters, sim::Row buffers) override {
     const auto samples = learner_.samples().evaluation_samples(sim::Split::kTrain, part);
     const nb::gil_scoped_acquire lock;
-    call(statistics_, seed({0, part}), address(samples), samples.size(), address(parameters),
-         address(buffers));
+    ask(statistics_, {parameters, buffers, {}}, seed({0, part}), view_of(samples));
   }
   sim::Score evaluate(sim::Split split, std::int64_t part, sim::ConstRow parameters,
                       sim::ConstRow buffers) override {
+    return evaluate_weighted(split, part, parameters, buffers).score;
+  }
+  sim::WeightedScore evaluate_weighted(sim::Split split, std::int64_t part,
+                                       sim::ConstRow parameters, sim::ConstRow buffers) override {
     const auto samples = learner_.samples().evaluation_samples(split, part);
+    const bool of_training = split == sim::Split::kTrain;
     const nb::gil_scoped_acquire lock;
-    const auto [loss, correct, among_5, scored] = nb::cast<std::array<double, 4>>(call(
-        evaluate_, seed({split == sim::Split::kTrain ? 0 : 1, part}, base::Purpose::kValidation),
-        split == sim::Split::kTrain, address(samples), samples.size(), address(parameters),
-        address(buffers)));
-    return {.loss = loss,
-            .correct = correct,
-            .among_5 = among_5,
-            .samples = static_cast<std::int64_t>(scored)};
+    const auto [loss, weight, correct, among_5, scored, log_loss] = nb::cast<std::array<double, 6>>(
+        ask(evaluate_, {parameters, buffers, {}},
+            seed({of_training ? 0 : 1, part}, base::Purpose::kValidation), view_of(samples),
+            of_training));
+    return {.score = {.loss = loss,
+                      .correct = correct,
+                      .among_5 = among_5,
+                      .samples = static_cast<std::int64_t>(scored)},
+            .weight = weight,
+            .log_loss = log_loss};
   }
   std::int64_t sample_gradient(std::int64_t part, sim::ConstRow parameters, sim::ConstRow buffers,
                                sim::Row gradient) override {
@@ -110,9 +161,11 @@ class PythonWorker final : public sim::LearnerWorker {
     sim::ConstRow parameters, buffers, out;
   };
 
-  static std::uintptr_t address(sim::ConstRow row) { return python::address(row); }
-  static std::uintptr_t address(const std::vector<std::int64_t>& samples) {
-    return reinterpret_cast<std::uintptr_t>(samples.data());
+  template <class... Arguments>
+  static nb::object ask(const nb::object& method, const Rows& rows, const Arguments&... arguments) {
+    return call(method,
+                nb::make_tuple(view_of(rows.parameters), view_of(rows.buffers), view_of(rows.out)),
+                arguments...);
   }
 
   // Of what the network and the samples draw: a function of the place alone.
@@ -125,73 +178,73 @@ class PythonWorker final : public sim::LearnerWorker {
   double train(sim::BatchPlace place, std::int64_t wanted, const Rows& rows) {
     learner_.samples().batch(place, batch_);
     const nb::gil_scoped_acquire lock;
-    return nb::cast<double>(call(gradient_, seed(place), nb::make_tuple(place.node, place.step),
-                                 address(batch_), batch_.size(), wanted, address(rows.parameters),
-                                 address(rows.buffers), address(rows.out)));
+    const nb::object step = ask(gradient_, rows, seed(place), view_of(batch_),
+                                nb::make_tuple(place.node, place.step), wanted);
+    const nb::object change = step[2];
+    effects_ = {.idle = nb::cast<std::vector<std::int32_t>>(step[1])};
+    if (!change.is_none()) effects_.change = numbers<float>(change);
+    CONSIM_ASSERT(change.is_none() || std::ssize(effects_.change) == rows.parameters.size());
+    return nb::cast<double>(step[0]);
   }
 
   std::int64_t on_sample(const nb::object& method, std::int64_t part, const Rows& rows) {
     const auto samples = learner_.samples().gradient_samples(part);
     const nb::gil_scoped_acquire lock;
-    return nb::cast<std::int64_t>(call(method, seed({0, part}, base::Purpose::kSharpness),
-                                       address(samples), samples.size(), address(rows.parameters),
-                                       address(rows.buffers), address(rows.out)));
+    return nb::cast<std::int64_t>(
+        ask(method, rows, seed({0, part}, base::Purpose::kSharpness), view_of(samples)));
   }
 
   const PythonLearner& learner_;
   nb::object gradient_, evaluate_, statistics_, sample_gradient_, hessian_product_;
   std::vector<std::int64_t> batch_;
+  sim::StepEffects effects_;
 };
 
 }  // namespace
 
-PythonLearner::PythonLearner(nb::object task, models::NetworkLearnerConfig config)
-    : task_(std::move(task)),
+PythonLearner::PythonLearner(const nb::object& task, models::NetworkLearnerConfig config)
+    : training_(task.attr("start")(**python_keys(config))),
       config_(std::move(config)),
-      initial_parameters_(numbers<float>(task_.attr("initial_parameters"))),
-      initial_buffers_(numbers<float>(task_.attr("initial_buffers"))),
-      labels_(numbers<std::int32_t>(task_.attr("labels"))),
-      inputs_(inputs_of(task_.attr("inputs"))),
-      library_{.version = nb::cast<std::string>(task_.attr("library")),
-               .numerics = "PyTorch " + nb::cast<std::string>(task_.attr("library")) +
-                           ", kernels " + std::to_string(base::kKernelsVersion)},
-      device_(nb::cast<std::string>(task_.attr("device"))) {
-  if (!config_.flipped_labels.empty())
-    throw base::InputError({.key = "cluster.attackers.kind",
-                            .what = "\"flipped_labels\" with a network of the Python package",
-                            .allowed = "expected another kind"});
+      initial_parameters_(numbers<float>(training_.attr("initial_parameters"))),
+      initial_buffers_(numbers<float>(training_.attr("initial_buffers"))),
+      labels_(numbers<std::int32_t>(training_.attr("labels"))),
+      inputs_(inputs_of(training_.attr("inputs"))),
+      library_{.version = nb::cast<std::string>(task.attr("library")),
+               .numerics = "PyTorch " + nb::cast<std::string>(task.attr("library")) + ", kernels " +
+                           std::to_string(base::kKernelsVersion)},
+      device_(nb::cast<std::string>(task.attr("device"))) {
+  const bool is_custom = std::holds_alternative<models::GivenNetwork>(config_.network);
   layout_ = {.scalar = sim::Scalar::kFloat,
              .dimension = std::ssize(initial_parameters_),
              .buffers = std::ssize(initial_buffers_),
-             .blocks = blocks_of(task_.attr("parameters")),
-             .buffer_blocks = blocks_of(task_.attr("buffers"))};
+             .blocks = blocks_of(training_.attr("parameters")),
+             .buffer_blocks = blocks_of(training_.attr("buffers")),
+             .has_effects = is_custom};
   const models::Deck deck{.seed = config_.seed,
                           .nodes = config_.nodes,
-                          .samples = nb::cast<std::int64_t>(task_.attr("train_samples")),
+                          .samples = nb::cast<std::int64_t>(training_.attr("train_samples")),
                           .labels = labels_,
-                          .classes = nb::cast<int>(task_.attr("classes")),
+                          .classes = nb::cast<int>(training_.attr("classes")),
                           .least = config_.batch_size};
   std::vector<base::Problem> problems = check(config_, deck);
-  if (config_.precision != models::Precision::kFloat32)
-    problems.push_back(
-        {.key = "precision",
-         .what = "is for the program consim; in Python, networks choose it themselves",
-         .allowed = "use torch.autocast in forward()"});
   if (!config_.start.tensors.empty()) {
     for (base::Problem& problem : unused(config_.start, layout_)) problems.push_back(problem);
     start_with(config_.start, layout_.blocks, initial_parameters_, problems);
     start_with(config_.start, layout_.buffer_blocks, initial_buffers_, problems);
   }
   if (!problems.empty()) throw base::InputError(std::move(problems));
-  models::SamplePlan::Sizes sizes{.test = nb::cast<std::int64_t>(task_.attr("test_samples"))};
-  if (inputs_.text) sizes.part = config_.batch_size;
+  models::SamplePlan::Sizes sizes{.test = nb::cast<std::int64_t>(training_.attr("test_samples"))};
+  if (inputs_.text)
+    sizes.part = config_.batch_size;
+  else if (is_custom)
+    sizes.part = kEvaluatedBatches * config_.batch_size;
   samples_ = std::make_unique<models::SamplePlan>(config_, deck, sizes);
-  fingerprint_ = nb::cast<std::uint64_t>(task_.attr("fingerprint"));
+  fingerprint_ = nb::cast<std::uint64_t>(task.attr("fingerprint"));
 }
 
 PythonLearner::~PythonLearner() {
   const nb::gil_scoped_acquire lock;
-  task_.reset();
+  training_.reset();
 }
 
 void PythonLearner::initial_point(sim::NodeId, sim::Row parameters, sim::Row buffers) const {
@@ -203,13 +256,13 @@ sim::StepWork PythonLearner::work() const {
   std::vector<std::int64_t> samples(static_cast<std::size_t>(config_.batch_size));
   samples_->batch({0, 0}, samples);
   const nb::gil_scoped_acquire lock;
-  return {.operators = counted_work(task_.attr("count_work")(samples)),
+  return {.operators = counted_work(training_.attr("count_work")(samples)),
           .samples = config_.batch_size};
 }
 
 std::unique_ptr<sim::LearnerWorker> PythonLearner::make_worker() const {
   const nb::gil_scoped_acquire lock;
-  return std::make_unique<PythonWorker>(*this, task_.attr("make_worker")());
+  return std::make_unique<PythonWorker>(*this, training_.attr("make_worker")());
 }
 
 }  // namespace consim::python

@@ -1,9 +1,10 @@
 // A learner whose gradients a Python program computes: python/consim/training.py has the other
 // side.
 //
-// `Task` is a Python object that says what is trained, and whose make_worker() gives a worker for
-// the calling thread. The engine deals out the samples; Python gets their numbers, and the
-// addresses of rows of float32 that are valid for the call alone.
+// `Task` is a Python object that says what is trained. Its start() applies the scenario's keys and
+// returns a `Training`, whose make_worker() gives a worker for the calling thread. The engine
+// partitions the samples; Python gets their indices, and the rows as NumPy arrays of float32 that
+// are valid only during the call.
 //
 //   PythonLearner learner(task, run::network_learner_config(scenario, workload));
 //
@@ -29,7 +30,7 @@ namespace nb = nanobind;
 class PythonLearner final : public sim::Learner {
  public:
   /// Requires Python's lock. Throws InputError if the samples can't be dealt out as asked for.
-  PythonLearner(nb::object task, models::NetworkLearnerConfig config);
+  PythonLearner(const nb::object& task, models::NetworkLearnerConfig config);
   ~PythonLearner() override;
   PythonLearner(const PythonLearner&) = delete;
   PythonLearner& operator=(const PythonLearner&) = delete;
@@ -61,7 +62,7 @@ class PythonLearner final : public sim::Learner {
   std::unique_ptr<sim::LearnerWorker> make_worker() const override;
 
  private:
-  nb::object task_;
+  nb::object training_;
   models::NetworkLearnerConfig config_;
   sim::ParameterLayout layout_;
   std::vector<float> initial_parameters_, initial_buffers_;

@@ -101,8 +101,8 @@ class Networks(unittest.TestCase):
             found = train(train=data, test=data).evaluations
             self.assertEqual(list(found.test_accuracy), list(train(test=(inputs, targets)).evaluations.test_accuracy))
         one_output = nn.Sequential(nn.Linear(6, 1), nn.Flatten(0))
-        two = {"train": (inputs, (targets > 0).float()), "test": (inputs, (targets > 0).float())}
-        found = train(model=one_output, loss=F.binary_cross_entropy_with_logits, **two).evaluations
+        numbers = {"train": (inputs, inputs[:, 0]), "test": (inputs, inputs[:, 0])}
+        found = train(model=one_output, loss=F.mse_loss, **numbers).evaluations
         self.assertTrue(found.test_accuracy.isna().all())
         self.assertLess(found.test_loss.iloc[-1], found.test_loss.iloc[0])
 

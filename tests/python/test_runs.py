@@ -154,7 +154,7 @@ class Runs(unittest.TestCase):
                 time.sleep(0.01)
             process.kill()
             process.join()
-            self.assertEqual(consim.open_result(output).status, "running")
+            self.assertEqual(consim.open_result(output).status, "killed")
             resumed = train(longer, model, output=output, resume=True, threads=2)
             whole = train(longer, model, threads=1)
             self.assertEqual(resumed.attributes["trajectory_hash"], whole.attributes["trajectory_hash"])
@@ -207,7 +207,7 @@ class Runs(unittest.TestCase):
 
         refused('set: topology.famly: unknown key with family = "ring"', set={"topology.famly": "star"})
         refused("workload.batch_size: 40 samples are more than a node's shard", set={"workload.batch_size": 40})
-        refused("workload.precision: is for the program", set={"workload.precision": "bfloat16"})
+        refused('workload.precision: "tf32" is for GPUs', set={"workload.precision": "tf32"})
         refused("loss: missing", loss=None)
         refused("expected float32", model=network().double())
         refused("train: 64 inputs, but 3 targets", train=(samples()[0], [0, 1, 2]))

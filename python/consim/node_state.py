@@ -1,0 +1,218 @@
+"""The state that a node keeps besides its trained parameters, as one row of float32 numbers.
+
+It holds the model's float32 buffers and whatever else training changes: counters, an EMA teacher, a recurrent state.
+The engine stores a row for each node, checkpoints it, and averages the rows for the evaluated model."""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+import numbers
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+import numpy
+import torch
+from torch import Tensor
+
+from consim import _engine
+from consim.reach import Slot
+from consim.snapshot import Change, is_dense
+from consim.state_dicts import ATTRIBUTE
+
+_EXACT = 2**24  # float32 holds all integers up to here
+_NUMBERS = ("bool", "int", "float")
+
+
+@dataclasses.dataclass(frozen=True)
+class Leaf:
+    """A tensor, a NumPy array or a Python number. A number takes two floats, whose sum has 48 significant bits."""
+
+    kind: str  # "int", "torch.float32", "numpy.int64", …
+    shape: tuple[int, ...] = (2,)
+
+    @staticmethod
+    def of(value: Any) -> Leaf | None:
+        if isinstance(value, Tensor):
+            return Leaf(str(value.dtype), tuple(value.shape)) if is_dense(value) and not value.is_complex() else None
+        if isinstance(value, numpy.ndarray):
+            return Leaf(f"numpy.{value.dtype}", value.shape) if value.dtype.kind in "biuf" else None
+        if isinstance(value, (bool, numpy.bool_)):
+            return Leaf("bool")
+        if isinstance(value, numbers.Real):
+            return Leaf("int" if isinstance(value, numbers.Integral) else "float")
+        return None
+
+    @property
+    def size(self) -> int:
+        return math.prod(self.shape)
+
+    def fits(self, value: Any) -> bool:
+        other = Leaf.of(value)
+        if other is not None and self.kind in _NUMBERS and other.kind in _NUMBERS:
+            return _NUMBERS.index(other.kind) <= _NUMBERS.index(self.kind)
+        return other == self
+
+    def encode(self, value: Any, out: numpy.ndarray) -> bool:
+        """Returns whether integers are stored exactly."""
+        if self.kind in _NUMBERS:
+            out[0] = value
+            out[1] = value - float(out[0]) if math.isfinite(out[0]) else 0
+            return self.kind == "float" or abs(value) <= _EXACT**2
+        if isinstance(value, Tensor):
+            value = value.item() if value.dim() == 0 else value.detach().float().cpu().numpy().reshape(-1)
+        out[:] = numpy.ravel(value)
+        return "float" in self.kind or out.size == 0 or max(out.max(), -out.min()) < _EXACT
+
+    def decode(self, row: numpy.ndarray, device: torch.device) -> Any:
+        """The average over the nodes of an integer is rounded."""
+        if self.kind in _NUMBERS:
+            value = float(row[0]) + float(row[1])
+            if self.kind == "float":
+                return float(f"{value:.14g}")
+            return round(value) if self.kind == "int" else value >= 0.5
+        library, _, name = self.kind.partition(".")
+        values = (row.copy() if "float" in name else row.round()).reshape(self.shape)
+        return values.astype(name) if library == "numpy" else torch.from_numpy(values).to(device, getattr(torch, name))
+
+
+@dataclasses.dataclass(frozen=True)
+class Form:
+    """The type and shape of a value: one leaf, or a tuple or list of leaves."""
+
+    leaves: tuple[Leaf, ...]
+    sequence: str = ""  # "tuple" or "list"
+
+    @staticmethod
+    def of(value: Any) -> Form | None:
+        """None for a value that a row can't hold."""
+        is_sequence = type(value) in (tuple, list)
+        items = value if is_sequence else [value]
+        leaves = tuple(leaf for leaf in map(Leaf.of, items) if leaf is not None)
+        return Form(leaves, type(value).__name__ if is_sequence else "") if 0 < len(leaves) == len(items) else None
+
+    def items(self, value: Any) -> Sequence[Any]:
+        return value if self.sequence else [value]
+
+    def fits(self, value: Any) -> bool:
+        if self.sequence and (type(value).__name__ != self.sequence or len(value) != len(self.leaves)):
+            return False
+        return all(leaf.fits(item) for leaf, item in zip(self.leaves, self.items(value)))
+
+    def block_names(self, name: str) -> list[str]:
+        """The names of the leaves in a result file, from which `forms_in` recovers the form."""
+        places = [f"{self.sequence}:{i}:" if self.sequence else "" for i in range(len(self.leaves))]
+        return [f"{name}{ATTRIBUTE}{place}{leaf.kind}" for place, leaf in zip(places, self.leaves)]
+
+
+def forms_in(shapes: Mapping[str, Sequence[int]]) -> dict[str, Form | None]:
+    """The state that a result file has arrays for. None stands for the form that a registered tensor starts with."""
+    forms: dict[str, Form | None] = {name: None for name in shapes if ATTRIBUTE not in name}
+    found: dict[tuple[str, str], dict[int, Leaf]] = {}
+    for block in shapes.keys() - forms.keys():
+        name, _, form = block.rpartition(ATTRIBUTE)
+        sequence, place, kind = form.split(":") if form.count(":") == 2 else ("", "0", form)
+        found.setdefault((name, sequence), {})[int(place)] = Leaf(kind, tuple(shapes[block]))
+    for (name, sequence), leaves in found.items():
+        forms[name] = Form(tuple(leaves[i] for i in sorted(leaves)), sequence)
+    return forms
+
+
+class _Entry:
+    """One slot's part of the row. NaN stands for an initial value of another form, such as None."""
+
+    def __init__(self, slot: Slot, form: Form, begin: int) -> None:
+        self.slot, self.form, self.initial = slot, form, slot.get()
+        ends = numpy.cumsum([begin, *(leaf.size for leaf in form.leaves)]).tolist()
+        self.parts = [slice(a, b) for a, b in zip(ends, ends[1:])]
+        self.whole = slice(begin, ends[-1])
+        self.starts_unset = not form.fits(self.initial)
+        is_tensor = isinstance(self.initial, Tensor) and self.initial.grad_fn is None
+        self.is_in_place = is_tensor and not self.starts_unset
+        self.is_view = self.is_in_place and self.initial.dtype == torch.float32 and self.initial.numel() > 0
+
+    def write(self, row: numpy.ndarray) -> None:
+        value = self.slot.get()
+        if not self.form.fits(value):
+            if value is self.initial:
+                row[self.whole] = math.nan
+            return
+        for leaf, item, part in zip(self.form.leaves, self.form.items(value), self.parts):
+            if not leaf.encode(item, row[part]):
+                raise _engine.InputError(
+                    f"model: {self.slot.name} has grown too large for a node's state, which holds integer tensors "
+                    "below 2**24 and Python integers up to 2**48; count in a Python int, or in larger units"
+                )
+
+    def read(self, row: numpy.ndarray, device: torch.device) -> None:
+        if self.is_in_place and self.initial.dim() == 0 and not self.initial.is_floating_point():
+            self.initial.data.fill_(round(float(row[self.whole.start])))  # batch norm's counter, quickly
+        elif self.is_in_place:
+            self.initial.data.copy_(self.form.leaves[0].decode(row[self.whole], device))
+        elif not (self.starts_unset and numpy.isnan(row[self.whole]).all()):
+            items = [leaf.decode(row[part], device) for leaf, part in zip(self.form.leaves, self.parts)]
+            self.slot.set(tuple(items) if self.form.sequence == "tuple" else items if self.form.sequence else items[0])
+
+
+class NodeState:
+    """Moves a node's state between its row and a model. The model's float32 tensors become views of one tensor."""
+
+    def __init__(self, slots: Iterable[tuple[Slot, Form]], device: torch.device) -> None:
+        self._device = device
+        self._entries: dict[str, _Entry] = {}
+        size = 0
+        for slot, form in slots:
+            self._entries[slot.name] = _Entry(slot, form, size)
+            size = self._entries[slot.name].whole.stop
+        self.initial = numpy.zeros(size, numpy.float32)
+        for entry in self._entries.values():
+            entry.write(self.initial)
+        self._flat = torch.from_numpy(self.initial).to(device, copy=True)
+        for entry in self._entries.values():
+            if entry.is_in_place:
+                tensor = entry.initial
+                is_here = entry.is_view and tensor.device == self._flat.device
+                tensor.data = self._flat[entry.whole].view(tensor.shape) if is_here else tensor.data.clone()
+                entry.is_view = is_here
+        self._others = [entry for entry in self._entries.values() if not entry.is_view]
+
+    @property
+    def tensors(self) -> list[Tensor]:
+        """The tensors that `load` writes to."""
+        return [entry.initial for entry in self._entries.values() if entry.is_in_place]
+
+    @property
+    def blocks(self) -> list[tuple[str, list[int]]]:
+        """The names and shapes of the row's parts."""
+        blocks = []
+        for name, entry in self._entries.items():
+            is_registered = entry.is_in_place and entry.slot.container.is_registry
+            names = [name] if is_registered else entry.form.block_names(name)
+            blocks += [(one, list(leaf.shape)) for one, leaf in zip(names, entry.form.leaves)]
+        return blocks
+
+    def holds(self, change: Change) -> bool:
+        """Whether the row can store the changed value."""
+        entry = self._entries.get(change.name)
+        return entry is not None and entry.form.fits(change.value)
+
+    def columns(self, prefixes: Iterable[str]) -> list[slice]:
+        """The parts of the row that hold the buffers of the named modules."""
+        modules = set(prefixes)
+        containers = ((entry, entry.slot.container) for entry in self._entries.values())
+        return [entry.whole for entry, one in containers if one.is_registry and one.name in modules]
+
+    def load(self, row: numpy.ndarray) -> None:
+        if row.size > 0:
+            self._flat.copy_(torch.from_numpy(row))
+        for entry in self._others:
+            entry.read(row, self._device)
+
+    def current(self, changes: Iterable[Change]) -> numpy.ndarray:
+        """A new row with the model's current state. A value that doesn't fit keeps the loaded one."""
+        row = self._flat.to("cpu", copy=True).numpy()
+        replaced = [self._entries[change.name] for change in changes if change.name in self._entries]
+        for entry in dict.fromkeys([*self._others, *replaced]):
+            if not entry.is_in_place or entry.form.fits(entry.slot.get()):
+                entry.write(row)
+        return row

@@ -1,0 +1,186 @@
+"""A model that computes for many nodes in turn, without one node's step leaking into another's.
+
+Before a step, the replica loads the node's parameters and state. Afterwards it checks what the step has changed, hands
+back what belongs to the node, and undoes the rest. So it behaves as if each node had its own copy of the model."""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+import numpy
+import torch
+from torch import Tensor, nn
+
+from consim import _engine, reach
+from consim.node_state import Form, NodeState
+from consim.snapshot import Change, Snapshot, same_bits
+from consim.state_dicts import LOSS
+
+
+class Rows(NamedTuple):
+    """The engine's memory, valid during one call."""
+
+    parameters: numpy.ndarray
+    state: numpy.ndarray
+    out: numpy.ndarray  # a gradient, or the vector of a Hessian product
+
+
+@dataclasses.dataclass
+class Findings:
+    """What steps have revealed about a model. All replicas of a run share it."""
+
+    kept: dict[str, Form | None] = dataclasses.field(default_factory=dict)  # node state, and a loss's parameters
+    scratch: set[str] = dataclasses.field(default_factory=set)  # changes that no later step depends on
+    is_layout_stored: bool = False  # in the trial steps of a resumed run, whose file may lack harmless attributes
+    unchecked: set[str] = dataclasses.field(default_factory=set)  # scratch that isn't examined again
+    reformed: set[str] = dataclasses.field(default_factory=set)  # state whose form was replaced once
+    needs_original: bool = False  # a deep copy wouldn't behave like the caller's model
+    draws: bool = False  # steps draw random numbers
+    notes: list[str] = dataclasses.field(default_factory=list)
+
+    def note(self, text: str) -> None:
+        if text not in self.notes:
+            self.notes.append(text)
+
+
+class Discovery(Exception):
+    """A step has revealed something that replicas must be built for. Training starts again with that knowledge."""
+
+    def __init__(self, kept: dict[str, Form | None], needs_original: bool = False) -> None:
+        super().__init__(kept, needs_original)
+        self.kept, self.needs_original = kept, needs_original
+
+    def __str__(self) -> str:
+        names = ", ".join(list(self.kept)[:3]) + (", …" if len(self.kept) > 3 else "")
+        return f"the model changed {names}" if self.kept else "the model's code referred to the original model"
+
+
+class Outcome(NamedTuple):
+    """What a training step hands back besides the gradient."""
+
+    state: numpy.ndarray
+    idle: list[int]  # the parameters without a gradient
+    change: numpy.ndarray | None  # what the forward pass added to the parameters
+    unexplained: bool  # it changed something that is neither node state nor known to be scratch
+
+
+class Replica:
+    """Binds a model and a loss to rows. It takes over their tensors, and requires them to be on `device`."""
+
+    def __init__(
+        self, model: nn.Module, loss: Any, device: torch.device, findings: Findings, contents: dict[Any, Tensor]
+    ) -> None:
+        self.model, self.loss, self.device, self.findings = model, loss, device, findings
+        self.inside = reach.inside(model, loss)
+        self.trained = self._trained_parameters()
+        self._parameters = list(self.trained.values())
+        self._trained_ids = set(map(id, self._parameters))
+        self.row = torch.cat([one.detach().reshape(-1) for one in self._parameters])
+        self.initial = self.row.to("cpu", copy=True).numpy()
+        self._views = dict(zip(self.trained, self.split(self.row)))
+        for name, parameter in self.trained.items():
+            parameter.data, parameter.grad = self._views[name], None
+        self.state = NodeState(self._kept_slots(), device)
+        tracked = self._trained_ids | set(map(id, self.state.tensors))
+        self.snapshot = Snapshot(self.inside.containers, self.inside.tensors, tracked, contents)
+        self._loaded = self.row
+        self._changes: list[Change] | None = None
+
+    def _trained_parameters(self) -> dict[str, Tensor]:
+        trained: dict[str, Tensor] = {name: one for name, one in self.model.named_parameters() if one.requires_grad}
+        for slot, tensor in self.inside.tensors:
+            if slot.name.startswith(LOSS) and slot.name in self.findings.kept and _is_parameter(tensor):
+                trained[slot.name] = tensor
+        return trained
+
+    def _kept_slots(self) -> Iterator[tuple[reach.Slot, Form]]:
+        kept = self.findings.kept
+        buffers = [name for name, one in self.model.named_buffers() if name in kept or one.dtype == torch.float32]
+        known = {slot.name: slot for slot, _ in reversed(self.inside.tensors) if slot.container.is_registry}
+        for name in [*buffers, *sorted(kept.keys() - {*buffers, *self.trained})]:
+            slot = known.get(name) or self.inside.slot(name)
+            form = slot and (kept.get(name) or Form.of(slot.get()))
+            if slot and form:
+                yield slot, form
+
+    def split(self, row: Tensor) -> list[Tensor]:
+        """Views of a row in the shapes of the parameters."""
+        parts = row.split([one.numel() for one in self._parameters])
+        return [part.view(one.shape) for part, one in zip(parts, self._parameters)]
+
+    @contextlib.contextmanager
+    def loaded(self, rows: Rows) -> Iterator[None]:
+        """Gives the model a node's parameters and state, and undoes all changes afterwards."""
+        self._loaded = torch.from_numpy(rows.parameters).to(self.device)
+        self._changes = None
+        try:
+            self.row.copy_(self._loaded)
+            self.state.load(rows.state)
+            yield
+        finally:
+            self.snapshot.restore(self.snapshot.changes() if self._changes is None else self._changes)
+            self._loaded = self.row
+            self.clear_gradients()
+
+    def outcome(self, thorough: bool) -> Outcome:
+        """Collects the effects of a training step. It must be the last call within `loaded`."""
+        self._changes = changes = self.snapshot.changes(thorough)
+        for change in changes:
+            if change.name in self.trained:
+                self._take_replaced(change)
+        moved = None if same_bits(self.row, self._loaded) else (self.row - self._loaded).cpu().numpy()
+        idle = [i for i, one in enumerate(self._parameters) if one.grad is None]
+        unexplained = any(change.name not in self.findings.scratch for change in self.unkept(changes))
+        return Outcome(self.state.current(changes), idle, moved, unexplained)
+
+    def unkept(self, changes: list[Change]) -> list[Change]:
+        """The changes that a node's rows don't keep."""
+        return [one for one in changes if one.name not in self.trained and not self.state.holds(one)]
+
+    def _take_replaced(self, change: Change) -> None:
+        """After `weight.data = …`, the parameter no longer is a view of the row."""
+        parameter, view = self.trained[change.name], self._views[change.name]
+        if change.value is not parameter or parameter.shape != view.shape:
+            raise _engine.InputError(
+                f"model: its forward pass replaces or resizes the parameter {change.name}, so no optimizer would train "
+                "it; change its values instead, with `.data.copy_(…)`"
+            )
+        view.copy_(parameter.data.clone())
+
+    def foreign_leaves(self, loss: Tensor) -> list[Tensor]:
+        """The tensors that the gradient reaches although they aren't trained."""
+        pending, seen, leaves = [loss.grad_fn], {loss.grad_fn, None}, []
+        for node in pending if loss.grad_fn is not None else ():
+            inputs = node.next_functions  # type: ignore[union-attr]
+            for following, _ in inputs:
+                if following not in seen:
+                    seen.add(following)
+                    pending.append(following)
+            if not inputs and hasattr(node, "variable") and id(node.variable) not in self._trained_ids:  # type: ignore[union-attr]
+                leaves.append(node.variable)  # type: ignore[union-attr]
+        return leaves
+
+    def take_gradient(self, out: numpy.ndarray) -> None:
+        parts = [_dense_gradient(one).reshape(-1) for one in self._parameters]
+        if self.device.type == "cpu":
+            torch.cat(parts, out=torch.from_numpy(out))
+        else:
+            torch.from_numpy(out).copy_(torch.cat(parts))
+
+    def clear_gradients(self) -> None:
+        for parameter in self._parameters:
+            parameter.grad = None
+
+
+def _is_parameter(tensor: Tensor) -> bool:
+    return isinstance(tensor, nn.Parameter) and tensor.requires_grad
+
+
+def _dense_gradient(parameter: Tensor) -> Tensor:
+    gradient = parameter.grad
+    if gradient is None:
+        return torch.zeros_like(parameter)
+    return (gradient if gradient.layout == torch.strided else gradient.to_dense()).detach()

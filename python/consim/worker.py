@@ -1,0 +1,251 @@
+"""Computes gradients and evaluations for one of the engine's threads: python/engine/python_learner.cpp calls it."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import math
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, Any, TypeVar
+
+import numpy
+import torch
+from torch import Tensor, nn
+
+from consim import _engine, hidden_state, scoring, torch_state
+from consim.batches import Batch, each, tensors_in
+from consim.networks import Arranged
+from consim.operators import Call, Counter
+from consim.replica import Outcome, Replica, Rows
+from consim.samples import Place
+
+if TYPE_CHECKING:
+    from consim.training import Training
+
+Value = TypeVar("Value")
+
+# Scratch may start to matter late, such as a memory that is used after a warm-up. Node 0 examines it again whenever the
+# number of its steps has doubled.
+_FIRST_AUDIT = 32
+
+
+class Worker:
+    """All results are functions of the arguments, so they don't depend on which worker computes them."""
+
+    def __init__(self, training: Training, replica: Replica) -> None:
+        self._replica, self._replicas, self._findings = replica, training.replicas, replica.findings
+        self._batches, self._precision = training.batches, training.precision
+        self._generators = [*replica.inside.generators, *training.shared_generators]
+        self._scorer = scoring.Scorer(replica.model, replica.loss)
+        self._needs_plain_kernels = False
+
+    def gradient(
+        self, arrays: Any, seed: int, samples: numpy.ndarray, place: Place, wanted: int
+    ) -> tuple[float, list[int], numpy.ndarray | None]:
+        """Computes the gradient of the mean loss over the first `wanted` samples of a mini-batch.
+
+        Returns:
+            The loss, the indices of the parameters without a gradient, and the forward pass's change to the parameters.
+        """
+        rows, (node, step) = Rows(*arrays), place
+        is_audit = node == 0 and step >= _FIRST_AUDIT and step & (step - 1) == 0
+
+        def batch() -> Batch:
+            return self._batches.training(samples, place)
+
+        loss, outcome = self._run(seed, lambda: self.train_step(rows, batch(), (wanted, len(samples)), is_audit))
+        if outcome.unexplained or (is_audit and self._findings.scratch):
+            self.examine(rows, seed, batch, len(samples))
+        for name in self._replicas.shared_changes()[0]:
+            self._findings.note(
+                f"a step changes {name}, which is outside the model, so all nodes share it and evaluations change it "
+                "too; if training depends on it, make it an attribute of the model"
+            )
+        rows.state[:] = outcome.state
+        return loss, outcome.idle, outcome.change
+
+    def evaluate(self, arrays: Any, seed: int, samples: numpy.ndarray, of_training: bool) -> scoring.Score:
+        def score(batch: Batch, found: scoring.Forward) -> scoring.Score:
+            with self._precision.forward():
+                score = self._scorer.score(batch, len(samples), found)
+            if math.isnan(score.correct) and scoring.looks_like_classes(batch[1], found.criteria):
+                self._findings.note(scoring.NO_ACCURACY)
+            return score
+
+        def work() -> scoring.Score:
+            with torch.no_grad():
+                return self._evaluated(Rows(*arrays), self._batches.plain(samples, of_training), score)
+
+        return self._run(seed, work)
+
+    def statistics(self, arrays: Any, seed: int, samples: numpy.ndarray) -> None:
+        """Replaces the running statistics of the batch norms that aren't frozen by those of these samples."""
+        rows, replica = Rows(*arrays), self._replica
+        norms = {
+            name: module
+            for name, module in replica.model.named_modules()
+            if isinstance(module, nn.modules.batchnorm._BatchNorm) and module.track_running_stats and module.training
+        }
+
+        def work() -> numpy.ndarray:
+            with replica.loaded(rows), torch.no_grad(), self._precision.forward():
+                for norm in norms.values():
+                    norm.reset_running_stats()
+                    norm.momentum = 1.0
+                replica.model(self._placed(self._batches.plain(samples, True))[0])
+                return replica.state.current(replica.snapshot.changes())
+
+        if norms:
+            state = self._run(seed, work)
+            for columns in replica.state.columns(norms):
+                rows.state[columns] = state[columns]
+
+    def sample_gradient(self, arrays: Any, seed: int, samples: numpy.ndarray) -> int:
+        """Computes the gradient of the summed loss in evaluation mode. Returns the number of its terms."""
+        return self._of_summed_loss(Rows(*arrays), seed, samples, torch.Tensor.backward)
+
+    def hessian_product(self, arrays: Any, seed: int, samples: numpy.ndarray) -> int:
+        """Replaces the vector by its product with the Hessian of that loss. Returns the number of its terms."""
+        rows, replica = Rows(*arrays), self._replica
+        vector = replica.split(torch.from_numpy(rows.out).to(replica.device, copy=True))
+
+        def multiply(loss: Tensor) -> None:
+            gradients = torch.autograd.grad(loss, list(replica.trained.values()), create_graph=True, allow_unused=True)
+            product = sum((one * part).sum() for one, part in zip(gradients, vector) if one is not None)
+            if isinstance(product, Tensor) and product.requires_grad:
+                product.backward()
+
+        return self._of_summed_loss(rows, seed, samples, multiply)
+
+    def count_work(self, rows: Rows, samples: numpy.ndarray) -> list[Call]:
+        """Lists the operators of one step. The memory layout makes no difference to the simulated time."""
+        replica = self._replica
+        with self._exclusive(0), replica.loaded(rows):
+            for module in replica.model.modules():
+                if isinstance(module, Arranged):
+                    module.pixels_together = False
+            inputs, targets = each(self._placed(self._batches.plain(samples, True)), _contiguous)
+            with Counter(replica.model) as counter:
+                with self._precision.forward(is_counted=True):
+                    loss = replica.loss(replica.model(inputs), targets)
+                loss.backward()
+        for note in counter.notes:
+            self._findings.note(note)
+        return counter.calls
+
+    def trial_step(self, rows: Rows, seed: int, batch: Batch, size: int) -> tuple[float, bool]:
+        """Runs and examines a step whose results aren't kept. Returns its loss, and whether it drew random numbers."""
+        with self._exclusive(seed):
+            before = torch_state.generator_states()
+            loss, outcome = self.train_step(rows, each(batch, Tensor.clone), (size, size), thorough=True)
+            drew = torch_state.generator_states() != before
+        if outcome.unexplained:
+            self.examine(rows, seed, lambda: each(batch, Tensor.clone), size)
+        return loss, drew
+
+    def train_step(self, rows: Rows, batch: Batch, share: tuple[int, int], thorough: bool) -> tuple[float, Outcome]:
+        """Writes the gradient to `rows.out`. The loss is that of the first share[0] of share[1] samples."""
+        replica, scales = self._replica, self._precision.loss_scales
+        for scale in scales:
+            with replica.loaded(rows):
+                loss = self._backward(batch if scale == scales[-1] else each(batch, Tensor.clone), share, scale)
+                replica.take_gradient(rows.out)
+                outcome = replica.outcome(thorough)
+            if scale == 1 or not math.isfinite(loss) or numpy.isfinite(rows.out).all():
+                break
+        if scale != 1:
+            numpy.divide(rows.out, scale, out=rows.out)
+        return loss, outcome
+
+    def examine(self, rows: Rows, seed: int, batch: Callable[[], Batch], size: int) -> None:
+        other = functools.partial(self._batches.plain, self._batches.trial(size, 1), True)
+
+        def step(own_seed: int, make: Callable[[], Batch]) -> float:
+            torch_state.seed_all(own_seed, self._replica.device, self._generators)
+            torch.clear_autocast_cache()
+            return self._backward(make(), (size, size), 1.0)
+
+        with self._exclusive(seed):
+            hidden_state.examine(self._replica, rows, lambda: step(seed, batch), lambda: step(seed + 1, other))
+
+    def _backward(self, batch: Batch, share: tuple[int, int], scale: float) -> float:
+        replica = self._replica
+        with self._precision.forward():
+            loss = self._loss_of_first(self._placed(batch), *share)
+        if not isinstance(loss, Tensor) or loss.numel() != 1:
+            found = f"a tensor of shape {list(loss.shape)}" if isinstance(loss, Tensor) else type(loss).__name__
+            raise _engine.InputError(f"loss: it returned {found}; expected the batch's mean loss as a scalar tensor")
+        self._replicas.check_leaves(replica, loss)
+        (loss if scale == 1 else scale * loss).backward()
+        return float(loss.detach())
+
+    def _loss_of_first(self, batch: Batch, wanted: int, count: int) -> Any:
+        """Batch statistics stay those of the whole batch, if the outputs can be split by sample."""
+        model, loss = self._replica.model, self._replica.loss
+        inputs, targets = batch
+        outputs = model(inputs)
+        if wanted == count:
+            return loss(outputs, targets)
+        parts = list(tensors_in(outputs))
+        is_by_sample = len(parts) > 0 and all(one.shape[:1] == (count,) for one in parts)
+        if is_by_sample and not self._replicas.is_borrowed:  # a loss that refers to the model may read more from it
+            return loss(*each((outputs, targets), lambda tensor: tensor[:wanted]))
+        inputs, targets = each(batch, lambda tensor: tensor[:wanted] if tensor.shape[:1] == (count,) else tensor)
+        return loss(model(inputs), targets)
+
+    def _evaluated(self, rows: Rows, batch: Batch, use: Callable[[Batch, scoring.Forward], Value]) -> Value:
+        """Calls `use` with a forward pass in evaluation mode."""
+        batch = self._placed(batch)
+        while True:
+            with self._replica.loaded(rows):
+                self._replica.model.eval()
+                with self._precision.forward():
+                    found = self._scorer.forward(each(batch[0], Tensor.clone), batch[1])
+                if found is not None:
+                    return use(batch, found)
+
+    def _of_summed_loss(self, rows: Rows, seed: int, samples: numpy.ndarray, backward: Callable[..., Any]) -> int:
+        def differentiate(batch: Batch, found: scoring.Forward) -> int:
+            count = scoring.weight_of(found, batch[1], len(samples))
+            if count > 0:
+                backward(count * found.loss)
+            self._replica.take_gradient(rows.out)
+            return count
+
+        def work() -> int:
+            return self._evaluated(rows, self._batches.plain(samples, True), differentiate)
+
+        if not self._needs_plain_kernels:
+            try:
+                return self._run(seed, work)
+            except RuntimeError:  # fused attention has no second derivative, and cuDNN's RNNs none in evaluation mode
+                self._needs_plain_kernels = True
+        with self._exclusive(seed), torch_state.plain_kernels():
+            return work()
+
+    def _run(self, seed: int, work: Callable[[], Value]) -> Value:
+        """Runs `work` with random numbers that are a function of the seed.
+
+        The generators belong to the whole process, so seeded work runs alone. Work that hasn't drawn a number so far
+        runs alongside other work, and is repeated with the seed if it turns out to draw one."""
+        if not self._findings.draws:
+            with self._replicas.turn(), self._precision.step():
+                result, drew = torch_state.unseeded(work)
+            if not drew:
+                return result
+            self._findings.draws = True
+        with self._exclusive(seed):
+            return work()
+
+    @contextlib.contextmanager
+    def _exclusive(self, seed: int) -> Iterator[None]:
+        with self._replicas.turn(), self._precision.step():
+            with torch_state.seeded(seed, self._replica.device, self._generators):
+                yield
+
+    def _placed(self, batch: Batch) -> Batch:
+        return each(batch, lambda tensor: tensor.to(self._replica.device))
+
+
+def _contiguous(tensor: Tensor) -> Tensor:
+    return tensor.contiguous() if tensor.layout == torch.strided else tensor

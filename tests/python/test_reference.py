@@ -1,0 +1,51 @@
+"""Custom models train as in the plain PyTorch program of reference.py, with any number of threads or processes."""
+
+import functools
+import os
+import random
+import unittest
+
+import idioms
+import reference
+import torch
+import zoo
+from reference import Setup
+
+current = unittest.skipUnless(hasattr(torch.nn, "attention"), "needs a current PyTorch")
+
+# Both sides compute the same float32 gradients, but round the update and the mixing differently, by 6e-8 for numbers
+# of size 1. A few steps amplify that, most of all through normalization over four samples. An idiom that is lost
+# changes parameters by 1e-3 or more.
+TOLERANCE = 2e-5
+
+
+class Reference(unittest.TestCase):
+    def setUp(self):
+        torch.set_num_threads(1)
+
+    @current
+    def test_real_architectures_train_as_in_pytorch(self):
+        self.assertGreaterEqual(len(zoo.ZOO), 25)
+        for name, make in zoo.ZOO.items():
+            with self.subTest(name):
+                result, nodes = reference.compare(make, Setup(steps=2, optimizer="momentum"), TOLERANCE)
+                self.assertEqual(result.notes, [])
+
+    def test_each_idiom_trains_as_in_pytorch(self):
+        for name in idioms.IDIOMS:
+            with self.subTest(name):
+                setup = Setup(steps=7, batch_size=8, optimizer="adamw")
+                result, _ = reference.compare(functools.partial(idioms.build, name), setup, TOLERANCE)
+                self.assertEqual([note for note in result.notes if "started over" not in note], [])
+
+    def test_random_combinations_of_idioms_train_as_in_pytorch(self):
+        for seed in range(int(os.environ.get("CONSIM_COMBINATIONS", 15))):
+            chance = random.Random(seed)
+            names = chance.sample(sorted(idioms.IDIOMS), chance.randint(2, 5))
+            setup = Setup(chance.randint(3, 5), 6, 8, chance.choice(sorted(reference.OPTIMIZERS)))
+            with self.subTest(seed=seed, names=names, setup=setup):
+                reference.compare(functools.partial(idioms.build, *names), setup, TOLERANCE)
+
+
+if __name__ == "__main__":
+    unittest.main()
