@@ -86,7 +86,11 @@ class ProcessWorker:
         self._rows.out[:] = Rows(*arrays).out
         return self._call("hessian_product", Rows(*arrays), arguments)
 
-    def _call(self, method: str, rows: Rows, arguments: tuple[Any, ...]) -> Any:
+    def verify(self) -> None:
+        if not self._connection.closed:
+            self._call("verify", self._rows, None)
+
+    def _call(self, method: str, rows: Rows, arguments: tuple[Any, ...] | None) -> Any:
         self._rows.parameters[:] = rows.parameters
         self._rows.state[:] = rows.state
         try:
@@ -122,9 +126,9 @@ def _serve(training: Training, connection: Connection, rows: Rows) -> None:
             method, arguments = connection.recv()
         except (EOFError, OSError):
             return
-        known = len(notes)
+        known, arguments = len(notes), () if arguments is None else (rows, *arguments)
         try:
-            reply: tuple[Any, Exception | None] = (getattr(worker, method)(rows, *arguments), None)
+            reply: tuple[Any, Exception | None] = (getattr(worker, method)(*arguments), None)
         except Exception as error:
             reply = (None, _as_sent(error))
         with contextlib.suppress(OSError):  # nobody is there any more

@@ -121,13 +121,15 @@ class Replica:
             self.state.load(rows.state)
             yield
         finally:
-            self.snapshot.restore(self.snapshot.changes() if self._changes is None else self._changes)
+            self.snapshot.restore(self._changes)
             self._loaded = self.row
             self.clear_gradients()
 
     def outcome(self, thorough: bool) -> Outcome:
         """Collects the effects of a training step. It must be the last call within `loaded`."""
+        self.snapshot.move_windows()
         self._changes = changes = self.snapshot.changes(thorough)
+        self._keep_large_tensors(changes)
         for change in changes:
             if change.name in self.trained:
                 self._take_replaced(change)
@@ -135,6 +137,21 @@ class Replica:
         idle = [i for i, one in enumerate(self._parameters) if one.grad is None]
         unexplained = any(change.name not in self.findings.scratch for change in self.unkept(changes))
         return Outcome(self.state.current(changes), idle, moved, unexplained)
+
+    def verify(self) -> None:
+        """Compares all of each large tensor, between steps. Raises Discovery if a write has gone unnoticed."""
+        changes = self.snapshot.changes(thorough=True)
+        try:
+            self._keep_large_tensors(changes)
+        finally:
+            self.snapshot.restore(changes)
+
+    def _keep_large_tensors(self, changes: list[Change]) -> None:
+        """An earlier step may have made such a change, so replaying this one wouldn't explain it."""
+        large = (one for one in self.unkept(changes) if one.saved and one.saved.is_large)
+        forms = {one.name: Form.of(one.value) for one in large if one.name not in self.findings.kept}
+        if any(forms.values()):
+            raise Discovery({name: form for name, form in forms.items() if form})
 
     def unkept(self, changes: list[Change]) -> list[Change]:
         """The changes that a node's rows don't keep."""
@@ -144,10 +161,7 @@ class Replica:
         """After `weight.data = …`, the parameter no longer is a view of the row."""
         parameter, view = self.trained[change.name], self._views[change.name]
         if change.value is not parameter or parameter.shape != view.shape:
-            raise _engine.InputError(
-                f"model: its forward pass replaces or resizes the parameter {change.name}, so no optimizer would train "
-                "it; change its values instead, with `.data.copy_(…)`"
-            )
+            raise replacement_error(change.name)
         view.copy_(parameter.data.clone())
 
     def foreign_leaves(self, loss: Tensor) -> list[Tensor]:
@@ -173,6 +187,13 @@ class Replica:
     def clear_gradients(self) -> None:
         for parameter in self._parameters:
             parameter.grad = None
+
+
+def replacement_error(name: str) -> Exception:
+    return _engine.InputError(
+        f"model: its forward pass creates, replaces or resizes the parameter {name}, so no optimizer would train it; "
+        "create it in __init__, and change only its values, with `.data.copy_(…)`"
+    )
 
 
 def _is_parameter(tensor: Tensor) -> bool:

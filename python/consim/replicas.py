@@ -18,7 +18,7 @@ import torch
 from torch import Tensor, nn
 
 from consim import _engine, reach
-from consim.replica import Discovery, Findings, Replica
+from consim.replica import Discovery, Findings, Replica, replacement_error
 from consim.snapshot import Containers
 from consim.state_dicts import LOSS
 
@@ -86,6 +86,7 @@ class Replicas:
             borrowing.enter_context(lock_of(self._model))
             borrowing.enter_context(_restored(self._inside))
             replica = self._replica(self._model, self._loss)
+            borrowing.callback(lambda: replica.snapshot.restore(replica.snapshot.changes(thorough=True)))
             self._borrowing = borrowing.pop_all()
         return replica
 
@@ -140,6 +141,9 @@ class Replicas:
         names = {id(tensor): slot.name for slot, tensor in self.outside.tensors}
         for name, module in self.outside.modules.items():
             names.update({id(one): own for own, one in module.named_parameters(prefix=name)})
+        for name, parameter in replica.model.named_parameters():
+            if id(parameter) in leaves:
+                raise replacement_error(name)
         for key, leaf in leaves.items():
             if key in names or isinstance(leaf, nn.Parameter):  # the others are inputs, as for a gradient penalty
                 raise _engine.InputError(_FOREIGN.format(names.get(key, f"a parameter of shape {list(leaf.shape)}")))

@@ -28,7 +28,10 @@ def run(task: Task, engine: Callable[..., dict[str, Any]], arguments: Mapping[st
             task.findings.is_layout_stored = True
     while True:
         try:
-            return engine(**arguments)
+            summary = engine(**arguments)
+            for worker in task.unverified:
+                worker.verify()
+            return summary
         except Discovery as discovery:
             task.learn(discovery)
             task.findings.note(f"the run started over, since {discovery} only after the first steps")

@@ -261,6 +261,7 @@ def _check_item(item: Any, argument: str) -> None:
 
 def _tensor_of(values: Any, subject: str) -> Tensor:
     """pandas counts by position, whatever its index says."""
+    kind = type(values).__name__
     try:
         if hasattr(values, "columns") and len(set(values.dtypes)) > 1:
             values = values.to_numpy(dtype=numpy.float32)
@@ -275,9 +276,9 @@ def _tensor_of(values: Any, subject: str) -> Tensor:
         tensor = torch.as_tensor(values)
         len(tensor)
     except (TypeError, ValueError, RuntimeError, KeyError) as error:
-        reason = str(error).splitlines()[0][:150]
+        reason = str(error).splitlines()[0].partition(". ")[0]
         raise _engine.InputError(
-            f"{subject}, of type {type(values).__name__}, aren't an array of numbers ({reason}); {_PAIRS}"
+            f"{subject}, of type {kind}, aren't an array of numbers ({reason}); {_PAIRS}"
         ) from None
     return tensor.detach()
 

@@ -66,8 +66,9 @@ class _Criterion:
         if self.options.get("reduction", "mean") == "mean":
             labels, weights = self.targets[self.counted], self.options.get("weight")
             return len(labels) if weights is None else float(weights[labels].sum())
-        is_per_sample = _is_close(self.result.sum(), loss * samples) or _is_close(self.result.mean(), loss)
-        return samples if is_per_sample else count
+        if self.result.dim() > 0 and _is_close(self.result.mean(), loss):
+            return self.result.numel()
+        return samples if _is_close(self.result.sum(), loss * samples) else count
 
 
 class Forward(NamedTuple):

@@ -18,8 +18,8 @@ from torch import Tensor
 
 from consim.reach import MISSING, MOST_ITEMS, WHOLE, Container, Places, Slot
 
-# Bytes of a tensor that one step compares. The window moves on in each step, so that a large frozen embedding costs
-# little. Writes that advance the version counter or touch all elements are still seen at once.
+# Bytes of a tensor that one step compares, so that a large frozen embedding costs little. Writes that advance the
+# version counter or touch all elements are seen at once, others when the window reaches them or when the run ends.
 _WINDOW = 1 << 20
 
 _memcmp = ctypes.CDLL(None).memcmp
@@ -60,6 +60,9 @@ class Containers:
         self._saved = [list(values) for values in self._live]
         self._items = [list(one.items()) for one in self._containers]
         self._all = list(itertools.chain.from_iterable(self._saved))
+        self._filled = [values for values in self._live if len(values) > 0]
+        self._lengths = list(map(len, self._saved))
+        self._owners = [place for place, values in enumerate(self._saved) for _ in values]
 
     def changes(self) -> Iterator[Change]:
         for container, items in self._changed():
@@ -76,10 +79,12 @@ class Containers:
             _refill(container, items)
 
     def _changed(self) -> list[tuple[Container, list[tuple[Any, Any]]]]:
-        if _are_identical(list(itertools.chain.from_iterable(self._live)), self._all):
-            return []
-        every = zip(self._containers, self._items, self._live, self._saved)
-        return [(one, items) for one, items, live, saved in every if not _are_identical(live, saved)]
+        if list(map(len, self._live)) == self._lengths:
+            differs = map(operator.is_not, itertools.chain.from_iterable(self._filled), self._all)
+            places: Iterable[int] = dict.fromkeys(itertools.compress(self._owners, differs))
+        else:
+            places = (i for i, (live, saved) in enumerate(zip(self._live, self._saved)) if _differ(live, saved))
+        return [(self._containers[i], self._items[i]) for i in places]
 
 
 class SavedTensor:
@@ -91,7 +96,11 @@ class SavedTensor:
         self._version = _version(tensor)
         self._is_dense = is_dense(tensor)
         self._address, self._shape = tensor.data_ptr() if self._is_dense else 0, tensor.shape
-        self._offset = 0
+        self._bytes, self._offset = tensor.numel() * tensor.element_size(), 0
+        self.is_large = self._is_dense and content is not None and self._bytes > _WINDOW
+
+    def move_window(self) -> None:
+        self._offset = self._offset + _WINDOW if self._offset + _WINDOW < self._bytes else 0
 
     def has_changed(self, thorough: bool) -> bool:
         tensor = self.tensor
@@ -104,8 +113,6 @@ class SavedTensor:
         if thorough or _version(tensor) != self._version:
             self._version = _version(tensor)
             return not same_bits(self.data, self.content)
-        size = self.content.numel() * self.content.element_size()
-        self._offset = self._offset + _WINDOW if self._offset + _WINDOW < size else 0
         return not same_bits(self.data, self.content, slice(self._offset, self._offset + _WINDOW))
 
     def restore(self) -> None:
@@ -145,18 +152,30 @@ class Snapshot:
                 contents[key] = tensor.detach().clone()
             self._tensors.append(SavedTensor(slot, tensor, None if id(tensor) in tracked else contents[key]))
 
+    @property
+    def has_large_tensors(self) -> bool:
+        return any(one.is_large for one in self._tensors)
+
+    def move_windows(self) -> None:
+        """Makes `changes` compare the next part of each large tensor."""
+        for one in self._tensors:
+            if one.is_large:
+                one.move_window()
+
     def changes(self, thorough: bool = False) -> list[Change]:
         """What has changed. `thorough` compares all of each large tensor."""
         in_place = [Change(one.slot, one.slot.get(), one) for one in self._tensors if one.has_changed(thorough)]
         return [*self._containers.changes(), *in_place]
 
-    def restore(self, changes: Iterable[Change]) -> None:
-        """Returns to the moment of the snapshot. Requires the current `changes()`."""
-        changes = list(changes)
-        for change in changes:
-            if change.saved is not None:
-                change.saved.restore()
-        if changes:
+    def restore(self, changes: list[Change] | None = None) -> None:
+        """Returns to the moment of the snapshot. The current `changes()` save a comparison."""
+        if changes is None:
+            changed = [one for one in self._tensors if one.has_changed(thorough=False)]
+        else:
+            changed = [change.saved for change in changes if change.saved is not None]
+        for tensor in changed:
+            tensor.restore()
+        if changes is None or changes:
             self._containers.restore()
 
 
@@ -181,8 +200,8 @@ def _version(tensor: Tensor) -> int:
     return 0 if tensor.is_inference() else tensor._version
 
 
-def _are_identical(values: Any, saved: list[Any]) -> bool:
-    return len(values) == len(saved) and all(map(operator.is_, values, saved))
+def _differ(values: Any, saved: list[Any]) -> bool:
+    return len(values) != len(saved) or any(map(operator.is_not, values, saved))
 
 
 def _is_same(one: Any, other: Any) -> bool:
@@ -203,7 +222,9 @@ def _refill(container: Container, items: list[tuple[Any, Any]]) -> None:
                 holder[key] = value
         return
     holder.clear()
-    if isinstance(holder, dict):
+    if type(holder) is dict:
+        holder.update(items)
+    elif isinstance(holder, dict):  # Counter.update would count the items
         for key, value in items:
             holder[key] = value
     else:

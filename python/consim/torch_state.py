@@ -25,7 +25,9 @@ class _Turns:
 
     def reset(self) -> None:
         self._changed, self._writer = threading.Condition(), threading.Lock()
+        self.first_reader = threading.Lock()
         self._readers = self._writers = 0
+        self.states: tuple[Any, ...] | None = None  # of the generators, since the last writer
 
     @contextlib.contextmanager
     def together(self) -> Iterator[None]:
@@ -63,6 +65,7 @@ os.register_at_fork(after_in_child=_turns.reset)  # another thread may hold it d
 def seeded(seed: int, device: Any = None, generators: Sequence[Any] = ()) -> Iterator[None]:
     """All random numbers that are drawn within the block are functions of the seed. Other steps wait meanwhile."""
     with _turns.alone():
+        _turns.states = None
         seed_all(seed, device, generators)
         yield
 
@@ -91,16 +94,25 @@ def seed_all(seed: int, device: Any, generators: Sequence[Any]) -> None:
 def unseeded(work: Callable[[], Result]) -> tuple[Result, bool]:
     """Runs `work` alongside other unseeded work. Returns its result, and whether a random number was drawn."""
     with _turns.together():
-        before = generator_states()
-        return work(), generator_states() != before
+        with _turns.first_reader:
+            if _turns.states is None:
+                import numpy
+
+                numpy.random.seed(0)  # drops a cached normal deviate, which a step could take without a trace
+                _turns.states = generator_states()
+        return work(), generator_states() != _turns.states
 
 
 def generator_states() -> tuple[Any, ...]:
     import numpy
     import torch
 
-    of_numpy: Any = numpy.random.get_state()
-    return torch.get_rng_state().numpy().tobytes(), random.getstate(), of_numpy[1].tobytes(), of_numpy[2:]
+    bits = numpy.random.mtrand._rand._bit_generator  # type: ignore[attr-defined]
+    if isinstance(bits, numpy.random.MT19937):  # 624 words and a position; get_state() takes a hundred times as long
+        of_numpy: Any = ctypes.string_at(bits.ctypes.state_address, 625 * 4)
+    else:
+        of_numpy = str(bits.state)
+    return torch.get_rng_state().numpy().tobytes(), random.getstate(), of_numpy
 
 
 @contextlib.contextmanager
@@ -126,7 +138,7 @@ def plain_kernels() -> Iterator[None]:
         if hasattr(torch.nn, "attention"):
             restoring.enter_context(torch.nn.attention.sdpa_kernel(torch.nn.attention.SDPBackend.MATH))
         elif hasattr(torch.backends.cuda, "sdp_kernel"):
-            restoring.enter_context(torch.backends.cuda.sdp_kernel(enable_flash=False, enable_mem_efficient=False))
+            restoring.enter_context(torch.backends.cuda.sdp_kernel(False, True, False))  # type: ignore[call-arg]
         _set(restoring, torch.backends.cudnn, "enabled", False)
         _set(restoring, torch.backends.mkldnn, "enabled", False)
         yield
@@ -223,6 +235,7 @@ class _State:
         with self.lock:
             if self.runs == 0:
                 self.before = self._now()
+                _turns.states = None
                 _keep_freed_memory(1 << 30, 1 << 30)
             self.runs += 1
         try:

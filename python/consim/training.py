@@ -55,8 +55,10 @@ class Task:
         self.library = torch.__version__
         self.train_samples = len(train)
         self.findings = Findings()
+        self.has_step_time = False  # the scenario gives it, so that counted work doesn't matter
         self.trial_size: int | None = None  # samples of a trial step; None: a whole batch
         self.replicas: Replicas | None = None
+        self.unverified: list[Worker | ProcessWorker] = []  # workers whose `verify` is due when the runs end
         self._cleanup = contextlib.ExitStack()
         with lock_of(network):
             _check_parameters(network)
@@ -100,6 +102,7 @@ class Task:
 
     def close(self) -> None:
         """Gives the caller's model back as it was."""
+        self.unverified.clear()
         self._cleanup.close()
         self.replicas = None
 
@@ -129,7 +132,10 @@ class Training:
             task.in_processes = self._wants_processes() if task.in_processes is None else task.in_processes
 
     def make_worker(self) -> Worker | ProcessWorker:
-        return ProcessWorker(self) if self._task.in_processes else self.make_local_worker()
+        worker = ProcessWorker(self) if self._task.in_processes else self.make_local_worker()
+        if self.replicas.first.snapshot.has_large_tensors:
+            self._task.unverified.append(worker)
+        return worker
 
     def make_local_worker(self) -> Worker:
         torch.set_num_threads(1)  # of this thread: the engine has its own
@@ -139,7 +145,10 @@ class Training:
     def count_work(self, samples: list[int]) -> list[Call]:
         """The operators of one step with a mini-batch."""
         with self._task.train.unopened():
-            return Worker(self, self.replicas.first).count_work(self._initial_rows(), numpy.asarray(samples))
+            counter = Worker(self, self.replicas.first).count_work(self._initial_rows(), numpy.asarray(samples))
+        for note in [] if self._task.has_step_time else counter.notes:
+            self._task.findings.note(note)
+        return counter.calls
 
     def _initial_rows(self) -> Rows:
         return Rows(self.initial_parameters, self.initial_buffers, numpy.empty_like(self.initial_parameters))

@@ -15,7 +15,7 @@ from torch import Tensor, nn
 from consim import _engine, hidden_state, scoring, torch_state
 from consim.batches import Batch, each, tensors_in
 from consim.networks import Arranged
-from consim.operators import Call, Counter
+from consim.operators import Counter
 from consim.replica import Outcome, Replica, Rows
 from consim.samples import Place
 
@@ -117,7 +117,11 @@ class Worker:
 
         return self._of_summed_loss(rows, seed, samples, multiply)
 
-    def count_work(self, rows: Rows, samples: numpy.ndarray) -> list[Call]:
+    def verify(self) -> None:
+        """Makes the checks that steps leave to the end of the run."""
+        self._replica.verify()
+
+    def count_work(self, rows: Rows, samples: numpy.ndarray) -> Counter:
         """Lists the operators of one step. The memory layout makes no difference to the simulated time."""
         replica = self._replica
         with self._exclusive(0), replica.loaded(rows):
@@ -129,9 +133,7 @@ class Worker:
                 with self._precision.forward(is_counted=True):
                     loss = replica.loss(replica.model(inputs), targets)
                 loss.backward()
-        for note in counter.notes:
-            self._findings.note(note)
-        return counter.calls
+        return counter
 
     def trial_step(self, rows: Rows, seed: int, batch: Batch, size: int) -> tuple[float, bool]:
         """Runs and examines a step whose results aren't kept. Returns its loss, and whether it drew random numbers."""
