@@ -149,5 +149,40 @@ class Released(program.ProgramTest):
         self.assertNotAlmostEqual(first["new"], last, delta=1e-5)
 
 
+class PausedBy5e45d5a9(program.ProgramTest):
+    """tests/python/test_released.py has the runs of custom models."""
+
+    def setUp(self):
+        super().setUp()
+        self.stored = program.unpack_released("5e45d5a9", self.folder)
+
+    def test_results_and_resumed_runs_have_the_values_that_the_release_reported(self):
+        text = (self.stored / "told.txt").read_text().partition("== python")[0]
+        sections = re.split(r"^== consim ([^(\n]*).*\n", text, flags=re.M)[1:]
+        self.assertEqual(len(sections), 2 * 8)
+        for words, recorded in zip(sections[::2], sections[1::2]):
+            with self.subTest(words):
+                done = program.consim(*words.split(), cwd=self.stored)
+                self.assertEqual(done.returncode, 0, done.stderr)
+                self.assertNotIn("starts over", done.stderr)
+                self.assertEqual([line for line in lines_of(recorded) if line not in lines_of(done.stdout)], [])
+
+    @unittest.skipUnless("CONSIM_WITH_TORCH" in os.environ, "without LibTorch")
+    def test_paused_runs_of_both_builds_end_like_the_uninterrupted_ones(self):
+        for build in ("native", "pip"):
+            with self.subTest(build):
+                paused = self.stored / f"{build}-paused.h5"
+                with h5py.File(paused) as file:
+                    created = file.attrs["created"]
+                self.run_ok("run", paused, "--resume")
+                with h5py.File(paused) as resumed, h5py.File(self.stored / f"{build}.h5") as whole:
+                    self.assertEqual(resumed.attrs["created"], created)  # it didn't start over
+                    for column in ("steps/step", "steps/simulated_time"):
+                        self.assertEqual(list(resumed[column]), list(whole[column]))
+                    # Other kernels round differently: the two builds' own runs end 0.003 apart.
+                    losses = [file["evaluations/test_loss"] for file in (resumed, whole)]
+                    numpy.testing.assert_allclose(*losses, atol=0.01)
+
+
 if __name__ == "__main__":
     unittest.main()
