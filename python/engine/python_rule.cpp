@@ -55,7 +55,12 @@ sim::VariableSet set_of(nb::handle variables) {
 }
 
 sim::Exchange exchange_of(nb::handle one) {
-  return {.variables = set_of(one.attr("variables")),
+  const sim::VariableSet variables = set_of(one.attr("variables"));
+  if (variables.size() == 0)
+    throw base::InputError({.key = "exchanges",
+                            .what = "an exchange has no variables",
+                            .allowed = "return an empty list for a step without communication"});
+  return {.variables = variables,
           .order = read_as(sim::order_format(), one.attr("order"), "order"),
           .exact = nb::cast<bool>(one.attr("exact")),
           .late = set_of(one.attr("late"))};

@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "base/errors.h"
 #include "sim/learning/compression.h"
 
 namespace consim::sim {
@@ -90,12 +91,12 @@ class Variables {
  public:
   static constexpr std::size_t kMost = 64;
 
-  /// The same name with another compression is another variable.
+  /// The same name with another compression is another variable. Throws InputError beyond kMost.
   Variable declare(const std::string& name, const std::optional<Compression>& compression = {}) {
     const Declared one{name, compression};
     const auto found = std::ranges::find(declared_, one);
     if (found == declared_.end()) {
-      CONSIM_ASSERT(declared_.size() < kMost, name);
+      if (declared_.size() == kMost) refuse_another(name);
       declared_.push_back(one);
       return static_cast<Variable>(declared_.size() - 1);
     }
@@ -133,6 +134,14 @@ class Variables {
   }
 
  private:
+  [[noreturn]] static void refuse_another(const std::string& name) {
+    const std::string what = "\"" + name + "\" is one too many";
+    const std::string allowed =
+        "a run has at most " + std::to_string(kMost) +
+        " variables over all phases, including x, the gradient and the optimizer's state";
+    throw base::InputError({.key = "variables", .what = what, .allowed = allowed});
+  }
+
   struct Declared {
     std::string name;
     std::optional<Compression> compression = {};

@@ -4,42 +4,55 @@ namespace consim::sim {
 
 VersionId Versions::add(const Shared& shared, std::int32_t times) {
   const int size = shared.variables.size();
-  CONSIM_ASSERT(size >= 1 && static_cast<std::size_t>(size) <= kMostShared && times >= 1, size,
-                times);
+  CONSIM_ASSERT(size >= 1 && times >= 1, size, times);
   if (free_.empty()) {
     free_.push_back(static_cast<VersionId>(versions_.size()));
     versions_.emplace_back();
   }
   const VersionId id = free_.back();
   free_.pop_back();
-  versions_[static_cast<std::size_t>(id)] = {shared, times * size};
+  Version& version = versions_[static_cast<std::size_t>(id)];
+  version = {.variables = shared.variables, .left = times * size};
+  std::copy_n(shared.rows.begin(), kInline, version.rows.begin());
+  if (static_cast<std::size_t>(size) > kInline)
+    overflow_[id].assign(shared.rows.begin() + kInline, shared.rows.begin() + size);
   return id;
 }
 
 RowId Versions::take(VersionId id, Variable variable) {
-  CONSIM_ASSERT(at(id).shared.variables.has(variable), id, index_of(variable));
-  Version& version = versions_[static_cast<std::size_t>(id)];
-  if (--version.left == 0) free_.push_back(id);
-  return version.shared.rows[version.shared.variables.place(variable)];
+  const RowId row = look(id, variable);
+  if (--versions_[static_cast<std::size_t>(id)].left == 0) {
+    free_.push_back(id);
+    if (!overflow_.empty()) overflow_.erase(id);
+  }
+  return row;
 }
 
-void Versions::find_free() {
+void Versions::index_loaded() {
   free_.clear();
-  for (std::size_t i = versions_.size(); i-- > 0;)
-    if (versions_[i].left == 0) free_.push_back(static_cast<VersionId>(i));
+  overflow_.clear();
+  for (std::size_t i = versions_.size(); i-- > 0;) {
+    const auto id = static_cast<VersionId>(i);
+    const auto size = static_cast<std::size_t>(versions_[i].variables.size());
+    base::require_loaded(versions_[i].left >= 0, "what a message carries");
+    if (versions_[i].left == 0)
+      free_.push_back(id);
+    else if (size > kInline)
+      overflow_[id].resize(size - kInline);
+  }
 }
 
 std::vector<RowId> Versions::rows_in_use() const {
   std::vector<RowId> rows = rows_;
-  for (const auto& [shared, left] : versions_) {
-    if (left == 0) continue;
-    const auto size = static_cast<std::size_t>(shared.variables.size());
-    base::require_loaded(size >= 1 && size <= kMostShared &&
-                             (!shared.variables.has(kModel) ||
-                              shared.rows[shared.variables.place(kModel)] != kNoRow),
+  for (const Version& version : versions_) {
+    if (version.left == 0) continue;
+    // x is the first variable, so its row comes first.
+    base::require_loaded(version.variables.size() >= 1 &&
+                             (!version.variables.has(kModel) || version.rows.front() != kNoRow),
                          "what a message carries");
-    rows.insert(rows.end(), shared.rows.begin(), shared.rows.end());
+    rows.insert(rows.end(), version.rows.begin(), version.rows.end());
   }
+  for (const auto& [id, more] : overflow_) rows.insert(rows.end(), more.begin(), more.end());
   std::erase(rows, kNoRow);
   return rows;
 }

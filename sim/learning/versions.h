@@ -17,6 +17,7 @@
 #include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <new>
 #include <span>
@@ -147,11 +148,11 @@ class RowPool {
 
 class Versions {
  public:
-  static constexpr std::size_t kMostShared = 4;  ///< variables in a message
+  static constexpr std::size_t kMostShared = Variables::kMost;  ///< a message may carry them all
 
   struct Shared {
     VariableSet variables;
-    std::array<RowId, kMostShared> rows = {kNoRow, kNoRow, kNoRow, kNoRow};  ///< in their order
+    std::array<RowId, kMostShared> rows = no_rows();  ///< in their order
   };
 
   Versions(int nodes, std::size_t variables)
@@ -168,11 +169,12 @@ class Versions {
   RowId take(VersionId version, Variable variable);
   /// The same row without giving up a use of the version.
   RowId look(VersionId version, Variable variable) const {
-    const Shared& shared = at(version).shared;
-    CONSIM_ASSERT(shared.variables.has(variable), version, index_of(variable));
-    return shared.rows[shared.variables.place(variable)];
+    const Version& one = at(version);
+    CONSIM_ASSERT(one.variables.has(variable), version, index_of(variable));
+    const std::size_t place = one.variables.place(variable);
+    return place < kInline ? one.rows[place] : overflow_.at(version)[place - kInline];
   }
-  VariableSet shared_variables(VersionId version) const { return at(version).shared.variables; }
+  VariableSet shared_variables(VersionId version) const { return at(version).variables; }
 
   /// A state may be loaded into a run with more variables or fewer, declared later by phases that
   /// haven't begun.
@@ -185,28 +187,42 @@ class Versions {
       base::require_loaded(std::all_of(later, rows_.end(), [](RowId row) { return row == kNoRow; }),
                            "a variable that this run doesn't have");
       rows_.resize(own, kNoRow);
-      find_free();
+      index_loaded();
     }
+    for (auto& [version, rows] : overflow_) archive.in_place(rows);
   }
 
   /// All rows that are named here. Throws ArchiveError for a loaded message without variables or x.
   std::vector<RowId> rows_in_use() const;
 
  private:
-  struct Version {  // no padding, since it is saved as bytes
-    Shared shared;
+  static constexpr std::size_t kInline = 4;  ///< rows that a Version holds itself
+
+  struct Version {  // checkpoints store these bytes
+    VariableSet variables;
+    std::array<RowId, kInline> rows = {};
     std::int32_t left = 0;  ///< rows that are still to be taken; 0: free
+    std::int32_t padding = 0;
   };
+  static_assert(sizeof(Version) == 32);
+
+  static constexpr std::array<RowId, kMostShared> no_rows() {
+    std::array<RowId, kMostShared> rows{};
+    rows.fill(kNoRow);
+    return rows;
+  }
   const Version& at(VersionId version) const {
     const auto place = static_cast<std::size_t>(version);
     CONSIM_ASSERT(version >= 0 && place < versions_.size() && versions_[place].left > 0, version);
     return versions_[place];
   }
-  void find_free();
+  /// Finds the free versions, and sizes `overflow_` for the others.
+  void index_loaded();
 
   std::size_t nodes_;
   std::vector<RowId> rows_;  ///< by variable and node
   std::vector<Version> versions_;
+  std::map<VersionId, std::vector<RowId>> overflow_;  ///< rows after the first kInline
   std::vector<VersionId> free_;
 };
 

@@ -1,7 +1,10 @@
 """Algorithms written in Python give the bits of the built-in ones."""
 
+import signal
+import tempfile
 import unittest
 
+import numpy
 import rules
 
 import consim
@@ -57,6 +60,30 @@ CASES = [
 ]
 
 
+class Multiples(consim.Rule):
+    """Exchanges x, 2 x, 3 x, … instead of x, and recovers x from all of them."""
+
+    def __init__(self, count, exact=False):
+        self.variables = tuple(f"multiple_{i}" for i in range(count))
+        self.exact = exact
+
+    def multiples(self):
+        return [getattr(self, name) for name in self.variables]
+
+    def exchanges(self, first, periodic):
+        return [consim.Exchange(self.multiples(), exact=self.exact)]
+
+    def adapt(self, step, out):
+        out.apply()
+        for i, multiple in enumerate(self.multiples(), 1):
+            out.combine(multiple, (self.x, i))
+
+    def mixed(self, step, exchange, out):
+        out.combine(
+            self.x, *((multiple, 1 / (i * len(self.variables))) for i, multiple in enumerate(self.multiples(), 1))
+        )
+
+
 def outcome(topology, **options):
     summary = consim.run({**SCENARIO, "topology": topology}, threads=1, **options).summary
     return summary["trajectory_hash"], summary["simulated_seconds"], summary["steps"]
@@ -70,6 +97,37 @@ class Rules(unittest.TestCase):
                 with self.subTest(algorithm=algorithm, topology=topology["family"]):
                     built_in = outcome(topology, set={"algorithm": algorithm})
                     self.assertEqual(outcome(topology, rule=rule), built_in)
+
+    def test_an_exchange_carries_any_number_of_variables(self):
+        # Mixing is linear, so mixing multiples of x is D-SGD, up to rounding in float64.
+        for count, exact in ((4, False), (5, False), (5, True), (60, False)):
+            with self.subTest(count=count, exact=exact):
+                plain = consim.run(SCENARIO, set={"algorithm.kind": "allreduce" if exact else "dsgd"}).evaluations
+                wide = consim.run(SCENARIO, rule=Multiples(count, exact)).evaluations
+                numpy.testing.assert_allclose(wide.train_loss, plain.train_loss, rtol=1e-10)
+                self.assertEqual(list(wide.bytes_sent), list(count * plain.bytes_sent))
+
+    def test_messages_of_many_variables_survive_a_checkpoint(self):
+        class Stopping(Multiples):
+            def prepare(self, step, out):
+                if (step.node, step.number) in ((0, 5), (3, 11), (6, 17)):
+                    signal.raise_signal(signal.SIGINT)
+
+        scenario = {**SCENARIO, "cluster": {**SCENARIO["cluster"], "network": {"latency": "3 ms"}}}
+        whole = consim.run(scenario, rule=Multiples(7), threads=1).summary
+        with tempfile.TemporaryDirectory() as folder:
+            options = {"rule": Stopping(7), "output": f"{folder}/a.h5", "resume": True, "threads": 1}
+            for _ in range(3):
+                with self.assertRaises(KeyboardInterrupt):
+                    consim.run(scenario, **options)
+            self.assertEqual(consim.run(scenario, **options).summary["trajectory_hash"], whole["trajectory_hash"])
+
+    def test_too_many_variables_and_empty_exchanges_are_rejected(self):
+        for count in (62, 63):  # with 62, the optimizer's momentum is the one too many
+            with self.assertRaisesRegex(consim.InputError, "at most 64 variables"):
+                consim.run(SCENARIO, set={"optimizer.momentum": 0.5}, rule=Multiples(count))
+        with self.assertRaisesRegex(consim.InputError, "an exchange has no variables"):
+            consim.run(SCENARIO, rule=Multiples(0))
 
     def test_exchanges_that_are_left_out_cost_nothing(self):
         class Seldom(consim.Rule):
