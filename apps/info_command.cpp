@@ -13,6 +13,7 @@
 #include "apps/print.h"
 #include "apps/run_summary.h"
 #include "base/errors.h"
+#include "base/locks.h"
 #include "base/printable.h"
 #include "run/ending.h"
 #include "run/phase_summary.h"
@@ -187,6 +188,10 @@ Command info_command(CLI::App& program) {
                                 fmt::format("consim table {} compares its results", options->path));
             const ResultFile file =
                 results::read_result(options->path, results::Contents::kWithoutEvents);
+            if (file.summary.killed() && !base::supports_locks(options->path))
+              print_note(
+                  "consim: this file system doesn't support locks, so a run that is shown as "
+                  "killed may still be running");
             const std::optional<Scenario> scenario = scenario_of(file);
             if (scenario && !options->all && !options->json) {
               print_text(for_people(file, *scenario));

@@ -1,9 +1,5 @@
 #include "apps/own_share.h"
 
-#include <sched.h>
-#include <unistd.h>
-
-#include <algorithm>
 #include <array>
 #include <cstdlib>
 
@@ -17,20 +13,6 @@ int number_of(const char* variable) {
 }
 
 }  // namespace
-
-int own_cores() {
-  cpu_set_t allowed;
-  const auto online = static_cast<int>(sysconf(_SC_NPROCESSORS_ONLN));
-  int cores = online;
-  if (sched_getaffinity(0, sizeof allowed, &allowed) == 0)  // fails beyond 1024 cores
-    cores = CPU_COUNT(&allowed);
-  int of_job = online;
-  if (const int given = number_of("SLURM_CPUS_ON_NODE"); given > 0)
-    of_job = std::min(online, given);
-  // Processes that mpirun has started on this machine may all use the same cores.
-  const int here = std::max(number_of("OMPI_COMM_WORLD_LOCAL_SIZE"), number_of("MPI_LOCALNRANKS"));
-  return std::max(1, std::min(cores, of_job / std::max(1, here)));
-}
 
 Rank own_rank() {
   struct Names {

@@ -9,11 +9,11 @@
 
 #include "apps/batch/child.h"
 #include "apps/command.h"
-#include "apps/own_share.h"
 #include "apps/print.h"
 #include "apps/progress.h"
 #include "apps/ranks.h"
 #include "apps/run_summary.h"
+#include "base/cores.h"
 #include "base/errors.h"
 #include "base/stop_request.h"
 #include "models/files/data_files.h"
@@ -51,7 +51,7 @@ struct RunCommandOptions {
   std::string scenario;
   std::vector<std::string> overrides;
   std::string output;
-  int threads = own_cores();
+  int threads = base::usable_cores();
   std::string device = "auto";
   double until = 1;
   bool resume = false;

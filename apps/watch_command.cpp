@@ -20,6 +20,7 @@
 #include "apps/run_summary.h"
 #include "apps/terminal.h"
 #include "base/errors.h"
+#include "base/locks.h"
 #include "base/stop_request.h"
 #include "sim/results/file_access.h"
 
@@ -174,6 +175,12 @@ class Watch {
            std::ranges::none_of(runs_, [](const auto& run) { return run.second.is_going(); });
   }
 
+  bool may_miss_writers() const {
+    return std::ranges::any_of(runs_, [](const auto& run) {
+      return run.second.summary().killed() && !base::supports_locks(run.first);
+    });
+  }
+
   Lines lines(const Room& room) const {
     if (!is_folder_ && !runs_.empty()) return lines_of_run(runs_.begin()->second, room.columns);
     Lines lines;
@@ -248,6 +255,10 @@ void print(const Lines& lines) {
 
 int watch(const std::string& place) {
   Watch runs(place);
+  if (runs.may_miss_writers())
+    print_note(
+        "consim: this file system doesn't support locks, so a run that is shown as killed may "
+        "still be running");
   constexpr Room kWide{200, 10'000};
   if (isatty(STDERR_FILENO) == 0) {
     print(runs.lines(kWide));

@@ -11,6 +11,7 @@
 #include <system_error>
 
 #include "base/errors.h"
+#include "base/locks.h"
 #include "models/module_file.h"
 
 namespace consim::models {
@@ -29,7 +30,7 @@ class PartLock {
   explicit PartLock(const fs::path& part)
       : descriptor_(::open(part.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644)) {
     if (descriptor_ < 0) base::refuse_file(part, std::strerror(errno));
-    if (::flock(descriptor_, LOCK_EX | LOCK_NB) != 0) {
+    if (base::try_lock(descriptor_, LOCK_EX) == base::Locking::kBusy) {
       ::close(descriptor_);
       base::refuse_file(part, "is being downloaded by another process");
     }

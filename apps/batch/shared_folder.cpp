@@ -14,6 +14,7 @@
 #include "base/errors.h"
 #include "base/files.h"
 #include "base/hash.h"
+#include "base/locks.h"
 #include "sim/results/file_access.h"
 
 namespace consim::apps {
@@ -42,13 +43,19 @@ struct flock range(short type, off_t begin, off_t length) {
   base::refuse_file(path.string(), fmt::format("cannot lock it: {}", std::strerror(errno)));
 }
 
-// False if somebody else holds a lock there. With F_OFD_SETLKW it waits instead.
-bool lock(int descriptor, int command, struct flock range, const fs::path& path) {
+// With F_OFD_SETLKW it waits while the range is busy.
+base::Locking lock(int descriptor, int command, struct flock range) {
   while (fcntl(descriptor, command, &range) != 0) {
-    if (errno == EAGAIN || errno == EACCES) return false;
-    if (errno != EINTR) refuse(path);
+    if (errno == EAGAIN || errno == EACCES) return base::Locking::kBusy;
+    if (errno != EINTR) return base::Locking::kUnsupported;
   }
-  return true;
+  return base::Locking::kAcquired;
+}
+
+// A descriptor may take its own lock again.
+bool announce_presence(const Claim& file) {
+  return lock(file.descriptor(), F_OFD_SETLKW, range(F_RDLCK, kPresence, 1)) ==
+         base::Locking::kAcquired;
 }
 
 Claim open_lock(const fs::path& path) {
@@ -60,7 +67,7 @@ Claim open_lock(const fs::path& path) {
     if (results::size_of(opened.descriptor()) > 0)
       base::refuse_file(path.string(), "isn't a lock of consim",
                         "move it away, or choose another --output-dir");
-    lock(opened.descriptor(), F_OFD_SETLKW, range(F_RDLCK, kPresence, 1), path);
+    announce_presence(opened);
     // The last batch may have removed the file just before.
     if (results::is_named(opened.descriptor(), path)) return opened;
   }
@@ -130,7 +137,12 @@ Claim::~Claim() {
 }
 
 SharedFolder::SharedFolder(const fs::path& folder)
-    : path_(fs::absolute(folder).lexically_normal()), made_(folder), presence_(enter(folder)) {}
+    : path_(fs::absolute(folder).lexically_normal()),
+      made_(folder),
+      presence_(enter(folder)),
+      has_claims_(announce_presence(presence_)) {}
+
+bool SharedFolder::has_locks() const { return has_claims_ && base::supports_locks(lock_of(path_)); }
 
 void SharedFolder::mark() const {
   const fs::path file = description_of(path_);
@@ -140,18 +152,20 @@ void SharedFolder::mark() const {
 
 // Removes the lock file if nobody else has a lock.
 SharedFolder::~SharedFolder() {
-  struct flock all = range(F_WRLCK, 0, 0);
-  if (fcntl(presence_.descriptor(), F_OFD_SETLK, &all) == 0) unlink(lock_of(path_).c_str());
+  if (lock(presence_.descriptor(), F_OFD_SETLK, range(F_WRLCK, 0, 0)) != base::Locking::kBusy)
+    unlink(lock_of(path_).c_str());
 }
 
 std::optional<Claim> SharedFolder::claim(const fs::path& result) const {
+  if (!has_claims_) return Claim(-1);
   // Each lock needs a file opened for itself, but must be on the same file, whatever its name.
   const std::string same = fmt::format("/proc/self/fd/{}", presence_.descriptor());
   Claim claim(open(same.c_str(), O_RDWR | O_CLOEXEC));
   if (claim.descriptor() < 0) refuse(lock_of(path_));
-  if (!lock(claim.descriptor(), F_OFD_SETLK, range(F_WRLCK, byte_of(result, path_), 1),
-            lock_of(path_)))
-    return std::nullopt;
+  const base::Locking found =
+      lock(claim.descriptor(), F_OFD_SETLK, range(F_WRLCK, byte_of(result, path_), 1));
+  if (found == base::Locking::kUnsupported) refuse(lock_of(path_));
+  if (found == base::Locking::kBusy) return std::nullopt;
   return claim;
 }
 

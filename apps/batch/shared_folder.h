@@ -10,7 +10,8 @@
 //
 // A claim is a lock on one byte of the file `batch.lock` (fcntl with F_OFD_SETLK). The system drops
 // the locks of a process that dies. A run inherits the lock of its claim: if its batch is killed,
-// nobody else claims the point before the run has ended too.
+// nobody else claims the point before the run has ended too. On a file system without locks, every
+// claim succeeds.
 #pragma once
 
 #include <sys/types.h>
@@ -52,13 +53,15 @@ class Claim {
 
 class SharedFolder {
  public:
-  /// Throws InputError if the folder can't be made or locked, or if a later version has made it.
+  /// Throws InputError if the folder can't be made, or if a later version has made it.
   explicit SharedFolder(const std::filesystem::path& folder);
   ~SharedFolder();
   SharedFolder(const SharedFolder&) = delete;
   SharedFolder& operator=(const SharedFolder&) = delete;
 
   bool is_new() const { return made_.is_new(); }
+  /// Whether its file system supports the locks that keep batches and runs apart.
+  bool has_locks() const;
   /// Writes batch.json, which says of which version the folder is, if it isn't there. Call when the
   /// batch is going to run.
   void mark() const;
@@ -70,6 +73,7 @@ class SharedFolder {
   std::filesystem::path path_;
   MadeFolder made_;
   Claim presence_;
+  bool has_claims_;
 };
 
 /// Whether a batch is at work there.

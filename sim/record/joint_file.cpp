@@ -12,6 +12,7 @@
 #include "base/errors.h"
 #include "base/files.h"
 #include "sim/record/layout.h"
+#include "sim/results/file_access.h"
 #include "sim/results/schema.h"
 
 namespace consim::record {
@@ -146,7 +147,8 @@ void write_joint_file(const fs::path& path, const JointRuns& runs) {
   base::PartFile part(path);
   try {
     const Handle properties = creation_properties(H5P_FILE_CREATE);
-    Handle file = own(H5Fcreate(part.path().c_str(), H5F_ACC_TRUNC, properties.id(), H5P_DEFAULT),
+    const Handle access = results::locking_properties(part.path());
+    Handle file = own(H5Fcreate(part.path().c_str(), H5F_ACC_TRUNC, properties.id(), access.id()),
                       H5Fclose, "create the file");
     write_table<results::StepRow>(file, runs);
     write_table<results::EvaluationRow>(file, runs);

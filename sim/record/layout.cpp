@@ -396,7 +396,7 @@ void write_header(const Handle& file, const ResultHeader& header) {
 
 void create_layout(const std::filesystem::path& path, const ResultHeader& header) {
   const Handle creation = creation_properties(H5P_FILE_CREATE);
-  const Handle access = results::file_access_properties();
+  const Handle access = results::file_access_properties(path);
   Handle file = own(H5Fcreate(path.c_str(), H5F_ACC_TRUNC, creation.id(), access.id()), H5Fclose,
                     "create the file");
   try {

@@ -119,7 +119,7 @@ void ResultWriter::create(const ResultHeader& header, const results::ResultFile*
   require_writable(path_, header.overwrite);
   base::PartFile part(path_);
   create_layout(part.path(), header);
-  const Handle access = results::file_access_properties();
+  const Handle access = results::file_access_properties(part.path());
   file_ = results::own(H5Fopen(part.path().c_str(), H5F_ACC_RDWR | H5F_ACC_SWMR_WRITE, access.id()),
                        H5Fclose, "open the file for SWMR");
   // It keeps other writers out (results/superblock.h), if the file system has locks.

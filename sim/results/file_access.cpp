@@ -18,6 +18,7 @@
 
 #include "base/errors.h"
 #include "base/files.h"
+#include "base/locks.h"
 #include "sim/results/schema.h"
 #include "sim/results/superblock.h"
 
@@ -26,13 +27,13 @@ namespace consim::results {
 namespace {
 
 // writer_lives() holds a shared lock for an instant, which isn't a writer.
-bool try_lock(int descriptor) {
+base::Locking lock_for_writing(int descriptor) {
   for (int attempt = 0; attempt < 20; ++attempt) {
-    if (::flock(descriptor, LOCK_EX | LOCK_NB) == 0) return true;
-    if (errno != EWOULDBLOCK && errno != EINTR) return false;
+    const base::Locking found = base::try_lock(descriptor, LOCK_EX);
+    if (found != base::Locking::kBusy) return found;
     ::usleep(2000);
   }
-  return false;
+  return base::Locking::kBusy;
 }
 
 int open_lock(const std::filesystem::path& path) {
@@ -79,28 +80,32 @@ std::optional<LockFile> LockFile::acquire(const std::filesystem::path& output) {
   std::filesystem::path path = lock_path(output);
   for (;;) {
     const int descriptor = open_lock(path);
-    if (!try_lock(descriptor)) {
+    const base::Locking found = lock_for_writing(descriptor);
+    if (found == base::Locking::kBusy) {
       ::close(descriptor);
       return std::nullopt;
     }
     // A holder removes the file before it drops the lock, so it may be gone by now.
     if (is_named(descriptor, path)) {
       take_over(output, descriptor);
-      return LockFile(std::move(path), descriptor);
+      return LockFile(std::move(path), descriptor, found == base::Locking::kAcquired);
     }
     ::close(descriptor);
   }
 }
 
-LockFile::LockFile(std::filesystem::path path, int descriptor)
-    : path_(std::move(path)), descriptor_(descriptor) {}
+LockFile::LockFile(std::filesystem::path path, int descriptor, bool is_enforced)
+    : path_(std::move(path)), descriptor_(descriptor), is_enforced_(is_enforced) {}
 
 LockFile::LockFile(LockFile&& other) noexcept
-    : path_(std::move(other.path_)), descriptor_(std::exchange(other.descriptor_, -1)) {}
+    : path_(std::move(other.path_)),
+      descriptor_(std::exchange(other.descriptor_, -1)),
+      is_enforced_(other.is_enforced_) {}
 
 LockFile& LockFile::operator=(LockFile&& other) noexcept {
   std::swap(path_, other.path_);
   std::swap(descriptor_, other.descriptor_);
+  std::swap(is_enforced_, other.is_enforced_);
   return *this;
 }
 
@@ -114,7 +119,7 @@ bool writer_lives(const std::filesystem::path& output) {
   const int descriptor =
       ::open(lock_path(output).c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
   if (descriptor < 0) return false;
-  const bool locked = ::flock(descriptor, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+  const bool locked = base::try_lock(descriptor, LOCK_SH) == base::Locking::kBusy;
   ::close(descriptor);
   return locked;
 }
@@ -184,7 +189,7 @@ constexpr unsigned kLooks = 3;
 
 // Negative where it can't be opened, for the reason.
 Hdf5Id try_open(const std::filesystem::path& path, unsigned flags, std::string& reason) {
-  const Handle properties = file_access_properties();
+  const Handle properties = file_access_properties(path);
   if ((flags & H5F_ACC_SWMR_READ) != 0) {
     const unsigned looks = writer_lives(path) ? kLooksBesideWriter : kLooks;
     require(H5Pset_metadata_read_attempts(properties.id(), looks), "choose how often to look");
@@ -221,12 +226,19 @@ void require_hdf5(const std::filesystem::path& path) {
   if (!has_signature(stream)) base::refuse_file(path, "isn't an HDF5 file");
 }
 
-Handle file_access_properties() {
+// HDF5 itself recognizes a file system without locks only by ENOSYS.
+Handle locking_properties(const std::filesystem::path& path) {
   Handle properties = own(H5Pcreate(H5P_FILE_ACCESS), H5Pclose, "create file properties");
+  require(H5Pset_file_locking(properties.id(), base::supports_locks(path), true),
+          "choose file locking");
+  return properties;
+}
+
+Handle file_access_properties(const std::filesystem::path& path) {
+  Handle properties = locking_properties(path);
   // Not the latest one: files of a program with a newer HDF5 have to open in this one too.
   require(H5Pset_libver_bounds(properties.id(), H5F_LIBVER_V110, H5F_LIBVER_V110),
           "choose the file format");
-  require(H5Pset_file_locking(properties.id(), true, true), "choose file locking");
   // A kill may tear a write where two pages meet. Metadata with a checksum that lies on both is
   // then wrong for good, and other readers wait for it: so everything begins a page.
   require(H5Pset_alignment(properties.id(), 1, kPage), "choose the alignment");

@@ -18,6 +18,8 @@ namespace consim::results {
 // without a lock means nothing. It holds the mark of its owner's part files (base/files.h):
 // whoever takes over the lock of a dead process removes the parts that it has left.
 //
+// Where the file system has no locks (base/locks.h), everybody acquires it, and no writer is known.
+//
 //   std::optional<LockFile> lock = LockFile::acquire("ring.h5");
 //   if (!lock) …            // another run is writing ring.h5
 
@@ -32,11 +34,15 @@ class LockFile {
   /// Removes the lock file and drops the lock.
   ~LockFile();
 
+  /// Whether it keeps other runs out; false on a file system without locks.
+  bool is_enforced() const { return is_enforced_; }
+
  private:
-  LockFile(std::filesystem::path path, int descriptor);
+  LockFile(std::filesystem::path path, int descriptor, bool is_enforced);
 
   std::filesystem::path path_;
   int descriptor_ = -1;
+  bool is_enforced_;
 };
 
 /// `<output>.lock`
@@ -98,8 +104,11 @@ OpenFile open_for_reading(const std::filesystem::path& path);
 /// Bytes that a write has wholly or not at all. Everything in a result file begins at a multiple.
 inline constexpr std::int64_t kPage = 4096;
 
+/// HDF5's default access properties, with file locking only if this existing file supports it.
+Handle locking_properties(const std::filesystem::path& path);
+
 /// How a result file is created and repaired: in the format of HDF5 1.10, the first with SWMR, and
 /// locked where locks work.
-Handle file_access_properties();
+Handle file_access_properties(const std::filesystem::path& path = {});
 
 }  // namespace consim::results

@@ -81,7 +81,7 @@ namespace {
 
 // The property that HDF5's own h5clear sets; 1.10 has no function for it.
 Handle open_clearing_the_mark(const std::filesystem::path& path) {
-  const Handle properties = file_access_properties();
+  const Handle properties = file_access_properties(path);
   const hbool_t clear = true;
   require(H5Pset(properties.id(), "clear_status_flags", &clear), "clear the mark of writing");
   return own(H5Fopen(path.c_str(), H5F_ACC_RDWR, properties.id()), H5Fclose, "open the copy");

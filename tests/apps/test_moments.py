@@ -43,7 +43,7 @@ class Moments(program.ProgramTest):
     def test_a_run_that_ends_while_another_looks_at_it_keeps_its_result(self):
         # The second run stops at each of its locks in turn, one of which is that of the output.
         stopped = 0
-        for call in range(1, 9):
+        for call in range(1, 13):
             with self.subTest(call):
                 first = self.run_with("rename after 2 STOP", "--overwrite")  # it has a checkpoint
                 self.addCleanup(first.stderr.close)
