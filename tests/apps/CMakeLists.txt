@@ -3,20 +3,46 @@ add_library(consim_test_moment MODULE moment.cpp)
 target_link_libraries(consim_test_moment PRIVATE ${CMAKE_DL_LIBS})
 consim_compile_settings(consim_test_moment)
 
+add_library(consim_test_no_locks MODULE no_locks.cpp)
+target_link_libraries(consim_test_no_locks PRIVATE ${CMAKE_DL_LIBS})
+consim_compile_settings(consim_test_no_locks)
+
+# The command that pip installs, with the package of the build tree.
+set(pip_command "${CMAKE_CURRENT_BINARY_DIR}/pip/consim")
+if(CONSIM_PYTHON)
+  configure_file(pip_command.in "${pip_command}" @ONLY FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE)
+endif()
+
+# Each file tests the native command as NAME, and pip's as pip_NAME. Plain `ctest` runs these of the latter, and
+# `ctest -C stress` all of them.
+set(fast_with_pip clusters released)
+
 # Tests of the program as a whole, by Debian's python3 with h5py; exit code 77 shows as skipped.
 function(consim_add_program_test name)
-  add_test(NAME ${name}
-    COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py" -v)
-  set(environment "CONSIM_PROGRAM=$<TARGET_FILE:consim>" "CONSIM_SOURCE_DIR=${PROJECT_SOURCE_DIR}"
-    "CONSIM_MOMENT_LIBRARY=$<TARGET_FILE:consim_test_moment>" "${CONSIM_TEST_ENVIRONMENT}")
+  set(command /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py" -v)
+  set(environment "CONSIM_SOURCE_DIR=${PROJECT_SOURCE_DIR}" "CONSIM_MOMENT_LIBRARY=$<TARGET_FILE:consim_test_moment>"
+    "CONSIM_NO_LOCKS_LIBRARY=$<TARGET_FILE:consim_test_no_locks>" "${CONSIM_TEST_ENVIRONMENT}")
   if(CONSIM_TORCH)
-    list(APPEND environment "CONSIM_WITH_TORCH=1")
+    list(APPEND environment "CONSIM_WITH_TORCH=1" "CONSIM_TEST_MODELS=$<TARGET_FILE:test_models_torch>")
   endif()
+  set(native "CONSIM_PROGRAM=$<TARGET_FILE:consim>")
   if(TARGET consim_mpi)
-    list(APPEND environment "CONSIM_WITH_MPI=1")
+    list(APPEND native "CONSIM_WITH_MPI=1")
   endif()
-  set_tests_properties(${name} PROPERTIES ENVIRONMENT "${environment}" LABELS "${ARGN}"
+  add_test(NAME ${name} COMMAND ${command})
+  set_tests_properties(${name} PROPERTIES ENVIRONMENT "${environment};${native}" LABELS "${ARGN}"
     TIMEOUT ${CONSIM_TEST_TIMEOUT} SKIP_RETURN_CODE 77)
+
+  if(NOT CONSIM_PYTHON)
+    return()
+  elseif(name IN_LIST fast_with_pip)
+    add_test(NAME pip_${name} COMMAND ${command})
+  else()
+    add_test(NAME pip_${name} COMMAND ${command} CONFIGURATIONS stress)
+  endif()
+  math(EXPR timeout "4 * ${CONSIM_TEST_TIMEOUT}")  # each process that trains imports PyTorch first
+  set_tests_properties(pip_${name} PROPERTIES ENVIRONMENT "${environment};CONSIM_PROGRAM=${pip_command};CONSIM_FROM_PIP=1"
+    LABELS training TIMEOUT ${timeout} SKIP_RETURN_CODE 77)
 endfunction()
 
 consim_add_program_test(advice)
@@ -31,6 +57,7 @@ consim_add_program_test(branch_from)
 consim_add_program_test(calibrate)
 consim_add_program_test(changed_checkpoints)
 consim_add_program_test(clients)
+consim_add_program_test(clusters)
 consim_add_program_test(continued)
 consim_add_program_test(data)
 consim_add_program_test(disturbed)
@@ -57,7 +84,6 @@ if(CONSIM_TORCH)
   consim_add_program_test(profile training)
   consim_add_program_test(text training)
   consim_add_program_test(trained_models training)
-  set_property(TEST own_networks APPEND PROPERTY ENVIRONMENT "CONSIM_TEST_MODELS=$<TARGET_FILE:test_models_torch>")
 endif()
 consim_add_program_test(phases)
 consim_add_program_test(phones)

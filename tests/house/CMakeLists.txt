@@ -6,3 +6,5 @@ else()
   add_test(NAME house_rules COMMAND "${CMAKE_COMMAND}" -E echo "skipped: ./dev deps installs what it needs")
   set_tests_properties(house_rules PROPERTIES SKIP_REGULAR_EXPRESSION "^skipped:")
 endif()
+
+add_test(NAME skips COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/test_skips.py" "${CMAKE_CTEST_COMMAND}" -v)

@@ -1,14 +1,26 @@
-# The Python package, with the Python and the PyTorch that it was built for.
-file(GLOB programs CONFIGURE_DEPENDS test_*.py)
-foreach(program IN LISTS programs)
-  get_filename_component(name "${program}" NAME_WE)
-  string(REPLACE test_ python_ name "${name}")
-  add_test(NAME ${name} COMMAND "${Python_EXECUTABLE}" -B "${program}" -v)
-  set_tests_properties(${name} PROPERTIES LABELS training TIMEOUT ${CONSIM_TEST_TIMEOUT}
-    ENVIRONMENT "${CONSIM_TEST_ENVIRONMENT};PYTHONPATH=${PROJECT_BINARY_DIR}/python;CONSIM_PROGRAM=$<TARGET_FILE:consim>")
+# The Python package. Every file runs with CONSIM_TEST_PYTHON, or without one with the Python that the package was built for.
+function(consim_add_python_test name file python)
+  add_test(NAME ${name} COMMAND "${python}" -B "${CMAKE_CURRENT_SOURCE_DIR}/${file}" -v ${ARGN})
+  set(path "${PROJECT_BINARY_DIR}/python")
+  if(file STREQUAL test_other_tools.py AND NOT CONSIM_TEST_PYTHON)
+    # `./dev test` installs what this test needs. The others don't see it.
+    file(GLOB tools "${PROJECT_SOURCE_DIR}/build/python-tools/lib/python*/site-packages")
+    string(APPEND path ":${tools}")
+  endif()
+  set(environment "${CONSIM_TEST_ENVIRONMENT}" "PYTHONPATH=${path}" "CONSIM_PROGRAM=$<TARGET_FILE:consim>"
+    "CONSIM_NO_LOCKS_LIBRARY=$<TARGET_FILE:consim_test_no_locks>")
+  set_tests_properties(${name} PROPERTIES LABELS training TIMEOUT ${CONSIM_TEST_TIMEOUT} ENVIRONMENT "${environment}")
+endfunction()
+
+file(GLOB files CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" test_*.py)
+foreach(file IN LISTS files)
+  string(REGEX REPLACE "^test_(.*)\\.py$" "python_\\1" name "${file}")
+  consim_add_python_test(${name} ${file} "${consim_test_python}")
 endforeach()
 
-# `./dev test` installs what this test needs. The others don't see it.
-file(GLOB tools "${PROJECT_SOURCE_DIR}/build/python-tools/lib/python*/site-packages")
-set_tests_properties(python_other_tools PROPERTIES
-  ENVIRONMENT "${CONSIM_TEST_ENVIRONMENT};PYTHONPATH=${PROJECT_BINARY_DIR}/python:${tools}")
+# Beside the newest PyTorch, Debian's runs the files that depend most on its version.
+if(CONSIM_TEST_PYTHON)
+  foreach(name built_in counted_work networks program runs)
+    consim_add_python_test(python_debian_${name} test_${name}.py "${Python_EXECUTABLE}")
+  endforeach()
+endif()

@@ -1,0 +1,64 @@
+"""Fails if a test was skipped for a reason that isn't listed here: .ci/skips.py REPORT
+
+REPORT is CTest's JUnit file with the tests' whole output, which `./dev test` writes to build/release/tests.xml.
+"""
+
+import fnmatch
+import re
+import sys
+from collections.abc import Iterator
+from xml.etree import ElementTree
+
+# Patterns of CTest's name of the test and of the reason. None of these tests has to be skipped.
+EXPECTED = [
+    # Data sets aren't in the repository.
+    ("models_real_cifar10", "$CONSIM_DATA has no *"),
+    ("*study", "$CONSIM_DATA has no *"),
+    ("*data", "needs Multi30k in $CONSIM_DATA"),
+    # These depend on the machine: its CPU, and what a container is allowed to do.
+    ("*upgrade", "needs another processor that OpenBLAS knows"),
+    ("*slurm", "*"),
+    ("*small_disk", "*"),
+    ("record_full_disk", "*"),
+    ("*terminal", "needs a terminal: *"),
+    # Each of the two versions of PyTorch runs what the other one can't.
+    ("python_debian_*", "needs a current PyTorch"),
+    ("python_built_in", "this PyTorch has no TorchScript"),
+    ("python_counted_work", "this PyTorch has no TorchScript"),
+    ("python_program", "this PyTorch has no TorchScript"),
+    # The native build's own run of the same file has these.
+    ("pip_*", "tests the native build"),
+]
+
+# Without the Python package or the newest PyTorch, these tests wouldn't even be defined.
+REQUIRED = ["python_runs", "python_debian_*", "pip_*"]
+
+REASON = re.compile(r"""\bskipped(?: (['"])(?P<quoted>.*)\1|: (?P<plain>.*))$""", re.MULTILINE)
+
+
+def reasons(test: ElementTree.Element) -> list[str]:
+    """Finds unittest's "skipped 'reason'", and the "skipped: reason" of whole programs."""
+    output = test.findtext("system-out") or ""
+    found = [match["quoted"] or match["plain"] or "" for match in REASON.finditer(output)]
+    counted = sum(map(int, re.findall(r"^(?:OK|FAILED) \(.*skipped=(\d+)", output, re.MULTILINE)))
+    has_not_run = test.get("status") in ("notrun", "disabled")
+    if len(found) < max(counted, has_not_run):
+        found.append("no reason is printed; unittest needs -v")
+    return found
+
+
+def problems(report: ElementTree.Element) -> Iterator[str]:
+    tests = {test.attrib["name"]: test for test in report.iter("testcase")}
+    for pattern in REQUIRED:
+        if not fnmatch.filter(tests, pattern):
+            yield f"{pattern}: there is no such test"
+    for name, test in tests.items():
+        for reason in sorted(set(reasons(test))):
+            if any(fnmatch.fnmatch(name, which) and fnmatch.fnmatch(reason, why) for which, why in EXPECTED):
+                print(f"{name}: skipped as expected: {reason}")
+            else:
+                yield f"{name}: skipped unexpectedly: {reason}"
+
+
+if __name__ == "__main__":
+    sys.exit("\n".join(problems(ElementTree.parse(sys.argv[1]).getroot())) or 0)
