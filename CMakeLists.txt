@@ -22,6 +22,7 @@ add_subdirectory(models)
 add_subdirectory(scenarios)
 add_subdirectory(run)
 add_subdirectory(analysis)
+add_subdirectory(run/batch)
 add_subdirectory(apps)
 
 if(CONSIM_PYTHON)

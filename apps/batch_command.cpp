@@ -7,23 +7,22 @@
 #include <filesystem>
 #include <memory>
 #include <set>
-#include <span>
 
-#include "apps/batch/halving.h"
-#include "apps/batch/plan.h"
 #include "apps/batch/run_batch.h"
 #include "apps/batch/shared_folder.h"
-#include "apps/batch/tuning.h"
 #include "apps/command.h"
+#include "apps/json.h"
 #include "apps/own_share.h"
 #include "apps/print.h"
 #include "apps/progress.h"
 #include "apps/run_summary.h"
+#include "base/cores.h"
 #include "base/errors.h"
 #include "models/module_file.h"
 #include "models/subwords.h"
+#include "run/batch/halving.h"
+#include "run/batch/tuned_batch.h"
 #include "run/numerics.h"
-#include "scenarios/control_references.h"
 #include "scenarios/load.h"
 #include "sim/results/reader.h"
 
@@ -32,8 +31,11 @@ namespace {
 
 namespace fs = std::filesystem;
 using Clock = std::chrono::steady_clock;
-using Points = std::vector<PointReport>;
+using run::Batch;
+using run::PointReport;
 using run::RunStatus;
+using run::TunedBatch;
+using Points = std::vector<PointReport>;
 
 struct BatchCommandOptions {
   std::string sweep;
@@ -71,7 +73,7 @@ Json to_json(const PointReport& point) {
   object["trunk_phase"] = point.begins_as.empty() ? Json(nullptr) : Json(point.shared_phase);
   object["saved_seconds"] = number(point.times.saved_seconds);
   Json pilots = Json::array();
-  for (const PilotReport& pilot : point.pilots)
+  for (const run::PilotReport& pilot : point.pilots)
     pilots.push_back({{"phase", pilot.phase},
                       {"result", pilot.file.string()},
                       {"action", to_string(pilot.action)}});
@@ -132,7 +134,7 @@ void print_stages(const scenarios::Trials& trials) {
   const scenarios::Halving& halving = trials.halving;
   if (!halving.has_stages()) return;
   std::set<std::size_t> counts;
-  for (const auto& [tunes, count] : values_tried(trials)) counts.insert(count);
+  for (const auto& [tunes, count] : run::values_tried(trials)) counts.insert(count);
   for (const std::size_t count : counts) {
     std::vector<std::string> stages;
     for (int stage = 0; stage < halving.stages; ++stage)
@@ -202,110 +204,15 @@ void fail_lost(Batch& batch) {
           .reason = "its result has been removed; give the same command again to make a new one"};
 }
 
-// Results that a table of the folder counts too.
-void note_others(const Batch& batch, const std::string& folder) {
-  if (!fs::is_directory(folder)) return;
-  std::set<fs::path> own;
-  for (const run::PlannedRun& run : batch.runs) own.insert(run.output.filename());
-  std::set<fs::path> others;
-  for (const fs::directory_entry& entry : fs::directory_iterator(folder))
-    if (const fs::path& file = entry.path(); file.extension() == ".h5" &&
-                                             !scenarios::is_pilot_path(file) &&
-                                             !own.contains(file.filename()))
-      others.insert(file.filename());
-  if (!others.empty())
-    print_note(fmt::format("consim: {} {} in {}, but not part of this sweep, such as {}",
-                           others.size(), others.size() == 1 ? "result is" : "results are", folder,
-                           others.begin()->string()));
-}
-
-// With all that is wrong beside the scenarios themselves. Notes are told once the values are
-// chosen.
-Batch planned(std::vector<scenarios::SweepPoint> sweep, const BatchCommandOptions& options,
-              const std::string& folder, bool are_chosen = true) {
-  Batch batch = plan_batch(std::move(sweep), {.retry_failed = options.retry_failed});
-  const std::vector<std::string> notes = check_points(batch);
-  if (own_rank().number > 0 || !are_chosen) return batch;
-  if (options.only.empty()) note_others(batch, folder);
-  for (const std::string& note : notes) print_note("consim: " + note);
-  return batch;
-}
-
-/// A batch and the trial runs that choose its values.
-struct TunedBatch {
-  scenarios::Trials trials = {};
-  Batch tried = {};                 ///< the trial runs
-  std::vector<Tuned> tuned = {};    ///< what they have chosen; empty until they have ended
-  std::set<std::string> open = {};  ///< SweepPoint::tunes of those whose trials haven't ended
-  Batch batch = {};                 ///< the points; the open ones with the first of their values
-};
-
-/// A value loses by divergence, not because its run was killed or found no memory.
-bool can_choose(std::span<const PointReport> tried) {
-  return std::ranges::all_of(tried, [](const PointReport& point) {
-    const RunStatus status = point.state.status;
-    return status == RunStatus::kComplete || status == RunStatus::kDiverged ||
-           status == RunStatus::kPaused;
-  });
-}
-bool can_choose(const Batch& tried) { return can_choose(reports(tried)); }
-
-// Halving: whether trial runs have to go farther than was planned.
-bool has_next_stage(TunedBatch& plan, bool retry_failed) {
-  if (!set_goals(plan.trials, reports(plan.tried))) return false;
-  plan.tried = plan_batch(plan.trials.points, {.retry_failed = retry_failed});
-  return plan.tried.to_run() > 0;
-}
-
-void choose(TunedBatch& plan, const BatchCommandOptions& options) {
-  plan.tuned = best_values(reports(plan.tried), plan.trials);
-  scenarios::SweepRequest request = options.request();
-  request.choices = choices(plan.tuned);
-  plan.batch = planned(scenarios::load_sweep(request), options, options.folder);
-}
-
-// What those trials choose that have ended, for a look at what is left to do. If all of them have
-// diverged there is nothing to choose, which choose() says at the end.
-void choose_early(TunedBatch& plan, const BatchCommandOptions& options) {
-  const Points all = reports(plan.tried);
-  const std::vector<scenarios::SweepPoint>& points = plan.trials.points;
-  scenarios::SweepRequest request = options.request();
-  scenarios::Trials trials = plan.trials;
-  for (std::size_t begin = 0, end = 0; begin < points.size(); begin = end) {
-    while (end < points.size() && points[end].tunes == points[begin].tunes) ++end;
-    const Points group(&all[begin], &all[begin] + (end - begin));
-    trials.points.assign(&points[begin], &points[begin] + (end - begin));
-    const auto is_complete = [](const PointReport& point) {
-      return point.state.status == RunStatus::kComplete;
-    };
-    if (can_choose(group) && std::ranges::any_of(group, is_complete)) {
-      request.choices.merge(choices(best_values(group, trials)));
-    } else {
-      plan.open.insert(points[begin].tunes);
-      request.choices.insert(points[begin].name_without_seed);
-    }
-  }
-  plan.batch = planned(scenarios::load_sweep(request), options, options.folder, false);
-}
-
 TunedBatch make_plan(const BatchCommandOptions& options) {
   std::vector<std::string> notes;
   std::vector<scenarios::SweepPoint> sweep = load(options, &notes);
   if (own_rank().number == 0) tell_notes(notes);
-  TunedBatch plan{.trials = scenarios::load_trials(options.request())};
-  if (!plan.trials.points.empty()) {
-    require_number(plan.trials, options.sweep);
-    require_own_tuning(options.folder);
-    plan.tried = planned(plan.trials.points, options, plan.trials.directory.string());
-    has_next_stage(plan, options.retry_failed);
-  }
-  if (plan.trials.points.empty())
-    plan.batch = planned(std::move(sweep), options, options.folder);
-  else if (can_choose(plan.tried))
-    choose(plan, options);
-  else
-    choose_early(plan, options);
-  return plan;
+  run::BatchRequest request{.sweep = options.request()};
+  request.existing.retry_failed = options.retry_failed;
+  if (own_rank().number == 0)
+    request.note = [](const std::string& note) { print_note("consim: " + note); };
+  return plan_tuned(std::move(sweep), std::move(request));
 }
 
 int dry_run(const BatchCommandOptions& options) {
@@ -324,7 +231,7 @@ int dry_run(const BatchCommandOptions& options) {
 
 BatchReport execute(Batch& batch, const BatchCommandOptions& options, const SharedFolder& folder,
                     BatchOptions how) {
-  const int cores = own_cores();
+  const int cores = base::usable_cores();
   const int batches = own_rank().count;
   const int share = std::max(1, (static_cast<int>(batch.to_run()) + batches - 1) / batches);
   how.jobs = std::min(options.jobs > 0 ? options.jobs : cores, share);
@@ -336,17 +243,17 @@ BatchReport execute(Batch& batch, const BatchCommandOptions& options, const Shar
   return report;
 }
 
-void print_tuned(const std::vector<Tuned>& all) {
-  for (const Tuned& one : all)
+void print_tuned(const std::vector<run::Tuned>& all) {
+  for (const run::Tuned& one : all)
     print_line(fmt::format("tuned              {}{}{}{}", one.name, one.name.empty() ? "" : ": ",
-                           text_of(one.tried[one.best].values),
+                           run::text_of(one.tried[one.best].values),
                            one.at_border().empty() ? "" : "  (at the border of what was tried)"));
 }
 
 void print_end(const TunedBatch& plan, const Points& last, const BatchReport& report, bool json) {
   if (json) {
     Json object = to_json(last, report);
-    object["tuned"] = to_json(plan.tuned);
+    object["tuned"] = Json::parse(tuning_json(plan.tuned));
     print_json(object);
     return;
   }
@@ -366,20 +273,17 @@ void add(BatchReport& sum, const BatchReport& more) {
 bool make_trials(TunedBatch& plan, BatchReport& report, const BatchCommandOptions& options,
                  const SharedFolder& folder) {
   const MadeFolder trials(plan.trials.directory);
-  do {
+  while (plan.is_tuning()) {
     add(report, execute(plan.tried, options, folder, {.awaits_others = true}));
-    if (report.signal != 0 || !can_choose(plan.tried)) return false;
-  } while (has_next_stage(plan, false));
+    if (report.signal != 0 || !advance(plan)) return false;
+  }
   return true;
 }
 
 // Makes the trial runs, if there are any, then the points. Returns what it has come to.
 const Batch& execute(TunedBatch& plan, BatchReport& report, const BatchCommandOptions& options,
                      const SharedFolder& folder) {
-  if (!plan.trials.points.empty() && plan.tuned.empty()) {
-    if (!make_trials(plan, report, options, folder)) return plan.tried;
-    choose(plan, options);
-  }
+  if (plan.is_tuning() && !make_trials(plan, report, options, folder)) return plan.tried;
   const Rank rank = own_rank();
   if (!plan.tuned.empty()) {
     write_tuning(plan.tuned, options.folder, !options.only.empty());
@@ -399,6 +303,18 @@ void note_idle_machines() {
   if (machines != nullptr && std::atoi(machines) > 1 && own_rank().count == 1)
     print_note(fmt::format(
         "consim: only one of the job's {} machines is used; srun consim batch uses all", machines));
+}
+
+// Without locks, the batches of one srun or mpirun would all write the same results.
+void check_locks(const SharedFolder& folder, const std::string& name) {
+  if (folder.has_locks()) return;
+  if (own_rank().count > 1)
+    base::refuse_file(name, "its file system doesn't support locks, so batches can't share it",
+                      "start a single consim batch, or choose another --output-dir");
+  print_note(fmt::format(
+      "consim: the file system of {} doesn't support locks: don't start a second batch there while "
+      "this one is running",
+      name));
 }
 
 // What another version of the program has made is kept, and what it has begun is continued.
@@ -432,6 +348,7 @@ int run(const BatchCommandOptions& options) {
   const Clock::time_point begin = Clock::now();
   load(options);  // a sweep with mistakes leaves no folder
   const SharedFolder folder(options.folder);
+  check_locks(folder, options.folder);
   TunedBatch plan = make_plan(options);
   folder.mark();
   if (folder.is_new()) print_note("consim: created the folder " + options.folder);

@@ -11,11 +11,11 @@
 #include <set>
 #include <utility>
 
-#include "apps/batch/tuning.h"
 #include "apps/command.h"
 #include "apps/print.h"
 #include "base/errors.h"
 #include "base/quantity.h"
+#include "run/batch/tuning.h"
 #include "run/numerics.h"
 #include "scenarios/control_references.h"
 #include "scenarios/key_docs.h"
@@ -210,7 +210,7 @@ void require_row(const analysis::Quantity& quantity, const std::vector<ComparedR
 // A table can do without them.
 std::vector<std::string> tuned_values_at_border(const fs::path& folder) {
   try {
-    return tuned_at_border(folder);
+    return run::tuned_at_border(folder);
   } catch (const base::InputError& error) {
     print_note("consim: left out: " + to_string(error.problems().front()));
     return {};

@@ -46,7 +46,7 @@ bool is_telling(const std::string& key);
 /// The result files that are given, and those in folders; without pilots in folders.
 std::vector<std::filesystem::path> result_paths(const std::vector<std::string>& given);
 
-/// Marks the runs whose folder tells that of them (apps/batch/tuning.h); returns whether there are
+/// Marks the runs whose folder tells that of them (run/batch/tuning.h); returns whether there are
 /// any.
 bool mark_tuned_at_border(std::vector<ComparedRun>& runs);
 

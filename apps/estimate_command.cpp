@@ -11,17 +11,17 @@
 #include <vector>
 
 #include "analysis/svg.h"
-#include "apps/batch/halving.h"
-#include "apps/batch/plan.h"
 #include "apps/command.h"
-#include "apps/own_share.h"
 #include "apps/print.h"
 #include "apps/progress.h"
 #include "apps/run_summary.h"
 #include "apps/terminal.h"
+#include "base/cores.h"
 #include "base/errors.h"
 #include "base/printable.h"
 #include "base/stop_request.h"
+#include "run/batch/halving.h"
+#include "run/batch/plan.h"
 #include "run/forecast.h"
 #include "scenarios/load.h"
 #include "scenarios/sweep.h"
@@ -40,7 +40,7 @@ void stop_on_signal(int signal) {
 
 struct EstimateOptions {
   std::vector<std::string> files;
-  int threads = own_cores();
+  int threads = base::usable_cores();
   std::string device = "auto";
   bool json = false;
 };
@@ -68,7 +68,7 @@ void add_kinds(std::vector<scenarios::SweepPoint> points, std::vector<Kind>& kin
 }
 
 void add_trials(const scenarios::Trials& trials, std::vector<Kind>& kinds) {
-  const std::map<std::string, std::size_t> counts = values_tried(trials);
+  const std::map<std::string, std::size_t> counts = run::values_tried(trials);
   std::map<std::string, double> parts;
   for (const scenarios::SweepPoint& point : trials.points) {
     const std::size_t values = counts.at(point.tunes);
@@ -91,7 +91,8 @@ std::vector<Kind> kinds_of(const std::vector<std::string>& files) {
     }
     add_trials(scenarios::load_trials(file, here), kinds);
     std::vector<std::string> notes;
-    Batch batch = plan_batch(scenarios::load_sweep(file, here, {}, &notes), {.replace = true});
+    run::Batch batch =
+        run::plan_batch(scenarios::load_sweep(file, here, {}, &notes), {.replace = true});
     check_points(batch);  // a mistake is told before anything is tried
     add_kinds(std::move(batch.points), kinds);
     tell_notes(notes);

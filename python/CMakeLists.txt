@@ -6,12 +6,12 @@ find_package(nanobind REQUIRED CONFIG HINTS "${PROJECT_SOURCE_DIR}/build/nanobin
 # From Python 3.12 on one file suits all later versions, if CMake has Development.SABIModule: since 3.26.
 nanobind_add_module(consim_python STABLE_ABI NB_STATIC engine/caught_signals.cpp engine/data.cpp engine/results.cpp engine/given.cpp engine/module.cpp engine/program.cpp
                    engine/counted_work.cpp engine/python_learner.cpp
-                   engine/python_rule.cpp engine/sweep.cpp engine/topology.cpp engine/values.cpp)
+                   engine/python_rule.cpp engine/stop_request.cpp engine/sweep.cpp engine/topology.cpp engine/values.cpp)
 set_target_properties(consim_python PROPERTIES OUTPUT_NAME _engine UNITY_BUILD OFF
   LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/python/consim")
 target_include_directories(consim_python PRIVATE "${PROJECT_SOURCE_DIR}")
 target_include_directories(consim_python SYSTEM BEFORE PRIVATE "${NB_DIR}/include")  # not for our warnings
-target_link_libraries(consim_python PRIVATE consim_program consim::run consim::models consim::scenarios consim::topologies consim::analysis)
+target_link_libraries(consim_python PRIVATE consim_program consim::batch consim::run consim::models consim::scenarios consim::topologies consim::analysis)
 consim_compile_settings(consim_python)
 
 # In the build tree the package is complete: PYTHONPATH=build/release/python.

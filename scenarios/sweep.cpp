@@ -147,9 +147,10 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
         only_(request.only),
         sweep_(parse_sweep(sweep.text, file_.string())),
         problems_(file_.string()) {
-    const NamedText base = named_base();
+    const NamedText base = named_base(request);
     base_ = base.file;
     document_ = parse_document(base.text, base_.string());
+    if (request.complete_base) change_base(request.complete_base(base));
     for (std::size_t i = 1; i <= request.overrides.size(); ++i)
       override_sources_.push_back(fmt::format("--set[{}]", i));
     Report report(override_sources_);
@@ -244,7 +245,15 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
     return some;
   }
 
-  NamedText named_base() const {
+  void change_base(const std::vector<std::string>& changes) {
+    Report report(std::vector<std::string>(changes.size() + 1, base_.string()));
+    for (const Change& change : read_overrides(changes, 0, report))
+      apply_change(document_, placed(change, 0), report);
+    report.throw_if_any();
+  }
+
+  NamedText named_base(const SweepRequest& request) const {
+    if (request.base_text) return {file_.parent_path() / sweep_.base, *request.base_text};
     try {
       return named_text(sweep_.base, file_.parent_path());
     } catch (const base::InputError& error) {
@@ -437,11 +446,16 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
   std::vector<std::string> notes_;
 };
 
+NamedText sweep_text(const SweepRequest& request) {
+  if (!request.text) return named_text(request.file);
+  return {request.file, *request.text};
+}
+
 }  // namespace
 
 std::vector<SweepPoint> load_sweep(const SweepRequest& request, std::vector<std::string>* notes) {
   const auto expansion =
-      std::make_shared<Expansion>(request, named_text(request.file), Expansion::Of::kPoints);
+      std::make_shared<Expansion>(request, sweep_text(request), Expansion::Of::kPoints);
   std::vector<SweepPoint> points = expansion->points();
   if (notes != nullptr) *notes = expansion->notes();
   return points;
@@ -498,7 +512,7 @@ Trials load_trials(const SweepRequest& request) {
   SweepRequest trial = request;
   trial.directory /= "trials";
   const auto expansion =
-      std::make_shared<Expansion>(trial, named_text(request.file), Expansion::Of::kTrials);
+      std::make_shared<Expansion>(trial, sweep_text(request), Expansion::Of::kTrials);
   const std::optional<Tuning>& tuning = expansion->tuning();
   if (!tuning) return {};
   Trials trials{expansion->points(), trial.directory, tuning->value, tuning->highest,

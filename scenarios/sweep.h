@@ -51,12 +51,14 @@
 #include <filesystem>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "base/description/overrides.h"
 #include "base/errors.h"
+#include "scenarios/examples.h"
 #include "scenarios/halving.h"
 #include "scenarios/scenario.h"
 
@@ -124,6 +126,11 @@ struct SweepRequest {
   /// "ring,seed=1" selects the points whose names have these parts, and the points that they take
   /// references from. Several select more points. Without any, all points run.
   std::vector<std::string> only = {};
+  /// The contents of `file` and of its base, for a caller that has them in memory. The names still
+  /// appear in messages, and paths are relative to their folders.
+  std::optional<std::string> text = {}, base_text = {};
+  /// Returns "key=value" changes that complete the base, before the sweep changes anything.
+  std::function<std::vector<std::string>(const NamedText& base)> complete_base = {};
 };
 
 /// Complexity: one reading of a scenario a point, about 1 ms. `notes` as for load_scenario.

@@ -39,6 +39,7 @@ TABLE = {
     "run": Row({"base", "topologies", "learning", "cluster", "kernel", "algorithms", "results", "record",
                 "recorder", "models", "models_torch", "scenarios"}, {"fmt"}),
     "analysis": Row({"base", "topologies", "cluster", "results"}, {"fmt", "Eigen"}, {"JSON", "Boost"}),
+    "batch": Row({"base", "description", "results", "scenarios", "run", "analysis"}, {"fmt"}, {"JSON"}),
     "svg": Row({"base", "analysis"}, {"fmt"}, {"librsvg"}),
     "mpi": Row(set(), set(), {"MPI"}),
 }

@@ -31,8 +31,10 @@
 namespace consim::apps {
 namespace {
 
+using run::Batch;
 using run::PlannedRun;
 using run::RunStatus;
+using run::RunTimes;
 using Clock = std::chrono::steady_clock;
 constexpr int kRedrawMilliseconds = 200;
 constexpr std::chrono::milliseconds kBetweenLooks{500};  // at what other batches do
@@ -439,7 +441,8 @@ class Scheduler {
 
 BatchReport run_batch(Batch& batch, const SharedFolder& folder, const BatchOptions& options) {
   BatchReport report = Scheduler(batch, folder, options).run();
-  for (const PointReport& point : reports(batch)) report.saved_seconds += point.times.saved_seconds;
+  for (const run::PointReport& point : reports(batch))
+    report.saved_seconds += point.times.saved_seconds;
   return report;
 }
 

@@ -20,8 +20,8 @@
 // checkpoint, and are waited for; at another one after a second they end at once.
 #pragma once
 
-#include "apps/batch/plan.h"
 #include "apps/batch/shared_folder.h"
+#include "run/batch/plan.h"
 
 namespace consim::apps {
 
@@ -46,6 +46,6 @@ struct BatchReport {
 };
 
 /// The runs' states become those after them, and their times are set.
-BatchReport run_batch(Batch& batch, const SharedFolder& folder, const BatchOptions& options);
+BatchReport run_batch(run::Batch& batch, const SharedFolder& folder, const BatchOptions& options);
 
 }  // namespace consim::apps

@@ -13,7 +13,7 @@ WIDTH, HEIGHT = 320, 120  # pixels of the curve
 
 def summary(result: Result) -> str:
     attributes, evaluations = result.attributes, result.evaluations
-    rows = {"status": attributes["status"]}
+    rows = {"status": result.status}
     if attributes.get("reason"):
         rows["reason"] = attributes["reason"]
     rows["steps"] = f"{attributes['steps_done']}"

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import os
 import pathlib
 import shutil
 import time
+import warnings
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
 import h5py
@@ -23,9 +25,11 @@ Value = TypeVar("Value")
 
 
 def open_result(path: str | os.PathLike[str]) -> Result:
-    """A result file, whichever program has written it, also while it grows."""
+    """Opens a result file, also while it grows. Warns if incompatible numerics versions computed parts of the run."""
     if not os.path.exists(path):
         raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), os.fspath(path))
+    if note := _engine.mixed_numerics([os.fspath(path)]):
+        warnings.warn(note, stacklevel=2)
     return Result(path)
 
 
@@ -48,7 +52,7 @@ class Result:
 
     def _read(self, take: Callable[[h5py.File], Value]) -> Value:
         def read() -> Value:
-            with h5py.File(self.path, "r") as file:
+            with _open(self.path) as file:
                 return take(file)
 
         return self._patiently(read)
@@ -70,7 +74,7 @@ class Result:
 
     def _has_ended(self) -> bool:
         try:
-            with h5py.File(self.path, "r") as file:
+            with _open(self.path) as file:
                 return bool(_attributes(file)["status"] != "running")
         except Exception:
             return False
@@ -82,8 +86,12 @@ class Result:
 
     @property
     def status(self) -> str:
-        """How the run ended: "complete", "diverged", "interrupted" or "failed"; else "running"."""
-        return str(self.attributes["status"])
+        """One of "running", "complete", "diverged", "failed", "interrupted", "killed" and "paused" (by halving)."""
+        stored = str(self.attributes["status"])  # a killed run's file still says "running"
+        if stored in ("running", "interrupted") and not _engine.writer_lives(str(self.path)):
+            with contextlib.suppress(_engine.InputError):  # another run has just begun to replace it
+                return _engine.status(str(self.path))
+        return stored
 
     @property
     def simulated_seconds(self) -> float:
@@ -104,9 +112,9 @@ class Result:
         import xarray
 
         def read() -> Any:
-            with h5py.File(self.path, "r") as file:
+            with _open(self.path) as file:
                 rows = _whole_rows(file[name])
-            with xarray.open_dataset(self.path, group=name, engine="h5netcdf") as data:
+            with _source(self.path) as source, xarray.open_dataset(source, group=name, engine="h5netcdf") as data:
                 return data.isel({dimension: slice(rows) for dimension in data.encoding["unlimited_dims"]}).load()
 
         return self._patiently(read)
@@ -131,6 +139,10 @@ class Result:
     def loss_state_dict(self) -> dict[str, Any]:
         """The averaged parameters and buffers that training changed in a loss module, such as an ArcFace head."""
         return state_dicts.of_loss(self._stored_arrays())
+
+    def model_shapes(self) -> dict[str, tuple[int, ...]]:
+        """The shape of each array of the stored model, also before the run has ended."""
+        return self._read(lambda file: {name: file["model"][name].shape for name in _arrays(file["model"])})
 
     def _stored_arrays(self) -> dict[str, Any]:
         step, arrays = self._read(_model)
@@ -165,6 +177,17 @@ class Result:
         return display.summary(self)
 
 
+def _source(path: pathlib.Path) -> contextlib.AbstractContextManager[Any]:
+    """What HDF5 opens: the path, or a file object if the file system has no locks, since HDF5 doesn't lock that."""
+    return contextlib.nullcontext(path) if _engine.supports_locks(str(path)) else path.open("rb", buffering=0)
+
+
+@contextlib.contextmanager
+def _open(path: pathlib.Path) -> Iterator[h5py.File]:
+    with _source(path) as source, h5py.File(source, "r") as file:
+        yield file
+
+
 # These take each thing by its name, since h5py's items() has None for what it fails to read.
 
 
@@ -194,5 +217,8 @@ def _model(file: h5py.File) -> tuple[int | None, dict[str, Any]]:
     if "model" not in file:
         return None, {}
     model = file["model"]
-    names = [name for name in model if not h5py.h5ds.is_scale(model[name].id)]
-    return int(model.attrs["step"]), {name: numpy.asarray(model[name][()]) for name in names}
+    return int(model.attrs["step"]), {name: numpy.asarray(model[name][()]) for name in _arrays(model)}
+
+
+def _arrays(model: h5py.Group) -> list[str]:
+    return [name for name in model if isinstance(model[name], h5py.Dataset) and not h5py.h5ds.is_scale(model[name].id)]

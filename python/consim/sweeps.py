@@ -12,30 +12,42 @@ import contextlib
 import os
 import pathlib
 import re
-import tempfile
-import time
 import warnings
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from consim import _engine, runs, torch_state
 from consim.results import Result
+from consim.sweep_execution import Execution
+
+# File names of the texts that are made from arguments. Stored results have the second one as their scenario's name.
+_ARGUMENTS, _DICT = "<arguments>", "run.toml"
 
 
 class Sweep:
-    """The runs of a sweep, by name."""
+    """The outcome of `consim.sweep`.
+
+    Attributes:
+        results: The result of each run, by name.
+        failures: Why a run has no complete result, by name. Failed trials are listed as "trials/NAME".
+        tuned: The values that tuning chose, as {group: {key: value}}. A group is named after its arm and its values on
+            the axes other than the seed; the name is "" if there are neither.
+        trials: The result of each trial run, by name.
+    """
 
     def __init__(self, results: dict[str, Result], failures: dict[str, str]) -> None:
         self.results = results
         self.failures = failures
-        """Why the others have no result."""
+        self.tuned: dict[str, dict[str, Any]] = {}
+        self.trials: dict[str, Result] = {}
 
     def table(self, *values: str) -> Any:
-        """As consim.table."""
+        """Returns `consim.table` of the results."""
         return table([result.path for result in self.results.values()], *values)
 
     def __repr__(self) -> str:
         lines = [f"<consim.Sweep of {len(self.results.keys() | self.failures.keys())} runs>"]
+        lines += [f"tuned{' ' + name if name else ''}: {values}" for name, values in self.tuned.items()]
         return "\n".join([*lines, *(f"{name}: {reason}" for name, reason in self.failures.items())])
 
 
@@ -43,6 +55,8 @@ def sweep(
     scenario: runs.Scenario,
     *,
     axes: Mapping[str, Sequence[Any]] | None = None,
+    tune: Mapping[str, Any] | None = None,
+    set: Mapping[str, Any] | None = None,
     output_dir: str | os.PathLike[str],
     executor: Any = None,
     retry_failed: bool = False,
@@ -56,52 +70,80 @@ def sweep(
     processes: int | None = None,
     device: str = "cpu",
 ) -> Sweep:
-    """Makes all runs of a sweep. Complete ones stay, and interrupted ones go on: give the same call again.
+    """Runs a sweep, after tuning its hyperparameters if it asks for that.
 
-    scenario:     a scenario, or without `axes` a file as `consim batch` takes it (docs/batch.md)
-    axes:         keys and the values that they take; every combination is a run
-    output_dir:   the folder of the results
-    executor:     makes the runs; without one, this process makes them one after another
-    retry_failed: also make those again that failed or diverged
-    overwrite:    replace results in the folder that other settings have led to
-    The others are those of consim.run.
+    After an interruption, call `sweep` again: it skips finished runs and resumes the rest.
+
+    Args:
+        scenario: A scenario as for `consim.run`. Without `axes` and `tune`, a path names a sweep file (docs/batch.md).
+        axes: Keys and their values; every combination is a run.
+        tune: The `[tune]` table of a sweep file, as a dict.
+        set: Keys to override in all runs.
+        output_dir: The folder for the results.
+        executor: Executes the runs. By default, this process executes them one after another.
+        retry_failed: Also repeat runs that failed or diverged.
+        overwrite: Replace results in the folder that come from other settings.
+        model, loss, train, test, rule, threads, processes, device: As for `consim.run`.
+
+    Returns:
+        The results, the failures and the tuned values.
+
+    Raises:
+        InputError: The sweep is invalid, the folder has results of other settings, or all trials of a group diverged.
+
+    Example:
+        >>> tune = {"axes": {"optimizer.learning_rate": [0.01, 0.1, 1.0]}, "seeds": [101], "lowest": "train_loss"}
+        >>> done = consim.sweep("quadratic-ring", axes={"seed": [1, 2]}, tune=tune, output_dir="results")
+        >>> best = done.tuned[""]["optimizer.learning_rate"]
     """
     work = runs.Work(model, loss, train, test, rule, threads, processes, device)
     folder = pathlib.Path(output_dir).absolute()
+    source = _source(scenario, axes, tune)
+    how: dict[str, Any] = {"set": runs.with_graphs(set or {}), "retry_failed": retry_failed, "overwrite": overwrite}
+    warned: dict[str, None] = {}
+
+    def warn(notes: Iterable[str]) -> None:
+        for note in notes:
+            text = _in_terms_of_arguments(note, source)
+            if text and text not in warned:
+                warned[text] = None
+                warnings.warn(text, stacklevel=3)
+
+    with _planning(work, source) as notes:
+        planned = _engine.Sweep(
+            **source, **how, folder=str(folder), task=runs.task_of(work), rule=runs.instance_of(rule)
+        )
     folder.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory() as texts:
-        file = _sweep_file(pathlib.Path(texts), scenario, axes, model is not None)
-        try:
-            planned = _plan(work, file, folder, {"retry_failed": retry_failed, "overwrite": overwrite})
-        except _engine.InputError as error:
-            raise _engine.InputError(_by_arguments(str(error), texts)) from None
-    failures = _Execution(planned, executor, work).run()
-    planned.tidy_up()
-    points = [planned.run(i) for i in range(len(planned))]
-    for run in points:
-        if not run["will_run"] and not run["is_pilot"] and os.path.exists(run["output"]):
-            status = Result(run["output"]).status
-            if status != "complete":
-                failures.setdefault(run["name"], status)
-    results = {
-        run["name"]: Result(run["output"], model=model)
-        for run in points
-        if not run["is_pilot"] and os.path.exists(run["output"])
-    }
-    if failures:
-        some = "; ".join(f"{name} ({reason})" for name, reason in list(failures.items())[:3])
-        have = "has" if len(failures) == 1 else "have"
-        count = len(results.keys() | failures.keys())
-        warnings.warn(f"{len(failures)} of {count} runs {have} no complete result: {some}", stacklevel=2)
-    return Sweep(results, failures)
+    while True:
+        warn([*notes, *planned.notes()])
+        with Execution(planned, folder, executor, work) as stage:
+            warn(stage.run())
+        if not planned.is_tuning:
+            break
+        with _planning(work, source) as notes:
+            if not planned.advance():
+                break
+    done = _outcome(planned, stage, model)
+    warn(_final_notes(planned, done))
+    return done
 
 
 def table(results: str | os.PathLike[str] | Sequence[str | os.PathLike[str]], *values: str) -> Any:
-    """Results side by side, as a pandas.DataFrame: a row for each run, with the keys in which their scenarios differ.
+    """Compares results. Warns of runs that ended early, and of results from incompatible numerics versions.
 
-    results: files, or a folder of them
-    values:  numbers as `consim table --value` takes them, such as "test_accuracy", "steps/consensus_distance:max" or
-             "simulated_time@test_accuracy>=80%"; by default the last test accuracy
+    Args:
+        results: Result files, or folders of them.
+        values: Quantities as for `consim table --value`, such as "test_accuracy", "steps/consensus_distance:max" or
+            "simulated_time@test_accuracy>=80%". The default is the last test accuracy.
+
+    Returns:
+        A pandas.DataFrame with a row for each run: the keys in which the scenarios differ, the values, and the status.
+
+    Raises:
+        InputError: A file isn't a result, a folder has none, or a quantity is unknown.
+
+    Example:
+        >>> frame = consim.table("results", "train_loss", "simulated_seconds")
     """
     import pandas
 
@@ -122,104 +164,87 @@ def table(results: str | os.PathLike[str] | Sequence[str | os.PathLike[str]], *v
             frame[column] = pandas.to_numeric(frame[column])
         except (ValueError, TypeError):
             continue  # words
+    early = [
+        f"{name} ({row['status']})" for name, row in zip(names, rows) if row["status"] not in ("complete", "paused")
+    ]
+    if early:
+        some = "; ".join(early[:3])
+        warnings.warn(f"{len(early)} of {len(rows)} rows are from incomplete runs: {some}", stacklevel=2)
+    if note := _engine.mixed_numerics([str(path) for path in paths]):
+        warnings.warn(note, stacklevel=2)
     return frame
 
 
-def _sweep_file(
-    folder: pathlib.Path, scenario: runs.Scenario, axes: Mapping[str, Sequence[Any]] | None, has_model: bool
-) -> str:
+def _source(
+    scenario: runs.Scenario, axes: Mapping[str, Sequence[Any]] | None, tune: Mapping[str, Any] | None
+) -> dict[str, Any]:
+    """The sweep file, or the texts of a sweep and its base, whose paths are relative to the working directory."""
     if isinstance(scenario, Mapping):
-        text, base = _engine.toml(runs.with_graphs(scenario)), str(folder / "run.toml")
-        pathlib.Path(base).write_text(text, encoding="utf-8")
-    elif axes is None:
-        return os.fspath(scenario)
+        base, base_text = _DICT, _engine.toml(runs.with_graphs(scenario))
+    elif axes is None and tune is None:
+        return {"file": os.fspath(scenario), "text": None, "base_text": None}
     else:
-        text, base = _engine.named_text(os.fspath(scenario))
-        if not os.path.isfile(base):  # an example
-            base = os.fspath(scenario)
-    keys = {"base": base, "axes": {key: _values(key, some) for key, some in (axes or {}).items()}}
-    workload = _engine.given_workload(text, base) if has_model else []
-    file = folder / "sweep.toml"
-    file.write_text(_engine.toml(keys) + "\n[set]\n" + "\n".join(workload), encoding="utf-8")
-    return str(file)
+        base, base_text = os.fspath(scenario), None
+    keys: dict[str, Any] = {"base": base, "axes": _axes(axes or {})}
+    if tune is not None:
+        keys["tune"] = {**tune, "axes": _axes(tune.get("axes", {}))}
+        if isinstance(tune.get("seeds"), range):
+            keys["tune"]["seeds"] = list(tune["seeds"])
+    return {"file": _ARGUMENTS, "text": _engine.toml(keys), "base_text": base_text}
 
 
-def _values(key: str, some: Sequence[Any]) -> list[Any]:
-    return [runs.with_graphs({key: one})[key] for one in some]
+def _axes(axes: Mapping[str, Sequence[Any]]) -> dict[str, list[Any]]:
+    return {key: [runs.with_graphs({key: one})[key] for one in values] for key, values in axes.items()}
 
 
-def _by_arguments(message: str, texts: str) -> str:
-    """Without the places in files that the user hasn't written."""
-    message = re.sub(rf"{re.escape(texts)}/sweep\.toml:\d+:\d+", "axes", message)
-    return re.sub(rf"{re.escape(texts)}/run\.toml:\d+:\d+: ", "", message)
+def _in_terms_of_arguments(message: str, source: Mapping[str, Any]) -> str:
+    """Removes positions in texts that the user hasn't written, and options of the command."""
+    place = r"(:\d+){0,2}: "
+    message = re.sub(rf"{_ARGUMENTS}{place}(?=tune|base)", "", message)
+    message = re.sub(rf"{_ARGUMENTS}{place}", "axes: ", message)
+    if source["base_text"] is not None:
+        message = re.sub(rf"(?m)^{re.escape(_DICT)}{place}", "", message)
+    return message.replace("--output-dir", "output_dir").replace("; --only chooses some of its values", "")
 
 
-def _plan(work: runs.Work, file: str, folder: pathlib.Path, existing: dict[str, bool]) -> _engine.Sweep:
-    rule = runs.instance_of(work.rule)
-    with contextlib.nullcontext() if work.model is None else torch_state.state.kept():
-        return _engine.Sweep(file, str(folder), task=runs.task_of(work), rule=rule, **existing)
+@contextlib.contextmanager
+def _planning(work: runs.Work, source: Mapping[str, Any]) -> Iterator[list[str]]:
+    """Collects the warnings of planning, which repeat for each point, in the list that it yields."""
+    notes: list[str] = []
+    try:
+        with contextlib.nullcontext() if work.model is None else torch_state.state.kept():
+            with warnings.catch_warnings(record=True) as caught:
+                yield notes
+        notes += [str(warning.message) for warning in caught]
+    except _engine.InputError as error:
+        raise _engine.InputError(_in_terms_of_arguments(str(error), source)) from None
 
 
-class _Execution:
-    """Has the planned runs made, each after those that it needs."""
+def _outcome(planned: _engine.Sweep, last: Execution, model: Any) -> Sweep:
+    def results(stage: list[dict[str, Any]]) -> dict[str, Result]:
+        points = [run for run in stage if not run["is_pilot"] and os.path.exists(run["output"])]
+        return {run["name"]: Result(run["output"], model=model) for run in points}
 
-    def __init__(self, planned: _engine.Sweep, executor: Any, work: runs.Work) -> None:
-        self.planned, self.executor, self.work = planned, executor, work
-        self.all = [planned.run(i) for i in range(len(planned))]
-        self.waiting = {i for i, run in enumerate(self.all) if run["will_run"]}
-        self.running: dict[int, Any] = {}
-        self.failures: dict[str, str] = {}
-        self.failed: set[int] = set()
-
-    def run(self) -> dict[str, str]:
-        while self.waiting or self.running:
-            ready = [i for i in sorted(self.waiting) if not self._before(i) & (self.waiting | self.running.keys())]
-            for i in ready:
-                self.waiting.remove(i)
-                self._begin(i)
-            ended = [i for i, future in self.running.items() if future.done()]
-            for i in ended:
-                self._end(i, self.running.pop(i).result)
-            if not ready and not ended:
-                time.sleep(0.05)
-        return self.failures
-
-    def _before(self, i: int) -> set[int]:
-        run = self.all[i]
-        others = {*run["needs"], run["copy_of"], run["begins_after"]}
-        return {other for other in others if other is not None}
-
-    def _begin(self, i: int) -> None:
-        run = self.all[i]
-        lost = self.failed & set(run["needs"])
-        if lost:
-            self._fail(i, f"needs {self.all[min(lost)]['name']}, which has no complete result")
-        elif run["copy_of"] is not None and self.planned.copy(i):
-            return
-        else:
-            begins_after = run["begins_after"]
-            begin_from = [] if begins_after is None else [self.all[begins_after]["output"]]
-            if self.executor is None:
-                self._end(i, lambda: _make(run, begin_from, self.work))
-            else:
-                self.running[i] = self.executor.submit(_make, run, begin_from, self.work)
-
-    def _end(self, i: int, result: Callable[[], str]) -> None:
-        try:
-            status = result()
-        except Exception as error:
-            self._fail(i, f"{type(error).__name__}: {error}")
-            return
-        if status != "complete":
-            self._fail(i, status)
-
-    def _fail(self, i: int, reason: str) -> None:
-        self.failed.add(i)
-        self.failures[self.all[i]["name"]] = reason
+    if planned.is_tuning:  # a trial that diverges only loses
+        failed = {run["name"] for run in planned.trials() if run["status"] != "diverged"}
+        done = Sweep({}, {f"trials/{name}": reason for name, reason in last.failures.items() if name in failed})
+    else:
+        done = Sweep(results(last.all), last.failures)
+    done.tuned = {group["name"]: group["values"] for group in planned.tuned()}
+    done.trials = results(planned.trials())
+    return done
 
 
-def _make(run: dict[str, Any], begin_from: list[str], work: runs.Work) -> str:
-    """One of the runs, maybe on another machine."""
-    what = {"scenario": run["scenario"], "file": "", "set": {}, "output": run["output"]}
-    how = {"resume": not run["starts_over"], "overwrite": run["starts_over"], "keep_phases": run["keep_phases"]}
-    return str(runs.execute(work, what, **how, begin_from=begin_from)["status"])
+def _final_notes(planned: _engine.Sweep, done: Sweep) -> Iterator[str]:
+    some = "; ".join(f"{name} ({reason})" for name, reason in list(done.failures.items())[:3])
+    if planned.is_tuning:
+        yield f"no values are chosen yet, since trial runs have failed; retry_failed=True runs them again: {some}"
+    elif done.failures:
+        have = "has" if len(done.failures) == 1 else "have"
+        count = len(done.results.keys() | done.failures.keys())
+        yield f"{len(done.failures)} of {count} runs {have} no complete result: {some}"
+    for group in planned.tuned():
+        for key in group["at_border"]:
+            chosen = f"{key} = {group['values'][key]}" + (f" of {group['name']}" if group["name"] else "")
+            yield f"the tuned value {chosen} is at the edge of the search grid; a value beyond it may be better"
+    yield _engine.mixed_numerics([str(result.path) for result in done.results.values()])

@@ -55,4 +55,9 @@ CaughtSignals::~CaughtSignals() {
 
 const std::atomic<bool>* CaughtSignals::stop() { return &g_stop; }
 
+bool CaughtSignals::is_pending() {
+  const std::scoped_lock lock(g_mutex);
+  return g_runs > 0 && g_stop;
+}
+
 }  // namespace consim::python

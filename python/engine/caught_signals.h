@@ -21,6 +21,8 @@ class CaughtSignals {
   CaughtSignals& operator=(const CaughtSignals&) = delete;
 
   static const std::atomic<bool>* stop();
+  /// Whether runs are stopping for a signal that Python hasn't seen yet.
+  static bool is_pending();
 };
 
 }  // namespace consim::python

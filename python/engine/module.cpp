@@ -14,16 +14,19 @@
 #include <variant>
 #include <vector>
 
+#include "base/cores.h"
 #include "base/description/document.h"
 #include "base/errors.h"
-#include "models/operator_work.h"
+#include "base/locks.h"
 #include "python/engine/callback.h"
 #include "python/engine/caught_signals.h"
+#include "python/engine/counted_work.h"
 #include "python/engine/data.h"
 #include "python/engine/given.h"
 #include "python/engine/program.h"
 #include "python/engine/python_rule.h"
 #include "python/engine/results.h"
+#include "python/engine/stop_request.h"
 #include "python/engine/sweep.h"
 #include "python/engine/topology.h"
 #include "python/engine/values.h"
@@ -43,15 +46,6 @@ using scenarios::Scenario;
 std::string text_of(nb::handle scenario) {
   if (nb::isinstance<nb::str>(scenario)) return nb::cast<std::string>(scenario);
   return description::print_document(*value_of(scenario).get<description::Table>());
-}
-
-std::vector<std::string> settings_of(const nb::dict& set) {
-  std::vector<std::string> settings;
-  for (auto [key, value] : set) {
-    const auto name = nb::cast<std::string>(key);
-    settings.push_back(name + "=" + description::print_value(value_of(value, name)));
-  }
-  return settings;
 }
 
 /// Tells the caller how far the run is.
@@ -93,10 +87,10 @@ nb::dict to_dict(const run::RunSummary& summary) {
   return result;
 }
 
-nb::dict run_scenario(const Wanted& wanted, run::RunOptions options, nb::object progress) try {
+nb::dict run_scenario(const Wanted& wanted, run::RunOptions options, nb::object progress,
+                      const std::string& marker) try {
   const Scenario scenario = scenario_of(wanted);
   const std::string device = options.device;
-  options.stop = CaughtSignals::stop();
   Watcher watcher(std::move(progress));
   std::vector<std::string> notes;
   options.note = [&](const std::string& note) { notes.push_back(note); };
@@ -111,11 +105,16 @@ nb::dict run_scenario(const Wanted& wanted, run::RunOptions options, nb::object 
   {
     const nb::gil_scoped_release others;
     const CaughtSignals caught;
+    const StopRequest stop(marker);
+    options.stop = stop.flag();
     summary = execute_with_pilots(scenario, std::move(options), {execute, task}).summary;
   }
   if (PyErr_CheckSignals() != 0) throw nb::python_error();
   nb::dict result = to_dict(summary);
   result["notes"] = notes;
+  result["timing_only"] = scenario.run.timing_only;
+  result["is_quadratic"] = std::holds_alternative<models::QuadraticConfig>(scenario.workload);
+  result["output_path"] = scenario.output.path.value_or("");
   return result;
 } catch (const base::InputError& error) {
   throw for_python(error);
@@ -139,7 +138,10 @@ NB_MODULE(_engine, module) {
   bind_sweep(module);
   bind_results(module);
   bind_data(module);
+  bind_counted_work(module);
   bind_program(module);
+  module.def("usable_cores", &base::usable_cores);
+  module.def("supports_locks", [](const std::string& file) { return base::supports_locks(file); });
   module.def("toml", &text_of, "scenario"_a);
   module.def(
       "named_text",
@@ -148,14 +150,13 @@ NB_MODULE(_engine, module) {
         return std::pair(std::move(text), file.string());
       },
       "name"_a);
-  module.def("given_workload", &given_workload, "text"_a, "file"_a);
-  module.def("is_canonical", [](const std::string& name) { return models::is_canonical(name); });
   module.def(
       "run",
       [](const nb::object& given, std::string file, const nb::dict& set, const std::string& output,
          nb::object task, nb::object rule, nb::object make_task, int threads,
          const std::string& device, bool resume, bool overwrite, nb::object progress,
-         std::vector<std::size_t> keep_phases, std::vector<std::string> begin_from) {
+         std::vector<std::size_t> keep_phases, std::vector<std::string> begin_from, double until,
+         const std::string& marker) {
         return run_scenario({text_of(given),
                              std::move(file),
                              settings_of(set),
@@ -165,11 +166,12 @@ NB_MODULE(_engine, module) {
                              .device = device,
                              .resume = resume,
                              .overwrite = overwrite,
+                             .until = until,
                              .keep_phases = std::move(keep_phases),
                              .begin_from = {begin_from.begin(), begin_from.end()}},
-                            std::move(progress));
+                            std::move(progress), marker);
       },
       "scenario"_a, "file"_a, "set"_a, "output"_a, "task"_a.none(), "rule"_a.none(), "make_task"_a,
       "threads"_a, "device"_a, "resume"_a, "overwrite"_a, "progress"_a.none(), "keep_phases"_a,
-      "begin_from"_a);
+      "begin_from"_a, "until"_a = 1.0, "marker"_a = "");
 }

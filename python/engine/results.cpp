@@ -9,7 +9,10 @@
 
 #include "analysis/quantity.h"
 #include "base/errors.h"
+#include "run/ending.h"
+#include "run/numerics.h"
 #include "scenarios/load.h"
+#include "sim/results/file_access.h"
 #include "sim/results/reader.h"
 #include "sim/results/schema.h"
 
@@ -20,6 +23,26 @@ using namespace nb::literals;
 
 // Keys that only name the run or its files.
 bool is_setting(const std::string& key) { return key != "name" && !key.starts_with("output."); }
+
+// How a run ended, in the words of `consim table`.
+std::string status_of(const results::ResultSummary& summary) {
+  if (run::is_paused(summary)) return "paused";
+  const std::string outcome = analysis::outcome_of(summary);
+  return outcome.empty() ? "complete" : outcome;
+}
+
+// Skips the files that a run is writing, and those that can't be read.
+std::string mixed_numerics(const std::vector<std::string>& paths) {
+  std::vector<results::ResultSummary> summaries;
+  base::AllProblems ignored;
+  for (const std::string& path : paths)
+    ignored.of([&] {
+      if (!results::writer_lives(path)) summaries.push_back(results::read_summary(path));
+    });
+  std::vector<const results::ResultSummary*> all;
+  for (const results::ResultSummary& one : summaries) all.push_back(&one);
+  return run::mixed_numerics(all);
+}
 
 /// A dict for each result: the keys in which the scenarios differ, then the values.
 nb::list compare(const std::vector<std::string>& paths, const std::vector<std::string>& values) {
@@ -53,7 +76,7 @@ nb::list compare(const std::vector<std::string>& paths, const std::vector<std::s
     for (std::size_t k = 0; k < quantities.size(); ++k)
       row[nb::cast(values[k])] =
           nb::cast(analysis::quantity_of(files[i], quantities[k]).value_or(results::kNone));
-    row["status"] = std::string(results::to_string(files[i].summary.status));
+    row["status"] = status_of(files[i].summary);
     rows.append(row);
   }
   return rows;
@@ -78,6 +101,10 @@ void bind_results(nb::module_& module) {
   // The names of each table's columns in the order of docs/result-file.md. Files list them by name.
   module.attr("columns") = columns_of<StepRow, EvaluationRow, PhaseRow, NodeRow, EventRow>();
   module.def("compare", &compare, "paths"_a, "values"_a);
+  module.def("mixed_numerics", &mixed_numerics, "paths"_a);
+  module.def(
+      "status", [](const std::string& path) { return status_of(read_summary(path)); }, "path"_a);
+  module.def("writer_lives", [](const std::string& path) { return writer_lives(path); }, "path"_a);
 }
 
 }  // namespace consim::python

@@ -1,18 +1,22 @@
 #include "python/engine/sweep.h"
 
+#include <fmt/format.h>
 #include <nanobind/stl/optional.h>
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
 
+#include <algorithm>
 #include <optional>
 #include <set>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
+#include "python/engine/caught_signals.h"
 #include "python/engine/given.h"
-#include "run/execute.h"
-#include "run/plan.h"
+#include "python/engine/values.h"
+#include "run/batch/tuned_batch.h"
 #include "scenarios/load.h"
 #include "scenarios/sweep.h"
 
@@ -20,61 +24,156 @@ namespace consim::python {
 namespace {
 
 using namespace nb::literals;
+using scenarios::Scenario;
+using scenarios::SweepPoint;
 
+void require_fit(const run::Batch& batch) {
+  base::AllProblems problems;
+  std::set<std::string> reported;  // keys, each once, with the first result that differs
+  for (const run::PlannedRun& one : batch.runs) {
+    for (const base::Problem& problem : one.problems) problems.add(problem);
+    for (const scenarios::Difference& other : one.state.differences)
+      if (reported.insert(other.key).second)
+        problems.add({.file = one.output.string(),
+                      .key = other.key,
+                      .what = "is " + other.first + " there, but " + other.second + " here",
+                      .allowed = "overwrite=True makes these runs again; or choose another "
+                                 "output_dir"});
+  }
+  problems.throw_if_any();
+}
+
+// The sweep may replace the whole workload of its base.
+void require_model_workload(const SweepPoint& point) {
+  if (std::holds_alternative<scenarios::NetworkWorkload>(point.scenario.workload)) return;
+  throw base::InputError(locate({.key = "workload",
+                                 .what = "is a quadratic objective, but model= is given",
+                                 .allowed = "remove one of them"},
+                                point));
+}
+
+std::set<std::string> varied_keys(const std::vector<SweepPoint>& points) {
+  std::set<std::string> keys;
+  for (const SweepPoint& point : points)
+    for (const auto& difference : differences(points.front().scenario, point.scenario))
+      keys.insert(difference.key);
+  return keys;
+}
+
+// A run reports its own problems: check_points() would load data and build learners here.
+std::vector<std::string> notes_on_points(const run::Batch& batch) {
+  std::vector<std::string> notes = {note_on_unused_graphs(batch)};
+  std::erase(notes, "");
+  return notes;
+}
+
+/// The stages of a sweep: those of its trials, if it tunes, and then its points.
 class Sweep {
  public:
-  Sweep(const std::string& file, const std::string& folder, const Given& given,
-        const run::Existing& existing) try {
-    std::vector<run::WantedRun> wanted;
-    for (scenarios::SweepPoint& point : scenarios::load_sweep(file, folder)) {
-      put(given, point.scenario);
-      names_.push_back(point.name);
-      wanted.push_back({point.scenario, run::output_path(point.scenario, "")});
-    }
-    runs_ = run::plan(std::move(wanted), existing);
-    base::AllProblems problems;
-    std::set<std::string> reported;  // keys, each once, with the first result that differs
-    for (const run::PlannedRun& one : runs_) {
-      for (const base::Problem& problem : one.problems) problems.add(problem);
-      for (const scenarios::Difference& other : one.state.differences)
-        if (reported.insert(other.key).second)
-          problems.add({.file = one.output.string(),
-                        .key = other.key,
-                        .what = "is " + other.first + " there, but " + other.second + " here",
-                        .allowed = "overwrite=True makes these runs again; or choose another "
-                                   "output_dir"});
-    }
-    problems.throw_if_any();
+  Sweep(scenarios::SweepRequest sweep, Given given, const run::Existing& existing) try
+      : given_(std::move(given)) {
+    if (!given_.task.is_none())
+      sweep.complete_base = [](const scenarios::NamedText& base) {
+        return given_workload(base.text, base.file.string());
+      };
+    std::vector<SweepPoint> points = scenarios::load_sweep(sweep, &notes_);
+    run::BatchRequest request{.sweep = std::move(sweep)};
+    request.existing = existing;
+    request.plan = [this](auto some, const auto& how) { return plan(std::move(some), how); };
+    request.check = notes_on_points;
+    request.note = [this](const std::string& note) { notes_.push_back(note); };
+    plan_ = plan_tuned(std::move(points), std::move(request));
+  } catch (const base::InputError& error) {
+    throw for_python(error);
+  }
+  Sweep(const Sweep&) = delete;
+  Sweep& operator=(const Sweep&) = delete;
+
+  bool is_tuning() const { return plan_.is_tuning(); }
+  const std::vector<std::string>& notes() const { return notes_; }
+
+  /// Prepares the folder for the current stage, and returns its runs.
+  nb::list begin_stage() {
+    if (!plan_.tuned.empty()) write_tuning(plan_.tuned, plan_.request.sweep.directory);
+    remove_unfit_branches(stage().runs);
+    return runs_of(stage());
+  }
+  /// Takes the result of the equal pilot; false if the run is to be made after all.
+  bool copy(std::size_t i) {
+    std::vector<run::PlannedRun>& runs = stage().runs;
+    copy_equal_pilot(runs.at(i), runs);
+    return !runs[i].will_run();
+  }
+  void tidy_up() { remove_branches(stage().runs); }
+  /// After a stage of trials; false if one of them has failed.
+  bool advance() try {
+    reload_trials(plan_);
+    return run::advance(plan_);
   } catch (const base::InputError& error) {
     throw for_python(error);
   }
 
-  std::size_t size() const { return runs_.size(); }
-  nb::dict run(std::size_t i) const {
-    const run::PlannedRun& one = runs_.at(i);
-    nb::dict result;
-    result["name"] = one.is_pilot() ? one.output.stem().string() : names_[one.belongs_to];
-    result["scenario"] = scenarios::to_toml(one.scenario);
-    result["output"] = one.output.string();
-    result["is_pilot"] = one.is_pilot();
-    result["will_run"] = one.will_run();
-    result["starts_over"] = one.action == run::Action::kAgain;
-    result["needs"] = one.needs;
-    result["copy_of"] = one.copy_of;
-    result["keep_phases"] = one.keep_phases;
-    result["begins_after"] = one.begins_at ? std::optional(one.begins_at->run) : std::nullopt;
-    return result;
+  nb::list trials() const { return runs_of(plan_.tried); }
+  nb::list tuned() const {
+    nb::list all;
+    for (const run::Tuned& one : plan_.tuned) {
+      nb::dict entry, values;
+      for (const description::Change& change : one.tried[one.best].values)
+        values[change.key.c_str()] = to_python(change.value);
+      entry["name"] = one.name;
+      entry["values"] = values;
+      entry["at_border"] = one.at_border();
+      all.append(entry);
+    }
+    return all;
   }
-  /// Takes the result of the equal pilot; false if the run is to be made after all.
-  bool copy(std::size_t i) {
-    copy_equal_pilot(runs_.at(i), runs_);
-    return !runs_[i].will_run();
-  }
-  void tidy_up() const { remove_branches(runs_); }
 
  private:
-  std::vector<std::string> names_;  ///< of the points
-  std::vector<run::PlannedRun> runs_;
+  run::Batch& stage() { return is_tuning() ? plan_.tried : plan_.batch; }
+
+  run::Batch plan(std::vector<SweepPoint> points, const run::Existing& existing) {
+    if (!given_.task.is_none() || !given_.rule.is_none()) put_given(points);
+    run::Batch batch = run::unchecked_batch(std::move(points), existing);
+    require_fit(batch);
+    return batch;
+  }
+
+  void put_given(std::vector<SweepPoint>& points) {
+    std::set<std::string> lost = varied_keys(points);
+    for (SweepPoint& point : points) {
+      if (!given_.task.is_none()) require_model_workload(point);
+      put(given_, point.scenario);
+    }
+    for (const std::string& key : varied_keys(points)) lost.erase(key);
+    for (const std::string& key : lost)
+      notes_.push_back(fmt::format("{}: the sweep varies it without effect, since {} replaces it",
+                                   key, key.starts_with("algorithm") ? "rule=" : "model="));
+  }
+
+  static nb::list runs_of(const run::Batch& batch) {
+    nb::list all;
+    for (const run::PlannedRun& one : batch.runs) {
+      nb::dict entry;
+      entry["name"] = one.is_pilot() ? one.output.stem().string() : batch.point_of(one).name;
+      entry["scenario"] = scenarios::to_toml(one.scenario);
+      entry["output"] = one.output.string();
+      entry["status"] = std::string(to_string(one.state.status));
+      entry["is_pilot"] = one.is_pilot();
+      entry["will_run"] = one.will_run();
+      entry["starts_over"] = one.action == run::Action::kAgain;
+      entry["until"] = one.until;
+      entry["needs"] = one.needs;
+      entry["copy_of"] = one.copy_of;
+      entry["keep_phases"] = one.keep_phases;
+      entry["begins_after"] = one.begins_at ? std::optional(one.begins_at->run) : std::nullopt;
+      all.append(entry);
+    }
+    return all;
+  }
+
+  Given given_;
+  std::vector<std::string> notes_;
+  run::TunedBatch plan_;
 };
 
 }  // namespace
@@ -83,16 +182,27 @@ void bind_sweep(nb::module_& module) {
   nb::class_<Sweep>(module, "Sweep")
       .def(
           "__init__",
-          [](Sweep* place, const std::string& file, const std::string& folder, nb::object task,
-             nb::object rule, bool retry_failed, bool overwrite) {
-            new (place) Sweep(file, folder, {std::move(task), std::move(rule)},
+          [](Sweep* place, const std::string& file, std::optional<std::string> text,
+             std::optional<std::string> base_text, const std::string& folder, const nb::dict& set,
+             nb::object task, nb::object rule, bool retry_failed, bool overwrite) {
+            scenarios::SweepRequest sweep{.file = file, .directory = folder};
+            sweep.overrides = settings_of(set);
+            sweep.text = std::move(text);
+            sweep.base_text = std::move(base_text);
+            new (place) Sweep(std::move(sweep), {std::move(task), std::move(rule)},
                               {.retry_failed = retry_failed, .replace_others = overwrite});
           },
-          "file"_a, "folder"_a, "task"_a.none(), "rule"_a.none(), "retry_failed"_a, "overwrite"_a)
-      .def("__len__", &Sweep::size)
-      .def("run", &Sweep::run, "number"_a)
+          "file"_a, "text"_a.none(), "base_text"_a.none(), "folder"_a, "set"_a, "task"_a.none(),
+          "rule"_a.none(), "retry_failed"_a, "overwrite"_a)
+      .def_prop_ro("is_tuning", &Sweep::is_tuning)
+      .def("notes", &Sweep::notes)
+      .def("begin_stage", &Sweep::begin_stage)
       .def("copy", &Sweep::copy, "number"_a)
-      .def("tidy_up", &Sweep::tidy_up);
+      .def("tidy_up", &Sweep::tidy_up)
+      .def("advance", &Sweep::advance)
+      .def("trials", &Sweep::trials)
+      .def("tuned", &Sweep::tuned);
+  module.def("signal_is_pending", &CaughtSignals::is_pending);
 }
 
 }  // namespace consim::python

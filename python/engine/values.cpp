@@ -50,6 +50,15 @@ Value value_of(nb::handle object, const std::string& key) {
   throw base::InputError({.key = key, .what = "a scenario has no values of type " + type});
 }
 
+std::vector<std::string> settings_of(const nb::dict& set) {
+  std::vector<std::string> settings;
+  for (auto [key, value] : set) {
+    const auto name = nb::cast<std::string>(key);
+    settings.push_back(name + "=" + description::print_value(value_of(value, name)));
+  }
+  return settings;
+}
+
 nb::object to_python(const Value& value) {
   return std::visit(
       []<class T>(const T& held) -> nb::object {

@@ -28,6 +28,9 @@ nb::object to_python(const description::Value& value);
 /// `key`: for messages.
 description::Value value_of(nb::handle object, const std::string& key = "");
 
+/// "key=value" for each entry, as --set takes them.
+std::vector<std::string> settings_of(const nb::dict& set);
+
 template <class T>
 T read_as(const description::Format<T>& format, nb::handle object, const std::string& key) {
   description::Report report({""});

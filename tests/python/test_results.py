@@ -1,14 +1,18 @@
 """What consim.run returns, as people use it."""
 
+import os
 import pathlib
 import shutil
+import subprocess
 import tempfile
 import threading
+import time
 import unittest
 import xml.etree.ElementTree as xml
 
 import h5py
 import matplotlib
+import numpy
 from test_runs import RING, train
 
 import consim
@@ -90,6 +94,39 @@ class Results(unittest.TestCase):
                 with self.subTest(name):
                     self.assertEqual(read(), expected[name])
                 writer.join()
+
+    def test_a_killed_run_is_reported_as_killed(self):
+        with tempfile.TemporaryDirectory() as folder:
+            path = pathlib.Path(folder) / "a.h5"
+            endless = ["quadratic-ring", "--set", "run.epochs=1000000", "--threads", "1", "--quiet", "-o", path]
+            with subprocess.Popen([os.environ["CONSIM_PROGRAM"], "run", *endless]) as process:
+                try:
+                    while not path.exists() and process.poll() is None:
+                        time.sleep(0.01)
+                    result = consim.open_result(path)
+                    self.assertEqual(result.status, "running")
+                finally:
+                    process.kill()
+            self.assertEqual(result.status, "killed")
+            self.assertIn("killed", result._repr_html_())
+            with self.assertWarnsRegex(UserWarning, r"1 of 2 rows are from incomplete runs: a \(killed\)"):
+                self.assertEqual(list(consim.table([path, self.result.path]).status), ["killed", "complete"])
+
+    def test_mixed_numerics_versions_are_reported_as_by_the_command(self):
+        with tempfile.TemporaryDirectory() as folder:
+            old = shutil.copy(self.result.path, folder)
+            with h5py.File(old, "r+") as file:
+                file.attrs.modify("numerics_version", 1)
+                del file.attrs["program_numerics"]
+            files = [old, self.result.path]
+            with self.assertWarnsRegex(UserWarning, "1 of version 1, such as") as caught:
+                consim.table(files)
+            command = subprocess.run([os.environ["CONSIM_PROGRAM"], "table", *files], capture_output=True, text=True)
+            self.assertIn(str(caught.warning), command.stderr)
+            with h5py.File(old, "r+") as file:
+                file.attrs["continued_by"] = numpy.bytes_("0.1.0, calculations 2, GCC 12")
+            with self.assertWarnsRegex(UserWarning, "1 of version 1 and 2"):
+                consim.open_result(old)
 
 
 if __name__ == "__main__":

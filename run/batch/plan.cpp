@@ -1,4 +1,4 @@
-#include "apps/batch/plan.h"
+#include "run/batch/plan.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -16,11 +16,8 @@
 #include "scenarios/scenario.h"
 #include "scenarios/sweep.h"
 
-namespace consim::apps {
+namespace consim::run {
 namespace {
-
-using run::PlannedRun;
-using run::RunStatus;
 
 // One for each key and pair of values, however many results differ in it; of a key with many pairs
 // one for all.
@@ -86,11 +83,43 @@ std::string workload_of(const scenarios::Scenario& scenario) {
   return to_toml(part);
 }
 
-// Points that differ only in a graph which their algorithm doesn't use; empty if there are none.
+// At the place where the sweep asks for it.
+void add_located(scenarios::PointProblems& problems, const scenarios::SweepPoint& point,
+                 const std::vector<base::Problem>& found) {
+  for (const base::Problem& problem : found) problems.add(point.name, locate(problem, point));
+}
+
+}  // namespace
+
+std::ptrdiff_t Batch::to_run() const {
+  return std::ranges::count_if(
+      runs, [](const PlannedRun& run) { return !run.is_pilot() && run.will_run(); });
+}
+
+Batch unchecked_batch(std::vector<scenarios::SweepPoint> points, const Existing& existing) {
+  std::vector<WantedRun> wanted;
+  for (const scenarios::SweepPoint& point : points)
+    wanted.push_back({point.scenario, *point.scenario.output.path, point.until});
+  Batch batch{std::move(points), plan(std::move(wanted), existing), {}};
+  batch.times.resize(batch.runs.size());
+  return batch;
+}
+
+Batch plan_batch(std::vector<scenarios::SweepPoint> points, const Existing& existing) {
+  Batch batch = unchecked_batch(std::move(points), existing);
+  scenarios::PointProblems problems("");
+  for (const PlannedRun& run : batch.runs) add_located(problems, batch.point_of(run), run.problems);
+  base::AllProblems all;
+  all.of([&] { refuse_others_results(batch.runs); });
+  all.of([&] { problems.throw_if_any(batch.points.size()); });
+  all.throw_if_any();
+  return batch;
+}
+
 std::string note_on_unused_graphs(const Batch& batch) {
   std::map<std::string, std::vector<std::string>> alike;
   for (const PlannedRun& run : batch.runs) {
-    if (run.is_pilot() || run::uses_graph(run.scenario)) continue;
+    if (run.is_pilot() || uses_graph(run.scenario)) continue;
     scenarios::Scenario rest = run.scenario;
     rest.name.clear();
     rest.output = {};
@@ -109,34 +138,6 @@ std::string note_on_unused_graphs(const Batch& batch) {
                               : "");
 }
 
-// At the place where the sweep asks for it.
-void add_located(scenarios::PointProblems& problems, const scenarios::SweepPoint& point,
-                 const std::vector<base::Problem>& found) {
-  for (const base::Problem& problem : found) problems.add(point.name, locate(problem, point));
-}
-
-}  // namespace
-
-std::ptrdiff_t Batch::to_run() const {
-  return std::ranges::count_if(
-      runs, [](const PlannedRun& run) { return !run.is_pilot() && run.will_run(); });
-}
-
-Batch plan_batch(std::vector<scenarios::SweepPoint> points, const run::Existing& existing) {
-  std::vector<run::WantedRun> wanted;
-  for (const scenarios::SweepPoint& point : points)
-    wanted.push_back({point.scenario, *point.scenario.output.path, point.until});
-  Batch batch{std::move(points), run::plan(std::move(wanted), existing), {}};
-  batch.times.resize(batch.runs.size());
-  scenarios::PointProblems problems("");
-  for (const PlannedRun& run : batch.runs) add_located(problems, batch.point_of(run), run.problems);
-  base::AllProblems all;
-  all.of([&] { refuse_others_results(batch.runs); });
-  all.of([&] { problems.throw_if_any(batch.points.size()); });
-  all.throw_if_any();
-  return batch;
-}
-
 std::vector<std::string> check_points(const Batch& batch) {
   std::vector<std::string> notes, missing;
   scenarios::PointProblems problems("");
@@ -147,17 +148,17 @@ std::vector<std::string> check_points(const Batch& batch) {
     const scenarios::SweepPoint& point = batch.point_of(run);
     const auto [kind, added] = of_gossip.try_emplace(gossip_of(run.scenario));
     if (added) {
-      run::Findings found = problems_of(run.scenario, run::Depth::kGossip);
+      Findings found = problems_of(run.scenario, Depth::kGossip);
       kind->second = std::move(found.problems);
       for (const std::string& note : found.notes) notes.push_back(point.name + ": " + note);
     }
     add_located(problems, point, kind->second);
-    if (run::needs_learner(run.scenario))
+    if (needs_learner(run.scenario))
       workloads[data_of(run.scenario)].try_emplace(workload_of(run.scenario), &run);
   }
   for (const auto& [name, runs] : workloads) {
     const PlannedRun& first = *runs.begin()->second;
-    const run::SharedData data(first.scenario);
+    const SharedData data(first.scenario);
     if (data.unreadable())
       missing.push_back(fmt::format("{}: the data can't be read: {}", batch.point_of(first).name,
                                     *data.unreadable()));
@@ -203,7 +204,7 @@ std::vector<PointReport> reports(const Batch& batch) {
     if (pilot == nullptr || run.state.status != RunStatus::kNew) continue;
     if (pilot->state.status == RunStatus::kInterrupted) {
       point.state.status = RunStatus::kInterrupted;
-      point.action = run::Action::kResume;
+      point.action = Action::kResume;
     } else {
       point.state = pilot->state;
       point.action = pilot->action;
@@ -212,4 +213,4 @@ std::vector<PointReport> reports(const Batch& batch) {
   return all;
 }
 
-}  // namespace consim::apps
+}  // namespace consim::run

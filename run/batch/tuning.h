@@ -16,11 +16,10 @@
 #include <string>
 #include <vector>
 
-#include "apps/batch/plan.h"
-#include "apps/json.h"
+#include "run/batch/plan.h"
 #include "scenarios/sweep.h"
 
-namespace consim::apps {
+namespace consim::run {
 
 struct Tuned {
   struct Tried {
@@ -48,7 +47,8 @@ std::vector<Tuned> best_values(const std::vector<PointReport>& points,
                                const scenarios::Trials& trials);
 scenarios::Choices choices(const std::vector<Tuned>& tuned);
 
-Json to_json(const std::vector<Tuned>& tuned);
+/// The text of tuning.json.
+std::string tuning_json(const std::vector<Tuned>& tuned);
 /// Throws InputError if the folder has a tuning.json that `write_tuning` mustn't replace.
 void require_own_tuning(const std::filesystem::path& folder);
 /// `is_part`: what the file says of other points stays.
@@ -58,4 +58,4 @@ void write_tuning(const std::vector<Tuned>& tuned, const std::filesystem::path& 
 /// tuning.json; throws InputError for one that isn't from consim batch, or from a later version.
 std::vector<std::string> tuned_at_border(const std::filesystem::path& folder);
 
-}  // namespace consim::apps
+}  // namespace consim::run

@@ -21,10 +21,10 @@
 #include <vector>
 
 #include "analysis/quantity.h"
-#include "apps/batch/plan.h"
+#include "run/batch/plan.h"
 #include "scenarios/sweep.h"
 
-namespace consim::apps {
+namespace consim::run {
 
 /// The number of a trial run when it had done its part `until` of the steps, or had ended. NaN if
 /// it has diverged or hasn't come so far. Throws InputError if the result doesn't have it.
@@ -37,4 +37,4 @@ std::map<std::string, std::size_t> values_tried(const scenarios::Trials& trials)
 /// `tried`: of the trials' points, in their order.
 bool set_goals(scenarios::Trials& trials, const std::vector<PointReport>& tried);
 
-}  // namespace consim::apps
+}  // namespace consim::run

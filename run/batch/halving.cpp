@@ -1,4 +1,4 @@
-#include "apps/batch/halving.h"
+#include "run/batch/halving.h"
 
 #include <algorithm>
 #include <cmath>
@@ -11,13 +11,12 @@
 #include "scenarios/load.h"
 #include "sim/results/reader.h"
 
-namespace consim::apps {
+namespace consim::run {
 namespace {
 
 using analysis::Quantity;
-using run::RunStatus;
 using scenarios::SweepPoint;
-constexpr double kNone = std::numeric_limits<double>::quiet_NaN();
+constexpr double kNoNumber = std::numeric_limits<double>::quiet_NaN();
 constexpr double kInfinity = std::numeric_limits<double>::infinity();
 
 void cut_after(results::ResultFile& file, std::int64_t step) {
@@ -35,7 +34,7 @@ std::optional<results::ResultFile> file_at(const PointReport& trial, double unti
     return std::nullopt;
   results::ResultFile file = results::read_result(trial.file, results::Contents::kWithoutEvents);
   std::optional<std::int64_t> pause;
-  if (until < 1) pause = run::pause_step(until, file, scenarios::parse_scenario(file.scenario, {}));
+  if (until < 1) pause = pause_step(until, file, scenarios::parse_scenario(file.scenario, {}));
   if (!pause && trial.state.status != RunStatus::kComplete) return std::nullopt;
   if (pause) cut_after(file, *pause);
   return file;
@@ -76,7 +75,7 @@ bool measure(TriedValue& value, double until, const Quantity& quantity) {
   value.sum = value.loss = 0;
   for (const PointReport& one : value.tried) {
     if (one.state.status == RunStatus::kDiverged) {
-      value.sum = kNone;
+      value.sum = kNoNumber;
       continue;
     }
     const std::optional<results::ResultFile> file = file_at(one, until);
@@ -119,7 +118,7 @@ void set_goals_of(std::vector<TriedValue> values, const scenarios::Trials& trial
 double outcome(const PointReport& trial, double until, const Quantity& quantity) {
   const std::optional<results::ResultFile> file = file_at(trial, until);
   const bool counts = file && trial.state.status != RunStatus::kDiverged;
-  return counts ? number_in(*file, quantity) : kNone;
+  return counts ? number_in(*file, quantity) : kNoNumber;
 }
 
 std::map<std::string, std::size_t> values_tried(const scenarios::Trials& trials) {
@@ -147,4 +146,4 @@ bool set_goals(scenarios::Trials& trials, const std::vector<PointReport>& tried)
   return !std::ranges::equal(before, trials.points, {}, {}, &SweepPoint::until);
 }
 
-}  // namespace consim::apps
+}  // namespace consim::run

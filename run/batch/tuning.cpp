@@ -1,22 +1,24 @@
-#include "apps/batch/tuning.h"
+#include "run/batch/tuning.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <fstream>
+#include <nlohmann/json.hpp>
 
 #include "analysis/quantity.h"
-#include "apps/batch/halving.h"
-#include "apps/write_file.h"
 #include "base/description/document.h"
 #include "base/errors.h"
 #include "base/files.h"
+#include "run/batch/halving.h"
 
-namespace consim::apps {
+namespace consim::run {
 namespace {
 
 namespace fs = std::filesystem;
+using Json = nlohmann::ordered_json;
 using scenarios::SweepPoint;
 
 constexpr const char* kFile = "tuning.json";
@@ -47,7 +49,7 @@ void choose(Tuned& tuned, bool highest) {
 
 // Where its numbers are compared: after that part of its steps.
 double part_done(const PointReport& trial, const SweepPoint& point) {
-  return trial.state.status == run::RunStatus::kPaused ? point.until : 1;
+  return trial.state.status == RunStatus::kPaused ? point.until : 1;
 }
 
 bool is_known_on_the_way(const analysis::Quantity& quantity) {
@@ -72,6 +74,28 @@ Json read_tuning(const fs::path& file) {
                               .allowed = fmt::format("this program reads {}", kTuningVersion)});
   if (!list.is_array() || !std::ranges::all_of(list, is_entry))
     throw base::InputError({.file = file.string(), .what = "isn't from consim batch"});
+  return list;
+}
+
+Json to_json(const std::vector<Tuned>& tuned) {
+  Json list = Json::array();
+  for (const Tuned& one : tuned) {
+    Json object, tried = Json::array();
+    object["version"] = kTuningVersion;
+    object["name"] = one.name;
+    object["best"] = text_of(one.tried[one.best].values);
+    object["points"] = one.tried[one.best].name;
+    object["at_border"] = one.at_border();
+    const bool has_stages =
+        std::ranges::any_of(one.tried, [](const Tuned::Tried& value) { return value.done < 1; });
+    for (const Tuned::Tried& value : one.tried) {
+      const Json mean = std::isfinite(value.mean) ? Json(value.mean) : Json(nullptr);
+      tried.push_back({{"values", text_of(value.values)}, {"mean", mean}});
+      if (has_stages) tried.back()["done"] = value.done;
+    }
+    object["tried"] = tried;
+    list.push_back(object);
+  }
   return list;
 }
 
@@ -145,26 +169,7 @@ scenarios::Choices choices(const std::vector<Tuned>& tuned) {
   return chosen;
 }
 
-Json to_json(const std::vector<Tuned>& tuned) {
-  Json list = Json::array();
-  for (const Tuned& one : tuned) {
-    Json object, tried = Json::array();
-    object["version"] = kTuningVersion;
-    object["name"] = one.name;
-    object["best"] = text_of(one.tried[one.best].values);
-    object["points"] = one.tried[one.best].name;
-    object["at_border"] = one.at_border();
-    const bool has_stages =
-        std::ranges::any_of(one.tried, [](const Tuned::Tried& value) { return value.done < 1; });
-    for (const Tuned::Tried& value : one.tried) {
-      tried.push_back({{"values", text_of(value.values)}, {"mean", number(value.mean)}});
-      if (has_stages) tried.back()["done"] = value.done;
-    }
-    object["tried"] = tried;
-    list.push_back(object);
-  }
-  return list;
-}
+std::string tuning_json(const std::vector<Tuned>& tuned) { return to_json(tuned).dump(); }
 
 void require_own_tuning(const fs::path& folder) {
   if (!fs::exists(folder / kFile)) return;
@@ -183,7 +188,12 @@ void write_tuning(const std::vector<Tuned>& tuned, const fs::path& folder, bool 
     for (const Json& other : read_tuning(folder / kFile))
       if (std::ranges::find(tuned, other["name"].get<std::string>(), &Tuned::name) == tuned.end())
         list.push_back(other);
-  write_file((folder / kFile).string(), list.dump(2) + "\n", true);
+  base::PartFile part(folder / kFile);
+  if (!(std::ofstream(part.path()) << list.dump(2) << '\n' << std::flush))
+    throw base::InputError({.file = (folder / kFile).string(),
+                            .what = "can't be written",
+                            .allowed = "a folder that exists, with space left"});
+  part.take_name();
 }
 
 std::vector<std::string> tuned_at_border(const fs::path& folder) {
@@ -194,4 +204,4 @@ std::vector<std::string> tuned_at_border(const fs::path& folder) {
   return names;
 }
 
-}  // namespace consim::apps
+}  // namespace consim::run

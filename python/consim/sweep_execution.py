@@ -1,0 +1,114 @@
+"""Executes one stage of a sweep, in this process or on an executor."""
+
+from __future__ import annotations
+
+import contextlib
+import pathlib
+import re
+import time
+import uuid
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from consim import _engine, runs
+
+POLLING_INTERVAL = 0.05  # seconds
+
+Outcome = tuple[str, list[str]]  # a run's status and notes
+
+
+class Execution:
+    """Executes the planned runs, each after those that it depends on.
+
+    Tasks on an executor run only while a marker file exists in the output folder. Leaving the `with` block, by Ctrl-C
+    or any other exception, removes it: running tasks then save a checkpoint and stop, and the others never start. This
+    reaches workers on other machines, and tasks that a pool can no longer cancel.
+    """
+
+    def __init__(self, planned: _engine.Sweep, folder: pathlib.Path, executor: Any, work: runs.Work) -> None:
+        self.planned, self.executor, self.work = planned, executor, work
+        self.marker = folder / f".sweep-{uuid.uuid4().hex}"
+        self.all = planned.begin_stage()
+        self.waiting = {i for i, run in enumerate(self.all) if run["will_run"]}
+        self.running: dict[int, Any] = {}
+        self.failed: set[int] = set()
+        self.failures: dict[str, str] = {
+            run["name"]: run["status"]
+            for run in self.all
+            if not run["will_run"] and not run["is_pilot"] and run["status"] not in ("complete", "paused")
+        }
+
+    def __enter__(self) -> Execution:
+        for folder in {pathlib.Path(run["output"]).parent for run in self.all}:
+            folder.mkdir(exist_ok=True)
+        if self.executor is not None and self.waiting:
+            self.marker.touch()
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.marker.unlink(missing_ok=True)
+        try:
+            # Cancelling a Slurm job kills it, so the checkpoints come first. Another Ctrl-C ends the wait.
+            while any(_engine.writer_lives(self.all[i]["output"]) and not f.done() for i, f in self.running.items()):
+                time.sleep(POLLING_INTERVAL)
+        finally:
+            for future in self.running.values():
+                with contextlib.suppress(Exception):  # the task won't start anyway
+                    future.cancel()
+
+    def run(self) -> Iterator[str]:
+        """Yields the notes of the runs as they end."""
+        while self.waiting or self.running:
+            ready = [i for i in sorted(self.waiting) if not self._before(i) & (self.waiting | self.running.keys())]
+            for i in ready:
+                self.waiting.remove(i)
+                yield from self._begin(i)
+            ended = [i for i, future in self.running.items() if future.done()]
+            for i in ended:
+                yield from self._end(i, self.running.pop(i).result)
+            if not ready and not ended:
+                time.sleep(POLLING_INTERVAL)
+        self.planned.tidy_up()
+
+    def _before(self, i: int) -> set[int]:
+        run = self.all[i]
+        others = {*run["needs"], run["copy_of"], run["begins_after"]}
+        return {other for other in others if other is not None}
+
+    def _begin(self, i: int) -> list[str]:
+        run = self.all[i]
+        lost = self.failed & set(run["needs"])
+        if lost:
+            self._fail(i, f"needs {self.all[min(lost)]['name']}, which has no complete result")
+        elif run["copy_of"] is None or not self.planned.copy(i):
+            begins_after = run["begins_after"]
+            begin_from = [] if begins_after is None else [self.all[begins_after]["output"]]
+            if self.executor is None:
+                return self._end(i, lambda: _make(run, begin_from, self.work))
+            self.running[i] = self.executor.submit(_make, run, begin_from, self.work, str(self.marker))
+        return []
+
+    def _end(self, i: int, result: Callable[[], Outcome]) -> list[str]:
+        try:
+            status, notes = result()
+        except Exception as error:
+            status, notes = f"{type(error).__name__}: {error}", []
+        if status not in ("complete", "paused"):
+            self._fail(i, status)
+        return notes
+
+    def _fail(self, i: int, reason: str) -> None:
+        self.failed.add(i)
+        self.failures[self.all[i]["name"]] = reason
+
+
+def _make(run: dict[str, Any], begin_from: list[str], work: runs.Work, marker: str = "") -> Outcome:
+    """Executes one run, possibly on another machine."""
+    if marker and (_engine.signal_is_pending() or not pathlib.Path(marker).exists()):
+        return "not started: the sweep was stopped, or the worker can't see output_dir", []
+    what = {"scenario": run["scenario"], "file": "", "set": {}, "output": run["output"]}
+    how = {"resume": not run["starts_over"], "overwrite": run["starts_over"], "keep_phases": run["keep_phases"]}
+    summary = runs.execute(work, what, **how, begin_from=begin_from, until=run["until"], marker=marker)
+    status = _engine.status(run["output"]) if summary["status"] == "interrupted" else summary["status"]
+    # The sweep itself has run the pilots first.
+    return status, [note for note in summary["notes"] if not re.match(r"the pilot of phase \d+ is there", note)]

@@ -1,0 +1,40 @@
+#include "python/engine/stop_request.h"
+
+#include <chrono>
+#include <condition_variable>
+#include <mutex>
+#include <system_error>
+
+#include "python/engine/caught_signals.h"
+
+namespace consim::python {
+namespace {
+
+constexpr std::chrono::milliseconds kPollingInterval{100};
+
+// A passing error of a network file system stops nothing.
+bool is_removed(const std::filesystem::path& file) {
+  std::error_code ignored;
+  return std::filesystem::status(file, ignored).type() == std::filesystem::file_type::not_found;
+}
+
+}  // namespace
+
+StopRequest::StopRequest(const std::filesystem::path& marker) {
+  if (marker.empty()) return;
+  watcher_ = std::jthread([this, marker](const std::stop_token& ended) {
+    std::mutex mutex;
+    std::unique_lock lock(mutex);
+    std::condition_variable_any sleep;
+    while (!*CaughtSignals::stop() && !is_removed(marker))
+      if (sleep.wait_for(lock, ended, kPollingInterval, [&] { return ended.stop_requested(); }))
+        return;
+    stop_ = true;
+  });
+}
+
+const std::atomic<bool>* StopRequest::flag() const {
+  return watcher_.joinable() ? &stop_ : CaughtSignals::stop();
+}
+
+}  // namespace consim::python

@@ -1,0 +1,29 @@
+// The flag that stops a run: set by a signal, or when the sweep that submitted the run has stopped.
+//
+//   const CaughtSignals caught;
+//   const StopRequest stop("results/.sweep-3f2a");
+//   options.stop = stop.flag();
+//
+// A sweep can't send signals to the workers of an executor. So it keeps a marker file in its output
+// folder, and removes it to stop them (python/consim/sweep_execution.py).
+#pragma once
+
+#include <atomic>
+#include <filesystem>
+#include <thread>
+
+namespace consim::python {
+
+class StopRequest {
+ public:
+  /// `marker`: empty if only signals stop the run. Requires a CaughtSignals that outlives this.
+  explicit StopRequest(const std::filesystem::path& marker);
+
+  const std::atomic<bool>* flag() const;
+
+ private:
+  std::atomic<bool> stop_ = false;
+  std::jthread watcher_;
+};
+
+}  // namespace consim::python

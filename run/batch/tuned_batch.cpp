@@ -1,0 +1,130 @@
+#include "run/batch/tuned_batch.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <span>
+#include <utility>
+
+#include "run/batch/halving.h"
+#include "scenarios/control_references.h"
+
+namespace consim::run {
+namespace {
+
+namespace fs = std::filesystem;
+
+// Results that a table of the folder counts too.
+void note_others(const Batch& batch, const fs::path& folder, const BatchRequest& request) {
+  if (!fs::is_directory(folder)) return;
+  std::set<fs::path> own;
+  for (const PlannedRun& run : batch.runs) own.insert(run.output.filename());
+  std::set<fs::path> others;
+  for (const fs::directory_entry& entry : fs::directory_iterator(folder))
+    if (const fs::path& file = entry.path(); file.extension() == ".h5" &&
+                                             !scenarios::is_pilot_path(file) &&
+                                             !own.contains(file.filename()))
+      others.insert(file.filename());
+  if (!others.empty())
+    request.note(fmt::format("{} {} in {}, but not part of this sweep, such as {}", others.size(),
+                             others.size() == 1 ? "result is" : "results are", folder.string(),
+                             others.begin()->string()));
+}
+
+Batch checked_plan(std::vector<scenarios::SweepPoint> points, const fs::path& folder,
+                   const BatchRequest& request) {
+  Batch batch = request.plan(std::move(points), request.existing);
+  const std::vector<std::string> notes = request.check(batch);
+  if (request.sweep.only.empty()) note_others(batch, folder, request);
+  for (const std::string& note : notes) request.note(note);
+  return batch;
+}
+
+// A value loses by divergence, not because its run was killed or found no memory.
+bool can_choose(std::span<const PointReport> tried) {
+  return std::ranges::all_of(tried, [](const PointReport& point) {
+    const RunStatus status = point.state.status;
+    return status == RunStatus::kComplete || status == RunStatus::kDiverged ||
+           status == RunStatus::kPaused;
+  });
+}
+bool can_choose(const Batch& tried) { return can_choose(reports(tried)); }
+
+// A trial that has failed since the sweep began isn't retried in each stage.
+Existing without_retries(Existing existing) {
+  existing.retry_failed = false;
+  return existing;
+}
+
+// Halving: whether trial runs have to go farther than was planned.
+bool has_next_stage(TunedBatch& plan, const Existing& existing) {
+  if (!set_goals(plan.trials, reports(plan.tried))) return false;
+  plan.tried = plan.request.plan(plan.trials.points, existing);
+  return plan.tried.to_run() > 0;
+}
+
+void choose_values(TunedBatch& plan) {
+  plan.tuned = best_values(reports(plan.tried), plan.trials);
+  scenarios::SweepRequest request = plan.request.sweep;
+  request.choices = choices(plan.tuned);
+  plan.batch = checked_plan(scenarios::load_sweep(request), request.directory, plan.request);
+}
+
+// What those trials choose that have ended, for a look at what is left to do. If all of them have
+// diverged there is nothing to choose, which choose_values() says at the end.
+void choose_early(TunedBatch& plan) {
+  const std::vector<PointReport> all = reports(plan.tried);
+  const std::vector<scenarios::SweepPoint>& points = plan.trials.points;
+  scenarios::SweepRequest request = plan.request.sweep;
+  scenarios::Trials trials = plan.trials;
+  for (std::size_t begin = 0, end = 0; begin < points.size(); begin = end) {
+    while (end < points.size() && points[end].tunes == points[begin].tunes) ++end;
+    const std::vector<PointReport> group(&all[begin], &all[begin] + (end - begin));
+    trials.points.assign(&points[begin], &points[begin] + (end - begin));
+    const auto is_complete = [](const PointReport& point) {
+      return point.state.status == RunStatus::kComplete;
+    };
+    if (can_choose(group) && std::ranges::any_of(group, is_complete)) {
+      request.choices.merge(choices(best_values(group, trials)));
+    } else {
+      plan.open.insert(points[begin].tunes);
+      request.choices.insert(points[begin].name_without_seed);
+    }
+  }
+  plan.batch = plan.request.plan(scenarios::load_sweep(request), plan.request.existing);
+  plan.request.check(plan.batch);  // its notes come once the values are chosen
+}
+
+}  // namespace
+
+TunedBatch plan_tuned(std::vector<scenarios::SweepPoint> points, BatchRequest request) {
+  TunedBatch plan{.request = std::move(request)};
+  const scenarios::SweepRequest& sweep = plan.request.sweep;
+  plan.trials = scenarios::load_trials(sweep);
+  if (plan.trials.points.empty()) {
+    plan.batch = checked_plan(std::move(points), sweep.directory, plan.request);
+    return plan;
+  }
+  require_number(plan.trials, sweep.file.string());
+  require_own_tuning(sweep.directory);
+  plan.tried = checked_plan(plan.trials.points, plan.trials.directory, plan.request);
+  has_next_stage(plan, plan.request.existing);
+  if (can_choose(plan.tried))
+    choose_values(plan);
+  else
+    choose_early(plan);
+  return plan;
+}
+
+void reload_trials(TunedBatch& plan) {
+  plan.tried = plan.request.plan(plan.trials.points, without_retries(plan.request.existing));
+}
+
+bool advance(TunedBatch& plan) {
+  if (!can_choose(plan.tried)) return false;
+  if (!has_next_stage(plan, without_retries(plan.request.existing))) choose_values(plan);
+  return true;
+}
+
+}  // namespace consim::run

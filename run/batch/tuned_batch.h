@@ -1,0 +1,60 @@
+// A sweep from its first trial to its last point. `consim batch` and Python's consim.sweep share
+// this, so they make the same runs and choices; they differ only in how they execute a Batch.
+//
+//   TunedBatch plan = plan_tuned(scenarios::load_sweep(sweep), {.sweep = sweep});
+//   while (plan.is_tuning()) {
+//     execute(plan.tried);                // and update the states of its runs
+//     if (!advance(plan)) return;         // a trial has failed
+//   }
+//   write_tuning(plan.tuned, sweep.directory);
+//   execute(plan.batch);
+//
+// The plan follows from the result files alone, so an interrupted sweep resumes in any stage.
+// Errors: InputError, as in plan.h and tuning.h.
+#pragma once
+
+#include <functional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "run/batch/plan.h"
+#include "run/batch/tuning.h"
+#include "scenarios/sweep.h"
+
+namespace consim::run {
+
+struct BatchRequest {
+  scenarios::SweepRequest sweep;
+  Existing existing = {};
+  /// Plans the trials or the points. A caller with a custom model puts it into the scenarios here.
+  std::function<Batch(std::vector<scenarios::SweepPoint>, const Existing&)> plan = plan_batch;
+  /// Validates what was planned, and returns notes.
+  std::function<std::vector<std::string>(const Batch&)> check = check_points;
+  /// Receives what the user should know.
+  std::function<void(const std::string&)> note = [](const std::string&) {};
+};
+
+/// A batch and the trial runs that choose its hyperparameters.
+struct TunedBatch {
+  BatchRequest request;
+  scenarios::Trials trials = {};
+  Batch tried = {};                 ///< the trial runs, up to the end of the current stage
+  std::vector<Tuned> tuned = {};    ///< what they have chosen; empty until they have ended
+  std::set<std::string> open = {};  ///< SweepPoint::tunes of the points whose trials haven't ended
+  Batch batch = {};                 ///< the points; the open ones with the first of their values
+
+  bool is_tuning() const { return !trials.points.empty() && tuned.empty(); }
+};
+
+/// `points`: load_sweep(request.sweep).
+TunedBatch plan_tuned(std::vector<scenarios::SweepPoint> points, BatchRequest request);
+
+/// Reads the states of the trials from their files, for callers that don't track them.
+void reload_trials(TunedBatch& plan);
+
+/// After a stage of trials: plans the next stage, or chooses the values and plans the points.
+/// Returns false if a trial has failed or was interrupted. Requires is_tuning().
+bool advance(TunedBatch& plan);
+
+}  // namespace consim::run
