@@ -10,7 +10,7 @@
 
 namespace consim::base {
 
-inline constexpr std::int64_t kNumericsVersion = 4;
+inline constexpr std::int64_t kNumericsVersion = 5;
 
 /// Raise it when runs of networks only round differently: one that is resumed then says so.
 inline constexpr int kKernelsVersion = 3;

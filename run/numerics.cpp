@@ -38,7 +38,18 @@ constexpr std::array kChanges = {
     Change{2, "steps and messages take other simulated times"},
     Change{3, "some algorithms follow their publications more closely, and go on in a next phase"},
     Change{4, "evaluations leave out samples of long texts"},
+    Change{5, "models in Python may train, score and take time differently, as they do in PyTorch"},
 };
+
+// Whether version 5 may have changed the run: it corrected the training and the metrics of custom
+// models, and the counted work of attention in the Python package.
+bool follows_pytorch(const Scenario& scenario, const Assembly& parts) {
+  const auto* workload = std::get_if<NetworkWorkload>(&scenario.workload);
+  const sim::Learner* learner = parts.machine.learner.get();
+  if (workload == nullptr || learner == nullptr) return false;
+  return std::holds_alternative<models::GivenNetwork>(workload->model) ||
+         (learner->inputs().text && learner->library().numerics.starts_with("PyTorch"));
+}
 
 // Whether version 4 evaluates a part of the test samples where earlier ones evaluated all.
 bool leaves_out_texts(const Scenario& scenario, const Assembly& parts) {
@@ -121,6 +132,7 @@ std::set<std::int64_t> versions_of(const results::RootAttributes& attributes) {
 }  // namespace
 
 std::int64_t calculations(const Scenario& scenario, const Assembly& parts, std::int64_t program) {
+  if (program >= 5 && follows_pytorch(scenario, parts)) return 5;
   if (program >= 4 && leaves_out_texts(scenario, parts)) return 4;
   for (std::size_t i = 0; i < parts.phases.size() && program >= 3; ++i)
     if (follows_closer(scenario, parts, i)) return 3;
