@@ -1,13 +1,32 @@
 #include "models/operator_work.h"
 
 #include <algorithm>
+#include <cmath>
 #include <iterator>
+#include <utility>
 
 namespace consim::models {
 namespace {
 
 double elements(const TensorShape& tensor) { return static_cast<double>(tensor.elements); }
 double bytes(const TensorShape& tensor) { return static_cast<double>(tensor.bytes); }
+double element_bytes(const TensorShape& tensor) {
+  return bytes(tensor) / std::max(elements(tensor), 1.0);
+}
+
+// A negative dimension counts from the end.
+double size(const TensorShape& tensor, std::ptrdiff_t dimension) {
+  const std::ptrdiff_t i = dimension < 0 ? std::ssize(tensor.sizes) + dimension : dimension;
+  CONSIM_ASSERT(i >= 0 && i < std::ssize(tensor.sizes), dimension, tensor.sizes.size());
+  return static_cast<double>(tensor.sizes[static_cast<std::size_t>(i)]);
+}
+
+// The fraction of its elements that a tensor stores: 1 unless it is sparse.
+double density(const TensorShape& tensor) {
+  double all = 1;
+  for (const std::int64_t one : tensor.sizes) all *= static_cast<double>(one);
+  return all == 0 ? 1 : elements(tensor) / all;
+}
 
 double total_bytes(const std::vector<TensorShape>& tensors) {
   double sum = 0;
@@ -39,7 +58,8 @@ double convolution_flops(const TensorShape& result, const TensorShape& weight) {
 
 sim::OperatorWork convolution(const OperatorCall& call) {
   const bool biased = call.inputs.size() > 2;
-  auto work = one_kernel(call, convolution_flops(output(call), input(call, 1)));
+  auto work = one_kernel(
+      call, convolution_flops(call.transposed ? input(call, 0) : output(call), input(call, 1)));
   if (biased) {
     work.flops += elements(output(call));
     work.kernels += 1;
@@ -51,7 +71,7 @@ sim::OperatorWork convolution_backward(const OperatorCall& call) {
   const TensorShape& slope = input(call, 0);
   const TensorShape& operand = input(call, 1);
   const TensorShape& weight = input(call, 2);
-  const double flops = convolution_flops(slope, weight);
+  const double flops = convolution_flops(call.transposed ? operand : slope, weight);
   sim::OperatorWork work{.kind = call.name, .calls = 1};
   const auto add = [&](double more_flops, double more_bytes) {
     work.flops += more_flops;
@@ -62,20 +82,129 @@ sim::OperatorWork convolution_backward(const OperatorCall& call) {
   if (call.output_mask[0]) add(flops, kernel_bytes);
   if (call.output_mask[1]) add(flops, kernel_bytes);
   if (call.output_mask[2])
-    add(elements(slope),
-        bytes(slope) + static_cast<double>(weight.sizes.front()) * bytes(slope) / elements(slope));
+    add(elements(slope), bytes(slope) + size(slope, 1) * element_bytes(slope));
   return work;
 }
 
-sim::OperatorWork addmm(const OperatorCall& call) {
-  const TensorShape& left = input(call, 1);
-  return one_kernel(call, 2 * elements(output(call)) * static_cast<double>(left.sizes.back()) +
-                              elements(output(call)));
+// `left`: the place of the first factor among the inputs.
+double product_flops(const OperatorCall& call, std::size_t left) {
+  const double stored = density(input(call, left)) * density(input(call, left + 1));
+  return std::round(2 * elements(output(call)) * size(input(call, left), -1) * stored);
 }
 
-sim::OperatorWork mm(const OperatorCall& call) {
+sim::OperatorWork mm(const OperatorCall& call) { return one_kernel(call, product_flops(call, 0)); }
+
+sim::OperatorWork addmm(const OperatorCall& call) {
+  return one_kernel(call, product_flops(call, 1) + elements(output(call)));
+}
+
+sim::OperatorWork addbmm(const OperatorCall& call) {
   return one_kernel(call,
-                    2 * elements(output(call)) * static_cast<double>(input(call, 0).sizes.back()));
+                    size(input(call, 1), 0) * product_flops(call, 1) + elements(output(call)));
+}
+
+// If both factors are matrices, the groups divide the dimension that is summed over.
+sim::OperatorWork grouped_mm(const OperatorCall& call) {
+  const TensorShape& left = input(call, 0);
+  const TensorShape& right = input(call, 1);
+  if (left.sizes.size() != 2 || right.sizes.size() != 2) return mm(call);
+  return one_kernel(call, 2 * elements(left) * size(right, 1));
+}
+
+// The FLOP of the two products: query × key, and weights × value.
+std::pair<double, double> attention_flops(const OperatorCall& call) {
+  const TensorShape& key = input(call, 1);
+  const double queries = elements(output(call)) / std::max(size(output(call), -1), 1.0);
+  return {2 * queries * size(key, -2) * size(key, -1), 2 * elements(output(call)) * size(key, -2)};
+}
+
+sim::OperatorWork attention(const OperatorCall& call) {
+  const auto [scores, mixing] = attention_flops(call);
+  return one_kernel(call, scores + mixing);
+}
+
+sim::OperatorWork attention_backward(const OperatorCall& call) {
+  const auto [scores, mixing] = attention_flops(call);
+  const auto [query, key, value] = call.output_mask;
+  auto work = one_kernel(call, (query + key) * scores + ((query || key) + value) * mixing);
+  work.bytes += bytes(output(call));  // its gradient
+  for (std::size_t i = 0; i < 3; ++i)
+    if (call.output_mask[i]) work.bytes += elements(input(call, i)) * element_bytes(output(call));
+  return work;
+}
+
+// The inputs of a recurrent operator are the sequences, their batch sizes if they are packed, the
+// initial states, and the weights and biases of each cell: of one layer in one direction.
+class RecurrentLayers {
+ public:
+  explicit RecurrentLayers(const OperatorCall& call)
+      : work_{.kind = call.name, .calls = 1}, element_(element_bytes(output(call))) {
+    const bool packed = input(call, 1).sizes.size() == 1;
+    const TensorShape& state = input(call, packed ? 2 : 1);
+    cells_ = static_cast<std::size_t>(size(state, 0));
+    directions_ = static_cast<std::size_t>(size(output(call), -1) / size(state, -1));
+    batch_ = size(state, 1);
+    rows_ = elements(output(call)) / size(output(call), -1);
+    steps_ = packed ? size(input(call, 1), 0) : rows_ / std::max(batch_, 1.0);
+    std::copy_if(call.inputs.begin() + 1, call.inputs.end(), std::back_inserter(matrices_),
+                 [](const TensorShape& tensor) { return tensor.sizes.size() == 2; });
+  }
+
+  sim::OperatorWork forward() && {
+    for (std::size_t i = 0; i < matrices_.size(); ++i) {
+      multiply(matrices_[i], rows_, role(i) == kOfInput ? 1 : steps_);
+      if (role(i) == kOfState) apply_gates(matrices_[i]);
+    }
+    return work_;
+  }
+
+  sim::OperatorWork backward(const std::array<bool, 3>& wanted) && {
+    const auto [sequences, state, weights] = wanted;
+    for (std::size_t i = 0; i < matrices_.size(); ++i) {
+      const TensorShape& matrix = matrices_[i];
+      if (weights) multiply(matrix, rows_, 1);
+      if (role(i) == kOfState) apply_gates(matrix);
+      if (role(i) == kOfState && !state)
+        multiply(matrix, rows_ - batch_, steps_ - 1);
+      else if (role(i) != kOfInput)
+        multiply(matrix, rows_, steps_);
+      else if (sequences || i / per_cell() >= directions_)
+        multiply(matrix, rows_, 1);
+    }
+    return work_;
+  }
+
+ private:
+  static constexpr std::size_t kOfInput = 0, kOfState = 1;  // a third matrix is a projection
+
+  std::size_t per_cell() const { return matrices_.size() / cells_; }
+  std::size_t role(std::size_t matrix) const { return matrix % per_cell(); }
+
+  // Each kernel reads the matrix again.
+  void multiply(const TensorShape& matrix, double rows, double kernels) {
+    work_.flops += 2 * rows * elements(matrix);
+    work_.bytes +=
+        element_ * (rows * (size(matrix, 0) + size(matrix, 1)) + kernels * elements(matrix));
+    work_.kernels += static_cast<std::int64_t>(kernels);
+  }
+
+  // Reads both products and the state; writes the gates and the next state.
+  void apply_gates(const TensorShape& matrix) {
+    work_.flops += 4 * rows_ * size(matrix, 0);
+    work_.bytes += element_ * rows_ * (3 * size(matrix, 0) + 2 * size(matrix, 1));
+    work_.kernels += static_cast<std::int64_t>(steps_);
+  }
+
+  sim::OperatorWork work_;
+  double element_;  // bytes
+  std::size_t cells_ = 0, directions_ = 0;
+  double batch_ = 0, rows_ = 0, steps_ = 0;  // rows: of all time steps together
+  std::vector<TensorShape> matrices_;
+};
+
+sim::OperatorWork recurrent(const OperatorCall& call) { return RecurrentLayers(call).forward(); }
+sim::OperatorWork recurrent_backward(const OperatorCall& call) {
+  return RecurrentLayers(call).backward(call.output_mask);
 }
 
 sim::OperatorWork per_operand_element(const OperatorCall& call, double factor) {
@@ -119,6 +248,30 @@ constexpr Rule kRules[] = {
     {"aten::mm", mm, true},
     {"aten::baddbmm", addmm, true},
     {"aten::bmm", mm, true},
+    {"aten::addmm_", addmm, true},
+    {"aten::baddbmm_", addmm, true},
+    {"aten::addbmm", addbmm, true},
+    {"aten::addbmm_", addbmm, true},
+    {"aten::_int_mm", mm, true},
+    {"aten::_scaled_mm", mm, true},
+    {"aten::_grouped_mm", grouped_mm, true},
+    {"aten::mv", mm},
+    {"aten::dot", mm},
+    {"aten::addmv", addmm},
+    {"aten::addmv_", addmm},
+    {"aten::_sparse_addmm", addmm},
+    {"aten::_sparse_mm_reduce_impl", mm},
+    {"aten::sparse_sampled_addmm", addmm},
+    {"aten::scaled_dot_product_attention", attention, true},
+    {"aten::scaled_dot_product_attention_backward", attention_backward, true},
+    {"aten::lstm", recurrent, true},
+    {"aten::lstm_backward", recurrent_backward, true},
+    {"aten::gru", recurrent, true},
+    {"aten::gru_backward", recurrent_backward, true},
+    {"aten::rnn_tanh", recurrent, true},
+    {"aten::rnn_tanh_backward", recurrent_backward, true},
+    {"aten::rnn_relu", recurrent, true},
+    {"aten::rnn_relu_backward", recurrent_backward, true},
     {"aten::native_batch_norm", batch_norm},
     {"aten::native_batch_norm_backward", norm_backward},
     {"aten::native_group_norm", group_norm},
@@ -150,6 +303,13 @@ constexpr Rule kRules[] = {
     {"aten::addcdiv_", sum_with_product},
     {"aten::relu", elementwise},
     {"aten::relu_", elementwise},
+    {"aten::elu_", elementwise},
+    {"aten::hardsigmoid_", elementwise},
+    {"aten::hardswish_", elementwise},
+    {"aten::hardtanh_", elementwise},
+    {"aten::leaky_relu_", elementwise},
+    {"aten::mish_", elementwise},
+    {"aten::silu_", elementwise},
     {"aten::threshold_backward", elementwise},
     {"aten::fill_", movement},
     {"aten::zero_", movement},
@@ -169,11 +329,20 @@ const Rule* find(std::string_view name) {
 
 bool is_canonical(std::string_view name) { return find(name) != nullptr; }
 
+bool is_recurrent(std::string_view name) {
+  const Rule* rule = find(name);
+  return rule != nullptr && rule->work == recurrent;
+}
+
 sim::OperatorWork operator_work(const OperatorCall& call) {
   const Rule* rule = find(call.name);
   if (rule == nullptr) return elementwise(call);
   sim::OperatorWork work = rule->work(call);
-  work.multiplies_matrices = rule->multiplies_matrices;
+  // Sparse products don't run on tensor cores.
+  work.multiplies_matrices =
+      rule->multiplies_matrices && std::ranges::all_of(call.inputs, [](const TensorShape& tensor) {
+        return density(tensor) == 1;
+      });
   return work;
 }
 

@@ -1,11 +1,13 @@
 #include "models/torch/work_counter.h"
 
+#include <ATen/SequenceNumber.h>
 #include <ATen/core/Tensor.h>
 #include <ATen/record_function.h>
 
 #include <map>
 #include <string>
 #include <unordered_set>
+#include <utility>
 
 #include "models/operator_work.h"
 
@@ -17,7 +19,17 @@ struct Frame {
   std::unordered_set<const void*> storages;  // of the inputs, to recognise views
   bool covered = false;                      // inside a canonical operator
   bool has_counted = false;                  // something inside was counted
+  std::int64_t first_node = 0;  // the sequence number of the first autograd node made inside
 };
+
+// The autograd nodes that a recurrent operator has made, which count as one backward operator.
+struct RecurrentNodes {
+  std::int64_t first = 0, end = 0;  // sequence numbers
+  sim::OperatorWork work = {};
+  bool counted = false;
+};
+
+std::int64_t next_node() { return static_cast<std::int64_t>(at::sequence_number::peek()); }
 
 struct Counter {
   NamedRow parameters = {};
@@ -26,6 +38,8 @@ struct Counter {
   std::string layer = "input";                      // of the operators that are called now
   std::map<std::int64_t, std::string> layers = {};  // by sequence number
   int backward_depth = 0;  // functions of the backward pass that are running
+  std::vector<RecurrentNodes> recurrent = {};
+  bool in_recurrent = false;  // until the next node starts: autograd adds gradients in between
 
   void enter_layer_of(const at::Tensor& tensor) {
     const auto* at = static_cast<const float*>(tensor.data_ptr());
@@ -42,6 +56,20 @@ struct Counter {
     ++backward_depth;
     const auto known = layers.find(number);
     if (known != layers.end()) layer = known->second;
+    in_recurrent = false;
+    for (RecurrentNodes& nodes : recurrent) {
+      if (number < nodes.first || number >= nodes.end) continue;
+      in_recurrent = true;
+      layer = nodes.work.layer;
+      if (!std::exchange(nodes.counted, true)) work.push_back(nodes.work);
+    }
+  }
+
+  void expect_backward_of(Frame frame) {
+    frame.call.name += "_backward";
+    recurrent.push_back(
+        {.first = frame.first_node, .end = next_node(), .work = operator_work(frame.call)});
+    recurrent.back().work.layer = layer;
   }
 };
 
@@ -63,11 +91,33 @@ void for_each_tensor(const c10::IValue& value, const Use& use) {
     for (const at::Tensor& tensor : value.toTensorVector()) use(tensor);
 }
 
+// TorchScript's interpreter passes its whole stack, which has the operator's own values on top.
+std::span<const c10::IValue> top(std::span<const c10::IValue> stack, std::size_t count) {
+  return stack.last(std::min(count, stack.size()));
+}
+
+std::span<const c10::IValue> inputs_of(const at::RecordFunction& function) {
+  return top({function.inputs().data(), function.inputs().size()}, function.num_inputs());
+}
+
+bool requires_grad(const c10::IValue& value) {
+  bool any = false;
+  for_each_tensor(value, [&](const at::Tensor& tensor) { any |= tensor.requires_grad(); });
+  return any;
+}
+
 void read_options(const at::RecordFunction& function, OperatorCall& call) {
-  const auto arguments = function.inputs();
+  const auto arguments = inputs_of(function);
   if (call.name == "aten::convolution_backward") {
     const auto mask = arguments.back().toBoolList();
     for (std::size_t i = 0; i < 3; ++i) call.output_mask[i] = mask.get(i);
+    call.transposed = arguments[7].toBool();
+  } else if (call.name == "aten::convolution") {
+    call.transposed = arguments[6].toBool();
+  } else if (is_recurrent(call.name)) {
+    const std::size_t state = call.inputs[1].sizes.size() == 1 ? 2 : 1;  // after batch sizes
+    call.output_mask = {requires_grad(arguments[0]), requires_grad(arguments[state]),
+                        requires_grad(arguments[state + 1])};
   } else if (call.name == "aten::native_batch_norm") {
     call.training = arguments[5].toBool();
   } else if (arguments.size() > 2 && arguments[2].isScalar()) {
@@ -83,13 +133,16 @@ std::unique_ptr<at::ObserverContext> on_start(const at::RecordFunction& function
   }
   Frame frame;
   frame.call.name = function.name();
+  frame.first_node = next_node();
   if (!active->open.empty()) {
     const Frame& outer = active->open.back();
     frame.covered = outer.covered || is_canonical(outer.call.name);
   }
+  // The engine's own frame around a node opens before the node tells whether it is recurrent.
+  frame.covered |= active->in_recurrent && frame.call.name.starts_with("aten::");
   if (!frame.covered) {
     std::unordered_set<const void*> read;  // one that is given twice is read once
-    for (const c10::IValue& value : function.inputs())
+    for (const c10::IValue& value : inputs_of(function))
       for_each_tensor(value, [&](const at::Tensor& tensor) {
         frame.call.inputs.push_back(shape_of(tensor));
         if (!read.insert(tensor.data_ptr()).second) frame.call.inputs.back().bytes = 0;
@@ -125,7 +178,7 @@ void on_end(const at::RecordFunction& function, at::ObserverContext*) {
   active->open.pop_back();
   if (frame.covered) return;
   bool makes_views = false;
-  for (const c10::IValue& value : function.outputs())
+  for (const c10::IValue& value : top(function.outputs(), function.num_outputs()))
     for_each_tensor(value, [&](const at::Tensor& tensor) {
       frame.call.outputs.push_back(shape_of(tensor));
       makes_views |= frame.storages.contains(tensor.storage().unsafeGetStorageImpl());
@@ -135,6 +188,7 @@ void on_end(const at::RecordFunction& function, at::ObserverContext*) {
     active->work.push_back(operator_work(frame.call));
     active->work.back().layer = active->layer;
     frame.has_counted = true;
+    if (is_recurrent(frame.call.name)) active->expect_backward_of(frame);
   }
   if (frame.has_counted && !active->open.empty()) active->open.back().has_counted = true;
 }

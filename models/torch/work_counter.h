@@ -2,7 +2,7 @@
 //
 // The outermost canonical operators are counted (operator_work.h) and not descended into. An
 // operator that isn't canonical and has none inside counts as elementwise, unless it only makes a
-// view or empty memory.
+// view or empty memory. The backward pass of a recurrent operator is one operator too.
 //
 // An operator belongs to the layer whose parameters it reads; without any, to the layer before it.
 // In the backward pass it belongs to the layer of the operator that it is the gradient of.

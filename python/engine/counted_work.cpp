@@ -37,11 +37,22 @@ std::vector<sim::OperatorWork> counted_work(nb::handle calls) {
         .outputs = shapes_of(call.attr("outputs")),
         .output_mask = nb::cast<std::array<bool, 3>>(call.attr("output_mask")),
         .training = nb::cast<bool>(call.attr("training")),
-        .scaled = nb::cast<bool>(call.attr("scaled"))};
+        .scaled = nb::cast<bool>(call.attr("scaled")),
+        .transposed = nb::cast<bool>(call.attr("transposed"))};
     work.push_back(models::operator_work(one));
     work.back().layer = nb::cast<std::string>(call.attr("layer"));
   }
   return work;
+}
+
+void bind_counted_work(nb::module_& module) {
+  module.def("is_canonical", [](const std::string& name) { return models::is_canonical(name); });
+  module.def("counted_work", [](nb::handle calls) {
+    nb::list rows;
+    for (const sim::OperatorWork& one : counted_work(calls))
+      rows.append(nb::make_tuple(one.flops, one.bytes, one.kernels, one.multiplies_matrices));
+    return rows;
+  });
 }
 
 }  // namespace consim::python

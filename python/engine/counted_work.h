@@ -12,4 +12,6 @@ namespace consim::python {
 /// `calls`: a list of operators.Call. Requires Python's lock.
 std::vector<sim::OperatorWork> counted_work(nanobind::handle calls);
 
+void bind_counted_work(nanobind::module_& module);
+
 }  // namespace consim::python

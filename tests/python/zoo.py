@@ -198,7 +198,7 @@ def nfnet(scale: int) -> Case:
     from timm.models.nfnet import NfCfg, NormFreeNet
 
     config = NfCfg((1, 1), (32 * scale, 64 * scale), stem_type="3x3", stem_chs=16 * scale, act_layer="gelu")
-    return _classifier(NormFreeNet(config, num_classes=CLASSES), 3, 16, 16)
+    return _classifier(NormFreeNet(config, num_classes=CLASSES), 3, 32, 32)
 
 
 @_register

@@ -1,0 +1,83 @@
+"""Intercepts the operators that a GPU runs fused, before PyTorch picks the host's kernels for them.
+
+Attention and recurrent layers are composite operators. A dispatch mode sees only what they decompose into, and that
+depends on the device, on dropout and on PyTorch's version. So for the duration of a count they get a kernel at the
+autograd level, which reports the call and then runs PyTorch's own implementation.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import functools
+import threading
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import torch
+from torch import Tensor
+
+ATTENTION = "aten::scaled_dot_product_attention"
+_RECURRENT = ("lstm", "gru", "rnn_tanh", "rnn_relu")
+_DEVICES = ("CPU", "CUDA", "MPS", "XPU", "PrivateUse1")
+_registration = threading.Lock()  # PyTorch has one table of kernels for all threads
+
+
+@dataclasses.dataclass
+class Signature:
+    """What the count needs to know of a fused operator's call before it runs."""
+
+    output_sizes: list[int]
+    gradients: list[bool]  # the `output_mask` of models/operator_work.h
+    # A GPU keeps the output and the operands' gradients in memory with these two dimensions swapped.
+    swapped: tuple[int, int] | None
+
+
+def signature(operator: Any, args: Any) -> Signature:
+    """Describes a call of attention or of a recurrent operator."""
+    if operator._schema.name == ATTENTION:
+        query, key, value = args[:3]
+        rows = max(query.shape[:-2], key.shape[:-2], key=lambda sizes: sizes.numel())  # they may be broadcast
+        gradients = [tensor.requires_grad for tensor in (query, key, value)]
+        return Signature([*rows, query.shape[-2], value.shape[-1]], gradients, (1, 2) if query.dim() == 4 else None)
+    given = dict(zip((argument.name for argument in operator._schema.arguments), args))
+    states = [given["hx"]] if isinstance(given["hx"], Tensor) else given["hx"]
+    width = states[0].shape[-1] * (2 if given["bidirectional"] else 1)
+    gradients = [any(tensor.requires_grad for tensor in group) for group in (args[:1], states, given["params"])]
+    return Signature([*args[0].shape[:-1], width], gradients, (0, 1) if given.get("batch_first") else None)
+
+
+def arranged(tensor: Tensor, swapped: tuple[int, int] | None) -> Tensor:
+    """A view of a contiguous copy. The layout decides whether later operators must copy the tensor."""
+    if swapped is None:
+        return tensor.clone(memory_format=torch.contiguous_format)
+    return arranged(tensor.transpose(*swapped), None).transpose(*swapped)
+
+
+def decompose(operator: Any, *args: Any, **kwargs: Any) -> Any:
+    """Runs PyTorch's implementation of a composite operator."""
+    return operator._op_dk(torch._C.DispatchKey.CompositeImplicitAutograd, *args, **kwargs)
+
+
+def operators() -> list[Any]:
+    """The overloads that are fused. PyTorch 1.13 has no fused attention."""
+    found = [getattr(getattr(torch.ops.aten, name), overload) for name in _RECURRENT for overload in ("input", "data")]
+    if hasattr(torch.ops.aten, "scaled_dot_product_attention"):
+        found.append(torch.ops.aten.scaled_dot_product_attention.default)
+    return found
+
+
+@contextlib.contextmanager
+def intercepted(kernel: Callable[..., Any]) -> Iterator[None]:
+    """Calls ``kernel(operator, *args, **kwargs)`` instead of each fused operator, on all threads."""
+    with _registration:
+        library = torch.library.Library("aten", "IMPL")
+        try:
+            for operator in operators():
+                for device in _DEVICES:
+                    library.impl(operator, functools.partial(kernel, operator), f"Autograd{device}")
+            yield
+        finally:
+            if hasattr(library, "_destroy"):
+                library._destroy()
+            del library  # which is how PyTorch 1.13 removes the kernels
