@@ -1,5 +1,6 @@
 #include "models/network.h"
 
+#include <ATen/ops/conv2d.h>
 #include <ATen/ops/group_norm.h>
 #include <ATen/ops/layer_norm.h>
 #include <torch/csrc/autograd/autograd.h>
@@ -72,9 +73,9 @@ namespace {
 // Rounding to bfloat16 changes a number by up to 2⁻⁸ of it. These networks round up to 60 times in
 // a row, and the errors add up like random ones: √60 · 2⁻⁸ = 0.03. One rounding alone gives about
 // 1e-3, and 32 bits give about 1e-6. So an error below 1e-4 means that nothing had 16 bits.
-void check_near(const at::Tensor& found, const at::Tensor& exact) {
+void check_near(const at::Tensor& found, const at::Tensor& exact, double more_roundings = 0) {
   const double error = std::sqrt(mean_square(found - exact) / mean_square(exact));
-  BOOST_TEST(error < 0.03);
+  BOOST_TEST(error < std::sqrt(60 + more_roundings) / 256);
   BOOST_TEST(error > 1e-4);
 }
 
@@ -83,6 +84,21 @@ at::Tensor in_bfloat16(const Function& function) {
   let_norms_take_bfloat16();
   const LowerPrecision lower(Precision::kBfloat16, at::kCPU);
   return function().to(at::kFloat);
+}
+
+// That count assumes that a convolution accumulates in 32 bits, as it does on every CPU on which
+// require_precision accepts bfloat16. Without AVX-512, LibTorch 1.13 rounds each partial sum of a
+// contiguous input instead, so a sum of ones stalls at 256. The K partial sums of an output have on
+// average half its variance, so they count as K/2 roundings.
+double roundings_of_partial_sums(const Model& model) {
+  const at::Tensor all_ones = at::ones({2, 32, 5, 5});
+  if (in_bfloat16([&] { return at::conv2d(all_ones, all_ones); }).min().item<float>() == 32 * 5 * 5)
+    return 0;
+  double roundings = 0;
+  for (const auto& block : layout_of(model).blocks)
+    if (block.shape.size() == 4)
+      roundings += static_cast<double>(block.shape[1] * block.shape[2] * block.shape[3]) / 2;
+  return roundings;
 }
 
 const Case kConvolutional[] = {{"LeNet-5", Lenet{}, kCifar, 0},
@@ -99,7 +115,8 @@ BOOST_DATA_TEST_CASE(outputs_in_bfloat16_are_near_those_of_32_bits,
   const Model model = make_model(c.network, c.data, 1);
   const OwnRandom random(2);
   const at::Tensor x = at::randn({4, 3, 32, 32});
-  check_near(in_bfloat16([&] { return model.forward(x); }), model.forward(x));
+  check_near(in_bfloat16([&] { return model.forward(x); }), model.forward(x),
+             roundings_of_partial_sums(model));
 }
 
 // A linear layer gives the norm 16 bits, as it may in users' networks.
