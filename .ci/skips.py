@@ -21,11 +21,12 @@ EXPECTED = [
     ("*small_disk", "*"),
     ("record_full_disk", "*"),
     ("*terminal", "needs a terminal: *"),
+    ("stress", "no run was interrupted"),  # it has only seconds
     # Each of the two versions of PyTorch runs what the other one can't.
     ("python_debian_*", "needs a current PyTorch"),
     ("python_built_in", "this PyTorch has no TorchScript"),
     ("python_counted_work", "this PyTorch has no TorchScript"),
-    ("python_program", "this PyTorch has no TorchScript"),
+    ("python_two_builds", "this PyTorch has no TorchScript"),
     # The native build's own run of the same file has these.
     ("pip_*", "tests the native build"),
 ]

@@ -16,6 +16,8 @@ endif()
 # Each file tests the native command as NAME, and pip's as pip_NAME. Plain `ctest` runs these of the latter, and
 # `ctest -C stress` all of them.
 set(fast_with_pip clusters released)
+# These test TorchScript, which the newest PyTorch has dropped, MPI, and LibTorch's module.
+set(native_only own_networks ranks stopped_evaluations)
 
 # Tests of the program as a whole, by Debian's python3 with h5py; exit code 77 shows as skipped.
 function(consim_add_program_test name)
@@ -33,7 +35,7 @@ function(consim_add_program_test name)
   set_tests_properties(${name} PROPERTIES ENVIRONMENT "${environment};${native}" LABELS "${ARGN}"
     TIMEOUT ${CONSIM_TEST_TIMEOUT} SKIP_RETURN_CODE 77)
 
-  if(NOT CONSIM_PYTHON)
+  if(NOT CONSIM_PYTHON OR name IN_LIST native_only)
     return()
   elseif(name IN_LIST fast_with_pip)
     add_test(NAME pip_${name} COMMAND ${command})

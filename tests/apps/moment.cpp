@@ -52,6 +52,16 @@ Function* next(const char* name) {
   return reinterpret_cast<Function*>(dlsym(RTLD_NEXT, name));
 }
 
+// Python loads an extension's libraries privately, so RTLD_NEXT doesn't find them.
+template <class Function>
+Function* next_for(void* caller, const char* name) {
+  if (Function* const found = next<Function>(name)) return found;
+  Dl_info extension{};
+  dladdr(caller, &extension);
+  void* const handle = dlopen(extension.dli_fname, RTLD_LAZY | RTLD_NOLOAD);
+  return reinterpret_cast<Function*>(dlsym(handle, name));
+}
+
 }  // namespace
 
 extern "C" {
@@ -88,7 +98,7 @@ ssize_t pwrite(int descriptor, const void* bytes, std::size_t size, off_t offset
 
 // HDF5's identifiers are 64 bits wide.
 int H5Fclose(std::int64_t file) {
-  static auto* const real = next<int(std::int64_t)>("H5Fclose");
+  auto* const real = next_for<int(std::int64_t)>(__builtin_return_address(0), "H5Fclose");
   return pass_on(real, "H5Fclose", file);
 }
 }

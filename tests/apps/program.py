@@ -24,6 +24,10 @@ from growing_file import open_growing  # noqa: E402
 PROGRAM = os.environ["CONSIM_PROGRAM"]
 SCENARIOS = pathlib.Path(os.environ["CONSIM_SOURCE_DIR"]) / "scenarios"
 
+# For tests that don't apply to the command that pip installs.
+FROM_PIP = "CONSIM_FROM_PIP" in os.environ
+native_only = unittest.skipIf(FROM_PIP, "tests the native build")
+
 # What a result file may differ in between two runs of one scenario (docs/result-file.md).
 UNLIKE = {"created", "host", "threads", "host_seconds"}
 

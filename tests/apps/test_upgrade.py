@@ -82,6 +82,7 @@ class Upgrade(program.ProgramTest):
         self.run_ok("run", *words, "--resume")
 
     @unittest.skipUnless("CONSIM_WITH_TORCH" in os.environ, "needs LibTorch")
+    @program.native_only
     def test_a_run_ends_well_though_its_program_is_removed(self):
         scenario = self.scenario(program.PICTURES.replace("epochs = 6", "epochs = 2"))
         files = copied_program(self.folder)
@@ -138,6 +139,7 @@ class Batches(program.ProgramTest):
             self.assertEqual(done.stderr.count("may round differently"), told, done.stderr)
 
     @unittest.skipUnless("CONSIM_WITH_TORCH" in os.environ, "needs LibTorch")
+    @program.native_only
     def test_a_batch_ends_well_though_its_program_is_replaced(self):
         self.write_translations(WORDS, test_every=11)
         words = self.sweep(SENTENCES.replace("epochs = 2", "epochs = 1"))

@@ -18,9 +18,12 @@ foreach(file IN LISTS files)
   consim_add_python_test(${name} ${file} "${consim_test_python}")
 endforeach()
 
-# Beside the newest PyTorch, Debian's runs the files that depend most on its version.
+# Beside the newest PyTorch, Debian's runs the files that depend most on its version, and the tests that need TorchScript.
 if(CONSIM_TEST_PYTHON)
-  foreach(name built_in counted_work networks program runs)
+  foreach(name built_in counted_work custom_models networks)
     consim_add_python_test(python_debian_${name} test_${name}.py "${Python_EXECUTABLE}")
+  endforeach()
+  foreach(name program two_builds)
+    consim_add_python_test(python_debian_${name} test_${name}.py "${Python_EXECUTABLE}" -k torchscript)
   endforeach()
 endif()

@@ -64,6 +64,10 @@ class Program(unittest.TestCase):
         options = [*QUICK, "--set", "output.models=averaged", "-o", "a.h5"]
         self.assertEqual(self.run_program("run", "quickstart", *options).returncode, 0)
         done = self.run_program("export", "a.h5", "--model", "a.pt")
+        if not hasattr(torch.jit, "trace"):  # the newest PyTorch has dropped it
+            self.assertEqual(done.returncode, 2)
+            self.assertIn("writes no TorchScript; open_result(…).state_dict() has the model", done.stderr)
+            return
         self.assertEqual((done.returncode, done.stderr), (0, ""))
         outputs = torch.jit.load(str(self.folder / "a.pt"))(torch.zeros(3, 1, 8, 8))
         self.assertEqual(outputs.shape, (3, 10))
