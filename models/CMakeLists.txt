@@ -3,11 +3,11 @@ consim_listed_parts(datasets dataset.h models/datasets)
 consim_listed_parts(partitions partition.h models/partitions)
 consim_embed(digits consim::models::embedded_digits models/datasets/digits.h datasets/digits.gz)
 consim_add_module(models
-  HEADERS batch_assembly.h clients.h dataset.h download.h loss.h module_file.h network.h network_learner.h draws.h
+  HEADERS batch_assembly.h clients.h dataset.h download.h loss.h model_learner.h module_file.h network.h network_learner.h draws.h
           operator_work.h partition.h quadratic.h sample_plan.h samples.h subwords.h networks/norm.h ${networks_headers} ${datasets_headers}
           partitions/dealing.h ${partitions_headers}
           files/data_file_keys.h files/data_files.h files/packed_file.h files/npy_file.h
-  SOURCES batch_assembly.cpp clients.cpp dataset.cpp download.cpp loss.cpp module_file.cpp network.cpp
+  SOURCES batch_assembly.cpp clients.cpp dataset.cpp download.cpp loss.cpp model_learner.cpp module_file.cpp network.cpp
           network_learner.cpp draws.cpp operator_work.cpp partition.cpp quadratic.cpp sample_plan.cpp samples.cpp subwords.cpp ${datasets_sources} "${digits}"
           partitions/dealing.cpp ${partitions_sources}
           files/data_files.cpp files/packed_file.cpp files/npy_file.cpp

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/random.h"
 #include "models/draws.h"
+#include "models/model_learner.h"
 
 namespace consim::models {
 
@@ -74,10 +75,13 @@ class ClientWorker final : public sim::LearnerWorker {
 };
 
 // Nothing is known of a node that would hold in all rounds: neither its samples nor its optimum.
-class ClientLearner final : public sim::Learner {
+class ClientLearner final : public sim::Learner, public EarlierReleases {
  public:
   ClientLearner(std::unique_ptr<sim::Learner> learner, int nodes, const ClientTurns& turns)
-      : learner_(std::move(learner)), nodes_(nodes), turns_(turns) {
+      : learner_(std::move(learner)),
+        earlier_(dynamic_cast<EarlierReleases*>(learner_.get())),
+        nodes_(nodes),
+        turns_(turns) {
     CONSIM_ASSERT(nodes >= 1 && nodes <= learner_->nodes(), nodes, learner_->nodes());
   }
 
@@ -98,6 +102,12 @@ class ClientLearner final : public sim::Learner {
   sim::ModelInputs inputs() const override { return learner_->inputs(); }
   sim::StepWork work() const override { return learner_->work(); }
   std::uint64_t fingerprint() const override { return learner_->fingerprint(); }
+  bool had_fingerprint(std::uint64_t fingerprint) const override {
+    return earlier_ != nullptr && earlier_->had_fingerprint(fingerprint);
+  }
+  void use_layout_of(std::uint64_t fingerprint) override {
+    if (earlier_ != nullptr) earlier_->use_layout_of(fingerprint);
+  }
   sim::Library library() const override { return learner_->library(); }
   std::string device() const override { return learner_->device(); }
   std::unique_ptr<sim::LearnerWorker> make_worker() const override {
@@ -106,6 +116,7 @@ class ClientLearner final : public sim::Learner {
 
  private:
   std::unique_ptr<sim::Learner> learner_;
+  EarlierReleases* earlier_;  ///< the same learner, or null
   int nodes_;
   ClientTurns turns_;
 };

@@ -104,6 +104,9 @@ std::unique_ptr<sim::Learner> make_network_learner(const NetworkLearnerConfig& c
 
 void save_script(const NetworkConfig& network, const DataShape& data,
                  const std::vector<base::NamedArray>& tensors, const std::string& file) {
+  if (data.text && !std::holds_alternative<TorchScript>(network))
+    base::refuse_file(file, "networks of text can't be written as TorchScript",
+                      "export the arrays, as NAME.npz");
   module().write_script(network, data, tensors, file);
 }
 

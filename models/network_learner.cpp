@@ -27,7 +27,14 @@ namespace {
 constexpr const char* kAllowed = "expected a run of the same network, or the layer in new_layers";
 
 bool belongs_to(const std::string& name, const std::string& layer) {
-  return name == layer || name.starts_with(layer + ".");
+  return name == layer || name.starts_with(layer + ".") || name.starts_with(layer + "@");
+}
+
+// What only one of the two runs may have: batch norm's counter, and a custom model's plain
+// attributes and loss (python/consim/state_dicts.py).
+bool is_optional(const std::string& name) {
+  return name.ends_with("num_batches_tracked") || name.starts_with("(loss)") ||
+         name.find('@') != std::string::npos;
 }
 
 }  // namespace
@@ -48,7 +55,8 @@ std::vector<base::Problem> unused(const Start& start, const sim::ParameterLayout
                           .what = fmt::format("the network has no {}", layer),
                           .allowed = fmt::format("its parameters are {}", fmt::join(names, ", "))});
   for (const base::NamedArray& tensor : start.tensors)
-    if (!start.from.is_new(tensor.name) && std::ranges::find(names, tensor.name) == names.end())
+    if (!start.from.is_new(tensor.name) && !is_optional(tensor.name) &&
+        std::ranges::find(names, tensor.name) == names.end())
       problems.push_back({.key = "start_from",
                           .what = fmt::format("{} has {}, which the network doesn't have",
                                               start.from.file, tensor.name),
@@ -64,6 +72,7 @@ void start_with(const Start& start, const std::vector<sim::ParameterBlock>& bloc
   for (const sim::ParameterBlock& block : blocks) {
     if (start.from.is_new(block.name)) continue;
     const auto found = std::ranges::find(start.tensors, block.name, &base::NamedArray::name);
+    if (found == start.tensors.end() && is_optional(block.name)) continue;
     if (found == start.tensors.end())
       refuse(fmt::format("{} has no {}", start.from.file, block.name));
     else if (found->shape != block.shape)

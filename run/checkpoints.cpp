@@ -10,6 +10,7 @@
 #include "base/archive.h"
 #include "base/errors.h"
 #include "base/hash.h"
+#include "models/model_learner.h"
 #include "run/execute.h"
 #include "run/numerics.h"
 #include "scenarios/control_references.h"
@@ -95,6 +96,47 @@ std::string learner_fingerprint(const Assembly& parts) {
   return parts.machine.learner ? fmt::format("{:016x}", parts.machine.learner->fingerprint()) : "";
 }
 
+std::uint64_t stored_fingerprint(const record::CheckpointTexts& texts) {
+  return std::strtoull(text_of(texts, "learner").c_str(), nullptr, 16);
+}
+
+models::EarlierReleases* earlier_releases(const Assembly& parts) {
+  return dynamic_cast<models::EarlierReleases*>(parts.machine.learner.get());
+}
+
+// The names and sizes of the parts of a node's rows.
+std::string layout_fingerprint(const Assembly& parts) {
+  if (!parts.machine.learner) return "";
+  const sim::ParameterLayout& layout = parts.machine.learner->layout();
+  base::Hash64 hash;
+  for (const auto* blocks : {&layout.blocks, &layout.buffer_blocks})
+    for (const sim::ParameterBlock& block : *blocks) {
+      hash.add_bytes(block.name.data(), block.name.size());
+      hash.add(static_cast<std::uint64_t>(block.size));
+    }
+  return fmt::format("{:016x}", hash.value());
+}
+
+bool is_of_python(std::string_view numerics) {
+  return numerics.find("networks: PyTorch") != std::string_view::npos;
+}
+
+bool is_of_other_build(const record::CheckpointTexts& texts, const Assembly& parts) {
+  return is_of_python(text_of(texts, "numerics")) != is_of_python(numerics(parts));
+}
+
+// Whether the checkpoint's data and model are the learner's. The earliest programs didn't say.
+bool has_same_learner(const record::CheckpointTexts& texts, const Assembly& parts) {
+  const std::string before = text_of(texts, "learner"), layout = text_of(texts, "layout");
+  // Generated pictures can't have changed, but earlier programs generated more of them.
+  if (before.empty() || parts.machine.has_one_batch) return true;
+  if (is_of_other_build(texts, parts) && !layout.empty() && layout != layout_fingerprint(parts))
+    return false;
+  const models::EarlierReleases* earlier = earlier_releases(parts);
+  return before == learner_fingerprint(parts) ||
+         (earlier != nullptr && earlier->had_fingerprint(stored_fingerprint(texts)));
+}
+
 // What users' own algorithms keep and exchange: their states are saved by this.
 std::string own_algorithms(const Assembly& parts, std::size_t phases) {
   std::string text;
@@ -132,6 +174,7 @@ record::CheckpointTexts checkpoint_texts(const Scenario& scenario, const Assembl
           {"scenario", to_toml(scenario)},
           {"files", files_fingerprint(parts, phases, learner_fingerprint(parts))},
           {"learner", learner_fingerprint(parts)},
+          {"layout", layout_fingerprint(parts)},
           {"own_algorithms", own_algorithms(parts, phases)}};
 }
 
@@ -161,16 +204,19 @@ bool has_same_algorithms(const record::Checkpoint& checkpoint, const Assembly& p
 bool has_same_files(const record::Checkpoint& checkpoint, const Scenario& scenario,
                     const Assembly& parts, std::size_t phases) {
   const record::CheckpointTexts& texts = checkpoint.texts();
-  if (!has_same_algorithms(checkpoint, parts, phases)) return false;
+  if (!has_same_algorithms(checkpoint, parts, phases) || !has_same_learner(texts, parts))
+    return false;
   const std::string before = text_of(texts, "learner");  // earlier programs didn't store it
-  // Generated pictures can't have changed, but earlier programs generated more of them. Theirs is
-  // one fingerprint of pictures and graph files, so the latter can't be compared either.
+  // Theirs is one fingerprint of generated pictures and graph files, so neither can be compared.
   if (parts.machine.has_one_batch && before.empty()) return true;
-  const std::string learner =
-      parts.machine.has_one_batch && !before.empty() ? before : learner_fingerprint(parts);
+  const std::string learner = before.empty() ? learner_fingerprint(parts) : before;
   if (text_of(texts, "files") == files_fingerprint(parts, phases, learner)) return true;
-  if (!before.empty() && before != learner) return false;
   return are_weights_rounded(scenario) && text_of(texts, "numerics") != numerics(parts);
+}
+
+void use_layout_of(const record::CheckpointTexts& texts, const Assembly& parts) {
+  if (models::EarlierReleases* earlier = earlier_releases(parts))
+    earlier->use_layout_of(stored_fingerprint(texts));
 }
 
 std::optional<record::Checkpoint> own_checkpoint(const fs::path& output, const Scenario& scenario) {
@@ -194,6 +240,16 @@ void require_same_files(const fs::path& output, const record::Checkpoint& checkp
         base::Problem{.file = record::checkpoint_path(output).string(),
                       .what = "an algorithm of yours keeps or exchanges other variables by now",
                       .allowed = "take the old one, or " + advice_to_start_over(output)});
+  if (const auto& texts = checkpoint.texts();
+      is_of_other_build(texts, parts) && !has_same_learner(texts, parts))
+    throw base::InputError(base::Problem{
+        .file = record::checkpoint_path(output).string(),
+        .what =
+            fmt::format("is from the other build of consim, {}, and this build can't match it "
+                        "to its data and model",
+                        is_of_python(numerics(parts)) ? "the native one" : "the Python package"),
+        .allowed = "resume it with that build, restore any changed file, or " +
+                   advice_to_start_over(output)});
   throw base::InputError(
       base::Problem{.file = record::checkpoint_path(output).string(),
                     .what = "a file of the data, a model, a graph, weights or a reference has "

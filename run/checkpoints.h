@@ -42,6 +42,10 @@ Programs programs_of(const record::CheckpointTexts& texts);
 bool has_same_files(const record::Checkpoint& checkpoint, const scenarios::Scenario& scenario,
                     const Assembly& parts, std::size_t phases);
 
+/// Gives the learner the rows of a checkpoint that has the same files, in case an earlier release
+/// wrote it. Call it before any row is made.
+void use_layout_of(const record::CheckpointTexts& texts, const Assembly& parts);
+
 /// The checkpoint of the run that writes `output`; nothing if there is none. Throws InputError also
 /// where the result is missing whose rows it needs.
 std::optional<record::Checkpoint> own_checkpoint(const std::filesystem::path& output,

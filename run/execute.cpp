@@ -521,15 +521,16 @@ RunSummary Run::execute(record::RowSink* watcher) {
     tidy_up(output, lock);
     return summary_of(*file, scenario_, parts_.plan.steps);
   }
-  Session session(*this, watcher);
   std::optional<record::Checkpoint> stored;
   if (options_.resume) stored = own_checkpoint(output, scenario_);
   if (options_.resume && !stored) {
     require_no_lost_checkpoint(output, 2 * options_.checkpoint_seconds);
     start = branch_start(scenario_, parts_, options_);
   }
+  if (stored) require_same_files(output, *stored, scenario_, parts_);
+  if (stored || start) use_layout_of(stored ? stored->texts() : start->texts, parts_);
+  Session session(*this, watcher);
   if (stored) {
-    require_same_files(output, *stored, scenario_, parts_);
     session.resume(*stored, std::move(lock));
   } else if (start) {
     session.branch(*start, std::move(lock));

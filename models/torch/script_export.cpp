@@ -75,9 +75,6 @@ void require_same(torch::jit::Module module, const Model& model, const DataShape
 void write_script(const NetworkConfig& network, const DataShape& data,
                   const std::vector<base::NamedArray>& tensors, const std::string& file) {
   const Model model = make_model(network, data, 1);
-  if (data.text && !model.save)
-    base::refuse_file(file, "networks of text can't be written as TorchScript",
-                      "export the arrays, as NAME.npz");
   put(model.parameters, tensors, file);
   put(model.buffers, tensors, file);
   model.set_training(false);

@@ -17,7 +17,6 @@
 
 #include "base/random.h"
 #include "models/networks/attention.h"
-#include "models/subwords.h"
 #include "models/torch/lower_precision.h"
 #include "models/torch/model.h"
 #include "models/torch/recorded_step.h"
@@ -321,26 +320,13 @@ class TorchWorker final : public sim::LearnerWorker {
         base::RandomStream(learner_.config().seed, base::Purpose::kNetwork, at).bits64(), device_);
   }
 
-  // Of the first sentences, compared with the text of the data.
   base::BleuCounts translations(std::int64_t part, const BatchTensors& batch) {
-    base::BleuCounts counts;
     const std::int64_t count = learner_.translated(part);
-    if (count == 0) return counts;
-    const Dataset& data = learner_.data();
-    const auto length = static_cast<std::size_t>(data.test.shape.back());
-    const std::vector<std::int64_t> samples =
-        learner_.samples().evaluation_samples(sim::Split::kTest, part);
+    if (count == 0) return {};
     const LowerPrecision lower = precision();
-    const at::Tensor found =
-        model_.translate(there(batch.inputs.select(1, 0).narrow(0, 0, count)), is_stopped_).cpu();
-    for (std::int64_t i = 0; i < count; ++i) {
-      const auto row = span_of<std::int64_t>(found[i].contiguous());
-      const auto reference =
-          data.test.input<Token>(samples[static_cast<std::size_t>(i)]).last(length - 1);
-      counts += base::compare_translation(text_of(Tokens(row.begin(), row.end()), data.pieces),
-                                          text_of(reference, data.pieces));
-    }
-    return counts;
+    const at::Tensor sources = there(batch.inputs.select(1, 0).narrow(0, 0, count));
+    const at::Tensor found = model_.translate(sources, is_stopped_).cpu().contiguous();
+    return learner_.compare_translations(part, span_of<std::int64_t>(found));
   }
 
   BatchTensors evaluated(sim::Split split, std::int64_t part) const {

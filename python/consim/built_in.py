@@ -113,6 +113,33 @@ class Loss:
         return F.cross_entropy(outputs.flatten(0, -2), targets.flatten(), label_smoothing=smoothing)
 
 
+class BuiltInTask(Task):
+    """Its rows are those of the native build, so that each can resume the other's runs: batch norm's counters, on
+    which no result depends, are left out.
+
+    Attributes:
+        translates: Whether evaluations measure BLEU.
+        counting_fingerprint: That of release 5e45d5a9, whose rows held the counters.
+    """
+
+    def __init__(self, network: nn.Module, loss: Loss, train: Split, test: Split, *options: Any) -> None:
+        super().__init__(network, loss, train, test, *options)
+        self.trial_size = 2  # enough for batch norm
+        inputs = train.model_inputs()
+        self.translates = inputs.text and len(inputs.shape) == 2 and hasattr(network, "translate")
+        self.counting_fingerprint = self.fingerprint
+        for name, module in network.named_modules():
+            if hasattr(module, "num_batches_tracked") and getattr(module, "momentum", None) is not None:
+                self.findings.scratch.add(f"{name}.num_batches_tracked")
+        self.findings.unchecked.update(self.findings.scratch)
+
+    def keep_counters(self) -> None:
+        """Makes the next run's rows hold the counters."""
+        self.close()
+        self.findings.scratch.clear()
+        self.findings.unchecked.clear()
+
+
 def task(
     data: _engine.Data,
     model: Mapping[str, Any],
@@ -128,9 +155,7 @@ def task(
         made = _make(data.shape, data.outputs, model)
     train, test = Split(data, True, augment), Split(data, False, False)
     train.vectors = test.vectors = label_smoothing is None
-    made_task = Task(made, Loss(label_smoothing), train, test, device, in_processes)
-    made_task.trial_size = 2  # enough for batch norm
-    return made_task
+    return BuiltInTask(made, Loss(label_smoothing), train, test, device, in_processes)
 
 
 def write_script(
@@ -139,10 +164,15 @@ def write_script(
     """A trained network as TorchScript, for any number of pictures."""
     if not hasattr(torch.jit, "trace"):
         raise _engine.InputError(
-            f"{file}: PyTorch {torch.__version__} writes no TorchScript; open_result(…).state_dict() has the model"
+            f"PyTorch {torch.__version__} writes no TorchScript; open_result(…).state_dict() has the model"
         )
     network = _make(shape, outputs, model).eval()
-    network.load_state_dict({name: torch.from_numpy(tensor) for name, tensor in tensors.items()})
     with torch.no_grad(), warnings.catch_warnings():
+        for name, tensor in [*network.named_parameters(), *network.named_buffers()]:
+            if name in tensors and tensors[name].shape == tensor.shape:
+                tensor.copy_(torch.tensor(tensors[name]))
+            elif tensor.requires_grad or (tensor.is_floating_point() and name in dict(network.named_buffers())):
+                raise _engine.InputError(f"the result has no {name} that fits the network")
         warnings.simplefilter("ignore", torch.jit.TracerWarning)  # of sizes that are the same for all pictures
-        torch.jit.trace(network, torch.zeros(2, *shape)).save(file)
+        is_script = isinstance(network, torch.jit.ScriptModule)
+        torch.jit.save(network if is_script else torch.jit.trace(network, torch.zeros(2, *shape)), file)

@@ -13,8 +13,9 @@ from typing import Any
 
 import torch
 from torch import Tensor, nn
+from torch.nn import functional as F
 
-PADDING = 0  # the token that stands for no text
+PADDING, BEGIN, END = 0, 2, 3  # tokens that stand for no text
 
 
 def make(name: str, shape: Sequence[int], outputs: int, **keys: Any) -> nn.Module:
@@ -269,6 +270,48 @@ class _Stack(nn.Module):
         return x
 
 
+class _Attending:
+    """Attention for one new token at a time, which keeps the keys and values of all that it has seen."""
+
+    def __init__(self, attention: Any, source: Tensor | None = None, absent: Tensor | None = None) -> None:
+        """Without a source, the tokens attend to themselves."""
+        self._attention, self._is_self = attention, source is None
+        self._seen = None if source is None else torch.stack([self._heads(source, 1), self._heads(source, 2)])
+        self._absent = None if absent is None else absent[:, None, None]
+
+    def _heads(self, x: Tensor, part: int) -> Tensor:
+        """Queries, keys or values, as N × heads × tokens × numbers."""
+        weight, bias = self._attention.in_proj_weight.chunk(3)[part], self._attention.in_proj_bias.chunk(3)[part]
+        return F.linear(x, weight, bias).view(*x.shape[:2], self._attention.num_heads, -1).transpose(1, 2)
+
+    def __call__(self, x: Tensor) -> Tensor:
+        if self._is_self:
+            new = torch.stack([self._heads(x, 1), self._heads(x, 2)])
+            self._seen = new if self._seen is None else torch.cat([self._seen, new], 3)
+        assert self._seen is not None
+        keys, values = self._seen
+        scores = self._heads(x, 0) @ keys.transpose(2, 3) / math.sqrt(keys.shape[3])
+        if self._absent is not None:
+            scores = scores.masked_fill(self._absent, -math.inf)
+        return self._attention.out_proj((scores.softmax(3) @ values).reshape(x.shape))
+
+
+def _decoding(layer: Any, source: Tensor, absent: Tensor) -> Callable[[Tensor], Tensor]:
+    """A decoder layer in evaluation mode, as a function of each next token's N × 1 × width numbers."""
+    steps: list[tuple[Callable[[Tensor], Tensor], nn.Module]] = [
+        (_Attending(layer.self_attn), layer.norm1),
+        (_Attending(layer.multihead_attn, source, absent), layer.norm2),
+        (lambda x: layer.linear2(layer.linear1(x).relu()), layer.norm3),
+    ]
+
+    def decode(x: Tensor) -> Tensor:
+        for step, norm in steps:
+            x = x + step(norm(x)) if layer.norm_first else norm(x + step(x))
+        return x
+
+    return decode
+
+
 class Transformer(nn.Module):
     """Of N × 2 × T tokens, sources and texts, it makes N × T × tokens scores."""
 
@@ -283,6 +326,7 @@ class Transformer(nn.Module):
         norm: str,
     ) -> None:
         super().__init__()
+        self.longest = shape[-1]
         self.embedding = nn.Embedding(outputs, width)
         options = {"nhead": heads, "dropout": dropout}
         self.encoder = _Stack(_layers(nn.TransformerEncoderLayer, layers, width, norm, **options))
@@ -300,6 +344,22 @@ class Transformer(nn.Module):
         states = self.encoder(self.embed(source), src_key_padding_mask=absent)
         masks = {"tgt_mask": _later_tokens(text), "memory_key_padding_mask": absent}
         return self.decoder(self.embed(text), states, **masks) @ self.embedding.weight.T
+
+    def translate(self, source: Tensor) -> Tensor:
+        """Greedy decoding of N × T tokens, in evaluation mode. What follows END in a row doesn't count."""
+        absent, embedding = source == PADDING, self.embedding.weight
+        states = self.encoder(self.embed(source), src_key_padding_mask=absent)
+        parts = self.decoder.named_children()
+        layers = [layer if name == "norm" else _decoding(layer, states, absent) for name, layer in parts]
+        text = source.new_full((len(source), 1), BEGIN)
+        for position in _waves(self.longest, embedding):
+            x = self.embedding(text[:, -1:]) * math.sqrt(embedding.shape[1]) + position
+            for layer in layers:
+                x = layer(x)
+            text = torch.cat([text, (x @ embedding[1:].T).argmax(2) + 1], 1)  # never PADDING
+            if (text == END).any(1).all():
+                break
+        return text[:, 1:]
 
 
 class Gpt(nn.Module):
@@ -334,9 +394,21 @@ class Gpt(nn.Module):
 def _scripted(shape: Sequence[int], outputs: int, file: str, shuffled: bool) -> nn.Module:
     if not hasattr(torch.jit, "load"):
         raise ValueError(f"{file}: PyTorch {torch.__version__} has no TorchScript; give the module as `model`")
-    if shuffled:
-        raise ValueError("shuffled: only the program consim does this")
-    return torch.jit.load(file)
+    try:
+        network = torch.jit.load(file, map_location="cpu").train()
+    except RuntimeError as error:
+        raise ValueError(
+            f"{file} can't be loaded: {str(error).splitlines()[0]}; expected what torch.jit.script(network).save(…) "
+            "writes, not torch.save"
+        ) from None
+    first: dict[Any, Tensor] = {}  # tied parameters are loaded as different tensors in the same memory
+    for module in network.modules():
+        for name, parameter in list(module.named_parameters(recurse=False)):
+            setattr(module, name, first.setdefault((parameter.data_ptr(), parameter.shape), parameter))
+    for parameter in network.parameters():
+        if shuffled and parameter.requires_grad:
+            parameter.data.copy_(parameter.data.flatten()[torch.randperm(parameter.numel())].view_as(parameter))
+    return network
 
 
 _NETWORKS: dict[str, Callable[..., nn.Module]] = {

@@ -76,6 +76,9 @@ class ProcessWorker:
     def evaluate(self, arrays: Any, *arguments: Any) -> Any:
         return self._call("evaluate", Rows(*arrays), arguments)
 
+    def translate(self, arrays: Any, *arguments: Any) -> Any:
+        return self._call("translate", Rows(*arrays), arguments)
+
     def statistics(self, arrays: Any, *arguments: Any) -> Any:
         return self._call("statistics", Rows(*arrays), arguments)
 

@@ -16,7 +16,7 @@ import contextlib
 import functools
 import math
 import zlib
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 import numpy
@@ -24,7 +24,7 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional as F
 
-from consim import _engine, identity, reach, torch_state
+from consim import _engine, identity, node_state, reach, torch_state
 from consim.batches import Batches, Settings, tensors_in
 from consim.operators import Call
 from consim.precision import Precision
@@ -78,6 +78,11 @@ class Task:
                 return Training(self, Settings(**settings))
             except Discovery as discovery:
                 self.learn(discovery)
+
+    def keep_state(self, shapes: Mapping[str, Sequence[int]]) -> None:
+        """Makes nodes keep the state that a result file has arrays for."""
+        for name, form in node_state.forms_in(shapes).items():
+            self.findings.kept.setdefault(name, form)
 
     def learn(self, discovery: Discovery) -> None:
         """Makes the next run's replicas fit what a step has revealed."""

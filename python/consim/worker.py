@@ -78,6 +78,24 @@ class Worker:
 
         return self._run(seed, work)
 
+    def translate(self, arrays: Any, seed: int, samples: numpy.ndarray, count: int) -> numpy.ndarray:
+        """Translates the first `count` of these test samples with a built-in model. Returns all rows of tokens."""
+        model: Any = self._replica.model
+        vocabulary = self._batches.inputs.outputs
+
+        def work() -> Tensor:
+            with self._replica.loaded(Rows(*arrays)), torch.no_grad(), self._precision.forward():
+                return model.eval().translate(self._placed(self._batches.plain(samples, False))[0][:count, 0])
+
+        found = self._run(seed, work).cpu()
+        is_table = found.dim() == 2 and len(found) == count and found.dtype == torch.int64
+        if not (is_table and ((found >= 0) & (found < vocabulary)).all()):
+            raise _engine.InputError(
+                f"model: returns no translations for {count} sentences; expected a row of int64 below {vocabulary} "
+                "for each"
+            )
+        return found.contiguous().view(-1).numpy()
+
     def statistics(self, arrays: Any, seed: int, samples: numpy.ndarray) -> None:
         """Replaces the running statistics of the batch norms that aren't frozen by those of these samples."""
         rows, replica = Rows(*arrays), self._replica

@@ -111,13 +111,8 @@ models::Dataset read(const nb::dict& given, std::uint64_t seed) {
 }
 
 std::pair<std::vector<double>, std::vector<double>> statistics(const Data& data) {
-  std::pair<std::vector<double>, std::vector<double>> result;
-  if (!std::holds_alternative<models::Bytes>(data.all().train.inputs)) return result;
-  for (const models::ChannelStatistics& channel : data.all().statistics) {
-    result.first.push_back(channel.mean);
-    result.second.push_back(channel.deviation);
-  }
-  return result;
+  const sim::ModelInputs inputs = models::inputs_of(data.all());
+  return {inputs.mean, inputs.deviation};
 }
 
 // A network's name and all of its keys, for samples that it suits.
@@ -156,7 +151,7 @@ std::unique_ptr<sim::Learner> make_built_in(const nb::object& make_task,
       loaded, network, "initial_seed"_a = random.bits64(),
       "label_smoothing"_a = entropy == nullptr ? nb::none() : nb::cast(entropy->label_smoothing),
       "augment"_a = config.augmentation.has_value(), "device"_a = config.device);
-  return std::make_unique<PythonLearner>(task, config);
+  return std::make_unique<PythonLearner>(task, config, &nb::cast<const Data&>(loaded).all());
 }
 
 void bind_data(nb::module_& module) {

@@ -12,6 +12,7 @@
 #include "analysis/svg_module.h"
 #include "apps/program.h"
 #include "base/errors.h"
+#include "base/files.h"
 #include "models/download.h"
 #include "models/module_file.h"
 #include "models/subwords.h"
@@ -53,8 +54,10 @@ void write_script(const models::NetworkConfig& network, const models::DataShape&
   const nb::gil_scoped_acquire lock;
   nb::dict arrays;
   for (const base::NamedArray& tensor : tensors) arrays[tensor.name.c_str()] = array_of(tensor);
+  base::PartFile part(file);
   from_python<void>("write_script", to_python(models::network_format().write(network)), data.input,
-                    data.outputs, arrays, file);
+                    data.outputs, arrays, part.path().string());
+  part.take_name();
 }
 
 const models::TorchModule kTorch = {

@@ -5,9 +5,7 @@
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
 
-#include <algorithm>
 #include <array>
-#include <limits>
 #include <utility>
 #include <variant>
 
@@ -41,7 +39,7 @@ std::vector<sim::ParameterBlock> blocks_of(nb::handle tensors) {
   return blocks;
 }
 
-sim::ModelInputs inputs_of(nb::handle inputs) {
+sim::ModelInputs custom_inputs(nb::handle inputs) {
   return {.shape = nb::cast<std::vector<std::int64_t>>(inputs.attr("shape")),
           .outputs = nb::cast<std::int64_t>(inputs.attr("outputs")),
           .text = nb::cast<bool>(inputs.attr("text")),
@@ -64,6 +62,10 @@ nb::object view_of(sim::ConstRow row) {
 
 nb::object view_of(const std::vector<std::int64_t>& samples) {
   return view_of(samples.data(), samples.size());
+}
+
+bool is_custom(const models::NetworkLearnerConfig& config) {
+  return std::holds_alternative<models::GivenNetwork>(config.network);
 }
 
 // The keys of the scenario that Python applies: batches.Settings.
@@ -90,8 +92,15 @@ nb::dict python_keys(const models::NetworkLearnerConfig& config) {
   return settings;
 }
 
-// Evaluation keeps no activations for a backward pass, so it fits where a training step does.
-constexpr std::int64_t kEvaluatedBatches = 4;
+// Nodes keep whatever state the model of `start_from` has stored, so that it gets those values.
+nb::object start_training(const nb::object& task, const models::NetworkLearnerConfig& config) {
+  nb::dict shapes;
+  for (const base::NamedArray& tensor : config.start.tensors)
+    if (is_custom(config) && !config.start.from.is_new(tensor.name))
+      shapes[tensor.name.c_str()] = tensor.shape;
+  task.attr("keep_state")(shapes);
+  return task.attr("start")(**python_keys(config));
+}
 
 class PythonWorker final : public sim::LearnerWorker {
  public:
@@ -100,6 +109,7 @@ class PythonWorker final : public sim::LearnerWorker {
       : learner_(learner),
         gradient_(worker.attr("gradient")),
         evaluate_(worker.attr("evaluate")),
+        translate_(worker.attr("translate")),
         statistics_(worker.attr("statistics")),
         sample_gradient_(worker.attr("sample_gradient")),
         hessian_product_(worker.attr("hessian_product")),
@@ -107,7 +117,7 @@ class PythonWorker final : public sim::LearnerWorker {
   ~PythonWorker() override {
     const nb::gil_scoped_acquire lock;
     for (nb::object* method :
-         {&gradient_, &evaluate_, &statistics_, &sample_gradient_, &hessian_product_})
+         {&gradient_, &evaluate_, &translate_, &statistics_, &sample_gradient_, &hessian_product_})
       method->reset();
   }
   PythonWorker(const PythonWorker&) = delete;
@@ -120,7 +130,7 @@ class PythonWorker final : public sim::LearnerWorker {
   sim::StepEffects effects() override { return std::move(effects_); }
   void half_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
                      sim::Row gradient) override {
-    train(place, learner_.batch_size() / 2, {parameters, buffers, gradient});
+    train(place, learner_.half_batch_size(), {parameters, buffers, gradient});
   }
   void statistics(std::int64_t part, sim::ConstRow parameters, sim::Row buffers) override {
     const auto samples = learner_.samples().evaluation_samples(sim::Split::kTrain, part);
@@ -135,15 +145,20 @@ class PythonWorker final : public sim::LearnerWorker {
                                        sim::ConstRow parameters, sim::ConstRow buffers) override {
     const auto samples = learner_.samples().evaluation_samples(split, part);
     const bool of_training = split == sim::Split::kTrain;
+    const Rows rows{parameters, buffers, {}};
+    const std::uint64_t own_seed = seed({of_training ? 0 : 1, part}, base::Purpose::kValidation);
     const nb::gil_scoped_acquire lock;
     const auto [loss, weight, correct, among_5, scored, log_loss] = nb::cast<std::array<double, 6>>(
-        ask(evaluate_, {parameters, buffers, {}},
-            seed({of_training ? 0 : 1, part}, base::Purpose::kValidation), view_of(samples),
-            of_training));
+        ask(evaluate_, rows, own_seed, view_of(samples), of_training));
+    base::BleuCounts translations;
+    if (const auto count = learner_.translated(part); split == sim::Split::kTest && count > 0)
+      translations = learner_.compare_translations(
+          part, numbers<std::int64_t>(ask(translate_, rows, own_seed, view_of(samples), count)));
     return {.score = {.loss = loss,
                       .correct = correct,
                       .among_5 = among_5,
-                      .samples = static_cast<std::int64_t>(scored)},
+                      .samples = static_cast<std::int64_t>(scored),
+                      .translations = translations},
             .weight = weight,
             .log_loss = log_loss};
   }
@@ -195,69 +210,78 @@ class PythonWorker final : public sim::LearnerWorker {
   }
 
   const PythonLearner& learner_;
-  nb::object gradient_, evaluate_, statistics_, sample_gradient_, hessian_product_;
+  nb::object gradient_, evaluate_, translate_, statistics_, sample_gradient_, hessian_product_;
   std::vector<std::int64_t> batch_;
   sim::StepEffects effects_;
 };
 
 }  // namespace
 
-PythonLearner::PythonLearner(const nb::object& task, models::NetworkLearnerConfig config)
-    : training_(task.attr("start")(**python_keys(config))),
-      config_(std::move(config)),
-      initial_parameters_(numbers<float>(training_.attr("initial_parameters"))),
-      initial_buffers_(numbers<float>(training_.attr("initial_buffers"))),
-      labels_(numbers<std::int32_t>(training_.attr("labels"))),
-      inputs_(inputs_of(training_.attr("inputs"))),
-      library_{.version = nb::cast<std::string>(task.attr("library")),
-               .numerics = "PyTorch " + nb::cast<std::string>(task.attr("library")) + ", kernels " +
-                           std::to_string(base::kKernelsVersion)},
-      device_(nb::cast<std::string>(task.attr("device"))) {
-  const bool is_custom = std::holds_alternative<models::GivenNetwork>(config_.network);
-  layout_ = {.scalar = sim::Scalar::kFloat,
-             .dimension = std::ssize(initial_parameters_),
-             .buffers = std::ssize(initial_buffers_),
-             .blocks = blocks_of(training_.attr("parameters")),
-             .buffer_blocks = blocks_of(training_.attr("buffers")),
-             .has_effects = is_custom};
-  const models::Deck deck{.seed = config_.seed,
-                          .nodes = config_.nodes,
-                          .samples = nb::cast<std::int64_t>(training_.attr("train_samples")),
-                          .labels = labels_,
-                          .classes = nb::cast<int>(training_.attr("classes")),
-                          .least = config_.batch_size};
-  std::vector<base::Problem> problems = check(config_, deck);
-  if (!config_.start.tensors.empty()) {
-    for (base::Problem& problem : unused(config_.start, layout_)) problems.push_back(problem);
-    start_with(config_.start, layout_.blocks, initial_parameters_, problems);
-    start_with(config_.start, layout_.buffer_blocks, initial_buffers_, problems);
+PythonLearner::PythonLearner(nb::object task, models::NetworkLearnerConfig config,
+                             const models::Dataset* data)
+    : ModelLearner(std::move(config)),
+      task_(std::move(task)),
+      training_(start_training(task_, this->config())),
+      device_(nb::cast<std::string>(task_.attr("device"))) {
+  library_.version = nb::cast<std::string>(task_.attr("library"));
+  library_.numerics =
+      "PyTorch " + library_.version + ", kernels " + std::to_string(base::kKernelsVersion);
+  if (data != nullptr) {
+    use_dataset(*data, nb::cast<bool>(task_.attr("translates")));
+    counting_fingerprint_ = nb::cast<std::uint64_t>(task_.attr("counting_fingerprint"));
+  } else {
+    labels_ = numbers<std::int32_t>(training_.attr("labels"));
+    const CustomData custom{
+        .deck = {.seed = this->config().seed,
+                 .nodes = nodes(),
+                 .samples = nb::cast<std::int64_t>(training_.attr("train_samples")),
+                 .labels = labels_,
+                 .classes = nb::cast<int>(training_.attr("classes")),
+                 .least = batch_size()},
+        .test_samples = nb::cast<std::int64_t>(training_.attr("test_samples")),
+        .inputs = custom_inputs(training_.attr("inputs")),
+        .fingerprint = nb::cast<std::uint64_t>(task_.attr("fingerprint"))};
+    use_custom_data(custom);
   }
-  if (!problems.empty()) throw base::InputError(std::move(problems));
-  models::SamplePlan::Sizes sizes{.test = nb::cast<std::int64_t>(training_.attr("test_samples"))};
-  if (inputs_.text)
-    sizes.part = config_.batch_size;
-  else if (is_custom)
-    sizes.part = kEvaluatedBatches * config_.batch_size;
-  samples_ = std::make_unique<models::SamplePlan>(config_, deck, sizes);
-  fingerprint_ = nb::cast<std::uint64_t>(task.attr("fingerprint"));
+  start_at(initial_model());
 }
 
 PythonLearner::~PythonLearner() {
   const nb::gil_scoped_acquire lock;
   training_.reset();
+  task_.reset();
 }
 
-void PythonLearner::initial_point(sim::NodeId, sim::Row parameters, sim::Row buffers) const {
-  std::ranges::copy(initial_parameters_, parameters.as<float>().begin());
-  std::ranges::copy(initial_buffers_, buffers.as<float>().begin());
+PythonLearner::InitialModel PythonLearner::initial_model() const {
+  InitialModel model;
+  model.parameters = numbers<float>(training_.attr("initial_parameters"));
+  model.buffers = numbers<float>(training_.attr("initial_buffers"));
+  model.layout.dimension = std::ssize(model.parameters);
+  model.layout.buffers = std::ssize(model.buffers);
+  model.layout.blocks = blocks_of(training_.attr("parameters"));
+  model.layout.buffer_blocks = blocks_of(training_.attr("buffers"));
+  model.layout.has_effects = is_custom(config());
+  return model;
+}
+
+// Later checkpoints of the run have these rows too, so they keep the fingerprint.
+void PythonLearner::use_layout_of(std::uint64_t fingerprint) {
+  if (fingerprint != counting_fingerprint_) return;
+  const nb::gil_scoped_acquire lock;
+  call(task_.attr("keep_counters"));
+  training_ = start_training(task_, config());
+  InitialModel model = initial_model();
+  model.parameters = std::move(initial_.parameters);  // may be those of `start_from`
+  initial_ = std::move(model);
+  fingerprint_ = fingerprint;
 }
 
 sim::StepWork PythonLearner::work() const {
-  std::vector<std::int64_t> samples(static_cast<std::size_t>(config_.batch_size));
-  samples_->batch({0, 0}, samples);
+  std::vector<std::int64_t> samples(static_cast<std::size_t>(batch_size()));
+  this->samples().batch({0, 0}, samples);
   const nb::gil_scoped_acquire lock;
   return {.operators = counted_work(training_.attr("count_work")(samples)),
-          .samples = config_.batch_size};
+          .samples = batch_size()};
 }
 
 std::unique_ptr<sim::LearnerWorker> PythonLearner::make_worker() const {

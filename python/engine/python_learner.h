@@ -16,60 +16,42 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
-#include "models/network_learner.h"
-#include "models/sample_plan.h"
-#include "sim/learning/learner.h"
+#include "models/model_learner.h"
 
 namespace consim::python {
 
 namespace nb = nanobind;
 
-class PythonLearner final : public sim::Learner {
+class PythonLearner final : public models::ModelLearner {
  public:
-  /// Requires Python's lock. Throws InputError if the samples can't be dealt out as asked for.
-  PythonLearner(const nb::object& task, models::NetworkLearnerConfig config);
+  /// `data`: those of a built-in model, which the task owns; null for a custom model. Requires
+  /// Python's lock. Throws InputError if the samples can't be dealt out as asked for.
+  PythonLearner(nb::object task, models::NetworkLearnerConfig config,
+                const models::Dataset* data = nullptr);
   ~PythonLearner() override;
   PythonLearner(const PythonLearner&) = delete;
   PythonLearner& operator=(const PythonLearner&) = delete;
 
-  const models::NetworkLearnerConfig& config() const { return config_; }
-  const models::SamplePlan& samples() const { return *samples_; }
-
-  const sim::ParameterLayout& layout() const override { return layout_; }
-  int nodes() const override { return config_.nodes; }
-  std::int64_t steps_per_epoch() const override { return samples_->steps_per_epoch(); }
-  std::int64_t batch_size() const override { return config_.batch_size; }
-  double half_batch_share() const override {
-    return static_cast<double>(config_.batch_size / 2) / static_cast<double>(config_.batch_size);
-  }
-  void initial_point(sim::NodeId node, sim::Row parameters, sim::Row buffers) const override;
-  std::int64_t evaluation_parts(sim::Split split) const override {
-    return samples_->evaluation_parts(split);
-  }
-  std::int64_t gradient_parts() const override { return samples_->gradient_parts(); }
-  std::int64_t statistics_parts() const override {
-    return config_.recompute_statistics && layout_.buffers > 0 ? samples_->statistics_parts() : 0;
-  }
-  sim::SamplesOfNodes samples_of_nodes() const override { return samples_->samples_of_nodes(); }
-  sim::ModelInputs inputs() const override { return inputs_; }
   sim::StepWork work() const override;
-  std::uint64_t fingerprint() const override { return fingerprint_; }
+  bool had_fingerprint(std::uint64_t fingerprint) const override {
+    return fingerprint == counting_fingerprint_ || ModelLearner::had_fingerprint(fingerprint);
+  }
+  void use_layout_of(std::uint64_t fingerprint) override;
   sim::Library library() const override { return library_; }
   std::string device() const override { return device_; }
   std::unique_ptr<sim::LearnerWorker> make_worker() const override;
 
  private:
-  nb::object training_;
-  models::NetworkLearnerConfig config_;
-  sim::ParameterLayout layout_;
-  std::vector<float> initial_parameters_, initial_buffers_;
+  InitialModel initial_model() const;
+
+  nb::object task_, training_;
   std::vector<std::int32_t> labels_;
-  std::unique_ptr<const models::SamplePlan> samples_;
-  sim::ModelInputs inputs_;
-  std::uint64_t fingerprint_ = 0;
+  /// Of a built-in model in release 5e45d5a9, whose rows also held batch norm's counters.
+  std::optional<std::uint64_t> counting_fingerprint_;
   sim::Library library_;
   std::string device_;
 };

@@ -66,7 +66,7 @@ class BuiltIn(unittest.TestCase):
     def test_a_resnet_trains_as_in_the_program(self):
         found, expected = self.assert_trains_alike({**PICTURES, "model": "resnet8", "augment": True})
         self.assertEqual(found.simulated_seconds, expected.simulated_seconds)
-        self.assertLessEqual(set(expected.state_dict()), set(found.state_dict()))  # which has PyTorch's counters, too
+        self.assertEqual(set(expected.state_dict()), set(found.state_dict()))
 
     def test_smoothed_losses_and_squared_errors_are_those_of_the_program(self):
         for loss in ({"name": "cross_entropy", "label_smoothing": 0.2}, "squared_error"):

@@ -1,0 +1,136 @@
+#include "models/model_learner.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "base/hash.h"
+#include "models/subwords.h"
+
+namespace consim::models {
+namespace {
+
+// Evaluation keeps no activations for a backward pass, so it fits where a training step does.
+constexpr std::int64_t kEvaluatedBatches = 4;
+
+template <class Values>
+void hash_values(base::Hash64& hash, const Values& values) {
+  hash.add_bytes(values.data(), std::span(values).size_bytes());
+}
+
+void hash_partition(base::Hash64& hash, const Partition& partition) {
+  if (const auto* dealt = std::get_if<DealtPartition>(&partition)) {
+    hash_values(hash, dealt->shards().samples);
+    hash_values(hash, dealt->shards().first);
+  }
+}
+
+base::Hash64 hash_after(std::uint64_t fingerprint) {
+  base::Hash64 hash;
+  hash.add(fingerprint);
+  return hash;
+}
+
+}  // namespace
+
+sim::ModelInputs inputs_of(const Dataset& data) {
+  const DataShape shape = data.shape();
+  sim::ModelInputs inputs{.shape = shape.input, .outputs = shape.outputs, .text = shape.text};
+  if (!std::holds_alternative<Bytes>(data.train.inputs)) return inputs;
+  for (const ChannelStatistics& channel : data.statistics) {
+    inputs.mean.push_back(channel.mean);
+    inputs.deviation.push_back(channel.deviation);
+  }
+  return inputs;
+}
+
+void ModelLearner::use_dataset(const Dataset& data, bool translates) {
+  data_ = &data;
+  inputs_ = inputs_of(data);
+  translations_ = translates ? std::min(config_.translations, data.test.size()) : 0;
+  SamplePlan::Sizes sizes{.test = data.test.size()};
+  if (inputs_.text) sizes.part = config_.batch_size;  // no more memory than a mini-batch
+  samples_.emplace(config_, deck_of(config_, data), sizes);
+  base::Hash64 hash;
+  add_to(hash, data.train);
+  add_to(hash, data.test);
+  hash_partition(hash, samples_->partition());
+  if (const auto* script = std::get_if<TorchScript>(&config_.network))
+    hash_values(hash, *script->content);
+  earlier_fingerprint_ = fingerprint_ = hash.value();
+}
+
+void ModelLearner::use_custom_data(const CustomData& data) {
+  if (auto problems = check(config_, data.deck); !problems.empty())
+    throw base::InputError(std::move(problems));
+  inputs_ = data.inputs;
+  const std::int64_t part = (inputs_.text ? 1 : kEvaluatedBatches) * config_.batch_size;
+  samples_.emplace(config_, data.deck, SamplePlan::Sizes{.test = data.test_samples, .part = part});
+  base::Hash64 hash = hash_after(data.fingerprint);
+  hash_partition(hash, samples_->partition());
+  fingerprint_ = hash.value();
+  earlier_fingerprint_ = data.fingerprint;
+}
+
+void ModelLearner::start_at(InitialModel model) {
+  initial_ = std::move(model);
+  const Start start{config_.start.from, std::exchange(config_.start.tensors, {})};
+  if (start.tensors.empty()) return;
+  std::vector<base::Problem> problems = unused(start, initial_.layout);
+  start_with(start, initial_.layout.blocks, initial_.parameters, problems);
+  // The file of a custom model has only the state that its run changed.
+  std::vector<sim::ParameterBlock> state = initial_.layout.buffer_blocks;
+  std::erase_if(state, [&](const sim::ParameterBlock& block) {
+    return data_ == nullptr &&
+           std::ranges::count(start.tensors, block.name, &base::NamedArray::name) == 0;
+  });
+  start_with(start, state, initial_.buffers, problems);
+  if (!problems.empty()) throw base::InputError(std::move(problems));
+  if (data_ !=
+      nullptr) {  // release 5e45d5a9 included new layers, which the builds draw differently
+    base::Hash64 earlier = hash_after(fingerprint_);
+    hash_values(earlier, initial_.parameters);
+    hash_values(earlier, initial_.buffers);
+    earlier_fingerprint_ = earlier.value();
+  }
+  base::Hash64 hash = hash_after(fingerprint_);
+  for (const base::NamedArray& tensor : start.tensors)
+    if (!start.from.is_new(tensor.name)) hash_values(hash, tensor.values);
+  fingerprint_ = hash.value();
+}
+
+void ModelLearner::initial_point(sim::NodeId node, sim::Row parameters, sim::Row buffers) const {
+  CONSIM_ASSERT(node >= 0 && node < config_.nodes, node, config_.nodes);
+  CONSIM_ASSERT(parameters.size() == layout().dimension && buffers.size() == layout().buffers);
+  std::ranges::copy(initial_.parameters, parameters.as<float>().begin());
+  std::ranges::copy(initial_.buffers, buffers.as<float>().begin());
+}
+
+std::int64_t ModelLearner::statistics_parts() const {
+  return config_.recompute_statistics && layout().buffers > 0 ? samples_->statistics_parts() : 0;
+}
+
+std::int64_t ModelLearner::translated(std::int64_t part) const {
+  const std::int64_t size = samples_->evaluation_part();
+  const std::int64_t all = std::min(translations_, samples_->evaluated(sim::Split::kTest));
+  return std::clamp<std::int64_t>(all - part * size, 0, size);
+}
+
+base::BleuCounts ModelLearner::compare_translations(std::int64_t part,
+                                                    std::span<const std::int64_t> tokens) const {
+  const auto count = static_cast<std::size_t>(translated(part));
+  CONSIM_ASSERT(count > 0 && tokens.size() % count == 0, count, tokens.size());
+  const std::size_t width = tokens.size() / count;
+  const auto length = static_cast<std::size_t>(data_->test.shape.back());
+  const std::vector<std::int64_t> samples = samples_->evaluation_samples(sim::Split::kTest, part);
+  base::BleuCounts counts;
+  for (std::size_t i = 0; i < count; ++i) {
+    const auto row = tokens.subspan(i * width, width);
+    const auto reference = data_->test.input<Token>(samples[i]).last(length - 1);
+    counts += base::compare_translation(text_of(Tokens(row.begin(), row.end()), data_->pieces),
+                                        text_of(reference, data_->pieces));
+  }
+  return counts;
+}
+
+}  // namespace consim::models

@@ -1,0 +1,111 @@
+// The part of training a model that needs no autograd: the sample plan, the initial point with
+// `start_from`, the fingerprint, and BLEU's references. The native build (torch/torch_learner.h)
+// and the Python package (python/engine/python_learner.h) derive from it, and add workers and the
+// counted work. So a built-in model has the same fingerprint in both, and each resumes the other's
+// runs.
+//
+//   Mine::Mine(const NetworkLearnerConfig& config, Dataset data)
+//       : ModelLearner(config), data_(std::move(data)) {
+//     use_dataset(data_, /*translates=*/false);
+//     start_at({layout, parameters, buffers});
+//   }
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "base/bleu.h"
+#include "models/network_learner.h"
+#include "models/sample_plan.h"
+#include "sim/learning/learner.h"
+
+namespace consim::models {
+
+/// Implemented by learners that earlier releases gave other fingerprints.
+class EarlierReleases {
+ public:
+  /// Whether an earlier release gave the same data and model this fingerprint.
+  virtual bool had_fingerprint(std::uint64_t fingerprint) const = 0;
+  /// Switches to the rows of a checkpoint with this fingerprint. Call it before any row is made.
+  virtual void use_layout_of(std::uint64_t /*fingerprint*/) {}
+
+ protected:
+  ~EarlierReleases() = default;
+};
+
+class ModelLearner : public sim::Learner, public EarlierReleases {
+ public:
+  const NetworkLearnerConfig& config() const { return config_; }
+  const SamplePlan& samples() const { return *samples_; }
+  std::int64_t half_batch_size() const { return config_.batch_size / 2; }
+
+  /// How many samples of a part of the test split are translated: the first ones.
+  std::int64_t translated(std::int64_t part) const;
+  /// Compares their translations with the references. `tokens`: translated(part) rows of any equal
+  /// length.
+  base::BleuCounts compare_translations(std::int64_t part,
+                                        std::span<const std::int64_t> tokens) const;
+
+  const sim::ParameterLayout& layout() const override { return initial_.layout; }
+  int nodes() const override { return config_.nodes; }
+  std::int64_t steps_per_epoch() const override { return samples_->steps_per_epoch(); }
+  std::int64_t batch_size() const override { return config_.batch_size; }
+  double half_batch_share() const override {
+    return static_cast<double>(half_batch_size()) / static_cast<double>(config_.batch_size);
+  }
+  void initial_point(sim::NodeId node, sim::Row parameters, sim::Row buffers) const override;
+  std::int64_t evaluation_parts(sim::Split split) const override {
+    return samples_->evaluation_parts(split);
+  }
+  std::int64_t gradient_parts() const override { return samples_->gradient_parts(); }
+  /// Part k of them is part k of the evaluated training samples.
+  std::int64_t statistics_parts() const override;
+  bool predicts_text() const override { return data_ != nullptr && inputs_.text; }
+  sim::SamplesOfNodes samples_of_nodes() const override { return samples_->samples_of_nodes(); }
+  sim::ModelInputs inputs() const override { return inputs_; }
+  /// Covers the samples, their partition, a TorchScript file, and the model of `start_from`.
+  std::uint64_t fingerprint() const override { return fingerprint_; }
+  bool had_fingerprint(std::uint64_t fingerprint) const override {
+    return fingerprint == earlier_fingerprint_;
+  }
+
+ protected:
+  struct InitialModel {
+    sim::ParameterLayout layout = {};
+    std::vector<float> parameters = {}, buffers = {};
+  };
+  /// Samples that only the workers can read.
+  struct CustomData {
+    Deck deck;  ///< its labels must outlive the learner
+    std::int64_t test_samples = 0;
+    sim::ModelInputs inputs = {};
+    std::uint64_t fingerprint = 0;
+  };
+
+  /// A constructor goes on with one of `use_dataset` and `use_custom_data`, and then `start_at`.
+  /// All three throw InputError.
+  explicit ModelLearner(NetworkLearnerConfig config) : config_(std::move(config)) {}
+  /// Requires that check(config, data) finds nothing. `data` must outlive the learner.
+  void use_dataset(const Dataset& data, bool translates);
+  void use_custom_data(const CustomData& data);
+  /// `start_from` replaces the model's values.
+  void start_at(InitialModel model);
+
+  InitialModel initial_;
+  std::uint64_t fingerprint_ = 0;
+
+ private:
+  NetworkLearnerConfig config_;
+  const Dataset* data_ = nullptr;  ///< null: custom data
+  std::optional<SamplePlan> samples_;
+  sim::ModelInputs inputs_;
+  std::int64_t translations_ = 0;
+  std::uint64_t earlier_fingerprint_ = 0;
+};
+
+/// What a model for these data takes and returns.
+sim::ModelInputs inputs_of(const Dataset& data);
+
+}  // namespace consim::models
