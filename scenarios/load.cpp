@@ -223,7 +223,8 @@ std::string heading_of(const Scenario& scenario, const std::string& key) {
   std::vector<std::string> texts;
   for (const auto& entry : table->entries)
     if (const Value* other = find_value(usual, path + "." + entry.key);
-        !texts.empty() && other != nullptr && print_value(*other) == print_value(entry.value))
+        entry.incidental ||
+        (!texts.empty() && other != nullptr && print_value(*other) == print_value(entry.value)))
       continue;
     else if (const auto* word = entry.value.get<std::string>())
       texts.push_back(*word);

@@ -16,14 +16,20 @@ namespace consim::models {
 struct Model;
 
 struct GivenNetwork {
-  std::string type = {};  ///< its class
-  bool operator==(const GivenNetwork&) const = default;
+  std::string type = {};      ///< its class and version
+  std::string identity = {};  ///< python/consim/identity.py writes and compares it
+  bool operator==(const GivenNetwork& other) const { return type == other.type; }
 
   static description::Part<GivenNetwork> part() {
     using namespace description;
-    return {"given", "a module of a Python program, which `consim.run` gets",
-            Fields<GivenNetwork>().add(&GivenNetwork::type, any_text(),
-                                       {.name = "type", .doc = "its class, for readers"})};
+    return {
+        "given", "a module of a Python program, which `consim.run` gets",
+        Fields<GivenNetwork>()
+            .add(&GivenNetwork::type, any_text(), {.name = "type", .doc = "its class, for readers"})
+            .add(&GivenNetwork::identity, any_text(),
+                 {.name = "identity",
+                  .doc = "fingerprints of the model, the loss and the data; consim sets it",
+                  .incidental = true})};
   }
   std::string unfit(const DataShape&) const {
     return "is a Python program's, and runs from there by consim.run(…, model=…)";

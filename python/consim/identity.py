@@ -1,165 +1,284 @@
-"""What tells the code and the data of a program from others.
+"""Decides whether a stored result comes from the same model, loss, data and rule as the current call.
 
-A scenario can't hold them, but a short text that changes with them. So a run doesn't go on with another network, and a
-sweep doesn't take old results for new ones. Comments, layout and trained parameters don't count.
+A scenario labels a custom model and a custom rule each with a name, which the engine compares like any key, and with an
+identity, which only this file compares, since its numbers have a tolerance. If the identities agree, the run adopts the
+stored name.
 
-What counts is the code that Python has compiled. Its source isn't there for every class of a notebook, and may have
-changed since the program began.
+    probes.py            the evidence of a model, its loss and its data
+    description.py       code, and the values that it reads (source.py)
+    evidence.py          fingerprints that survive rounding
+    legacy_identity.py   the names of results without an identity
 """
 
 from __future__ import annotations
 
 import contextlib
-import dis
 import functools
-import hashlib
-import inspect
-import marshal
+import glob
 import os
-import sys
-import sysconfig
-import types
-import zlib
-from collections.abc import Iterable, Iterator, Mapping
-from typing import Any
+import pathlib
+import re
+import warnings
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, NamedTuple
 
-_MOST_BYTES = 1 << 28  # of an array that are looked at
+from consim import _engine, evidence, legacy_identity, results
+from consim.description import describe
+from consim.evidence import Signal
+from consim.source import short_hash
 
-
-def short_hash(texts: Iterable[str | bytes]) -> str:
-    digest = hashlib.sha256()
-    for text in texts:
-        part = text if isinstance(text, bytes) else text.encode("utf-8", "surrogatepass")
-        digest.update(len(part).to_bytes(8, "little") + part)
-    return digest.hexdigest()[:8]
-
-
-def described(value: Any) -> str:
-    """A function, class or object: its code with all that it uses, and its settings. Libraries count by their names."""
-    return _Description().of(value)
-
-
-class _Description:
-    def __init__(self) -> None:
-        self._told: set[int] = set()  # functions and classes
-        self._open: set[int] = set()  # what is being described, since it may hold itself
-
-    def of(self, value: Any) -> str:
-        if value is None or isinstance(value, (bool, int, float, complex, str, bytes)):
-            return repr(value)
-        if isinstance(value, types.ModuleType):
-            return value.__name__
-        if isinstance(value, (types.FunctionType, type)):
-            name = f"{value.__module__}.{value.__qualname__}"
-            if id(value) in self._told or _is_of_library(value):
-                return name
-            self._told.add(id(value))
-            return self._function(value) if isinstance(value, types.FunctionType) else self._class(value)
-        if id(value) in self._open:
-            return "itself"
-        self._open.add(id(value))
-        try:
-            return self._object(value)
-        finally:
-            self._open.discard(id(value))
-
-    def _all(self, values: Iterable[Any]) -> str:
-        return f"[{', '.join(map(self.of, values))}]"
-
-    def _items(self, values: Mapping[Any, Any]) -> str:
-        return "{" + ", ".join(f"{key}={self.of(value)}" for key, value in values.items()) + "}"
-
-    def _function(self, function: types.FunctionType) -> str:
-        uses = {
-            name: function.__globals__[name] for name in _globals(function.__code__) if name in function.__globals__
-        }
-        defaults = [function.__defaults__, function.__kwdefaults__]
-        return f"{self._code(function.__code__)} {self._all(defaults)} {self._items({**uses, **dict(_held(function))})}"
-
-    def _code(self, code: types.CodeType) -> str:
-        constants = [self._code(one) if isinstance(one, types.CodeType) else self.of(one) for one in code.co_consts]
-        return f"{code.co_code.hex()} {code.co_names} {constants}"
-
-    def _class(self, cls: type) -> str:
-        # Python's own notes, such as __slotnames__, come while the class is used.
-        own = {name: value for name, value in vars(cls).items() if callable(value) or not name.startswith("__")}
-        return f"{self._all(cls.__bases__)} {self._items(own)}"
-
-    def _object(self, value: Any) -> str:
-        if isinstance(value, Mapping):
-            return self._items(value)
-        if isinstance(value, (list, tuple)):
-            return (_of_plain(value) if len(value) > 1000 else None) or self._all(value)
-        if isinstance(value, (set, frozenset)):
-            return str(sorted(map(self.of, value)))
-        if isinstance(value, functools.partial):
-            return self._all([value.func, value.args, value.keywords])
-        if isinstance(value, (staticmethod, classmethod)):
-            return self.of(value.__func__)
-        if isinstance(value, property):
-            return self._all([value.fget, value.fset])
-        if isinstance(value, types.MethodType):
-            return self._all([value.__func__, value.__self__])
-        if inspect.isroutine(value):
-            return f"{getattr(value, '__module__', '')}.{value.__qualname__}"
-        if hasattr(value, "__array__") and hasattr(value, "shape"):
-            return _numbers(value)
-        return f"{self.of(type(value))} {self._items(_settings(value))}"
+_SUBJECTS = {
+    "parameters": "the model's trainable parameters (names, shapes or requires_grad)",
+    "modes": "the model's training and evaluation modes",
+    "model": "the model's attributes, buffers or frozen weights",
+    "model.code": "the model's code",
+    "outputs": "the model's outputs",
+    "loss": "the values that the loss uses",
+    "loss.code": "the loss's code",
+    "loss.value": "the value of the loss",
+    "train": "the training data",
+    "train.code": "the training dataset's code",
+    "train.samples": "the training data",
+    "test": "the test data",
+    "test.code": "the test dataset's code",
+    "test.samples": "the test data",
+    "autocast": "the torch.autocast around the run",
+    "rule": "the rule's attributes",
+    "rule.code": "the rule's code",
+}
+_WARNINGS = {
+    "initial": "the initial parameters differ from those of the stored results, which are used all the same; if you "
+    "have loaded other weights, choose another output or pass a new version=",
+    "paths": "file paths differ from those of the stored results, which are used all the same; if the files have other "
+    "contents, choose another output or pass a new version=",
+}
 
 
-def _held(function: types.FunctionType) -> Iterator[tuple[str, Any]]:
-    """What it has from the functions around it."""
-    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or ()):
-        with contextlib.suppress(ValueError):  # it is still empty
-            yield name, cell.cell_contents
+class Labels(NamedTuple):
+    """What a scenario stores; empty where there is no custom model or rule."""
+
+    model: str = ""
+    model_identity: str = ""
+    rule: str = ""
+    rule_identity: str = ""
+
+    def has_parts_of(self, other: Labels) -> bool:
+        """If it hasn't, the engine reports the keys that differ."""
+        return (bool(self.model), bool(self.rule)) == (bool(other.model), bool(other.rule))
 
 
-def _globals(code: types.CodeType) -> list[str]:
-    """The names that a function and those inside it read."""
-    names = {one.argval for one in dis.get_instructions(code) if one.opname in ("LOAD_GLOBAL", "LOAD_NAME")}
-    inside = (name for one in code.co_consts if isinstance(one, types.CodeType) for name in _globals(one))
-    return sorted(names.union(inside))
+class _Part:
+    """The identity of the model with its loss and data, or that of the rule."""
+
+    def __init__(self, title: str, signals: dict[str, Signal], legacy: Callable[[], str], version: str | None) -> None:
+        self.signals, self._legacy = signals, legacy
+        decisive = {key: one for key, one in signals.items() if key not in _WARNINGS}
+        self.name = f"{title} {version or short_hash([evidence.to_text(decisive)])}"
+
+    @functools.cached_property
+    def legacy_name(self) -> str:
+        with contextlib.suppress(Exception):  # then that release couldn't run it either
+            return self._legacy()
+        return ""
+
+    def differences(self, name: str, identity: str) -> list[str]:
+        """The keys of the signals that differ. One that either side lacks couldn't be measured there."""
+        if not identity:
+            return [] if name == self.legacy_name else ["legacy"]
+        stored = evidence.from_text(identity)
+        return [key for key, one in self.signals.items() if key in stored and not one.matches(stored[key])]
 
 
-def _of_plain(values: list[Any] | tuple[Any, ...]) -> str | None:
-    """Of a million names of files, say; None where there is more than numbers and texts."""
-    try:
-        return f"{len(values)} values {zlib.crc32(marshal.dumps(values, 0))}"  # version 0: the same in all processes
-    except ValueError:
+class Identity:
+    """The identity of a call. Requires `torch_state.state.kept()` if there is a task.
+
+    Args:
+        task: A training.Task, or None.
+        rule: An instance of Rule, or None.
+        version: The caller's `version=`.
+    """
+
+    def __init__(self, task: Any, rule: Any, version: str | int | None) -> None:
+        self._task = task
+        self.version = None if version is None else str(version)
+        if self.version is not None and not re.fullmatch(r"[\w.+-]+", self.version):
+            raise _engine.InputError(f'version: found {version!r}; expected letters, digits and "._+-", such as "v2"')
+        if version is not None and task is None and rule is None:
+            warnings.warn("version has no effect, since neither model= nor rule= is given", stacklevel=4)
+        self.model = self.rule = None
+        if task is not None:
+            from consim import probes  # it imports PyTorch
+
+            legacy = functools.partial(legacy_identity.model_name, task)
+            self.model = _Part(type(task.network).__name__, probes.structure(task), legacy, self.version)
+        if rule is not None:
+            found = describe(rule)
+            signals = {"rule": found.values, "rule.code": found.code, "paths": found.paths}
+            self.rule = _Part(rule._name(), signals, functools.partial(legacy_identity.rule_name, rule), self.version)
+
+    def probe(self, stored: Iterable[Labels] = ()) -> None:
+        """Adds the evidence of behavior, before a comparison with `stored`."""
+        if self.model is None:
+            return
+        from consim import probes
+
+        if any(one.model and not one.model_identity for one in stored) and self.model.legacy_name:
+            self._task.fingerprint = legacy_identity.fingerprint(self._task)  # a read sample would change them
+        self.model.signals.update(probes.behavior(self._task))
+
+    @property
+    def labels(self) -> Labels:
+        parts = [
+            ("", "") if one is None else (one.name, evidence.to_text(one.signals)) for one in (self.model, self.rule)
+        ]
+        return Labels(*parts[0], *parts[1])
+
+    def differences(self, stored: Labels) -> list[str]:
+        """The keys of all signals that differ, regardless of the version."""
+        pairs = ((self.model, stored[:2]), (self.rule, stored[2:]))
+        return [key for part, label in pairs if part and label[0] for key in part.differences(*label)]
+
+    def conflicts(self, stored: Labels) -> list[str]:
+        """The differences that rule out using a result. Not even a version makes other parameters fit."""
+        found = [key for key in self.differences(stored) if key not in _WARNINGS]
+        if self.version is None or not _versions(stored):
+            return found
+        if self.version in _versions(stored):
+            return [key for key in found if key == "parameters"]
+        return ["version", *(key for key in found if key != "legacy")]
+
+
+class Outputs:
+    """Labels the outputs of a call, given the results that are there.
+
+    Args:
+        identity: The identity of the call.
+        nearby: Results whose names the outputs adopt if they match, so that tables and references find them equal.
+        reuses: Whether an existing output is kept or resumed, and so has to match.
+        advice: How to continue if it doesn't.
+
+    Attributes:
+        default: The labels of a new result.
+        notes: Warnings about the results that are reused.
+    """
+
+    def __init__(self, identity: Identity, nearby: Iterable[pathlib.Path], reuses: bool, advice: str) -> None:
+        self.notes: list[str] = []
+        self._identity, self._reuses, self._advice = identity, reuses, advice
+        stored = list(dict.fromkeys(filter(None, map(_labels_of, nearby)))) if any(identity.labels) else []
+        identity.probe(stored)
+        self.default = identity.labels
+        self.default = self.default._replace(model=self._name("model", stored), rule=self._name("rule", stored))
+
+    def _name(self, field: str, stored: list[Labels]) -> str:
+        own: str = getattr(self.default, field)
+        fitting: list[str] = []
+        taken: list[str] = []
+        for labels in stored if own else []:
+            if name := getattr(labels, field):
+                other = "rule" if field == "model" else "model"
+                is_accepted = self._identity.version in _versions(labels)
+                conflicts = self._identity.conflicts(labels if is_accepted else labels._replace(**{other: ""}))
+                (taken if conflicts else fitting).append(name)
+        # The engine must see a difference to results that don't match, also if only their behavior differs.
+        return next((name for name in [*fitting, own] if name not in taken), f"{own}#{short_hash(self.default)}")
+
+    def labels(self, output: str) -> Labels:
+        """Raises InputError if `output` is to be reused, but comes from another model, loss, dataset or rule."""
+        path = pathlib.Path(output)
+        stored = _labels_of(path) if any(self.default) else None
+        if stored is not None and self._identity.conflicts(stored):
+            if self._reuses:
+                raise _engine.InputError(self._message(path, stored))
+            stored = None
+        if stored is None or not stored.has_parts_of(self.default):
+            return self._continued(path) or self.default
+        self._note(self._identity.differences(stored))
+        return self._continued(path) or self.default._replace(model=stored.model, rule=stored.rule)
+
+    def _continued(self, output: pathlib.Path) -> Labels | None:
+        """A run that resumes from a checkpoint, its own or a pilot's, keeps the identity that it began with."""
+        for path in [output, *_pilots_of(output)] if any(self.default) else []:
+            stored = _labels_of(path) if os.path.exists(f"{path}.checkpoint") else None
+            if stored is not None and stored.has_parts_of(self.default) and not self._identity.conflicts(stored):
+                return stored
         return None
 
+    def _note(self, differences: list[str]) -> None:
+        notes = [_WARNINGS[key] for key in differences if key in _WARNINGS]
+        if overruled := _subjects(differences):
+            notes.append(
+                f'stored results are used since they have version "{self._identity.version}", despite {overruled}'
+            )
+        self.notes += [note for note in notes if note not in self.notes]
 
-@functools.cache
-def _folders_of_libraries() -> tuple[str, ...]:
-    return tuple({sysconfig.get_path(name) for name in ("stdlib", "platstdlib", "purelib", "platlib")})
-
-
-def _is_of_library(value: Any) -> bool:
-    module = value.__module__ or ""
-    if module.partition(".")[0] in ("consim", "builtins"):
-        return True
-    file = getattr(inspect.getmodule(value), "__file__", None) or ""
-    return "-packages" + os.sep in file or file.startswith(_folders_of_libraries())
-
-
-def _settings(value: Any) -> dict[str, Any]:
-    """An object's attributes. Of a module of PyTorch, those that every module has are left out: its parameters and its
-    parts, which the caller looks at, and PyTorch's own notes."""
-    own = getattr(value, "__dict__", {})
-    torch = sys.modules.get("torch")
-    if torch is None or not isinstance(value, torch.nn.Module):
-        return dict(own)
-    of_all = vars(torch.nn.Module())
-    return {name: one for name, one in own.items() if name not in of_all}
+    def _message(self, path: pathlib.Path, stored: Labels) -> str:
+        conflicts, version = self._identity.conflicts(stored), _versions(stored)[0]
+        found = _subjects(conflicts)
+        if "version" in conflicts:
+            found = f'version "{version}" instead of "{self._identity.version}"' + (f", and {found}" if found else "")
+        elif "legacy" in conflicts:
+            found = "another model, loss, dataset or rule, or another version of Python"
+        overruling = "" if "parameters" in conflicts else f'; if the run is the same, pass version="{version}"'
+        return f"{path}: comes from a run with {found}; {self._advice}{overruling}"
 
 
-def _numbers(array: Any) -> str:
-    import numpy
+def _subjects(keys: list[str]) -> str:
+    """Words the differences. Outputs and the loss follow from the rest, so they are named only if nothing else is."""
+    keys = [key for key in keys if key in _SUBJECTS]
+    causes = [key for key in keys if key not in ("outputs", "loss.value")] or keys[:1]
+    return "differences in " + "; ".join(dict.fromkeys(_SUBJECTS[key] for key in causes)) if causes else ""
 
-    try:
-        values = numpy.asarray(array.detach().cpu() if hasattr(array, "detach") else array)
-    except (TypeError, RuntimeError):  # NumPy has no sparse tensors and no bfloat16
-        return str(array)
-    some = values[:: 1 + values.nbytes // _MOST_BYTES] if values.ndim else values
-    content = str(some.tolist()).encode() if values.dtype.hasobject else some.tobytes()
-    return f"{values.dtype}{values.shape} {zlib.crc32(content)}"
+
+def _pilots_of(output: pathlib.Path) -> list[pathlib.Path]:
+    return sorted(output.parent.glob(f"{glob.escape(output.name.removesuffix('.h5'))}.pilot-*.h5"))
+
+
+def of_run(identity: Identity, arguments: Mapping[str, Any], is_temporary: bool) -> tuple[Labels, list[str]]:
+    """The labels for the engine's `arguments`, and notes. Nobody resumes a temporary result, so it needs no probes."""
+    output = pathlib.Path(arguments["output"])
+    references = _mentioned([arguments["scenario"], arguments["set"]], pathlib.Path(arguments["file"]).parent)
+    if is_temporary and not references:
+        return identity.labels, []
+    nearby = [*([output] if arguments["resume"] else []), *_pilots_of(output), *references]
+    outputs = Outputs(identity, nearby, True, "overwrite=True without resume=True starts over")
+    return outputs.labels(str(output)) if arguments["resume"] else outputs.default, outputs.notes
+
+
+def of_sweep(identity: Identity, folder: pathlib.Path, keys: Any, overwrite: bool) -> Outputs:
+    """The outputs of a sweep. `keys` are the arguments that make up its scenarios."""
+    nearby = [*sorted(folder.glob("*.h5")), *sorted(folder.glob("trials/*.h5")), *_mentioned(keys, pathlib.Path())]
+    return Outputs(
+        identity, nearby, not overwrite, "overwrite=True makes these runs again, or choose another output_dir"
+    )
+
+
+def of_planned(task: Any, rule: Any, scenario: str, is_remote: bool) -> tuple[Labels, list[str]]:
+    """The labels that a sweep has planned, and a note if an executor's worker has other code or data."""
+    labels = Labels(*_engine.labels_in(scenario))
+    if not is_remote or not (labels.model_identity or labels.rule_identity):
+        return labels, []
+    identity = Identity(task, rule, None)
+    identity.probe()
+    found = _subjects(identity.differences(labels))
+    return labels, [
+        f"results may not be those of this call, since a worker of the executor finds {found}"
+    ] if found else []
+
+
+def _mentioned(keys: Any, folder: pathlib.Path) -> list[pathlib.Path]:
+    """The results that a scenario names, such as the references of consensus control."""
+    names = re.findall(r"""["']([^"'\n]+\.h5)\\?["']""", repr(keys))
+    return [base / name for name in names for base in (folder, pathlib.Path())]
+
+
+def _versions(stored: Labels) -> list[str]:
+    """The last word of a name is the caller's version, or else a hash."""
+    return [name.rpartition(" ")[2].partition("#")[0] for name in (stored.model, stored.rule) if name]
+
+
+def _labels_of(path: pathlib.Path) -> Labels | None:
+    with contextlib.suppress(Exception):  # the engine reports what is wrong with the file
+        if path.is_file():
+            return Labels(*_engine.labels_in(results.Result(path).scenario_text()))
+    return None

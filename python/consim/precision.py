@@ -23,7 +23,7 @@ class Precision:
 
     def __init__(self, name: str, device: torch.device, note: Callable[[str], None]) -> None:
         self._device = device.type
-        self._around = _autocast_type(device.type)
+        self._around = autocast_type(device.type)
         self._type = _TYPES.get(name, self._around)
         self.loss_scales = [1024.0 / 4**k for k in range(6)] if self._type == torch.float16 else [1.0]
         if name in ("tf32", "float16") and device.type == "cpu":
@@ -51,7 +51,7 @@ class Precision:
         return contextlib.nullcontext() if dtype is None else torch.autocast(self._device, dtype)
 
 
-def _autocast_type(device: str) -> torch.dtype | None:
+def autocast_type(device: str) -> torch.dtype | None:
     if hasattr(torch, "get_autocast_dtype"):
         return torch.get_autocast_dtype(device) if torch.is_autocast_enabled(device) else None  # type: ignore[call-arg]
     if device == "cpu":

@@ -15,7 +15,6 @@ import functools
 import os
 import random
 import sys
-import sysconfig
 import types
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
@@ -24,6 +23,7 @@ import numpy
 import torch
 from torch import Tensor, nn
 
+from consim.source import is_library, is_library_file
 from consim.state_dicts import LOSS
 
 MISSING: Any = type("Missing", (), {})()  # the value of a key that a container doesn't have
@@ -243,7 +243,7 @@ class Reach:
             with contextlib.suppress(ValueError):  # an empty cell
                 self.add(cell.cell_contents, _unnamed(key))
                 places.attribute(key, cell, "cell_contents")
-        if _is_library_file(function.__code__.co_filename):  # a wrapper has the __module__ of what it wraps
+        if is_library_file(function.__code__.co_filename):  # a wrapper has the __module__ of what it wraps
             return
         self.add((function.__defaults__, tuple((function.__kwdefaults__ or {}).values())), _unnamed("a default"))
         used, attributes = _names(function.__code__)
@@ -253,9 +253,7 @@ class Reach:
         self._add_container(Container("", places, ""))
 
     def _add_python_module(self, module: Any, attributes: set[str]) -> None:
-        if isinstance(module, types.ModuleType) and not _is_library_file(
-            getattr(module, "__file__", None) or "<frozen"
-        ):
+        if isinstance(module, types.ModuleType) and not is_library_file(getattr(module, "__file__", None) or "<frozen"):
             places = Places()
             for key in sorted(attributes & vars(module).keys()):
                 places.item(key, vars(module))
@@ -303,19 +301,6 @@ def of_dataset(dataset: Any) -> Reach:
                 value = attributes.get(key)
                 pending += value if isinstance(value, (list, tuple)) else [] if value is None else [value]
     return found
-
-
-def is_library(kind: type) -> bool:
-    """Whether a class comes from Python or from an installed package."""
-    name = kind.__module__ or ""
-    file = getattr(sys.modules.get(name), "__file__", None)
-    return _is_library_file(file) if file else name != "__main__" and (name in sys.modules or "." in name)
-
-
-@functools.cache
-def _is_library_file(file: str) -> bool:
-    folders = (sysconfig.get_path("stdlib"), os.path.dirname(__file__), "<frozen")
-    return "-packages" + os.sep in file or file.startswith(folders)
 
 
 def _is_third_party(kind: type) -> bool:

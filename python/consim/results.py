@@ -140,6 +140,10 @@ class Result:
         """The averaged parameters and buffers that training changed in a loss module, such as an ArcFace head."""
         return state_dicts.of_loss(self._stored_arrays())
 
+    def scenario_text(self) -> str:
+        """The run's scenario as TOML, with all defaults."""
+        return self._read(lambda file: str(file["scenario"][()], "utf-8"))
+
     def model_shapes(self) -> dict[str, tuple[int, ...]]:
         """The shape of each array of the stored model, also before the run has ended."""
         return self._read(lambda file: {name: file["model"][name].shape for name in _arrays(file["model"])})

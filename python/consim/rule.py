@@ -31,7 +31,7 @@ import difflib
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from consim import _engine, identity
+from consim import _engine
 from consim._engine import Message, Outbox, Step, Variable
 
 __all__ = ["Exchange", "Message", "Outbox", "Rule", "Step", "Variable"]
@@ -138,8 +138,7 @@ class Rule:
         return declared
 
     def _name(self) -> str:
-        """For scenarios: the class with its settings, and a number that changes with its code."""
+        """The class and its simple attributes, for the name of the rule in a result."""
         simple = {key: value for key, value in vars(self).items() if isinstance(value, (int, float, str))}
         settings = ", ".join(f"{key}={value}" for key, value in simple.items())
-        name = type(self).__name__ + (f"({settings})" if settings else "")
-        return f"{name} {identity.short_hash([identity.described(self)])}"
+        return type(self).__name__ + (f"({settings})" if settings else "")

@@ -12,7 +12,7 @@ import warnings
 from collections.abc import Mapping
 from typing import Any, Union
 
-from consim import _engine, topologies, torch_state
+from consim import _engine, identity, topologies, torch_state
 from consim import progress as progress_bar
 from consim.results import Result
 from consim.rule import Rule
@@ -35,6 +35,7 @@ def run(
     device: str = "cpu",
     resume: bool = False,
     overwrite: bool = False,
+    version: str | None = None,
     progress: bool = True,
 ) -> Result:
     """Trains the nodes of a simulated cluster, and returns what was recorded.
@@ -59,6 +60,8 @@ def run(
         device: Where gradients are computed: "cpu", "cuda", "cuda:1", …, or "auto" for a GPU if there is one.
         resume: Continue an interrupted run of the same scenario.
         overwrite: Replace an existing result.
+        version: Your name for the model, loss, data and rule, such as "v2". It overrules their comparison with those of
+            a stored result, which is resumed only if it has this version.
         progress: Show a progress bar for runs of more than a few seconds, in a terminal or a notebook.
 
     Returns:
@@ -70,11 +73,11 @@ def run(
     given, file = _read(scenario)
     folder = None if output is not None else tempfile.mkdtemp(prefix="consim-")
     output = output or os.path.join(str(folder), "result.h5")
-    work = Work(model, loss, train, test, rule, threads, processes, device)
+    work = Work(model, loss, train, test, rule, threads, processes, device, version)
     what = {"scenario": given, "file": file, "set": with_graphs(set or {}), "output": os.fspath(output)}
     try:
         with progress_bar.Bar(progress) as bar:
-            summary = execute(work, what, resume=resume, overwrite=overwrite, progress=bar.show)
+            summary = execute(work, what, folder is not None, resume=resume, overwrite=overwrite, progress=bar.show)
     except BaseException as error:
         if folder is not None:
             shutil.rmtree(folder, ignore_errors=True)
@@ -83,9 +86,29 @@ def run(
         raise
     if summary["status"] == "diverged":
         warnings.warn(f"the run diverged after {summary['steps']} steps: {summary['reason']}", stacklevel=2)
-    for note in summary["notes"]:
+    notes = [*summary["notes"], *_unused_workers(work, summary)]
+    if folder is not None:
+        flags = {"resume": resume, "overwrite": overwrite}
+        notes += [f"{name} has no effect, since output is not given" for name, flag in flags.items() if flag]
+        is_example = bool(file) and not os.path.exists(file)  # its path is meant for the command
+        if summary["output_path"] and (not is_example or "output.path" in (set or {})):
+            notes.append("output.path has no effect, since consim.run writes to output= or to a temporary file")
+    for note in notes:
         warnings.warn(note, stacklevel=2)
     return Result(output, summary=summary, folder=folder, model=model)
+
+
+def _unused_workers(work: Work, summary: Mapping[str, Any]) -> list[str]:
+    """Notes on the arguments that say where gradients are computed, for runs that don't use PyTorch for that."""
+    given = {"threads": work.threads, "processes": work.processes, "device": str(work.device) != "cpu"}
+    if summary["timing_only"]:
+        cause = "a timing-only run computes no gradients"
+    elif summary["is_quadratic"]:
+        cause = "quadratic objectives are computed by threads on the CPU"
+        del given["threads"]
+    else:
+        return []
+    return [f"{name} has no effect, since {cause}" for name, value in given.items() if value]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -100,18 +123,17 @@ class Work:
     threads: int | None
     processes: int | None
     device: str
+    version: str | None = None
 
     @property
     def workers(self) -> int:
         return self.processes or self.threads or _engine.usable_cores()
 
 
-def execute(work: Work, what: Mapping[str, Any], **more: Any) -> dict[str, Any]:
+def execute(work: Work, what: Mapping[str, Any], is_temporary: bool = False, **more: Any) -> dict[str, Any]:
     """The engine's run; `what` and `more` are its own arguments."""
     if work.model is None and not (work.loss is work.train is work.test is None):
         raise _engine.InputError("model: missing; loss, train and test are for one")
-    if work.threads and work.processes:
-        warnings.warn("threads has no effect, since processes is given", stacklevel=3)
     arguments = {"keep_phases": [], "begin_from": [], "progress": None, **what, **more}
     with contextlib.ExitStack() as kept:
         tasks = []
@@ -131,17 +153,27 @@ def execute(work: Work, what: Mapping[str, Any], **more: Any) -> dict[str, Any]:
             return tasks[-1]
 
         rule, device = instance_of(work.rule), str(work.device)
-        engine = functools.partial(_engine.run, rule=rule, make_task=make_task, threads=work.workers, device=device)
-        if work.model is None:
-            summary = engine(**arguments, task=None)
-        else:
-            from consim import restarts
-
+        if work.model is not None:
             prepare_pytorch()
             tasks.append(task_of(work))
             kept.callback(tasks[0].close)
-            summary = restarts.run(tasks[0], functools.partial(engine, task=tasks[0]), arguments)
-    notes = [*summary["notes"], *(note for task in tasks for note in task.findings.notes)]
+        task = tasks[0] if tasks else None
+        if "marker" in arguments:  # a run of a sweep
+            labels, notes = identity.of_planned(task, rule, what["scenario"], bool(arguments["marker"]))
+        else:
+            labels, notes = identity.of_run(identity.Identity(task, rule, work.version), arguments, is_temporary)
+        given: dict[str, Any] = {"task": task, "rule": rule, "make_task": make_task, "labels": lambda _: labels}
+        engine = functools.partial(_engine.run, **given, threads=work.workers, device=device)
+        if task is None:
+            summary = engine(**arguments)
+        else:
+            from consim import restarts
+
+            task.fingerprint = 0 if labels.model_identity else task.fingerprint
+            summary = restarts.run(task, engine, arguments)
+    notes = [*notes, *summary["notes"], *(note for task in tasks for note in task.findings.notes)]
+    if work.threads and work.processes:
+        notes.append("threads has no effect, since processes is given")
     return {**summary, "notes": list(dict.fromkeys(notes))}
 
 

@@ -6,7 +6,6 @@ import contextlib
 import dataclasses
 import functools
 import threading
-import zlib
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
@@ -16,7 +15,7 @@ import torch
 from torch import Tensor
 from torch.utils import data as torch_data
 
-from consim import _engine, identity, reach
+from consim import _engine, reach
 
 
 @dataclasses.dataclass(frozen=True)
@@ -43,7 +42,6 @@ class Samples(ABC):
     """What is trained or evaluated on."""
 
     labels: numpy.ndarray  # a class of each sample; empty without classes
-    fingerprint: int  # below 2**32
     augments = False  # whether training batches already have the augmentation of `workload.augment`
     generators: Sequence[Any] = ()  # random generators of its own, which the run seeds
 
@@ -75,7 +73,6 @@ class Arrays(Samples):
         self.labels = _labels(self.targets)
         if len(self.labels) and self.targets.dim() == 1:
             self.targets = self.targets.long()
-        self.fingerprint = zlib.crc32(bytes_of(self.targets), zlib.crc32(bytes_of(self.inputs)))
         self._format = torch.contiguous_format
         if self.inputs.dim() == 4 and not self.inputs.is_contiguous():
             self._format = torch.channels_last  # as the caller has arranged them
@@ -99,8 +96,6 @@ class Items(Samples):
         self.dataset, self._argument = dataset, argument
         targets = _targets_of(dataset)
         self.labels = _labels(targets) if targets is not None and len(targets) == len(dataset) else _NO_LABELS
-        code = identity.described(dataset).encode()
-        self.fingerprint = zlib.crc32(code, zlib.crc32(self.labels.tobytes(), len(dataset)))
         self._one_reads = threading.Lock()  # few datasets expect several threads
         self._has_checked_labels = False
 

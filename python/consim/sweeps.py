@@ -16,7 +16,7 @@ import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from consim import _engine, runs, torch_state
+from consim import _engine, identity, runs, torch_state
 from consim.results import Result
 from consim.sweep_execution import Execution
 
@@ -69,6 +69,7 @@ def sweep(
     threads: int | None = None,
     processes: int | None = None,
     device: str = "cpu",
+    version: str | None = None,
 ) -> Sweep:
     """Runs a sweep, after tuning its hyperparameters if it asks for that.
 
@@ -83,7 +84,7 @@ def sweep(
         executor: Executes the runs. By default, this process executes them one after another.
         retry_failed: Also repeat runs that failed or diverged.
         overwrite: Replace results in the folder that come from other settings.
-        model, loss, train, test, rule, threads, processes, device: As for `consim.run`.
+        model, loss, train, test, rule, threads, processes, device, version: As for `consim.run`.
 
     Returns:
         The results, the failures and the tuned values.
@@ -96,7 +97,7 @@ def sweep(
         >>> done = consim.sweep("quadratic-ring", axes={"seed": [1, 2]}, tune=tune, output_dir="results")
         >>> best = done.tuned[""]["optimizer.learning_rate"]
     """
-    work = runs.Work(model, loss, train, test, rule, threads, processes, device)
+    work = runs.Work(model, loss, train, test, rule, threads, processes, device, version)
     folder = pathlib.Path(output_dir).absolute()
     source = _source(scenario, axes, tune)
     how: dict[str, Any] = {"set": runs.with_graphs(set or {}), "retry_failed": retry_failed, "overwrite": overwrite}
@@ -110,12 +111,12 @@ def sweep(
                 warnings.warn(text, stacklevel=3)
 
     with _planning(work, source) as notes:
-        planned = _engine.Sweep(
-            **source, **how, folder=str(folder), task=runs.task_of(work), rule=runs.instance_of(rule)
-        )
+        task, rule = runs.task_of(work), runs.instance_of(rule)
+        outputs = identity.of_sweep(identity.Identity(task, rule, version), folder, [scenario, axes, set], overwrite)
+        planned = _engine.Sweep(**source, **how, folder=str(folder), task=task, rule=rule, labels=outputs.labels)
     folder.mkdir(parents=True, exist_ok=True)
     while True:
-        warn([*notes, *planned.notes()])
+        warn([*notes, *planned.notes(), *outputs.notes])
         with Execution(planned, folder, executor, work) as stage:
             warn(stage.run())
         if not planned.is_tuning:

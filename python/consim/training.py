@@ -15,7 +15,6 @@ from __future__ import annotations
 import contextlib
 import functools
 import math
-import zlib
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
@@ -24,7 +23,7 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional as F
 
-from consim import _engine, identity, node_state, reach, torch_state
+from consim import _engine, legacy_identity, node_state, reach, torch_state
 from consim.batches import Batches, Settings, tensors_in
 from consim.operators import Call
 from consim.precision import Precision
@@ -62,14 +61,11 @@ class Task:
         self._cleanup = contextlib.ExitStack()
         with lock_of(network):
             _check_parameters(network)
-            everything = network.state_dict(keep_vars=True).values()
-            rest = b"".join(bytes_of(t) for t in everything if isinstance(t, Tensor) and not t.requires_grad)
-            code = [f"{name} {identity.described(module)}" for name, module in network.named_modules()]
-            parameters = [(name, list(p.shape)) for name, p in network.named_parameters() if p.requires_grad]
-            self.fingerprint = train.fingerprint ^ (test.fingerprint << 32) ^ zlib.crc32(rest)
-            self.type = f"{type(network).__name__} " + identity.short_hash(
-                [*code, identity.described(loss), str(parameters), str(self.fingerprint)]
-            )
+
+    @functools.cached_property
+    def fingerprint(self) -> int:
+        """Checkpoints store it. It is set to 0 if the scenario has an identity (identity.py), which says more."""
+        return legacy_identity.fingerprint(self)
 
     def start(self, **settings: Any) -> Training:
         """Prepares a run. The runs of one task, such as pilots, share its replicas."""

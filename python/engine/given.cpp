@@ -1,6 +1,7 @@
 #include "python/engine/given.h"
 
 #include <fmt/format.h>
+#include <nanobind/stl/array.h>
 #include <nanobind/stl/string.h>
 
 #include <algorithm>
@@ -14,6 +15,7 @@
 #include "python/engine/data.h"
 #include "python/engine/python_learner.h"
 #include "python/engine/python_rule.h"
+#include "run/unused_keys.h"
 #include "scenarios/load.h"
 
 namespace consim::python {
@@ -24,16 +26,29 @@ using scenarios::Scenario;
 
 constexpr const char* kOfDict = "scenario";  // its name in messages of the engine
 
-void refuse_other_algorithm(const Wanted& wanted) {
+void warn(const std::string& text) { nb::module_::import_("warnings").attr("warn")(text); }
+
+// The keys as the caller wrote them, without defaults.
+description::Value document_of(const Wanted& wanted, const std::vector<std::string>& settings) {
   description::Value root = description::parse_document(wanted.text, wanted.file);
-  std::vector<std::string> sources(wanted.settings.size() + 1);
-  description::Report ignored(std::move(sources));  // parse_scenario() has told all problems
-  description::apply_overrides(root, wanted.settings, ignored);
-  const description::Value* found = description::find_value(root, "algorithm.kind");
-  const std::string* kind = found == nullptr ? nullptr : found->get<std::string>();
-  if (kind != nullptr && *kind != "given")
+  std::vector<std::string> sources(settings.size() + 1);
+  description::Report ignored(std::move(sources));  // parse_scenario() reports all problems
+  description::apply_overrides(root, settings, ignored);
+  return root;
+}
+
+// Empty unless the key is there and has a string.
+std::string string_at(const description::Value& root, const std::string& key) {
+  const description::Value* found = description::find_value(root, key);
+  const std::string* text = found == nullptr ? nullptr : found->get<std::string>();
+  return text == nullptr ? "" : *text;
+}
+
+void refuse_other_algorithm(const description::Value& root) {
+  const std::string kind = string_at(root, "algorithm.kind");
+  if (!kind.empty() && kind != "given")
     throw base::InputError({.key = "algorithm.kind",
-                            .what = "found \"" + *kind + "\" beside a rule",
+                            .what = "found \"" + kind + "\" beside a rule",
                             .allowed = "give one of them"});
 }
 
@@ -49,33 +64,53 @@ models::GivenData given_data(const NetworkWorkload& workload, std::int64_t all) 
   const auto* data = std::get_if<models::GivenData>(&workload.dataset);
   const std::int64_t wanted = data == nullptr ? all : data->train_samples.value_or(all);
   if (wanted > all)
-    nb::module_::import_("warnings")
-        .attr("warn")(fmt::format(
-            "workload.train_samples: {} has no effect, since train has only {}", wanted, all));
+    warn(fmt::format("workload.train_samples: {} has no effect, since train has only {}", wanted,
+                     all));
   return {std::min(wanted, all)};
 }
 
-void warn_of_replaced(const Scenario& scenario) {
-  const auto& workload = std::get<NetworkWorkload>(scenario.workload);
-  const nb::object warn = nb::module_::import_("warnings").attr("warn");
+constexpr const char* kModelIsReplaced = "workload.model has no effect, since model= replaces it";
+
+void warn_of_replaced(const NetworkWorkload& workload) {
   if (!std::holds_alternative<models::GivenData>(workload.dataset))
     warn("workload.dataset and its keys have no effect, since train= and test= replace them");
-  if (!std::holds_alternative<models::GivenNetwork>(workload.model))
-    warn("workload.model has no effect, since model= replaces it");
+  if (!std::holds_alternative<models::GivenNetwork>(workload.model)) warn(kModelIsReplaced);
+}
+
+// The workload's keys apply to a custom model too, so a scenario needn't name a dataset or a model.
+// Those of a quadratic objective don't, so its whole table is replaced.
+std::vector<std::string> missing_workload(const description::Value& root) {
+  if (string_at(root, "workload.dataset") == "quadratic") {
+    std::vector<std::string> keys;
+    for (const auto& entry :
+         description::find_value(root, "workload")->get<description::Table>()->entries)
+      keys.push_back("workload." + entry.key);
+    warn(run::no_effect(keys, "model= replaces the quadratic objective"));
+    return {"workload={ dataset = \"given\", model = \"given\" }"};
+  }
+  const bool has_model = description::find_value(root, "workload.model") != nullptr;
+  if (description::find_value(root, "workload.dataset") != nullptr) {
+    if (has_model) return {};
+    return {"workload.model=\"given\""};
+  }
+  if (has_model && string_at(root, "workload.model") != "given") warn(kModelIsReplaced);
+  return {"workload.dataset=\"given\"", "workload.model=\"given\""};
+}
+
+// The caller's settings, and those that complete the workload: before them, and again after them,
+// since they may replace its table.
+std::vector<std::string> settings_with_workload(const Wanted& wanted) {
+  std::vector<std::string> settings = given_workload(wanted.text, wanted.file);
+  settings.insert(settings.end(), wanted.settings.begin(), wanted.settings.end());
+  for (std::string& setting : missing_workload(document_of(wanted, settings)))
+    settings.push_back(std::move(setting));
+  return settings;
 }
 
 }  // namespace
 
-// What the scenario says of a network goes for the caller's too. So it needn't name one, and one
-// that minimises a function gets a workload of its own.
 std::vector<std::string> given_workload(const std::string& text, const std::string& file) {
-  const description::Value root = description::parse_document(text, file);
-  const description::Value* data = description::find_value(root, "workload.dataset");
-  const std::string* name = data == nullptr ? nullptr : data->get<std::string>();
-  if (name != nullptr && *name == "quadratic")
-    return {"workload={ dataset = \"given\", model = \"given\" }"};
-  if (data != nullptr) return {};
-  return {"workload.dataset=\"given\"", "workload.model=\"given\""};
+  return missing_workload(description::parse_document(text, file));
 }
 
 base::InputError for_python(const base::InputError& error) {
@@ -92,35 +127,48 @@ base::InputError for_python(const base::InputError& error) {
 }
 
 Scenario scenario_of(const Wanted& wanted) {
-  std::vector<std::string> settings;
-  if (!wanted.given.task.is_none()) settings = given_workload(wanted.text, wanted.file);
-  settings.insert(settings.end(), wanted.settings.begin(), wanted.settings.end());
+  const bool has_model = !wanted.given.task.is_none();
+  const std::vector<std::string> settings =
+      has_model ? settings_with_workload(wanted) : wanted.settings;
   const std::string file = wanted.file.empty() ? kOfDict : wanted.file;
   Scenario scenario = scenarios::parse_scenario(
       wanted.text, {.file = file, .directory = std::filesystem::path(file).parent_path()},
       settings);
-  if (!wanted.given.rule.is_none()) refuse_other_algorithm(wanted);
+  const description::Value written = document_of(wanted, settings);
+  if (!wanted.given.rule.is_none()) refuse_other_algorithm(written);
+  if (has_model && !scenario.run.timing_only && string_at(written, "output.models") == "none")
+    warn("output.models = \"none\" has no effect, since state_dict() needs the averaged model");
   put(wanted.given, scenario);
   return scenario;
 }
 
+Labels labels_in(const std::string& text) {
+  const description::Value root = description::parse_document(text, "");
+  const bool has_rule = string_at(root, "algorithm.kind") == "given";
+  return {string_at(root, "workload.model.type"), string_at(root, "workload.model.identity"),
+          has_rule ? string_at(root, "algorithm.name") : "", string_at(root, "algorithm.identity")};
+}
+
 void put(const Given& given, Scenario& scenario) {
+  const auto labels = nb::cast<Labels>(given.labels(scenario.output.path.value_or("")));
   if (!given.task.is_none()) {
     auto& workload = std::get<NetworkWorkload>(scenario.workload);
-    warn_of_replaced(scenario);
+    warn_of_replaced(workload);
     workload.dataset =
         given_data(workload, nb::cast<std::int64_t>(given.task.attr("train_samples")));
-    workload.model = models::GivenNetwork{nb::cast<std::string>(given.task.attr("type"))};
+    workload.model = models::GivenNetwork{labels[0], labels[1]};
     if (scenario.output.models == scenarios::StoredModels::kNone && !scenario.run.timing_only)
       scenario.output.models = scenarios::StoredModels::kAveraged;  // for state_dict()
   }
   if (!given.rule.is_none()) {
     const auto rule = std::make_shared<PythonRule>(given.rule);
-    scenario.algorithm.rule = sim::GivenRule::Config{rule->name(), rule};
+    scenario.algorithm.rule = sim::GivenRule::Config{labels[2], rule, labels[3]};
   }
 }
 
 run::Task task_of(const Scenario& scenario, const Given& given, const std::string& device) {
+  if (std::holds_alternative<models::QuadraticConfig>(scenario.workload))
+    return run::make_task(scenario, "cpu");  // consim.run warns of another device
   if (given.task.is_none())
     return run::make_task(scenario, device, [&](const auto& config, models::Dataset data) {
       const nb::gil_scoped_acquire lock;
@@ -128,6 +176,7 @@ run::Task task_of(const Scenario& scenario, const Given& given, const std::strin
     });
   const nb::gil_scoped_acquire lock;
   const auto& workload = std::get<NetworkWorkload>(scenario.workload);
+  given.task.attr("has_step_time") = scenario.cluster.step_time.has_value();
   try {
     return {.learner = std::make_unique<PythonLearner>(
                 given.task, run::network_learner_config(scenario, workload))};

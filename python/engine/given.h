@@ -7,6 +7,7 @@
 
 #include <nanobind/nanobind.h>
 
+#include <array>
 #include <string>
 #include <vector>
 
@@ -22,8 +23,14 @@ struct Given {
   nb::object task;  ///< a training.Task of python/consim, or None
   nb::object rule;  ///< an instance of consim.Rule, or None
   nb::object make_task =
-      {};  ///< of a network and data that the scenario names: python/engine/data.h
+      {};                  ///< of a network and data that the scenario names: python/engine/data.h
+  nb::object labels = {};  ///< a function from the path of a result to its Labels
 };
+
+/// The name and the identity of the model, then those of the rule; empty where there is none.
+using Labels = std::array<std::string, 4>;
+/// Reads the labels from the text of a stored scenario.
+Labels labels_in(const std::string& text);
 
 struct Wanted {
   std::string text;                   ///< of the scenario

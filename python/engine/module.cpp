@@ -1,5 +1,6 @@
 // The module consim._engine: what the Python package calls. Users import consim.
 #include <nanobind/nanobind.h>
+#include <nanobind/stl/array.h>
 #include <nanobind/stl/optional.h>
 #include <nanobind/stl/pair.h>
 #include <nanobind/stl/string.h>
@@ -142,6 +143,7 @@ NB_MODULE(_engine, module) {
   bind_program(module);
   module.def("usable_cores", &base::usable_cores);
   module.def("supports_locks", [](const std::string& file) { return base::supports_locks(file); });
+  module.def("labels_in", &labels_in, "scenario"_a);
   module.def("toml", &text_of, "scenario"_a);
   module.def(
       "named_text",
@@ -153,25 +155,26 @@ NB_MODULE(_engine, module) {
   module.def(
       "run",
       [](const nb::object& given, std::string file, const nb::dict& set, const std::string& output,
-         nb::object task, nb::object rule, nb::object make_task, int threads,
+         nb::object task, nb::object rule, nb::object make_task, nb::object labels, int threads,
          const std::string& device, bool resume, bool overwrite, nb::object progress,
          std::vector<std::size_t> keep_phases, std::vector<std::string> begin_from, double until,
          const std::string& marker) {
-        return run_scenario({text_of(given),
-                             std::move(file),
-                             settings_of(set),
-                             {std::move(task), std::move(rule), std::move(make_task)}},
-                            {.output = output,
-                             .threads = threads,
-                             .device = device,
-                             .resume = resume,
-                             .overwrite = overwrite,
-                             .until = until,
-                             .keep_phases = std::move(keep_phases),
-                             .begin_from = {begin_from.begin(), begin_from.end()}},
-                            std::move(progress), marker);
+        return run_scenario(
+            {text_of(given),
+             std::move(file),
+             settings_of(set),
+             {std::move(task), std::move(rule), std::move(make_task), std::move(labels)}},
+            {.output = output,
+             .threads = threads,
+             .device = device,
+             .resume = resume,
+             .overwrite = overwrite,
+             .until = until,
+             .keep_phases = std::move(keep_phases),
+             .begin_from = {begin_from.begin(), begin_from.end()}},
+            std::move(progress), marker);
       },
       "scenario"_a, "file"_a, "set"_a, "output"_a, "task"_a.none(), "rule"_a.none(), "make_task"_a,
-      "threads"_a, "device"_a, "resume"_a, "overwrite"_a, "progress"_a.none(), "keep_phases"_a,
-      "begin_from"_a, "until"_a = 1.0, "marker"_a = "");
+      "labels"_a, "threads"_a, "device"_a, "resume"_a, "overwrite"_a, "progress"_a.none(),
+      "keep_phases"_a, "begin_from"_a, "until"_a = 1.0, "marker"_a = "");
 }

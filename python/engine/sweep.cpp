@@ -184,16 +184,18 @@ void bind_sweep(nb::module_& module) {
           "__init__",
           [](Sweep* place, const std::string& file, std::optional<std::string> text,
              std::optional<std::string> base_text, const std::string& folder, const nb::dict& set,
-             nb::object task, nb::object rule, bool retry_failed, bool overwrite) {
+             nb::object task, nb::object rule, nb::object labels, bool retry_failed,
+             bool overwrite) {
             scenarios::SweepRequest sweep{.file = file, .directory = folder};
             sweep.overrides = settings_of(set);
             sweep.text = std::move(text);
             sweep.base_text = std::move(base_text);
-            new (place) Sweep(std::move(sweep), {std::move(task), std::move(rule)},
-                              {.retry_failed = retry_failed, .replace_others = overwrite});
+            new (place)
+                Sweep(std::move(sweep), {std::move(task), std::move(rule), {}, std::move(labels)},
+                      {.retry_failed = retry_failed, .replace_others = overwrite});
           },
           "file"_a, "text"_a.none(), "base_text"_a.none(), "folder"_a, "set"_a, "task"_a.none(),
-          "rule"_a.none(), "retry_failed"_a, "overwrite"_a)
+          "rule"_a.none(), "labels"_a, "retry_failed"_a, "overwrite"_a)
       .def_prop_ro("is_tuning", &Sweep::is_tuning)
       .def("notes", &Sweep::notes)
       .def("begin_stage", &Sweep::begin_stage)

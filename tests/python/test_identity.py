@@ -1,89 +1,304 @@
-"""Code and data that have changed are told from others, and the same ones aren't."""
+"""A stored result is reused if and only if it comes from the same model, loss, data and rule."""
 
-import functools
+import contextlib
+import linecache
+import os
+import pathlib
+import pickle
 import subprocess
 import sys
+import tempfile
+import types
 import unittest
+import warnings
 
+import idioms
+import numpy
 import torch
 
-from consim import identity
+import consim
+from consim import description, evidence, identity, runs, source, torch_state
 
-# What a program may have at first, and then.
-CHANGES = {
-    "a literal": ("def f(x): return x * 2", "def f(x): return x * 3"),
-    "a global constant": ("S = 2\ndef f(x): return x * S", "S = 3\ndef f(x): return x * S"),
-    "a function that it calls": (
-        "def g(x): return x\ndef f(x): return g(x)",
-        "def g(x): return -x\ndef f(x): return g(x)",
+SCENARIO = {"topology": {"family": "ring", "nodes": 2}, "workload": {"batch_size": 10}, "run": {"epochs": 1}}
+
+PRELUDE = """
+import argparse, dataclasses, functools, pathlib, sys, types, numpy, torch, consim
+from torch import nn
+from torch.nn import functional as F
+X = torch.from_numpy(numpy.random.RandomState(0).randn(40, 4)).float()
+Y = (X[:, 0] > 0).long()
+model, loss, train, test, rule = nn.Sequential(nn.Linear(4, 4), nn.Linear(4, 2)), F.cross_entropy, (X, Y), (X, Y), None
+class Rows(torch.utils.data.Dataset):
+    def __len__(self): return 40
+    def __getitem__(self, i): return X[i], Y[i]
+def module(text):
+    made = sys.modules["helpers_of_test"] = types.ModuleType("helpers_of_test")
+    exec(text, vars(made))
+    return made
+"""
+
+# Programs in which $ is 1 at first and then 2, with a signal that has to differ.
+CHANGES = [
+    ("loss.code", "loss = lambda o, t: F.cross_entropy(o * $, t)"),
+    ("loss", "loss = nn.CrossEntropyLoss(torch.tensor([1.0, $]))"),
+    ("loss", "loss = nn.CrossEntropyLoss(label_smoothing=$e-6)"),
+    ("loss", "def loss(o, t, scale=$): return F.cross_entropy(o * scale, t)"),
+    ("loss", "config = module('T = $')\nloss = lambda o, t: F.cross_entropy(o / config.T, t)"),
+    ("loss", "module('T = $')\ndef loss(o, t):\n from helpers_of_test import T\n return F.cross_entropy(o / T, t)"),
+    ("loss.code", "utils = module('def f(x): return x * $')\nloss = lambda o, t: F.cross_entropy(utils.f(o), t)"),
+    ("loss.code", "f = functools.lru_cache(lambda: $)\nloss = lambda o, t: F.cross_entropy(o * f(), t)"),
+    ("loss.code", "@torch.enable_grad()\ndef loss(o, t): return F.cross_entropy(o * $, t)"),
+    ("loss", "class C: __slots__ = ('s',)\nc = C(); c.s = $\nloss = lambda o, t: F.cross_entropy(o * c.s, t)"),
+    ("loss", "s = {'n': 0, 'T': $}\ndef loss(o, t):\n s['n'] += 1\n return F.cross_entropy(o / s['T'], t)"),
+    ("loss", "teacher = nn.Linear(2, 2, False); nn.init.constant_(teacher.weight, $)\nloss = lambda o, t: teacher(o)"),
+    ("model", "model.append(nn.Dropout($ / 4))"),
+    ("model", "model[0].requires_grad_(False); model[0].weight.fill_($); model[0].bias.zero_()"),
+    ("model", "model.register_buffer('graph', torch.eye(3).roll($, 0).to_sparse())"),
+    ("model", "model.precision = [torch.float16, torch.bfloat16][$ - 1]"),
+    ("model.code", "model.register_forward_hook(lambda m, i, o: o * $)"),
+    ("model.code", "model[0].weight.register_hook(lambda gradient: gradient * $)"),
+    (
+        "model.code",
+        "class Reverse(torch.autograd.Function):\n forward = staticmethod(lambda c, x: x.clone())\n"
+        " backward = staticmethod(lambda c, g: -$ * g)\nmodel.register_forward_hook(lambda m, i, o: Reverse.apply(o))",
     ),
-    "a value from around it": ("f = (lambda s: lambda x: x * s)(2)", "f = (lambda s: lambda x: x * s)(3)"),
-    "a default": ("def f(x, s=2): return x * s", "def f(x, s=3): return x * s"),
-    "a method": (
-        "class A:\n def g(self): return 2\nf = A()",
-        "class A:\n def g(self): return 3\nf = A()",
+    (
+        "model",
+        "class Late(nn.Module):\n def forward(self, x):\n  self.left -= 1\n  return x * (1 + (self.left < 0))\n"
+        "model.append(Late()); model[2].left = $00",
     ),
-    "a base class": (
-        "class B: s = 2\nclass A(B): pass\nf = A()",
-        "class B: s = 3\nclass A(B): pass\nf = A()",
+    ("parameters", "model[0].bias.requires_grad_($ == 1)"),
+    ("modes", "model.append(nn.Dropout().train($ == 1))"),
+    (
+        "outputs",
+        "import os; os.environ['S'] = '$'\nmodel.register_forward_hook(lambda m, i, o: o * int(os.getenv('S')))",
     ),
-    "a setting": ("class A: pass\nf = A()\nf.s = [2]", "class A: pass\nf = A()\nf.s = [3]"),
-    "a setting of a library's": (
-        "from torch import nn\nf = nn.CrossEntropyLoss()",
-        "from torch import nn\nf = nn.CrossEntropyLoss(label_smoothing=0.1)",
+    (
+        "loss.value",
+        "import os; os.environ['SCALE'] = '$'\nloss = lambda o, t: F.cross_entropy(o, t) * int(os.getenv('SCALE'))",
     ),
-    "an array": (
-        "import torch\nw = torch.ones(3)\ndef f(x): return x * w",
-        "import torch\nw = torch.zeros(3)\ndef f(x): return x * w",
+    ("train", "x = X.clone(); x[17, 2] += $e-2; train = x, Y"),
+    ("train", "train = torch.utils.data.Subset(Rows(), range($, 30 + $))"),
+    ("test", "y = Y.clone(); y[5] = $ - 1; test = X, y"),
+    (
+        "train.samples",
+        "class Files(Rows):\n def __getitem__(self, i): return X[i] * int(self.root.name), Y[i]\n"
+        "train = Files(); train.root = pathlib.Path('/data/$')",
     ),
-}
+    ("rule", "class R(consim.Rule): period = $\nrule = R"),
+    ("rule.code", "class R(consim.Rule):\n def leaves_out(self, step): return step.done == $\nrule = R"),
+]
+
+# The same with changes that don't affect training.
+IRRELEVANT = [
+    "args = argparse.Namespace(T=2.0, resume=$)\nloss = lambda o, t: F.cross_entropy(o / args.T, t)",
+    "config = {'T': 2.0, 'workers': $}\nloss = lambda o, t: F.cross_entropy(o / config['T'], t)",
+    "@dataclasses.dataclass\nclass C:\n T: float\n jobs: int\nc = C(2.0, $)\n"
+    "loss = lambda o, t: F.cross_entropy(o / c.T, t)",
+    "log = [0] * $\ndef loss(o, t):\n log.append(1)\n return F.cross_entropy(o, t)",
+    "calls = $\ndef loss(o, t):\n global calls\n calls += 1\n return F.cross_entropy(o, t)",
+    "DEVICE = ['cpu', 'cuda:1'][$ - 1]\nloss = lambda o, t: F.cross_entropy(o, t) if DEVICE else 0",
+    "class Kept(Rows):\n def __getitem__(self, i):\n  if i not in self.seen: self.seen[int(i)] = X[i], Y[i]\n"
+    "  return self.seen[i]\ntrain = Kept(); train.seen = {}; train[$]",
+    "class Noisy(Rows):\n def __getitem__(self, i): return X[i] + self.rng.normal() + torch.rand(4), Y[i]\n"
+    "train = Noisy(); train.rng = numpy.random.default_rng($)",
+    "class Unseeded(Rows):\n def __getitem__(self, i): return X[i] + numpy.random.default_rng().normal(), Y[i]\n"
+    "train = Unseeded()",
+    "class T:\n def loss(self, o, t):\n  self.log.append(1)\n  return F.cross_entropy(o, t)\n"
+    "trainer = T(); trainer.log = [0] * $; loss = trainer.loss",
+    "model.train($ == 1)",
+    "nn.utils.weight_norm(model[0])\nwith torch.set_grad_enabled($ == 1): model(X)",
+    "x = torch.nextafter(X, X * ($ - 1) * 2); train = x, Y",  # rounded the other way
+    "scale = 1 / 3 + $e-9\nloss = lambda o, t: F.cross_entropy(o * scale, t)",
+]
+
+SCRIPT = """
+import concurrent.futures, multiprocessing, sys, warnings, torch, consim
+class Net(torch.nn.Linear):
+    names = {"one", "two", "three"}
+    def forward(self, x):
+        return super().forward(x) * len(self.names)
+class Local(consim.Rule):
+    variables = ("c",)
+if __name__ == "__main__":
+    warnings.filterwarnings("error", "results may not")
+    torch.manual_seed(0)
+    data = torch.arange(80.0).view(20, 4) / 80, torch.arange(20) % 2
+    with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("forkserver")) as pool:
+        for executor in (pool, None):
+            done = consim.sweep(SCENARIO, axes={"seed": [1]}, output_dir="out", executor=executor, threads=1,
+                model=Net(4, 2), loss=torch.nn.functional.cross_entropy, train=data, test=data, rule=Local)
+            assert not done.failures, done
+"""
 
 
-def described(text):
-    """As in a notebook: Python has no source of the classes there."""
+def program(text="", value=1):
+    """The arguments that a program defines. Its initial parameters are drawn each time."""
     names = {"__name__": "__main__"}
-    exec(text, names)
-    return identity.described(names["f"])
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore")
+        exec(PRELUDE + text.replace("$", str(value)), names)
+    return {key: names[key] for key in ("model", "loss", "train", "test", "rule")}
 
 
-class Identity(unittest.TestCase):
-    def test_changes_are_noticed(self):
-        for what, (before, after) in CHANGES.items():
-            with self.subTest(what):
-                self.assertNotEqual(described(before), described(after))
-                self.assertEqual(described(before), described(before))
+def identity_of(arguments):
+    work = runs.Work(**{"rule": None, **arguments}, threads=1, processes=None, device="cpu")
+    with torch_state.state.kept():
+        found = identity.Identity(runs.task_of(work), runs.instance_of(work.rule), None)
+        found.probe()
+    return found
 
-    def test_comments_and_trained_parameters_dont_count(self):
-        self.assertEqual(described("def f(x):\n  # twice\n\n  return (x * 2)"), described("def f(x): return x * 2"))
-        one, other = torch.nn.BatchNorm1d(3), torch.nn.BatchNorm1d(3)
-        other(torch.randn(5, 3)).sum().backward()
-        self.assertEqual(identity.described(one), identity.described(other.eval()))
 
-    def test_what_numpy_and_python_dont_describe_is_described(self):
-        sparse, half = torch.eye(3).to_sparse(), torch.ones(3).bfloat16()
-        self.assertNotEqual(identity.described(sparse), identity.described(2 * sparse))
-        self.assertNotEqual(identity.described(half), identity.described(2 * half))
-        self.assertNotEqual(identity.described(str.strip), identity.described(str.lower))
+class Signals(unittest.TestCase):
+    def test_changes_are_attributed(self):
+        for signal, text in CHANGES:
+            with self.subTest(text):
+                stored = identity_of(program(text, 1)).labels
+                self.assertIn(signal, identity_of(program(text, 2)).conflicts(stored))
+                self.assertEqual(identity_of(program(text, 1)).conflicts(stored), [])
 
-    def test_parameters_dont_count_if_pytorch_comes_late(self):
-        program = (
-            "from consim import identity; identity.described(identity); identity.described(object()); import torch"
+    def test_irrelevant_changes_are_ignored(self):
+        for text in IRRELEVANT:
+            with self.subTest(text):
+                stored = identity_of(program(text, 1)).labels
+                self.assertEqual(identity_of(program(text, 2)).conflicts(stored), [])
+
+    def test_autocast_counts(self):
+        stored = identity_of(program()).labels
+        with torch.autocast("cpu", torch.bfloat16):
+            self.assertEqual(identity_of(program()).conflicts(stored), ["autocast"])
+
+    def test_every_idiom_is_probed_and_left_as_it_was(self):
+        for name in idioms.IDIOMS:
+            with self.subTest(name), warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                case, fresh = idioms.build(name), idioms.build(name)
+                data = case.inputs, case.targets
+                arguments = {"model": case.model, "loss": case.loss, "train": data, "test": data}
+                generators = torch_state.generator_states()
+                first = identity_of(arguments)
+                self.assertEqual(torch_state.generator_states(), generators)
+                self.assertIn("loss.value", first.model.signals)
+                self.assertEqual(identity_of(arguments).labels, first.labels)
+                for one, other in zip(case.model.parameters(), fresh.model.parameters()):
+                    self.assertTrue(torch.equal(one, other) and one.grad is None)
+                again = identity_of({**arguments, "model": fresh.model, "loss": fresh.loss})
+                self.assertEqual(again.labels, first.labels)
+
+    def test_a_dataset_keeps_no_samples_and_no_open_file(self):
+        text = "class Lazy(Rows):\n def __getitem__(self, i):\n  self.file = self.file or open(sys.executable, 'rb')\n"
+        text += "  return self.seen.setdefault(i, (X[i], Y[i]))\ntrain = Lazy(); train.file, train.seen = None, {}"
+        arguments = program(text)
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore", ResourceWarning)
+            self.assertIn("train.samples", identity_of(arguments).model.signals)
+        self.assertEqual(pickle.loads(pickle.dumps(vars(arguments["train"]))), {"file": None, "seen": {}})
+
+    def test_one_value_in_a_million_counts_but_rounding_does_not(self):
+        def signal(array):
+            sketch = evidence.Sketch()
+            sketch.add(array)
+            return evidence.from_text(evidence.to_text({"x": sketch.signal(description.TOLERANCE)}))["x"]
+
+        exact = numpy.random.RandomState(1).randn(1001, 999).astype(numpy.float32)
+        changed = exact.copy()
+        changed[1000, 998] += 1
+        self.assertTrue(signal(exact).matches(signal(numpy.nextafter(exact, numpy.float32(9)))))
+        self.assertTrue(signal(exact).matches(signal(torch.from_numpy(exact.T.copy()).T)))
+        self.assertFalse(signal(exact).matches(signal(changed)))
+        self.assertFalse(signal(exact).matches(signal(exact[::-1])))
+
+    def test_source_counts_only_if_it_is_what_runs(self):
+        def digest(running, in_file):
+            linecache.cache["cell"] = (0, None, in_file.splitlines(True), "cell")
+            self.addCleanup(linecache.cache.pop, "cell", None)
+            constants = compile(running, "cell", "exec").co_consts
+            return source.digest_of(next(one for one in constants if isinstance(one, types.CodeType)))
+
+        old, new = "def f(x): return x * 2\n", "def f(x): return x * 3\n"
+        documented = 'def f(x: float):\n    "Doubles."\n    # twice\n    return (x * 2)\n'
+        self.assertEqual(digest(documented, documented), digest(old, old))
+        self.assertNotEqual(digest(new, new), digest(old, old))
+        self.assertNotEqual(digest(old, new), digest(new, new))
+
+
+class StoredResults(unittest.TestCase):
+    def setUp(self):
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        self.folder = pathlib.Path(folder.name)
+
+    def sweep(self, text="", seeds=(1,), **more):
+        arguments = program("torch.manual_seed(0); model = nn.Linear(4, 2)\n" + text)
+        done = consim.sweep(
+            SCENARIO, axes={"seed": list(seeds)}, output_dir=self.folder, threads=1, **arguments, **more
         )
-        program += "; print(identity.described(torch.nn.Linear(2, 2)))"
-        find = functools.partial(subprocess.check_output, [sys.executable, "-c", program], text=True)
-        self.assertEqual(find(), find())
+        self.assertEqual(done.failures, {})
+        return done
 
-    def test_things_may_hold_themselves(self):
-        loop = [1]
-        loop.append(loop)
-        self.assertEqual(identity.described(loop), "[1, itself]")
-        described("def f(x): return f(x - 1) if x else g\ndef g(): return f")
+    @contextlib.contextmanager
+    def reusing(self):
+        before = (self.folder / "seed=1.h5").stat().st_mtime_ns
+        yield
+        self.assertEqual((self.folder / "seed=1.h5").stat().st_mtime_ns, before)
 
-    def test_another_process_finds_the_same(self):
-        text = "class A: names = {'one', 'two', 'three'}; files = [('a', 1), ('b', 2.5)] * 1000\nf = A()"
-        program = f"from consim import identity\n{text}\nprint(identity.described(f))"
-        find = functools.partial(subprocess.check_output, [sys.executable, "-c", program], text=True)
-        self.assertEqual(find(), find())
+    def test_the_message_names_the_difference_and_the_version_that_accepts_it(self):
+        self.sweep()
+        with self.assertRaisesRegex(consim.InputError, "differences in the test data; overwrite=True") as caught:
+            self.sweep("test = X[1:], Y[1:]")
+        with self.reusing(), self.assertWarnsRegex(UserWarning, "despite differences in the test data"):
+            self.sweep("test = X[1:], Y[1:]", version=str(caught.exception).split('"')[-2])
+
+    def test_a_version_overrules_everything_but_the_shapes(self):
+        self.sweep(version="v1")
+        with self.assertRaisesRegex(consim.InputError, 'version "v1" instead of "v2"'):
+            self.sweep(version="v2")
+        with self.assertRaisesRegex(consim.InputError, "trainable parameters"):
+            self.sweep("model = nn.Linear(4, 3)", version="v1")
+        with self.assertRaisesRegex(consim.InputError, "version: found"):
+            self.sweep(version="v 1")
+
+    def test_overwrite_replaces_results_of_which_only_the_behavior_differs(self):
+        text = "import os\nloss = lambda o, t: F.cross_entropy(o * int(os.getenv('SCALE')), t)"
+        losses = []
+        for scale in "13":
+            os.environ["SCALE"] = scale
+            losses.append(self.sweep(text, overwrite=True).table("test_loss").test_loss.iloc[0])
+        self.assertNotEqual(*losses)
+        with self.reusing():
+            self.sweep(text)
+
+    def test_other_initial_parameters_get_a_warning_and_join_the_same_table(self):
+        self.sweep()
+        other = "nn.init.zeros_(model.weight); train = X * (1 + 1e-7), Y"
+        with self.reusing(), self.assertWarnsRegex(UserWarning, "initial parameters differ"):
+            done = self.sweep(other, seeds=(1, 2))
+        self.assertEqual(list(done.table("test_loss").columns), ["seed", "test_loss", "status"])
+        with self.assertWarnsRegex(UserWarning, "initial parameters differ"):  # now those of seed 2
+            self.sweep(seeds=(1, 2))
+
+    def test_a_run_resumes_from_its_checkpoint_only_if_it_is_the_same(self):
+        text = (
+            "import os, signal\nclass Stops(consim.Rule):\n def leaves_out(self, step):\n"
+            "  if step.done == 20 and os.environ.pop('STOP', ''): signal.raise_signal(signal.SIGINT)\n  return False\n"
+            "rule = Stops; torch.manual_seed(0); model = nn.Linear(4, 2)\n"
+        )
+
+        def run(change="", **more):
+            return consim.run(SCENARIO, set={"run.epochs": 30}, threads=1, **program(text + change), **more)
+
+        how = {"output": self.folder / "run.h5", "resume": True}
+        os.environ["STOP"] = "1"
+        self.assertRaises(KeyboardInterrupt, run, **how)
+        with self.assertRaisesRegex(consim.InputError, "the rule's attributes"):
+            run("Stops.period = 2", **how)
+        with self.assertWarnsRegex(UserWarning, "initial parameters differ"):
+            resumed = run("nn.init.zeros_(model.weight)", **how)
+        self.assertEqual(resumed.summary["trajectory_hash"], run().summary["trajectory_hash"])
+
+    def test_a_sweep_accepts_results_of_workers_that_are_not_forked(self):
+        (self.folder / "script.py").write_text(f"SCENARIO = {SCENARIO}\n{SCRIPT}")
+        subprocess.run([sys.executable, "script.py"], cwd=self.folder, check=True)
 
 
 if __name__ == "__main__":

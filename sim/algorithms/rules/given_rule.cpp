@@ -19,9 +19,14 @@ class WithoutCode final : public Rule {
 
 description::Part<GivenRule::Config> GivenRule::Config::part() {
   using namespace description;
-  return {"given", "a class of a Python program, which `consim.run` gets",
-          Fields<Config>().add(&Config::name, any_text(),
-                               {.name = "name", .doc = "of the class", .required = true})};
+  return {
+      "given", "a class of a Python program, which `consim.run` gets",
+      Fields<Config>()
+          .add(&Config::name, any_text(), {.name = "name", .doc = "of the class", .required = true})
+          .add(&Config::identity, any_text(),
+               {.name = "identity",
+                .doc = "fingerprints of its code and attributes; consim sets it",
+                .incidental = true})};
 }
 
 std::unique_ptr<const Rule> GivenRule::Config::make(Variables& variables) const {

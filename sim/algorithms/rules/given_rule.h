@@ -20,6 +20,7 @@ struct GivenRule {
   struct Config {
     std::string name = {};
     std::shared_ptr<const AnyRule> code = {};  ///< null: nobody has given it
+    std::string identity = {};                 ///< python/consim/identity.py writes and compares it
 
     bool operator==(const Config& other) const { return name == other.name; }
     static description::Part<Config> part();

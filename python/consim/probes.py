@@ -1,0 +1,200 @@
+"""Collects the evidence of a task's identity: what its parts are made of, and how they behave on fixed inputs.
+
+Nothing here runs a backward pass, after which PyTorch couldn't train in forked processes on a machine with a GPU."""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import math
+import sys
+import warnings
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+import numpy
+import torch
+from torch import Tensor
+
+from consim import reach, torch_state
+from consim.batches import each, tensors_in
+from consim.description import TOLERANCE, describe
+from consim.evidence import Signal, Sketch
+from consim.precision import autocast_type
+from consim.replica import Findings, Replica, Rows
+from consim.replicas import Replicas, lock_of
+from consim.samples import Arrays, Items, Samples
+from consim.snapshot import Containers, Snapshot
+from consim.source import short_hash
+from consim.state_dicts import LOSS
+from consim.training import Task
+
+_MOST_SAMPLES, _MOST_ELEMENTS = 256, 1 << 21  # that are read from a Dataset
+_SAMPLE_TOLERANCE = 1e-3  # resizing an 8-bit image rounds a few pixels differently on another CPU
+_BATCH_SIZE = 4
+_CPU = torch.device("cpu")
+
+
+def structure(task: Task) -> dict[str, Signal]:
+    """The evidence that takes no call of the user's code."""
+    model = task.network
+    with lock_of(model):
+        trained = _trained(task)
+        known = {id(one): name for name, one in trained.items()}
+        parts = {"model": describe(model, known)}
+        known.update({id(one): f"model.{name}" for name, one in model.named_modules()})
+        parts["loss"] = describe(task.loss, known)
+        initial = _sketch(trained.values(), TOLERANCE)
+        modules = [*model.modules(), *_loss_modules(task)]
+        # A run switches a model that is in evaluation mode as a whole to training mode.
+        modes = [one.training or (not model.training and id(one) in known) for one in modules]
+    parts.update(train=describe(_content(task.train), known), test=describe(_content(task.test), known))
+    signals = {
+        "parameters": Signal(short_hash(f"{name}{list(one.shape)}" for name, one in trained.items())),
+        "modes": Signal(short_hash(map(str, modes))),
+        "autocast": Signal(str(autocast_type(torch.device(task.device).type)).removeprefix("torch.")),
+    }
+    for name, part in parts.items():
+        signals.update({name: part.values, f"{name}.code": part.code})
+    paths = Signal(short_hash(part.paths.digest for part in parts.values()))
+    return {**signals, "initial": initial, "paths": paths}
+
+
+def behavior(task: Task) -> dict[str, Signal]:
+    """Some samples, and the outputs and the loss at fixed parameters. Leaves out what fails or is random."""
+    signals: dict[str, Signal] = {}
+    with contextlib.ExitStack() as modes:
+        modes.enter_context(warnings.catch_warnings())
+        warnings.simplefilter("ignore")  # the run issues them
+        modes.enter_context(torch.inference_mode(False))
+        modes.enter_context(torch.autocast("cpu", enabled=False))
+        for name, samples in {"train": task.train, "test": task.test}.items():
+            with contextlib.suppress(Exception):  # the run reports it
+                if isinstance(samples, Items) and _is_repeatable(samples):
+                    signals[f"{name}.samples"] = _some_samples(samples)
+        with contextlib.suppress(Exception):
+            if _is_repeatable(task.train):
+                signals.update(_at_fixed_point(task))
+    return signals
+
+
+def _loss_modules(task: Task) -> list[torch.nn.Module]:
+    module = reach.loss_module(task.loss)
+    return [] if module is None else list(module.modules())
+
+
+def _trained(task: Task) -> dict[str, Tensor]:
+    """The parameters that many programs draw again each time."""
+    trained: dict[str, Tensor] = {name: one for name, one in task.network.named_parameters() if one.requires_grad}
+    if (loss := reach.loss_module(task.loss)) is not None:
+        own = set(map(id, trained.values()))
+        for prefix, module in loss.named_modules(prefix=LOSS):
+            found = module.named_parameters(prefix, recurse=False)
+            trained.update({name: p for name, p in found if module.training and p.requires_grad and id(p) not in own})
+    return trained
+
+
+def _content(samples: Samples) -> Any:
+    if isinstance(samples, Arrays):
+        return samples.inputs, samples.targets
+    return (samples.dataset, len(samples), samples.labels) if isinstance(samples, Items) else samples
+
+
+def _sketch(tensors: Iterable[Tensor], tolerance: float) -> Signal:
+    sketch = Sketch()
+    for tensor in tensors:
+        sketch.add(tensor)
+    return sketch.signal(tolerance)
+
+
+@contextlib.contextmanager
+def _reading(samples: Samples) -> Iterator[None]:
+    """Seeds a dataset's random transforms, and afterwards undoes what reading has changed, such as its cache."""
+    containers = reach.of_dataset(samples.dataset).containers if isinstance(samples, Items) else []
+    # Restoring only some of them could leave a cache inconsistent.
+    is_watchable = all(len(one.holder) <= reach.MOST_ITEMS for one in containers)
+    generators = samples.generators
+    with torch_state.generators_kept(generators), torch_state.seeded(0, generators=generators), samples.unopened():
+        before = Containers(containers if is_watchable else [])
+        try:
+            yield
+        finally:
+            before.restore()
+
+
+def _spread(samples: Samples, count: int) -> Tensor:
+    count = min(count, len(samples))
+    return torch.arange(count) * (len(samples) - 1) // max(count - 1, 1)
+
+
+def _batch(samples: Samples) -> Any:
+    with _reading(samples):
+        return each(samples.batch(_spread(samples, _BATCH_SIZE)), lambda tensor: tensor.to(_CPU, copy=True))
+
+
+def _is_repeatable(samples: Samples) -> bool:
+    first, second = (_sketch(tensors_in(_batch(samples)), 0) for _ in range(2))
+    return first == second
+
+
+def _some_samples(samples: Samples) -> Signal:
+    elements = sum(one.numel() for one in tensors_in(_batch(samples))) // _BATCH_SIZE
+    count = min(max(_MOST_ELEMENTS // max(elements, 1), 16), _MOST_SAMPLES)
+    with _reading(samples):
+        return _sketch(tensors_in(samples.batch(_spread(samples, count))), _SAMPLE_TOLERANCE)
+
+
+def _at_fixed_point(task: Task) -> dict[str, Signal]:
+    """Evaluates a replica on the CPU. A second, nearby point shows how much this model amplifies rounding errors."""
+    batch = _batch(task.train)
+    with lock_of(task.network):
+        findings = Findings(kept={name: None for name in _trained(task) if name.startswith(LOSS)})
+        replicas = Replicas(task.network, task.loss, _CPU, findings)
+        with contextlib.closing(replicas):
+            first, nearby = (_evaluate(replicas, batch, _fixed_point(replicas.first, shift)) for shift in (0, 1e-4))
+    is_coarse = any(one.dtype in (torch.float16, torch.bfloat16) for _, one in replicas.first.inside.tensors)
+    tolerances = {key: max(0.1 if is_coarse else 1e-3, 10 * one.distance(nearby[key])) for key, one in first.items()}
+    return {key: dataclasses.replace(first[key], tolerance=one) for key, one in tolerances.items() if one < 1}
+
+
+def _fixed_point(replica: Replica, shift: float) -> numpy.ndarray:
+    """Matrices that keep the scale of their inputs, and positive vectors. `shift` is a relative perturbation."""
+    noise, perturbation = numpy.random.RandomState(0).uniform(-1, 1, (2, 65521))  # a prime, so that rows differ
+    row = numpy.resize((noise * (1 + shift * perturbation)).astype(numpy.float32), len(replica.initial))
+    for part in replica.split(torch.from_numpy(row)):
+        if part.dim() > 1:
+            part.mul_(math.sqrt(3 / max(math.prod(part.shape[1:]), 1)))
+        else:
+            part.mul_(0.25).add_(0.5)
+    return row
+
+
+def _evaluate(replicas: Replicas, batch: Any, parameters: numpy.ndarray) -> dict[str, Signal]:
+    """Runs in evaluation mode, since the masks of dropout differ between CPUs."""
+    replica, outside = replicas.first, replicas.outside
+    shared = [outside, *(reach.inside(one, None) for one in outside.modules.values())]
+    own = {id(one) for _, one in replica.inside.tensors}
+    tensors = [one for part in shared for one in part.tensors if id(one[1]) not in own]
+    generators = [one for part in [replica.inside, *shared] for one in part.generators]
+    with torch_state.generators_kept(generators), torch_state.seeded(0, generators=generators), _eager():
+        snapshot = Snapshot([one for part in shared for one in part.containers], tensors, (), {})
+        before = torch_state.generator_states()
+        try:
+            with replica.loaded(Rows(parameters, replica.state.initial, parameters)), torch.no_grad():
+                replica.model.eval()
+                inputs, targets = each(batch, Tensor.clone)
+                outputs = replica.model(inputs)
+                found = {"outputs": _sketch((one for one in tensors_in(outputs) if one.is_floating_point()), 0)}
+                loss = float(replica.loss(outputs, targets))
+        finally:
+            snapshot.restore(snapshot.changes(thorough=True))
+        if torch_state.generator_states() != before:
+            return {}
+    # The tolerance is absolute for small losses, whose relative rounding errors can be large.
+    return {**found, "loss.value": Signal("", (math.asinh(loss),))} if math.isfinite(loss) else found
+
+
+def _eager() -> contextlib.AbstractContextManager[Any]:
+    """Compiling for this batch could take minutes."""
+    stance = getattr(getattr(torch, "compiler", None), "set_stance", None)
+    return stance("force_eager") if stance and "torch._dynamo" in sys.modules else contextlib.nullcontext()
