@@ -13,6 +13,7 @@ import unittest
 import h5py
 import torch
 import zoo
+from environment import current
 from torch import nn
 from torch.nn import functional
 from torch.utils.checkpoint import checkpoint
@@ -21,7 +22,6 @@ import consim
 from consim import _engine
 from consim.operators import Counter
 
-current = unittest.skipUnless(hasattr(torch.nn, "attention"), "needs a current PyTorch")
 Work = collections.namedtuple("Work", "flops bytes kernels products calls notes")
 torch.set_num_threads(1)
 

@@ -12,6 +12,7 @@ import idioms
 import numpy
 import reference
 import torch
+from environment import current
 from idioms import Linear
 from reference import Setup, simulate
 from torch import nn
@@ -20,7 +21,6 @@ from torch.nn import functional as F
 import consim
 from consim import snapshot, worker
 
-current = unittest.skipUnless(hasattr(torch.nn, "attention"), "needs a current PyTorch")
 TOLERANCE = 2e-5  # as in test_reference.py
 
 

@@ -8,12 +8,12 @@ import unittest
 import idioms
 import reference
 import torch
+from environment import IS_CURRENT
 from torch import nn
 from torch.utils.data import TensorDataset
 
 import consim
 
-IS_CURRENT = hasattr(torch.nn, "attention")
 if IS_CURRENT:
     from simulated_device import NAME as DEVICE
 

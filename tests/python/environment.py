@@ -1,0 +1,13 @@
+"""Whether the tests run in the environment that `./dev pytorch` installs, rather than beside Debian's PyTorch."""
+
+import importlib.util
+import unittest
+
+import torch
+
+_VERSION = tuple(map(int, torch.__version__.split(".")[:2]))
+_LIBRARIES = ("peft", "timm", "torchvision", "transformers")
+
+# Debian 12 has PyTorch 1.13, and Debian 13 has 2.6.
+IS_CURRENT = _VERSION > (2, 6) and all(importlib.util.find_spec(name) for name in _LIBRARIES)
+current = unittest.skipUnless(IS_CURRENT, "needs a current PyTorch")
