@@ -10,6 +10,7 @@
 #include "models/clients.h"
 #include "run/limits.h"
 #include "run/membership.h"
+#include "run/unused_keys.h"
 #include "scenarios/scenario.h"
 #include "sim/algorithms/async_gossip.h"
 #include "sim/algorithms/gossip.h"
@@ -187,6 +188,7 @@ std::vector<std::string> notes_on(const Scenario& scenario, const Assembly& part
       add(fmt::format("cluster.members: node {} never comes: there are {} steps", stay.node,
                       parts.plan.steps));
   for (const std::string& note : silent_edges(scenario, parts)) add(note);
+  for (const std::string& note : unused_keys(scenario, parts)) add(note);
   add(parts.machine.data_note);
   for (const SharedTopology& topology : graphs) add(topologies::facts(topology->spec).note);
   return notes;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cmath>
 #include <utility>
 
 #include "base/archive.h"
@@ -401,7 +402,16 @@ class Run::Session final : public record::RowSink {
     return result;
   }
 
+  // Only an evaluation shows whether a model has an accuracy.
+  void note_missing_accuracy() const {
+    const std::optional<results::EvaluationRow>& last = recorder_.last_evaluation();
+    if (run_.options_.note && run_.scenario_.run.stop_when.test_accuracy && last &&
+        std::isnan(last->test_accuracy) && std::isfinite(last->test_loss))
+      run_.options_.note("run.stop_when.test_accuracy has no effect, since the accuracy is NaN");
+  }
+
   RunSummary finish(Status status) {
+    note_missing_accuracy();
     record::Closing end = closing(status);
     end.totals.trajectory_hash = trajectory_hash();
     writer_->set_totals(end.totals);
@@ -521,6 +531,10 @@ RunSummary Run::execute(record::RowSink* watcher) {
     tidy_up(output, lock);
     return summary_of(*file, scenario_, parts_.plan.steps);
   }
+  if (!lock.is_enforced() && options_.note)
+    options_.note(
+        "the output's file system doesn't support locks: don't start a second run with the same "
+        "output while this one is running");
   std::optional<record::Checkpoint> stored;
   if (options_.resume) stored = own_checkpoint(output, scenario_);
   if (options_.resume && !stored) {

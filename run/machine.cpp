@@ -172,7 +172,12 @@ models::NetworkLearnerConfig network_learner_config(const Scenario& scenario,
 
 std::vector<base::Problem> with_workload_keys(std::vector<base::Problem> problems) {
   for (base::Problem& problem : problems)
-    if (problem.file.empty() && !problem.key.empty()) problem.key = "workload." + problem.key;
+    if (problem.key == "evaluation_part") {  // its range in the scenario leaves only this cause
+      problem.key = "run.evaluation_batch_size";
+      problem.allowed = "expected at least 2, since batch-norm statistics are recomputed";
+    } else if (problem.file.empty() && !problem.key.empty()) {
+      problem.key = "workload." + problem.key;
+    }
   return problems;
 }
 

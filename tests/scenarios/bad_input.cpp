@@ -224,7 +224,7 @@ const WrongKeys kUnknown[] = {
      "f.toml:7:1: run.epoch: unknown key; expected one of epochs, steps, evaluate_every_epochs, "
      "record_every_steps, "
      "checkpoint_every_epochs, train_samples_evaluated, test_samples_evaluated, "
-     "batch_norm_statistics, "
+     "evaluation_batch_size, batch_norm_statistics, "
      "evaluate_local_models, evaluate_before_mixing, local_samples, "
      "gradient_samples, sharpness, translations, estimates, stop_when, timing_only, "
      "end_after_phase; did you mean \"epochs\"?"},
@@ -373,8 +373,8 @@ BOOST_AUTO_TEST_CASE(all_problems_come_in_one_report_by_position) {
       "f.toml:6:9: topology.nodes: found 0; expected a whole number from 1 to 16777216\n"
       "--set[1]:1:1: run.x: unknown key; expected one of epochs, steps, evaluate_every_epochs, "
       "record_every_steps, checkpoint_every_epochs, train_samples_evaluated, "
-      "test_samples_evaluated, batch_norm_statistics, evaluate_local_models, "
-      "evaluate_before_mixing, local_samples, "
+      "test_samples_evaluated, evaluation_batch_size, batch_norm_statistics, "
+      "evaluate_local_models, evaluate_before_mixing, local_samples, "
       "gradient_samples, sharpness, translations, estimates, stop_when, timing_only, "
       "end_after_phase\n"
       "--set[2]:1:1: y: unknown key; " ROOT_KEYS);

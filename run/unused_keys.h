@@ -1,0 +1,24 @@
+// Notes on keys that a scenario sets but that can't affect its run.
+//
+//   unused_keys(scenario, assemble(scenario));
+//   // {"run.translations has no effect, since the model doesn't translate"}
+//
+// A key counts as set if it differs from its default, because a stored scenario lists all keys.
+// tests/python/test_keys.py requires that every key either changes the result or gets a note.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "run/assemble.h"
+#include "scenarios/scenario.h"
+
+namespace consim::run {
+
+/// One note for each cause. No key is in more than one note.
+std::vector<std::string> unused_keys(const scenarios::Scenario& scenario, const Assembly& parts);
+
+/// "a has no effect, since `cause`", or "a, b have no effect, since `cause`".
+std::string no_effect(const std::vector<std::string>& keys, const std::string& cause);
+
+}  // namespace consim::run

@@ -1,0 +1,479 @@
+"""Every key of a scenario and every argument of consim.run changes the result, or a warning says that it can't.
+
+The keys come from `consim schema`. If a new key fails here, add a value to VALUES or the settings that it needs to
+NEEDS or CONTEXTS. If it can't act in some runs, add a note to run/unused_keys.cpp."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+import json
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+import unittest
+import warnings
+from typing import Any, ClassVar
+from unittest import mock
+
+import h5py
+import numpy
+import rules
+import torch
+from schema_cases import Case, Cases, Scenario, changed, entry
+from torch import nn
+
+import consim
+
+TEMPORARY = tempfile.TemporaryDirectory()
+FILES = pathlib.Path(TEMPORARY.name)
+torch.manual_seed(0)
+X, Y = torch.randn(80, 1, 3, 3), torch.arange(80) % 4
+MODEL = nn.Sequential(nn.Flatten(), nn.Linear(9, 4))
+CUSTOM = {"model": MODEL, "loss": nn.CrossEntropyLoss(), "train": (X[:72], Y[:72]), "test": (X[72:], Y[72:])}
+WITH_BATCH_NORM = nn.Sequential(nn.Flatten(), nn.Linear(9, 4), nn.BatchNorm1d(4))
+
+# Two epochs of two steps.
+TINY: Scenario = {
+    "topology": {"family": "ring", "nodes": 4},
+    "workload": {"dataset": "given", "model": "given", "train_samples": 16, "batch_size": 2},
+    "run": {"steps": 4, "evaluate_every_epochs": 0, "evaluate_local_models": "never"},
+}
+QUADRATIC = changed(TINY, {"workload": {"dataset": "quadratic", "dimension": 4, "steps_per_epoch": 2}})
+TIMING_ONLY = changed(TINY, {"run.timing_only": True})
+
+
+def file(name: str) -> str:
+    return str(FILES / name)
+
+
+FLOWS = {"cluster.network.sharing": "flows", "cluster.message_size": "1 MB"}
+SWITCHES = {"cluster.network.fabric.hosts_per_switch": 1, "cluster.network.fabric.hop_latency": "1 ms"}
+DEVICE = {"description": "slow", "sources": ["none"], "peak_fp32": "1 MFLOP/s", "memory_bandwidth": "100 Mbit/s"}
+SLOW_NODE = {"cluster.step_time": ["1 ms", "1 ms", "1 ms", "2 ms"]}
+COSINE = {"optimizer.learning_rate.schedule": "cosine"}
+ATTACKS = ("flipped_signs", "noise", "old", "copied", "a_little", "inner_product", "flipped_labels")
+PERIODIC = (
+    "local_sgd",
+    "gossip_pga",
+    "slowmo",
+    "fedavg",
+    "diloco",
+    "gasloc",
+    "noloco",
+    "streaming_diloco",
+    "decoupled_diloco",
+)
+
+# Values that a description doesn't give, or gives too large or too small for TINY.
+VALUES: dict[str, list[Any]] = {
+    "topology.nodes": [4, 8],
+    "topology.n": [8],
+    "topology.neighbours": [4, 2],
+    "topology.mixing": ["lazy_metropolis"],
+    "topology.mixing.file": [file("mean.csv"), file("lazy.csv")],
+    "topology[torus].sides": ["2x4"],
+    "topology[margulis].nodes": [4, 9],
+    "topology[paley].nodes": [5, 13],
+    "topology[matcha].graph": ["ring:n=4", "complete:n=4"],
+    "topology[alternating].graphs": [["ring:n=4", "star:n=4"], ["star:n=4", "ring:n=4"]],
+    "topology[file].path": [file("star.edges"), file("ring.edges")],
+    "topology[file].file": [file("ring.edges")],
+    "cluster.device": ["cpu-2x-xeon-6148"],
+    "cluster.device.memory_bandwidth": ["100 Mbit/s", "1 Mbit/s"],
+    "cluster.device.description": ["one", "another"],
+    "cluster.device.sources": [["one"], ["another"]],
+    "cluster.stragglers.slow": [{"1": 2.0}, {"1": 3.0}],
+    "cluster.outages.list": [[{"node": 1, "from": "0 ms", "to": "2 ms"}], [{"node": 0, "from": "0 ms", "to": "2 ms"}]],
+    "cluster.members.list": [[{"node": 1, "from": 1}], [{"node": 0, "from": 1}]],
+    "cluster.clients": [8],
+    "cluster.network.hosts": [[0, 0, 1, 2]],
+    "cluster.network.fabric.graph": [{"family": "ring", "nodes": 4}, {"family": "path", "nodes": 4}],
+    "cluster.network.fabric[file].path": [file("1.csv"), file("2.csv")],
+    "workload.model": ["given", "mlp"],
+    "workload.model.file": [file("one.pt"), file("another.pt")],
+    "workload.model[transformer].width": [16],
+    "workload.loss": [{"name": "cross_entropy", "label_smoothing": 0.1}],
+    "workload.data_dir": [file("data")],
+    "workload.file": [file("one"), file("another")],
+    "workload.train_samples": [24],
+    "workload[multi30k].source": ["fr"],
+    "workload[multi30k].target": ["fr"],
+    "workload.vocabulary": [300],
+    "workload.precision": ["bfloat16"],
+    "workload.start_from": [file("slow.h5")],
+    "workload.start_from.file": [file("slow.h5"), file("fast.h5")],
+    "workload.start_from.new_layers": [["1"]],
+    "workload.partition[file].file": [file("cyclic.npy"), file("blocks.npy")],
+    "algorithm.control": [{"kind": "target", "distance": 0.001}],
+    "algorithm.control.reference": [file("fast.h5"), "pilot"],
+    "algorithm.control[schedule].epochs": [[0, 2], [0, 1]],
+    "algorithm.control[schedule].distances": [[0.1, 0.001], [0.001, 0.1]],
+    "algorithm.control[budget].bytes": ["2 kB"],
+    "algorithm[demo].compression": [{"kept": 2}],
+    "algorithm[given].name": ["one"],
+    "algorithm.compression": [{"kind": "top_k", "fraction": 0.5}],
+    "phase": [[{"until": 0.5}, {}]],
+    "phase.0.algorithm": [{"kind": "allreduce"}],
+    "phase.0.topology": [{"family": "star", "nodes": 4}],
+    "run.end_after_phase": [0],
+    "output.messages": [[{"from": 0, "to": 1}]],
+    "output.path": ["{folder}/other.h5"],
+    "output.tensorboard": ["{folder}/curves"],
+}
+
+# Settings without which a key can't act. Then it must get a warning, or be rejected.
+NEEDS: dict[str, dict[str, Any]] = {
+    "cluster.network.collective": {"algorithm.kind": "allreduce"},
+    "cluster.network.bucket": {"algorithm": {"kind": "allreduce", "average": "gradients"}},
+    "cluster.network.loss.kind": {"cluster.network.loss.probability": 0.5},
+    "cluster.network.loss.timeout": {"cluster.network.loss.probability": 0.5},
+    "cluster.network.fabric": FLOWS,
+    "cluster.network.port": FLOWS,
+    "cluster.network.window": FLOWS,
+    "cluster.network.hosts": FLOWS,
+    "optimizer[sgd].dampening": {"optimizer.momentum": 0.9},
+    "optimizer[sgd].nesterov": {"optimizer.momentum": 0.9},
+    "optimizer[sgd].decay_norms_and_biases": {"optimizer.weight_decay": 0.1},
+    "optimizer[adam].decay_norms_and_biases": {"optimizer.weight_decay": 0.1},
+    "optimizer.learning_rate.warmup_from": {"optimizer.learning_rate.warmup_epochs": 1},
+    "optimizer.learning_rate.decay_factor": {"optimizer.learning_rate.decay_at": [0.5]},
+    "optimizer.learning_rate.end": {"optimizer.learning_rate.schedule": "cosine"},
+    "algorithm.mixing_scale.least": {"algorithm.mixing_scale.from_epoch": 0, **COSINE},
+    "algorithm.mixing_scale.power": {"algorithm.mixing_scale.from_epoch": 0, **COSINE},
+    "run.batch_norm_statistics": {"batch_norm": True},
+    "run.evaluate_before_mixing": {"run.evaluate_local_models": "end"},
+    "run.local_samples": {"run.evaluate_local_models": "end"},
+    "run.sharpness": {"run.gradient_samples": 2, "run.steps": 1},
+    "run.stop_when": {"run.evaluate_every_epochs": 1},
+}
+
+# Settings that make a kind valid, or let so short a run show what a key does.
+CONTEXTS: dict[str, dict[str, Any]] = {
+    "topology": {"workload.train_samples": 72, "run.steps": 2},
+    "topology.n": {"topology.nodes": None, "topology.n": 4},
+    "topology[torus].sides": {"topology.nodes": None, "topology.sides": "2x2"},
+    "topology[watts_strogatz]": {"topology.nodes": 8},
+    "topology[stochastic_block]": {"topology.nodes": 8},
+    "topology[paley]": {"topology.nodes": 5},
+    "topology[inner_outer_exponential]": {"topology.size": 3},
+    "topology[file].file": {"topology.path": None, "topology.file": file("star.edges")},
+    "cluster.device.peak_tf32": {"cluster.precision": "tf32", "cluster.device.peak_tf32": "1 MFLOP/s"},
+    "cluster.device.peak_half": {"cluster.precision": "mixed", "cluster.device.peak_half": "1 MFLOP/s"},
+    "cluster.device.matrix_efficiency": {"cluster.precision": "tf32", "cluster.device.peak_tf32": "1 MFLOP/s"},
+    "cluster.precision": {"cluster.device": {**DEVICE, "peak_half": "9 MFLOP/s"}},
+    "cluster.members[random]": {"cluster.members.late": 0.25},
+    "cluster.network.fabric[fat_tree]": SWITCHES,
+    "cluster.network.fabric[dragonfly]": SWITCHES,
+    "cluster.network.fabric[dgx1].ports": {"cluster.network.hosts": [0, 8, 2, 10]},
+    "workload[quadratic]": {"topology.nodes": 2},
+    "workload.loss[cross_entropy]": {"workload.loss.label_smoothing": 0.1},
+    "cluster.outages": {"cluster.step_time": "1 ms"},
+    "cluster.attackers": {"cluster.step_time": "1 ms"},
+    **{f"cluster.attackers[{kind}]": {"cluster.attackers.fraction": 0.25} for kind in ATTACKS},
+    "workload.partition": {"workload.train_samples": 72},
+    "algorithm.control[target]": {"algorithm.control.distance": 0.001},
+    "algorithm.control[schedule]": {"algorithm.control.epochs": [0, 2], "algorithm.control.distances": [0.1, 0.001]},
+    "algorithm.control[critical].decay": {"run.steps": 12, "algorithm.control.fraction": 0.01},
+    "algorithm.control[budget]": {"algorithm.control.bytes": "1 kB"},
+    "algorithm.control[budget].time": {"algorithm.control.bytes": None, "algorithm.control.time": "200 us"},
+    "algorithm[dpa].ahead_from": {"algorithm.ahead_until": 1},
+    "algorithm[robust_dsgd].aggregation": {"topology": {"family": "complete", "nodes": 5}},
+    "algorithm[local_sgd].quorum": {**SLOW_NODE, "algorithm.exact": True},
+    "algorithm[local_sgd].grace": {**SLOW_NODE, "algorithm.exact": True, "algorithm.quorum": 0.5},
+    "algorithm[slowmo].quorum": {**SLOW_NODE, "algorithm.base": "local_sgd"},
+    "algorithm[slowmo].grace": {**SLOW_NODE, "algorithm.base": "local_sgd", "algorithm.quorum": 0.5},
+    "algorithm[given]": {"with_rule": True},
+    "phase.0.optimizer.nesterov": {"optimizer.momentum": 0.9},
+    "phase.0.until_epoch": {"phase.0.until": None, "phase.0.until_epoch": 1, "run.steps": 6},
+    "run.end_after_phase": {"phase": [{"until": 0.5}, {}]},
+    "algorithm.mixing_scale.from_epoch": COSINE,
+    **{f"algorithm[{kind}]": {"algorithm.period": 2} for kind in PERIODIC},
+    "algorithm.quorum": SLOW_NODE,
+    "algorithm.grace": {**SLOW_NODE, "algorithm.quorum": 0.5},
+    "algorithm[sparseloco]": {"algorithm.period": 2, "topology.family": "complete"},
+    "algorithm[demo]": {"topology.family": "complete"},
+    "algorithm[relaysgd]": {"topology.family": "path"},
+    "algorithm[d2]": {"topology.mixing": "lazy_metropolis"},
+    "run.epochs": {"run.steps": None},
+}
+
+# Labels that can only warn with a custom model. All others must act.
+NOT_FOR_CUSTOM_MODELS = r"workload\[(?!given)|workload\[given\]\.model|.*\[squared_error|run\.translations"
+
+# Labels that aren't tried here, and why.
+EXCEPTIONS = {
+    r"schema": "it has only one value",
+    r"name|cluster\.device\.(description|sources)": "they are labels for readers",
+    r".*\.model\[given\].*|algorithm\[given\](\.name|\.identity)?": "consim.run fills them in from model= and rule=",
+    r"algorithm\[library\].*": "it needs a compiled algorithm, whose keys are its own",
+    r"algorithm\[sgp\]\.mixing_scale": "push-sum rejects every value but the default",
+    r"run\.checkpoint_every_epochs": "a complete run removes its checkpoint; the tests of resuming use the key",
+    r"output\.path": "output= overrides it; Arguments tests the warning without output=",
+}
+
+# What a result file repeats of the scenario, and what depends on the host.
+NOT_RESULTS = {"scenario", "checksum", "created", "host_seconds", "seed", "spec", "family", "mixing", "algorithm"}
+
+
+class Outcome:
+    """A run's warnings and files. `error` is the message if the input was rejected."""
+
+    def __init__(self, scenario: Scenario, **arguments: Any) -> None:
+        self.folder = pathlib.Path(tempfile.mkdtemp(dir=FILES))
+        scenario = json.loads(json.dumps(scenario).replace("{folder}", str(self.folder)))
+        self.error, self.hash = "", None
+        with warnings.catch_warnings(record=True) as caught:
+            warnings.simplefilter("always")
+            try:
+                self.result = consim.run(scenario, **{"output": self.folder / "result.h5", **arguments})
+                self.hash = self.result.summary["trajectory_hash"]
+            except consim.InputError as error:
+                self.error = str(error)
+        self.warnings = [str(one.message) for one in caught]
+
+    @functools.cached_property
+    def contents(self) -> dict[str, Any]:
+        found: dict[str, Any] = {"files": sorted(str(path.relative_to(self.folder)) for path in self.folder.rglob("*"))}
+
+        def add(name: str, item: Any) -> None:
+            values = {f"{name}/{key}": item.attrs[key] for key in item.attrs if isinstance(item, h5py.Group)}
+            if isinstance(item, h5py.Dataset):
+                values[name] = item[()]
+            for key, value in values.items():
+                if key.split("/")[-1] not in NOT_RESULTS and not isinstance(value, h5py.Empty):
+                    array = numpy.asarray(value)
+                    found[key] = array.tolist() if array.dtype == object else array.tobytes()
+
+        with h5py.File(self.result.path, "r") as result:
+            add("", result)
+            result.visititems(add)
+        return found
+
+    def differs_from(self, other: Outcome) -> bool:
+        return self.hash != other.hash or self.contents != other.contents
+
+    def warns_of(self, path: str) -> bool:
+        """Whether a warning says that the key, or a key that contains it, has no effect."""
+        named = [
+            name for text in self.warnings for name in re.findall(r"[\w.]+", "".join(text.split("no effect")[:-1]))
+        ]
+        return any(path == name or path.startswith(f"{name}.") for name in named)
+
+
+@functools.cache
+def _outcome(text: str) -> Outcome:
+    scenario = json.loads(text)
+    arguments = {} if scenario.pop("without_model", False) else dict(CUSTOM)
+    if scenario.pop("with_rule", False):
+        arguments["rule"] = rules.Dsgd
+    if scenario.pop("batch_norm", False):
+        arguments["model"] = WITH_BATCH_NORM
+    return Outcome(scenario, **arguments, threads=None if scenario["run"].get("timing_only") else 1)
+
+
+def outcome(scenario: Scenario) -> Outcome:
+    """Three keys that scenarios don't have select the arguments: `batch_norm`, `with_rule` and `without_model`."""
+    return _outcome(json.dumps(scenario, sort_keys=True))
+
+
+@functools.cache
+def schema() -> dict[str, Any]:
+    return json.loads(subprocess.check_output([sys.executable, "-m", "consim", "schema"]))
+
+
+def verdict(case: Case) -> str:
+    """One of "acts", "warns" and "is ignored", or why the key couldn't be tried."""
+    found = "has no other value: add one to VALUES"
+    for scenario in case.after[:3]:
+        after = outcome(scenario)
+        if after.error:
+            found = found if found == "is ignored" else f"is rejected: {after.error}"
+            continue
+        is_replaced = re.match(r"workload\[(?!given)", case.label)
+        if after.warns_of("workload.dataset" if is_replaced and "without_model" not in scenario else case.path):
+            return "warns"
+        before = outcome(case.before)
+        if before.error:
+            return f"has an invalid context: {before.error}"
+        if after.differs_from(before):
+            return "acts"
+        found = "is ignored"
+    return found
+
+
+def setUpModule() -> None:
+    (FILES / "ring.edges").write_text("0 1\n1 2\n2 3\n3 0\n")
+    (FILES / "star.edges").write_text("0 1\n0 2\n0 3\n")
+    for rate in (1, 2):
+        links = "".join(f"{host},4,{rate} Mbit/s\n" for host in range(4))
+        (FILES / f"{rate}.csv").write_text(f"source,target,bandwidth\n{links}")
+    neighbors = (numpy.eye(4)[[1, 2, 3, 0]] + numpy.eye(4)[[3, 0, 1, 2]]) / 2
+    for name, own in {"mean.csv": 0.25, "lazy.csv": 0.5}.items():
+        numpy.savetxt(FILES / name, own * numpy.eye(4) + (1 - own) * neighbors, delimiter=",")
+    numpy.save(FILES / "cyclic.npy", numpy.arange(72) % 4)
+    numpy.save(FILES / "blocks.npy", numpy.arange(72) // 18)
+    for name in ("one.pt", "another.pt"):  # a replaced TorchScript model is only checked for being a ZIP archive
+        numpy.savez(FILES / "archive.npz", X.numpy())
+        (FILES / "archive.npz").rename(FILES / name)
+    for name, rate in {"slow.h5": 0.01, "fast.h5": 0.1}.items():
+        consim.run(TINY, **CUSTOM, set={"optimizer.learning_rate": rate}, output=FILES / name, threads=1)
+
+
+def tearDownModule() -> None:
+    TEMPORARY.cleanup()
+
+
+class Keys(unittest.TestCase):
+    def assert_verdicts(self, cases: list[Case], allowed: tuple[str, ...]) -> None:
+        verdicts = {case.label: verdict(case) for case in cases if not re.fullmatch("|".join(EXCEPTIONS), case.label)}
+        wrong = [f"{label} {found}" for label, found in verdicts.items() if not found.startswith(allowed)]
+        self.assertTrue(verdicts)
+        self.assertFalse(wrong, "\n" + "\n".join(wrong))
+
+    def test_each_key_acts_on_a_custom_model_or_warns(self):
+        cases = list(Cases(VALUES, {**CONTEXTS, **NEEDS}).of(schema(), TINY))
+        replaced = [case for case in cases if re.match(NOT_FOR_CUSTOM_MODELS, case.label)]
+        self.assert_verdicts([case for case in cases if case not in replaced], ("acts",))
+        self.assert_verdicts(replaced, ("warns",))
+
+    def test_a_key_without_what_it_needs_warns_or_is_rejected(self):
+        cases = Cases(VALUES, CONTEXTS).of(schema(), TINY)
+        self.assert_verdicts([case for case in cases if entry(NEEDS, case.label)], ("warns", "is rejected"))
+
+    def test_keys_of_training_act_or_warn_without_a_model(self):
+        cases = Cases(VALUES, {**CONTEXTS, **NEEDS}).of(schema(), {**QUADRATIC, "without_model": True})
+        chosen = r"(run|output|workload\[quadratic\])\.|optimizer\[sgd\]\.\w+$"
+        self.assert_verdicts([case for case in cases if re.match(chosen, case.label)], ("acts", "warns", "is rejected"))
+
+    def test_keys_of_training_act_or_warn_in_timing_only_runs(self):
+        cases = Cases(VALUES, {**CONTEXTS, **NEEDS}).of(schema(), TIMING_ONLY)
+        chosen = r"(run|output)\.|(workload\[given\]|optimizer\[sgd\])\.\w+(\[shards\])?$|cluster.attackers\[noise\]$"
+        self.assert_verdicts([case for case in cases if re.match(chosen, case.label)], ("acts", "warns", "is rejected"))
+
+    def test_a_key_that_only_labels_the_run_counts_as_ignored(self):
+        self.assertEqual(verdict(Case("name", "name", TINY, [changed(TINY, {"name": "another"})])), "is ignored")
+
+    def test_a_key_that_another_setting_disables_warns(self):
+        regression = {"loss": nn.MSELoss(), "train": (X, X.flatten(1)[:, :4]), "test": (X[:8], X[:8].flatten(1)[:, :4])}
+        evaluated = {"run.evaluate_every_epochs": 1}
+        for key, value, settings, arguments in [
+            ("run.stop_when.test_accuracy", 0.5, evaluated, regression),
+            ("run.stop_when.train_loss", 9.0, {**evaluated, "run.train_samples_evaluated": 0}, {}),
+            ("run.evaluate_before_mixing", True, {"run.evaluate_local_models": "end", "run.local_samples": 0}, {}),
+            ("cluster.device", "rtx-4090", {"cluster.step_time": "1 ms"}, {}),
+            ("algorithm.mixing_scale.value", 0.5, {"algorithm.mixing_scale.from_epoch": 1}, {}),
+            ("output.models", "none", {}, {}),
+            ("workload.train_samples", 73, {}, {}),
+            ("workload.augment", True, {}, {"train": (X.flatten(1), Y), "test": (X[:8].flatten(1), Y[:8])}),
+            ("workload.model", "mlp", {"workload.dataset": None}, {}),
+        ]:
+            with self.subTest(key):
+                found = Outcome(changed(TINY, {**settings, key: value}), **{**CUSTOM, **arguments}, threads=1)
+                self.assertTrue(found.warns_of(key), (found.error, found.warnings))
+
+    def test_set_can_replace_the_whole_workload(self):
+        whole = Outcome(TINY, **CUSTOM, threads=1, set={"workload": {"batch_size": 4}})
+        same = outcome(changed(TINY, {"workload.batch_size": 4, "workload.train_samples": None}))
+        self.assertEqual((whole.error, whole.warnings, whole.hash), ("", [], same.hash))
+
+    def test_too_small_an_evaluation_batch_is_rejected_by_its_key(self):
+        settings = {"batch_norm": True, "run.batch_norm_statistics": "recompute", "run.evaluation_batch_size": 1}
+        self.assertRegex(outcome(changed(TINY, settings)).error, r"^run\.evaluation_batch_size: .*batch-norm")
+
+
+class Arguments(unittest.TestCase):
+    RUNS: ClassVar = {
+        "custom": (TINY, CUSTOM),
+        "built in": (
+            changed(TINY, {"workload.dataset": "digits", "workload.model": "mlp", "run.test_samples_evaluated": 8}),
+            {},
+        ),
+        "quadratic": (QUADRATIC, {}),
+        "timing only": (TIMING_ONLY, CUSTOM),
+        "timing only without a model": (changed(QUADRATIC, {"run.timing_only": True}), {}),
+    }
+    OTHER: ClassVar = {
+        "model": WITH_BATCH_NORM,
+        "loss": lambda outputs, targets: nn.functional.cross_entropy(outputs.tanh(), targets),
+        "train": (X[8:], Y[8:]),
+        "test": (X[:8], Y[:8]),
+        "rule": rules.AllReduce,
+        "set": {"topology.nodes": 3},
+        "threads": 3,
+    }
+    # These don't change the result, and have tests of their own below.
+    TESTED_APART = ("scenario", "output", "processes", "device", "resume", "overwrite", "version", "progress")
+
+    def test_each_argument_acts_or_warns(self):
+        names = [name for name in inspect.signature(consim.run).parameters if name not in self.TESTED_APART]
+        for run, (scenario, arguments) in self.RUNS.items():
+            before = Outcome(scenario, **arguments, threads=1)
+            for name in names:
+                if run == "timing only" and name in ("train", "test"):
+                    continue  # a model requires both, and only the shape of a batch affects the time
+                with self.subTest(run=run, argument=name):
+                    after = Outcome(scenario, **{**arguments, "threads": 1, name: self.OTHER[name]})
+                    if name in CUSTOM and not arguments:  # the four go together
+                        self.assertIn("missing", after.error)
+                    else:
+                        self.assertTrue(after.warns_of(name) or after.differs_from(before))
+
+    def test_processes_and_device_are_used_or_warn(self):
+        for run, (scenario, arguments) in self.RUNS.items():
+            trains_with_pytorch = run in ("custom", "built in")
+            with self.subTest(run), mock.patch("os.fork", wraps=os.fork) as fork:
+                found = Outcome(scenario, **arguments, processes=1)
+                self.assertEqual(
+                    (fork.called, found.warns_of("processes")), (trains_with_pytorch, not trains_with_pytorch)
+                )
+                found = Outcome(scenario, **arguments, device="cuda:99")
+                if trains_with_pytorch or arguments:
+                    self.assertIn("cuda", found.error)  # the device was looked for
+                else:
+                    self.assertTrue(found.warns_of("device"), found.error)
+
+    def test_resume_and_overwrite_act_on_an_existing_output_and_warn_without_one(self):
+        for run, (scenario, arguments) in self.RUNS.items():
+            first = Outcome(scenario, **arguments)
+            again = functools.partial(Outcome, scenario, **arguments, output=first.result.path)
+            with self.subTest(run):
+                self.assertEqual(first.result.path, first.folder / "result.h5")
+                self.assertIn("exists already", again().error)
+                self.assertEqual(
+                    again(resume=True).result.summary["host_seconds"], first.result.summary["host_seconds"]
+                )
+                self.assertEqual(again(overwrite=True, set={"run.steps": 1}).result.attributes["steps_done"], 1)
+        for name in ("resume", "overwrite"):
+            self.assertTrue(Outcome(QUADRATIC, output=None, **{name: True}).warns_of(name))
+
+    def test_version_decides_on_resuming_or_warns_without_custom_code(self):
+        path = Outcome(TINY, **CUSTOM, version="v1").result.path
+        self.assertIn("v2", Outcome(TINY, **CUSTOM, output=path, resume=True, version="v2").error)
+        self.assertTrue(Outcome(QUADRATIC, version="v1").warns_of("version"))
+
+    def test_the_path_of_a_scenario_warns_without_output(self):
+        scenario = changed(QUADRATIC, {"output.path": "{folder}/other.h5"})
+        self.assertTrue(Outcome(scenario, output=None).warns_of("output.path"))
+        self.assertEqual(Outcome(scenario).warnings, [])
+
+    def test_progress_selects_the_bar(self):
+        for progress in (True, False):
+            with mock.patch("consim.progress.Bar", wraps=consim.progress.Bar) as bar:
+                Outcome(QUADRATIC, progress=progress)
+            bar.assert_called_once_with(progress)
+
+    def test_plain_runs_and_examples_have_no_warning(self):
+        for run, (scenario, arguments) in self.RUNS.items():
+            self.assertEqual(Outcome(scenario, **arguments).warnings, [], run)
+        for example in ("quickstart", "allreduce", "quadratic-ring", "phases", "controlled", "timing-ring"):
+            with self.subTest(example), warnings.catch_warnings():
+                warnings.filterwarnings("error", ".*no effect")
+                consim.run(example, set={"run.steps": 2})
+
+
+if __name__ == "__main__":
+    unittest.main()
