@@ -227,7 +227,7 @@ def _subjects(keys: list[str]) -> str:
     """Words the differences. Outputs and the loss follow from the rest, so they are named only if nothing else is."""
     keys = [key for key in keys if key in _SUBJECTS]
     causes = [key for key in keys if key not in ("outputs", "loss.value")] or keys[:1]
-    return "differences in " + "; ".join(dict.fromkeys(_SUBJECTS[key] for key in causes)) if causes else ""
+    return "differences in " + " and ".join(dict.fromkeys(_SUBJECTS[key] for key in causes)) if causes else ""
 
 
 def _pilots_of(output: pathlib.Path) -> list[pathlib.Path]:
@@ -261,9 +261,8 @@ def of_planned(task: Any, rule: Any, scenario: str, is_remote: bool) -> tuple[La
     identity = Identity(task, rule, None)
     identity.probe()
     found = _subjects(identity.differences(labels))
-    return labels, [
-        f"results may not be those of this call, since a worker of the executor finds {found}"
-    ] if found else []
+    note = f"results may not be those of this call, since a worker of the executor finds {found}"
+    return labels, [note] if found else []
 
 
 def _mentioned(keys: Any, folder: pathlib.Path) -> list[pathlib.Path]:

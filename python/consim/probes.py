@@ -8,7 +8,6 @@ import contextlib
 import dataclasses
 import math
 import sys
-import warnings
 from collections.abc import Iterable, Iterator
 from typing import Any
 
@@ -64,8 +63,6 @@ def behavior(task: Task) -> dict[str, Signal]:
     """Some samples, and the outputs and the loss at fixed parameters. Leaves out what fails or is random."""
     signals: dict[str, Signal] = {}
     with contextlib.ExitStack() as modes:
-        modes.enter_context(warnings.catch_warnings())
-        warnings.simplefilter("ignore")  # the run issues them
         modes.enter_context(torch.inference_mode(False))
         modes.enter_context(torch.autocast("cpu", enabled=False))
         for name, samples in {"train": task.train, "test": task.test}.items():

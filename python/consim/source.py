@@ -12,7 +12,6 @@ import os
 import sys
 import sysconfig
 import types
-import warnings
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
@@ -146,10 +145,8 @@ def compiled_digest(code: types.CodeType) -> str:
 def _digests_in(text: str) -> dict[str, str]:
     """Maps the digest of each function's bytecode to that of its syntax tree."""
     try:
-        with warnings.catch_warnings():
-            warnings.simplefilter("ignore")  # the import has issued them
-            tree = ast.parse(text)
-            module = compile(tree, "", "exec", dont_inherit=True)
+        tree = ast.parse(text)
+        module = compile(tree, "", "exec", dont_inherit=True)
     except (SyntaxError, ValueError):
         return {}
     nodes: dict[tuple[str, int], list[ast.AST]] = {}

@@ -1,10 +1,12 @@
 """A stored result is reused if and only if it comes from the same model, loss, data and rule."""
 
+import concurrent.futures
 import contextlib
 import linecache
 import os
 import pathlib
 import pickle
+import signal
 import subprocess
 import sys
 import tempfile
@@ -122,10 +124,10 @@ class Local(consim.Rule):
     variables = ("c",)
 if __name__ == "__main__":
     warnings.filterwarnings("error", "results may not")
-    torch.manual_seed(0)
     data = torch.arange(80.0).view(20, 4) / 80, torch.arange(20) % 2
     with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("forkserver")) as pool:
         for executor in (pool, None):
+            torch.manual_seed(0)
             done = consim.sweep(SCENARIO, axes={"seed": [1]}, output_dir="out", executor=executor, threads=1,
                 model=Net(4, 2), loss=torch.nn.functional.cross_entropy, train=data, test=data, rule=Local)
             assert not done.failures, done
@@ -151,10 +153,10 @@ def identity_of(arguments):
 
 class Signals(unittest.TestCase):
     def test_changes_are_attributed(self):
-        for signal, text in CHANGES:
+        for key, text in CHANGES:
             with self.subTest(text):
                 stored = identity_of(program(text, 1)).labels
-                self.assertIn(signal, identity_of(program(text, 2)).conflicts(stored))
+                self.assertIn(key, identity_of(program(text, 2)).conflicts(stored))
                 self.assertEqual(identity_of(program(text, 1)).conflicts(stored), [])
 
     def test_irrelevant_changes_are_ignored(self):
@@ -195,7 +197,7 @@ class Signals(unittest.TestCase):
         self.assertEqual(pickle.loads(pickle.dumps(vars(arguments["train"]))), {"file": None, "seen": {}})
 
     def test_one_value_in_a_million_counts_but_rounding_does_not(self):
-        def signal(array):
+        def sketched(array):
             sketch = evidence.Sketch()
             sketch.add(array)
             return evidence.from_text(evidence.to_text({"x": sketch.signal(description.TOLERANCE)}))["x"]
@@ -203,10 +205,10 @@ class Signals(unittest.TestCase):
         exact = numpy.random.RandomState(1).randn(1001, 999).astype(numpy.float32)
         changed = exact.copy()
         changed[1000, 998] += 1
-        self.assertTrue(signal(exact).matches(signal(numpy.nextafter(exact, numpy.float32(9)))))
-        self.assertTrue(signal(exact).matches(signal(torch.from_numpy(exact.T.copy()).T)))
-        self.assertFalse(signal(exact).matches(signal(changed)))
-        self.assertFalse(signal(exact).matches(signal(exact[::-1])))
+        self.assertTrue(sketched(exact).matches(sketched(numpy.nextafter(exact, numpy.float32(9)))))
+        self.assertTrue(sketched(exact).matches(sketched(torch.from_numpy(exact.T.copy()).T)))
+        self.assertFalse(sketched(exact).matches(sketched(changed)))
+        self.assertFalse(sketched(exact).matches(sketched(exact[::-1])))
 
     def test_source_counts_only_if_it_is_what_runs(self):
         def digest(running, in_file):
@@ -288,6 +290,8 @@ class StoredResults(unittest.TestCase):
             return consim.run(SCENARIO, set={"run.epochs": 30}, threads=1, **program(text + change), **more)
 
         how = {"output": self.folder / "run.h5", "resume": True}
+        # A shell starts background jobs with SIGINT ignored.
+        self.addCleanup(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
         os.environ["STOP"] = "1"
         self.assertRaises(KeyboardInterrupt, run, **how)
         with self.assertRaisesRegex(consim.InputError, "the rule's attributes"):
@@ -295,6 +299,11 @@ class StoredResults(unittest.TestCase):
         with self.assertWarnsRegex(UserWarning, "initial parameters differ"):
             resumed = run("nn.init.zeros_(model.weight)", **how)
         self.assertEqual(resumed.summary["trajectory_hash"], run().summary["trajectory_hash"])
+
+    def test_a_worker_reports_that_it_runs_something_else(self):
+        with concurrent.futures.ThreadPoolExecutor(2) as pool, torch.autocast("cpu", torch.bfloat16):
+            with self.assertWarnsRegex(UserWarning, "a worker of the executor finds differences in the torch.autocast"):
+                self.sweep(seeds=(1, 2), executor=pool)  # autocast is a setting of the calling thread
 
     def test_a_sweep_accepts_results_of_workers_that_are_not_forked(self):
         (self.folder / "script.py").write_text(f"SCENARIO = {SCENARIO}\n{SCRIPT}")
