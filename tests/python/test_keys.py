@@ -237,7 +237,8 @@ class Outcome:
 
     @functools.cached_property
     def contents(self) -> dict[str, Any]:
-        found: dict[str, Any] = {"files": sorted(str(path.relative_to(self.folder)) for path in self.folder.rglob("*"))}
+        folders = (self.folder, self.result.path.parent)
+        found: dict[str, Any] = {"files": {path.name for folder in folders for path in folder.rglob("*")}}
 
         def add(name: str, item: Any) -> None:
             values = {f"{name}/{key}": item.attrs[key] for key in item.attrs if isinstance(item, h5py.Group)}
@@ -272,7 +273,8 @@ def _outcome(text: str) -> Outcome:
         arguments["rule"] = rules.Dsgd
     if scenario.pop("batch_norm", False):
         arguments["model"] = WITH_BATCH_NORM
-    return Outcome(scenario, **arguments, threads=None if scenario["run"].get("timing_only") else 1)
+    threads = None if scenario["run"].get("timing_only") else 1
+    return Outcome(scenario, **arguments, threads=threads, output=None)  # a temporary result is faster
 
 
 def outcome(scenario: Scenario) -> Outcome:
@@ -324,6 +326,7 @@ def setUpModule() -> None:
 
 
 def tearDownModule() -> None:
+    _outcome.cache_clear()
     TEMPORARY.cleanup()
 
 
