@@ -7,6 +7,8 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import io
+import os
+import re
 import signal
 import sys
 from collections.abc import Callable, Mapping, Sequence
@@ -31,7 +33,7 @@ def main() -> int:
             signal.signal(number, signal.SIG_DFL)
     parts = SimpleNamespace(**{part.__name__: part for part in _PARTS})
     with _to_the_end:
-        return _engine.main(["consim", *sys.argv[1:]], [sys.executable, "-c", _START], parts)
+        return _engine.main([b"consim", *map(os.fsencode, sys.argv[1:])], [sys.executable, "-c", _START], parts)
 
 
 def torch_version() -> str:
@@ -63,7 +65,6 @@ def write_script(
 def fetch(address: str, part: str, progress: Callable[[int], None]) -> None:
     """Appends to the file what it lacks. Errors: the address, and the reason."""
     import http.client
-    import os
     import urllib.error
     import urllib.request
 
@@ -153,11 +154,16 @@ def _text_of(processor: Any, token: int) -> bytes:
 
 
 def to_pdf(svg: str) -> bytes:
-    return _pictures().svg_to_pdf(svg)
+    return _pictures().svg_to_pdf(_without_units(svg))
 
 
 def to_png(svg: str) -> bytes:
-    return _pictures().svg_to_png(svg, ppi=300)
+    return _pictures().svg_to_png(_without_units(svg), ppi=300)
+
+
+def _without_units(svg: str) -> str:
+    """vl-convert takes a pixel for a point, so a figure whose size is in points would grow by a third."""
+    return re.sub(r'\b(width|height)="([\d.]+)pt"', r'\1="\2"', svg, count=2)
 
 
 def _pictures() -> Any:

@@ -140,7 +140,15 @@ int run_program(std::vector<std::string> words, std::vector<std::string> itself,
 
 void bind_program(nb::module_& module) {
   using namespace nb::literals;
-  module.def("main", &run_program, "words"_a, "itself"_a, "parts"_a);
+  module.def(
+      "main",
+      [](const std::vector<nb::bytes>& encoded, std::vector<std::string> itself, nb::handle parts) {
+        std::vector<std::string> words;  // file names needn't be UTF-8
+        words.reserve(encoded.size());
+        for (const nb::bytes& word : encoded) words.emplace_back(word.c_str(), word.size());
+        return run_program(std::move(words), std::move(itself), parts);
+      },
+      "words"_a, "itself"_a, "parts"_a);
 }
 
 }  // namespace consim::python

@@ -7,17 +7,25 @@ add_library(consim_test_no_locks MODULE no_locks.cpp)
 target_link_libraries(consim_test_no_locks PRIVATE ${CMAKE_DL_LIBS})
 consim_compile_settings(consim_test_no_locks)
 
-# The command that pip installs, with the package of the build tree.
-set(pip_command "${CMAKE_CURRENT_BINARY_DIR}/pip/consim")
+# FOLDER/consim is the command that pip installs, with the package of the build tree.
+function(consim_write_pip_command folder python)
+  configure_file(pip_command.in ${folder}/consim @ONLY FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE)
+endfunction()
 if(CONSIM_PYTHON)
-  configure_file(pip_command.in "${pip_command}" @ONLY FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE)
+  consim_write_pip_command(pip "${consim_test_python}")
+  consim_write_pip_command(pip_debian "${Python_EXECUTABLE}")
 endif()
 
 # Each file tests the native command as NAME, and pip's as pip_NAME. Plain `ctest` runs these of the latter, and
 # `ctest -C stress` all of them.
-set(fast_with_pip clusters released)
-# These test TorchScript, which the newest PyTorch has dropped, MPI, and LibTorch's module.
-set(native_only own_networks ranks stopped_evaluations)
+set(fast_with_pip advice clusters json moments released terminal)
+if(CONSIM_TEST_PYTHON)
+  list(APPEND fast_with_pip plot)  # Debian has no vl-convert
+endif()
+# These use TorchScript, which the newest PyTorch has dropped, so pip's command runs them with Debian's.
+set(with_torchscript own_data own_networks text trained_models)
+# These test MPI and LibTorch's module.
+set(native_only ranks stopped_evaluations)
 
 # Tests of the program as a whole, by Debian's python3 with h5py; exit code 77 shows as skipped.
 function(consim_add_program_test name)
@@ -41,6 +49,10 @@ function(consim_add_program_test name)
     add_test(NAME pip_${name} COMMAND ${command})
   else()
     add_test(NAME pip_${name} COMMAND ${command} CONFIGURATIONS stress)
+  endif()
+  set(pip_command "${CMAKE_CURRENT_BINARY_DIR}/pip/consim")
+  if(name IN_LIST with_torchscript)
+    set(pip_command "${CMAKE_CURRENT_BINARY_DIR}/pip_debian/consim")
   endif()
   math(EXPR timeout "4 * ${CONSIM_TEST_TIMEOUT}")  # each process that trains imports PyTorch first
   set_tests_properties(pip_${name} PROPERTIES ENVIRONMENT "${environment};CONSIM_PROGRAM=${pip_command};CONSIM_FROM_PIP=1"

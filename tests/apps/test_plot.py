@@ -68,10 +68,13 @@ class Plot(program.ComparisonTest):
     def test_pdf_and_png_are_made_of_the_drawing(self):
         pdf = self.plot("figure.pdf").read_bytes()
         self.assertTrue(pdf.startswith(b"%PDF"))
-        objects = b"".join(zlib.decompress(part) for part in re.findall(rb"stream\n(.*?)\nendstream", pdf, re.DOTALL))
-        self.assertIn(b"/MediaBox [ 0 0 234 ", pdf + objects)  # 3.25 inches of 72 points; some versions of Cairo compress it
-        self.assertTrue(self.plot("figure.png").read_bytes().startswith(b"\x89PNG"))
-        self.assertEqual(self.plot("again.pdf").read_bytes(), (self.folder / "figure.pdf").read_bytes())
+        objects = b"".join(zlib.decompress(part) for part in re.findall(rb"stream\n(x.*?)\nendstream", pdf, re.DOTALL))  # zlib's begin with x
+        self.assertRegex(pdf + objects, rb"/MediaBox \[ ?0 0 234 ")  # 3.25 inches of 72 points; some versions of Cairo compress it
+        png = self.plot("figure.png").read_bytes()
+        self.assertTrue(png.startswith(b"\x89PNG"))
+        self.assertAlmostEqual(int.from_bytes(png[16:20], "big"), 3.25 * 300, delta=1)  # its width, in whole pixels
+        if not program.FROM_PIP:  # vl-convert writes a PDF's dictionaries in a random order
+            self.assertEqual(self.plot("again.pdf").read_bytes(), (self.folder / "figure.pdf").read_bytes())
 
     def test_a_script_draws_the_same_with_matplotlib(self):
         script = self.folder / "plot.py"
