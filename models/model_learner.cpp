@@ -1,6 +1,7 @@
 #include "models/model_learner.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 #include <variant>
 
@@ -29,6 +30,19 @@ base::Hash64 hash_after(std::uint64_t fingerprint) {
   base::Hash64 hash;
   hash.add(fingerprint);
   return hash;
+}
+
+// A last batch of one sample would break `squeeze()` and batch statistics, so the size avoids it.
+std::int64_t evaluation_batch(const NetworkLearnerConfig& config, std::int64_t train,
+                              std::int64_t test) {
+  const std::array counts = {std::min(test, config.test_samples_evaluated),
+                             std::min(test, config.local_samples),
+                             std::min(train, config.train_samples_evaluated)};
+  const std::int64_t most = std::min(kEvaluatedBatches * config.batch_size, config.evaluation_part);
+  for (std::int64_t size = most; size >= 2; --size)
+    if (std::ranges::none_of(counts, [&](std::int64_t n) { return n > 1 && n % size == 1; }))
+      return size;
+  return most;
 }
 
 }  // namespace
@@ -64,7 +78,9 @@ void ModelLearner::use_custom_data(const CustomData& data) {
   if (auto problems = check(config_, data.deck); !problems.empty())
     throw base::InputError(std::move(problems));
   inputs_ = data.inputs;
-  const std::int64_t part = (inputs_.text ? 1 : kEvaluatedBatches) * config_.batch_size;
+  const std::int64_t part = inputs_.text
+                                ? config_.batch_size
+                                : evaluation_batch(config_, data.deck.samples, data.test_samples);
   samples_.emplace(config_, data.deck, SamplePlan::Sizes{.test = data.test_samples, .part = part});
   base::Hash64 hash = hash_after(data.fingerprint);
   hash_partition(hash, samples_->partition());

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import dataclasses
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
@@ -79,7 +80,7 @@ class Batches:
 
 
 def each(value: Any, work: Callable[[Tensor], Tensor]) -> Any:
-    """Applies `work` to a tensor, or to the tensors in nested dicts, lists and tuples."""
+    """Applies `work` to a tensor, or to the tensors in nested dicts, lists, tuples and dataclasses."""
     if isinstance(value, Tensor):
         return work(value)
     if isinstance(value, Mapping):
@@ -88,6 +89,10 @@ def each(value: Any, work: Callable[[Tensor], Tensor]) -> Any:
     if isinstance(value, (tuple, list)):
         parts = [each(part, work) for part in value]
         return type(value)(*parts) if hasattr(value, "_fields") else type(value)(parts)
+    if fields := _fields(value):
+        value = copy.copy(value)
+        for name, part in fields.items():
+            object.__setattr__(value, name, each(part, work))
     return value
 
 
@@ -98,3 +103,11 @@ def tensors_in(value: Any) -> Iterator[Tensor]:
     elif isinstance(value, (Mapping, tuple, list)):
         for part in value.values() if isinstance(value, Mapping) else value:
             yield from tensors_in(part)
+    elif fields := _fields(value):
+        yield from tensors_in(fields)
+
+
+def _fields(value: Any) -> dict[str, Any]:
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        return {field.name: getattr(value, field.name, None) for field in dataclasses.fields(value)}
+    return {"logits": value.logits} if "logits" in getattr(value, "__dict__", ()) else {}

@@ -122,6 +122,8 @@ class BuiltInTask(Task):
         counting_fingerprint: That of release 5e45d5a9, whose rows held the counters.
     """
 
+    uncounted = ("aten::masked_fill_", "aten::index_put_")  # of label smoothing; the native build leaves them out too
+
     def __init__(self, network: nn.Module, loss: Loss, train: Split, test: Split, *options: Any) -> None:
         super().__init__(network, loss, train, test, *options)
         self.trial_size = 2  # enough for batch norm

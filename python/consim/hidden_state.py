@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import collections
 import numbers
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import numpy
-from torch import Tensor
+from torch import Tensor, nn
 
 from consim import _engine
 from consim.node_state import Form
@@ -32,11 +32,12 @@ class _Value(NamedTuple):
     content: Any
     module: str
     is_registered: bool
+    is_saved: bool  # the state dict has it
     keeps_form: bool
 
 
 class _Replay(NamedTuple):
-    results: list[numpy.ndarray]  # the last step's loss, gradient and node state
+    results: list[numpy.ndarray]  # the last step's loss and gradient, the node state and the parameters
     values: dict[str, _Value]
 
 
@@ -69,6 +70,7 @@ def examine(replica: Replica, rows: Rows, step: Step, other: Step) -> None:
     remembering = {name for kept, reset in pairs if reset for name in once if not _agree(kept, reset, name)} - optional
     caches = {once[name].module for name in once.keys() - stable}
     _keep(replica, once, {name for name in remembering & stable if once[name].module not in caches})
+    _keep(replica, once, {name for name in stable if once[name].is_saved} - findings.kept.keys())
     findings.scratch.update(once)
     findings.unchecked.update(optional & {name for name, value in once.items() if value.keeps_form})
     for name in sorted(accumulating - stable):
@@ -116,13 +118,13 @@ def _replay(replica: Replica, rows: Rows, steps: list[Step], reset: Collection[s
             loss = step()
         replica.take_gradient(gradient)
         changes = replica.snapshot.changes(thorough=True)
-        values = {change.name: _value_of(change) for change in replica.unkept(changes)}
-        results = [numpy.array([loss]), gradient, replica.state.current(changes)]
+        values = {change.name: _value_of(change, replica.inside.modules) for change in replica.unkept(changes)}
+        results = [numpy.array([loss]), gradient, replica.state.current(changes), _copy_of(replica.row)]
         replica.snapshot.restore(changes)
     return _Replay(results, values)
 
 
-def _value_of(change: Change) -> _Value:
+def _value_of(change: Change, modules: Mapping[str, nn.Module]) -> _Value:
     value, container = change.value, change.slot.container
     is_whole = value is container.holder  # a list that grows in place
     form = None if is_whole else Form.of(value)
@@ -134,7 +136,9 @@ def _value_of(change: Change) -> _Value:
     if both_numbers and form and not form.fits(initial):
         form = Form.of(initial)  # the wider type
     keeps_form = form is not None and not is_result and form.fits(initial)
-    return _Value(form, _copy_of(value), container.module, container.is_registry, keeps_form)
+    is_saved = container.is_registry and isinstance(initial, Tensor)
+    is_saved = is_saved and change.slot.key not in modules[container.module]._non_persistent_buffers_set
+    return _Value(form, _copy_of(value), container.module, container.is_registry, is_saved, keeps_form)
 
 
 def _has_form(values: dict[str, _Value], name: str, value: _Value) -> bool:
@@ -153,7 +157,7 @@ def _copy_of(value: Any) -> Any:
     if isinstance(value, numpy.ndarray):
         return value.copy()
     if isinstance(value, dict):
-        return [[str(key), _copy_of(item)] for key, item in value.items()]
+        return [_copy_of(item) for item in value.values()]
     if isinstance(value, (list, tuple, set, collections.deque)):
         return [_copy_of(item) for item in value]
     return repr(value) if isinstance(value, (numbers.Number, str)) else type(value)

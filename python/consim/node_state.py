@@ -129,7 +129,7 @@ class _Entry:
         self.starts_unset = not form.fits(self.initial)
         is_tensor = isinstance(self.initial, Tensor) and self.initial.grad_fn is None
         self.is_in_place = is_tensor and not self.starts_unset
-        self.is_view = self.is_in_place and self.initial.dtype == torch.float32 and self.initial.numel() > 0
+        self.is_float32 = self.is_in_place and self.initial.dtype == torch.float32 and self.initial.numel() > 0
 
     def write(self, row: numpy.ndarray) -> None:
         value = self.slot.get()
@@ -155,7 +155,10 @@ class _Entry:
 
 
 class NodeState:
-    """Moves a node's state between its row and a model. The model's float32 tensors become views of one tensor."""
+    """Moves a node's state between its row and a model.
+
+    float32 tensors travel together, in one transfer. They aren't views of the row, since `resize_`, which the observers
+    of quantization call, would then write over their neighbors."""
 
     def __init__(self, slots: Iterable[tuple[Slot, Form]], device: torch.device) -> None:
         self._device = device
@@ -170,11 +173,11 @@ class NodeState:
         self._flat = torch.from_numpy(self.initial).to(device, copy=True)
         for entry in self._entries.values():
             if entry.is_in_place:
-                tensor = entry.initial
-                is_here = entry.is_view and tensor.device == self._flat.device
-                tensor.data = self._flat[entry.whole].view(tensor.shape) if is_here else tensor.data.clone()
-                entry.is_view = is_here
-        self._others = [entry for entry in self._entries.values() if not entry.is_view]
+                entry.initial.data = entry.initial.data.clone()  # the caller's memory stays as it is
+        together = [one for one in self._entries.values() if one.is_float32 and one.initial.device == self._flat.device]
+        self._tensors = [entry.initial.data for entry in together]
+        self._views = [self._flat[entry.whole].view(entry.initial.shape) for entry in together]
+        self._others = [entry for entry in self._entries.values() if entry not in frozenset(together)]
 
     @property
     def tensors(self) -> list[Tensor]:
@@ -205,14 +208,21 @@ class NodeState:
     def load(self, row: numpy.ndarray) -> None:
         if row.size > 0:
             self._flat.copy_(torch.from_numpy(row))
+        _copy(self._tensors, self._views)
         for entry in self._others:
             entry.read(row, self._device)
 
     def current(self, changes: Iterable[Change]) -> numpy.ndarray:
         """A new row with the model's current state. A value that doesn't fit keeps the loaded one."""
+        _copy(self._views, self._tensors)
         row = self._flat.to("cpu", copy=True).numpy()
         replaced = [self._entries[change.name] for change in changes if change.name in self._entries]
         for entry in dict.fromkeys([*self._others, *replaced]):
             if not entry.is_in_place or entry.form.fits(entry.slot.get()):
                 entry.write(row)
         return row
+
+
+def _copy(targets: list[Tensor], sources: list[Tensor]) -> None:
+    for target, source in zip(targets, sources):
+        target.copy_(source)

@@ -15,6 +15,7 @@ import os
 import pickle
 import signal
 import stat
+import sys
 import threading
 import traceback
 import warnings
@@ -22,6 +23,7 @@ from multiprocessing.connection import Connection
 from typing import TYPE_CHECKING, Any
 
 import numpy
+import torch
 
 from consim.replica import Rows
 
@@ -37,6 +39,30 @@ def _close_ends() -> None:
     """Python waits for its processes, and they wait for this."""
     for end in _ends:
         end.close()
+
+
+def start_autograd() -> None:
+    """The first backward pass starts a thread for each device, and forks can't train after that.
+
+    torch.compile registers a placeholder device, so the first backward pass has to come before it."""
+    torch.zeros(1, requires_grad=True).sum().backward()
+
+
+def can_train_in_forks() -> bool:
+    """False if torch.compile has come first. Only a fork can tell."""
+    if "torch._dynamo" not in sys.modules:
+        return True
+    with _forking, warnings.catch_warnings():
+        warnings.simplefilter("ignore", DeprecationWarning)
+        child = os.fork()
+        if child == 0:
+            try:
+                with torch.inference_mode(False), torch.enable_grad():
+                    start_autograd()
+                os._exit(0)
+            finally:
+                os._exit(1)
+    return os.waitpid(child, 0)[1] == 0
 
 
 def _shared(size: int) -> numpy.ndarray:

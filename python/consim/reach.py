@@ -44,8 +44,8 @@ class Places:
         self._setters: dict[str, Callable[[Any], None]] = {}
 
     def attribute(self, key: str, owner: Any, name: str) -> None:
-        self._getters[key] = functools.partial(getattr, owner, name)
-        self._setters[key] = functools.partial(setattr, owner, name)
+        self._getters[key] = functools.partial(getattr, owner, name, MISSING)
+        self._setters[key] = functools.partial(_assign, owner, name)
 
     def item(self, key: str, owner: Any) -> None:
         self._getters[key] = functools.partial(owner.get, key, MISSING)
@@ -94,7 +94,10 @@ class Slot:
 
     @functools.cached_property
     def name(self) -> str:
-        parts = [self.container.name, "" if self.key is WHOLE else str(self.key).replace("/", "|")]
+        key = self.key
+        if isinstance(key, Tensor):  # as in an optimizer's state
+            key = [one is key for one in self.container.holder].index(True)
+        parts = [self.container.name, "" if key is WHOLE else str(key).replace("/", "|")]
         return ".".join(filter(None, parts))
 
     def get(self) -> Any:
@@ -106,7 +109,7 @@ class Slot:
         return holder[self.key] if self.key < len(holder) else MISSING
 
     def set(self, value: Any) -> None:
-        if value is MISSING:
+        if value is MISSING and isinstance(self.container.holder, dict):
             self.container.holder.pop(self.key, None)
         else:
             self.container.holder[self.key] = value
@@ -119,6 +122,7 @@ class Reach:
         self.containers: list[Container] = []
         self.tensors: list[tuple[Slot, Tensor]] = []  # NumPy arrays too, as tensors that share their memory
         self.generators: list[Any] = []
+        self.iterators: list[tuple[Slot, Any]] = []
         self.modules: dict[str, nn.Module] = {}
         self.code: list[Any] = []  # functions and classes that an inside search leaves to the outside one
         self.refers_to_inside = False
@@ -193,20 +197,23 @@ class Reach:
             self.refers_to_inside |= any(id(one) in self._inside._seen for one in value.modules())  # type: ignore[union-attr]
         elif isinstance(value, (dict, list, collections.deque, set)):
             self._add_container(Container(slot.name, value, slot.container.module))
-        elif isinstance(getattr(value, "__dict__", None), dict) and not isinstance(value, types.ModuleType):
+        elif isinstance(value, Iterator) and is_library(type(value)):
+            if not hasattr(value, "write"):  # a log file
+                self.iterators.append((slot, value))
+        elif not isinstance(value, types.ModuleType):
             self._add_instance(value, slot)
 
     def _add_instance(self, value: Any, slot: Slot) -> None:
         """Searches the user's objects, and one level of a third-party library's. Loggers and the like stay closed."""
         kind = type(value)
-        container = Container(slot.name, vars(value), slot.container.module)
-        if isinstance(value, _NAMESPACES) or not is_library(kind):
-            self._add_container(container)
-            self._add_code(kind)
-        elif self._inside is None and not self._in_library and _is_third_party(kind):
-            self._in_library = True
-            self._add_container(container)
-            self._in_library = False
+        is_own = isinstance(value, _NAMESPACES) or not is_library(kind)
+        if not is_own and (self._inside is not None or self._in_library or not _is_third_party(kind)):
+            return
+        was_in_library, self._in_library = self._in_library, not is_own
+        for holder in _fields(value):
+            self._add_container(Container(slot.name, holder, slot.container.module))
+        self._in_library = was_in_library
+        self._add_code(kind)
 
     def _add_container(self, container: Container) -> None:
         self._seen[id(container.holder)] = container.holder
@@ -305,7 +312,26 @@ def of_dataset(dataset: Any) -> Reach:
 
 def _is_third_party(kind: type) -> bool:
     file = getattr(sys.modules.get(kind.__module__), "__file__", None) or ""
+    if kind.__module__.startswith(("torch.optim", "torch.quasirandom")):  # they have state
+        return True
     return "-packages" + os.sep in file and kind.__module__.partition(".")[0] not in ("torch", "numpy", "consim")
+
+
+def _fields(value: Any) -> Iterator[Any]:
+    """An object's `__dict__` and its `__slots__`."""
+    if isinstance(getattr(value, "__dict__", None), dict):
+        yield vars(value)
+    places = Places()
+    for kind in type(value).__mro__:
+        for key, member in vars(kind).items() if "__slots__" in vars(kind) else ():
+            if isinstance(member, types.MemberDescriptorType):
+                places.attribute(key, value, key)
+    if len(places) > 0:
+        yield places
+
+
+def _assign(owner: Any, name: str, value: Any) -> None:
+    delattr(owner, name) if value is MISSING else setattr(owner, name, value)
 
 
 def _unnamed(key: str) -> Slot:

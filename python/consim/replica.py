@@ -16,7 +16,7 @@ from torch import Tensor, nn
 
 from consim import _engine, reach
 from consim.node_state import Form, NodeState
-from consim.snapshot import Change, Snapshot, same_bits
+from consim.snapshot import Change, Snapshot, position, same_bits
 from consim.state_dicts import LOSS
 
 
@@ -86,6 +86,7 @@ class Replica:
         self.state = NodeState(self._kept_slots(), device)
         tracked = self._trained_ids | set(map(id, self.state.tensors))
         self.snapshot = Snapshot(self.inside.containers, self.inside.tensors, tracked, contents)
+        self._iterators = [(slot, one, position(one)) for slot, one in self.inside.iterators]
         self._loaded = self.row
         self._changes: list[Change] | None = None
 
@@ -127,6 +128,9 @@ class Replica:
 
     def outcome(self, thorough: bool) -> Outcome:
         """Collects the effects of a training step. It must be the last call within `loaded`."""
+        for slot, iterator, before in self._iterators:
+            if position(iterator) != before:
+                raise iterator_error(slot.name)
         self.snapshot.move_windows()
         self._changes = changes = self.snapshot.changes(thorough)
         self._keep_large_tensors(changes)
@@ -187,6 +191,13 @@ class Replica:
     def clear_gradients(self) -> None:
         for parameter in self._parameters:
             parameter.grad = None
+
+
+def iterator_error(name: str) -> Exception:
+    return _engine.InputError(
+        f"model: a step advances the iterator {name}, which nodes can't each have a copy of; count the steps in an "
+        "attribute of the model, and index a list or a dataset with it"
+    )
 
 
 def replacement_error(name: str) -> Exception:

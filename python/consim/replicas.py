@@ -19,7 +19,7 @@ from torch import Tensor, nn
 
 from consim import _engine, reach
 from consim.replica import Discovery, Findings, Replica, replacement_error
-from consim.snapshot import Containers
+from consim.snapshot import Containers, position
 from consim.state_dicts import LOSS
 
 _locks: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
@@ -46,6 +46,7 @@ class Replicas:
             self.outside = reach.outside(self._inside, loss)
             self._shared = Containers(self.outside.containers)
             self._versions = [(slot, one, one._version) for slot, one in self.outside.tensors if not one.is_inference()]
+            self._iterators = [(slot, one, position(one)) for slot, one in self.outside.iterators]
             findings.needs_original |= self._is_entangled()
             self.first = self._first()
         self._spare = [self.first]
@@ -105,7 +106,8 @@ class Replicas:
             if module is not None:
                 _move(module, self._device)
         if not model.training:  # as from_pretrained returns it
-            model.train()
+            with contextlib.suppress(NotImplementedError):  # torch.export fixes the mode
+                model.train()
         return Replica(model, loss, self._device, self.findings, self._contents)
 
     def shared_changes(self) -> tuple[list[str], list[str]]:
@@ -113,6 +115,7 @@ class Replicas:
         changes = list(self._shared.changes())
         values = [one.name for one in changes if all(isinstance(v, numbers.Number) for v in (one.initial, one.value))]
         values += [slot.name for slot, tensor, version in self._versions if tensor._version != version]
+        values += [slot.name for slot, iterator, before in self._iterators if position(iterator) != before]
         if changes and not self.is_borrowed and not values:
             raise Discovery({}, needs_original=True)
         return values, [one.name for one in changes if one.slot.key is reach.WHOLE]

@@ -8,8 +8,8 @@ neither is conclusive, the accuracy is NaN."""
 from __future__ import annotations
 
 import contextlib
-import copy
-import dataclasses
+import functools
+import itertools
 import math
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
@@ -17,17 +17,16 @@ from typing import Any, NamedTuple
 import torch
 from torch import Tensor
 from torch.nn import functional as F
-from torch.overrides import TorchFunctionMode
 
 from consim.batches import each, tensors_in
+from consim.criteria import THRESHOLDS, Criterion, Observer, influences, is_close, main_head, of_targets
 
 NO_ACCURACY = (
     "accuracy is NaN, since the loss doesn't show which scores predict which labels; it is measured for one class per "
     "sample, token or pixel, so compute other metrics from result.state_dict()"
 )
 
-_THRESHOLDS = {F.binary_cross_entropy_with_logits: 0.0, F.binary_cross_entropy: 0.5}
-_CRITERIA = {F.cross_entropy, F.nll_loss, *_THRESHOLDS}
+_MOST_PROBED = 4  # outputs of a model that may be its scores
 
 
 class Score(NamedTuple):
@@ -41,62 +40,18 @@ class Score(NamedTuple):
     log_loss: float
 
 
-@dataclasses.dataclass
-class _Criterion:
-    """One observed call of a classification loss."""
-
-    function: Any
-    scores: Tensor
-    targets: Tensor
-    options: Mapping[str, Any]
-    result: Tensor
-
-    @property
-    def has_labels(self) -> bool:
-        return self.function not in _THRESHOLDS and not self.targets.is_floating_point()
-
-    @property
-    def counted(self) -> Tensor:
-        return self.targets != self.options.get("ignore_index", -100)
-
-    def denominator(self, loss: Tensor, samples: int, count: int) -> float:
-        """What the batch's loss is a mean over. `count` targets are scored."""
-        if not self.has_labels:
-            return samples
-        if self.options.get("reduction", "mean") == "mean":
-            labels, weights = self.targets[self.counted], self.options.get("weight")
-            return len(labels) if weights is None else float(weights[labels].sum())
-        if self.result.dim() > 0 and _is_close(self.result.mean(), loss):
-            return self.result.numel()
-        return samples if _is_close(self.result.sum(), loss * samples) else count
-
-
 class Forward(NamedTuple):
     """The results of an observed forward pass."""
 
     outputs: Any
     loss: Tensor
-    criteria: list[_Criterion]
+    criteria: list[Criterion]
 
 
 class _Answers(NamedTuple):
     scores: Tensor  # classes along axis 1
     labels: Tensor
     counted: Tensor
-
-
-class Observer(TorchFunctionMode):
-    """Records the classification losses that are called in a `with` block."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.criteria: list[_Criterion] = []
-
-    def __torch_function__(self, function: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
-        result = function(*args, **(kwargs or {}))
-        if function in _CRITERIA and len(args) == 2:
-            self.criteria.append(_Criterion(function, args[0], args[1], kwargs or {}, result))
-        return result
 
 
 class Scorer:
@@ -123,34 +78,64 @@ class Scorer:
     def score(self, batch: tuple[Any, Any], samples: int, found: Forward) -> Score:
         """Scores what `forward` has found."""
         (inputs, targets), (outputs, loss, criteria) = batch, found
-        scores = _scores_in(outputs)
-        main = _main_criterion(criteria, loss, scores, targets)
-        answers = self._answers(main, found, targets, samples)
+        heads = of_targets(criteria, loss, targets)
+        main = main_head(heads, criteria, functools.partial(self._loss, outputs, targets))
+        if main is not None:
+            answers = self._answers(main, found, targets)
+        else:
+            answers = None if heads else self._probe_outputs(outputs, targets)
         count = samples if answers is None else int(answers.counted.sum())
-        weight = count if main is None else main.denominator(loss, samples, count)
-        total = weight * float(loss) if weight > 0 else 0.0
+        weight = heads[0].denominator(loss, samples, count) if heads else count
+        total = weight * float(loss.detach()) if weight > 0 else 0.0
         if answers is None:
             return Score(total, weight, math.nan, math.nan, count, math.nan)
         return Score(total, weight, *_hits(answers), count, _log_loss(answers, inputs, targets, samples))
 
-    def _answers(self, main: _Criterion | None, found: Forward, targets: Any, samples: int) -> _Answers | None:
-        outputs, loss, _ = found
-        observed = None if main is None else _observed_answers(main)
-        scores = _scores_in(outputs)
-        if main and observed:
-            is_plain = _is_close(main.result.mean(), loss) or main.result.numel() <= samples
-            if not is_plain and main.has_labels:  # a mask may follow reduction="none"
-                return self._probe(outputs, targets)
-            # The loss may shift the model's logits by a margin or a prior. Predictions are made without that.
-            is_adjusted = scores is not None and scores.shape == main.scores.shape and scores is not main.scores
-            if not is_adjusted or main.function in _THRESHOLDS:
-                return observed
-        return self._probe(outputs, targets) or observed
+    def _answers(self, main: Criterion, found: Forward, targets: Any) -> _Answers | None:
+        answers = _observed_answers(main)
+        if answers is None:
+            return self._probe_outputs(found.outputs, targets)
+        if main.result.dim() > 0 and not is_close(main.result.mean(), found.loss):
+            answers = self._masked(answers, main, found, targets)
+        given = list(_candidates(found.outputs))
+        if answers is None or main.function in THRESHOLDS or any(main.scores is one for one in given):
+            return answers
+        # The loss may shift the logits by a prior or a margin. Predictions are made without that.
+        for scores in given:
+            if scores.shape == main.scores.shape and self._probe(found.outputs, scores, targets) is not None:
+                return answers._replace(scores=scores)
+        return self._without_margin(answers, main, found, targets)
 
-    def _probe(self, outputs: Any, targets: Any) -> _Answers | None:
+    def _masked(self, answers: _Answers, main: Criterion, found: Forward, targets: Any) -> _Answers | None:
+        """After reduction="none", the loss may mask targets. Mining the hardest ones masks none."""
+        loss, place = functools.partial(self._loss, found.outputs, targets), found.criteria.index(main)
+        first, second = (influences(loss, len(found.criteria), order) for order in (1, -1))
+        if first is None or second is None:
+            return None
+        mask = (first[place] != 0).reshape(answers.counted.shape)
+        is_fixed = torch.equal(first[place] != 0, second[place] != 0)
+        return answers._replace(counted=answers.counted & mask) if is_fixed else answers
+
+    def _without_margin(self, answers: _Answers, main: Criterion, found: Forward, targets: Any) -> _Answers | None:
+        """ArcFace and CosFace lower the logit of the true class. With other labels, they leave it as it is."""
+        scores, labels, counted = answers
+        if not (isinstance(targets, Tensor) and scores.dim() == 2 and targets.shape == labels.shape and counted.all()):
+            return answers
+        with contextlib.suppress(Exception):  # the loss doesn't compute the logits, or rejects these labels
+            with Observer() as observer:
+                self._loss(found.outputs, (targets + 1) % scores.shape[1])
+            plain = observer.criteria[found.criteria.index(main)].scores.gather(1, labels[:, None])
+            return answers._replace(scores=scores.scatter(1, labels[:, None], plain))
+        return answers
+
+    def _probe_outputs(self, outputs: Any, targets: Any) -> _Answers | None:
+        probed = (self._probe(outputs, scores, targets) for scores in _candidates(outputs))
+        answers = [one for one in probed if one is not None]
+        return answers[0] if len(answers) == 1 else None
+
+    def _probe(self, outputs: Any, scores: Tensor, targets: Any) -> _Answers | None:
         """Reads the alignment of scores and labels from the loss's gradient at uniform scores."""
-        scores = _scores_in(outputs)
-        if scores is None or not (candidates := list(_alignments(scores, targets))):
+        if not (candidates := list(_alignments(scores, targets))):
             return None
         uniform = torch.full_like(scores, 1 / scores.shape[candidates[0][0]], dtype=torch.float32).requires_grad_()
         try:
@@ -169,46 +154,23 @@ class Scorer:
 
 def weight_of(found: Forward, targets: Any, samples: int) -> int:
     """The number of targets that a batch's loss is a mean over."""
-    outputs, loss, criteria = found
-    main = _main_criterion(criteria, loss, _scores_in(outputs), targets)
-    return int(main.counted.sum()) if main is not None and main.has_labels else samples
+    heads = of_targets(found.criteria, found.loss, targets)
+    return int(heads[0].counted.sum()) if heads and heads[0].has_labels else samples
 
 
-def looks_like_classes(targets: Any, criteria: list[_Criterion]) -> bool:
-    """Whether the user can expect an accuracy. A regression has none."""
-    return bool(criteria) or any(not one.is_floating_point() or _is_binary(one) for one in tensors_in(targets))
+def looks_like_classes(targets: Any, criteria: list[Criterion]) -> bool:
+    """Whether the user can expect an accuracy. A regression or a reconstruction has none."""
+    has_labels = any(one.has_labels for one in criteria)
+    return has_labels or any(not one.is_floating_point() or _is_binary(one) for one in tensors_in(targets))
 
 
-def _main_criterion(criteria: list[_Criterion], loss: Tensor, scores: Tensor | None, targets: Any) -> _Criterion | None:
-    """The call that compares the model's prediction with the batch's targets, rather than an auxiliary one."""
-    if len(criteria) == 1 and criteria[0].has_labels and _is_close(criteria[0].result.mean(), loss):
-        return criteria[0]
-    matching = [one for one in criteria if any(_are_targets(one.targets, given) for given in tensors_in(targets))]
-    if len(matching) > 1 and scores is not None:
-        matching = [one for one in matching if one.scores.data_ptr() == scores.data_ptr()][:1]
-    return matching[0] if len(matching) == 1 else None
-
-
-def _are_targets(used: Tensor, given: Tensor) -> bool:
-    """Whether a criterion got the batch's targets: as they are, shifted by one token, or as the classes of one-hots."""
-    if used.numel() == given.numel() and bool((used.reshape(-1) == given.reshape(-1)).all()):
-        return True
-    if given.dim() != 2 or used.is_floating_point():
-        return False
-    rows, length = given.shape
-    if used.numel() in (rows * length, rows * (length - 1)) and length > 1:
-        if bool((used.reshape(rows, -1)[:, : length - 1] == given[:, 1:]).all()):
-            return True
-    return used.numel() == rows and torch.equal(used.reshape(-1), given.float().argmax(1))
-
-
-def _observed_answers(criterion: _Criterion) -> _Answers | None:
+def _observed_answers(criterion: Criterion) -> _Answers | None:
     scores, targets = criterion.scores, criterion.targets
-    if criterion.function in _THRESHOLDS:
+    if criterion.function in THRESHOLDS:
         is_multi_label = scores.dim() >= 2 and scores.dim() != 3 and scores.shape[1] > 1
         if is_multi_label or not _is_binary(targets):
             return None
-        threshold = torch.full_like(scores, _THRESHOLDS[criterion.function]).reshape(-1)
+        threshold = torch.full_like(scores, THRESHOLDS[criterion.function]).reshape(-1)
         labels = targets.reshape(-1).long()
         return _Answers(torch.stack([threshold, scores.reshape(-1)], 1), labels, torch.ones_like(labels).bool())
     if scores.dim() < 2:
@@ -239,18 +201,14 @@ def _alignments(scores: Tensor, targets: Any) -> Iterator[tuple[int, Tensor]]:
             yield axis, given[:, 1:].long()
 
 
-def _scores_in(outputs: Any) -> Tensor | None:
-    """A model's main output: its logits, or else the first tensor that isn't a scalar."""
+def _candidates(outputs: Any) -> Iterator[Tensor]:
+    """The outputs that may be scores: those named logits, or else the first few."""
     named = outputs.get("logits") if isinstance(outputs, Mapping) else getattr(outputs, "logits", None)
-    candidates = tensors_in(outputs if named is None else named)
-    return next((one for one in candidates if one.dim() > 0 and one.is_floating_point()), None)
+    tensors = tensors_in(outputs if named is None else named)
+    return itertools.islice((one for one in tensors if one.dim() > 0 and one.is_floating_point()), _MOST_PROBED)
 
 
 def _replaced(outputs: Any, old: Tensor, new: Tensor) -> Any:
-    if getattr(outputs, "logits", None) is old and not isinstance(outputs, (Mapping, tuple)):
-        outputs = copy.copy(outputs)
-        outputs.logits = new
-        return outputs
     return each(outputs, lambda tensor: new if tensor is old else tensor)
 
 
@@ -277,8 +235,3 @@ def _log_loss(answers: _Answers, inputs: Any, targets: Any, samples: int) -> flo
 
 def _is_binary(tensor: Tensor) -> bool:
     return bool(((tensor == 0) | (tensor == 1)).all())
-
-
-def _is_close(one: Tensor, other: Tensor) -> bool:
-    first, second = float(one.detach()), float(other.detach())
-    return math.isclose(first, second, rel_tol=1e-5) or (math.isnan(first) and math.isnan(second))

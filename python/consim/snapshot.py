@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import ctypes
 import dataclasses
+import gc
 import itertools
 import numbers
 import operator
@@ -70,6 +71,9 @@ class Containers:
                 yield Change(Slot(container, WHOLE), items)
                 continue
             before, now = dict(items), dict(container.items())
+            if not all(isinstance(key, str) for key in before.keys() ^ now.keys()):  # such as the numbers of hooks
+                yield Change(Slot(container, WHOLE), items)
+                continue
             for key in {**before, **now}:
                 if not _is_same(before.get(key, MISSING), now.get(key, MISSING)):
                     yield Change(Slot(container, key), before.get(key, MISSING))
@@ -119,6 +123,7 @@ class SavedTensor:
         if self._is_dense:
             self.tensor.data = self.data
             self.data = self.tensor.data
+            self._address = self.data.data_ptr()  # `resize_` moves the storage
         if self.content is not None and not (self._is_dense and same_bits(self.data, self.content)):
             with torch.no_grad():
                 (self.data if self._is_dense else self.tensor).copy_(self.content)
@@ -177,6 +182,19 @@ class Snapshot:
             tensor.restore()
         if changes is None or changes:
             self._containers.restore()
+
+
+def position(iterator: Any) -> Any:
+    """A value that changes when an iterator advances, as far as the iterator shows that."""
+    frame = getattr(iterator, "gi_frame", None)
+    variables = frame.f_locals.values() if frame is not None else getattr(iterator, "__dict__", {}).values()
+    inner = [one for one in gc.get_referents(iterator) if isinstance(one, (list, Iterator))]
+    return (
+        repr(iterator),
+        frame and frame.f_lasti,
+        [operator.length_hint(one) for one in (iterator, *inner)],
+        [one for one in variables if isinstance(one, (int, str))],
+    )
 
 
 def is_dense(tensor: Tensor) -> bool:

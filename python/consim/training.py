@@ -23,12 +23,12 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional as F
 
-from consim import _engine, legacy_identity, node_state, reach, torch_state
+from consim import _engine, legacy_identity, node_state, processes, reach, torch_state
 from consim.batches import Batches, Settings, tensors_in
 from consim.operators import Call
 from consim.precision import Precision
 from consim.processes import ProcessWorker
-from consim.replica import Discovery, Findings, Rows
+from consim.replica import Discovery, Findings, Rows, iterator_error
 from consim.replicas import Replicas, lock_of
 from consim.samples import Samples, bytes_of
 from consim.worker import Worker
@@ -38,6 +38,8 @@ Loss = Callable[[Any, Any], Tensor]
 
 class Task:
     """A model, its loss and its samples. The engine reads the attributes. Call `close` after the runs."""
+
+    uncounted: tuple[str, ...] = ()  # operators whose work isn't charged
 
     def __init__(
         self,
@@ -115,6 +117,7 @@ class Training:
         self._task, findings = task, task.findings
         self.precision = Precision(settings.precision, torch.device(task.device), findings.note)
         with self.precision.step():
+            processes.start_autograd()
             with torch_state.seeded(0), task.train.unopened():
                 self.batches = Batches(task.train, task.test, settings, findings.note)
             is_first = task.replicas is None
@@ -149,7 +152,7 @@ class Training:
             counter = Worker(self, self.replicas.first).count_work(self._initial_rows(), numpy.asarray(samples))
         for note in [] if self._task.has_step_time else counter.notes:
             self._task.findings.note(note)
-        return counter.calls
+        return [call for call in counter.calls if call.name not in self._task.uncounted]
 
     def _initial_rows(self) -> Rows:
         return Rows(self.initial_parameters, self.initial_buffers, numpy.empty_like(self.initial_parameters))
@@ -174,6 +177,8 @@ class Training:
                 f"model: the loss depends on {(values + grown)[0]}, which each step changes but which is outside the "
                 "model, so all nodes would share it; make it an attribute of the model or of a loss module"
             )
+        if not is_repeatable and (iterators := replica.inside.iterators + self.replicas.outside.iterators):
+            raise iterator_error(iterators[0][0].name)
         if not is_repeatable:
             findings.note(_UNREPEATABLE.format("model: the same step gives different losses"))
 
@@ -192,7 +197,7 @@ class Training:
 
     def _wants_processes(self) -> bool:
         findings = self._task.findings
-        if not (findings.draws or self.replicas.is_borrowed):
+        if not (findings.draws or self.replicas.is_borrowed) or not processes.can_train_in_forks():
             return False
         values, grown = self.replicas.shared_changes()
         if values + grown and not findings.draws:
@@ -223,6 +228,10 @@ def _check_parameters(network: Any) -> None:
             raise _engine.InputError(f"model: {name} has no shape yet; call the model once with a batch before the run")
         if not (isinstance(tensor, nn.Parameter) or tensor.is_leaf) or not tensor.requires_grad:
             continue
+        if tensor.is_complex():
+            raise _engine.InputError(
+                f"model: {name} is complex; store it as torch.view_as_real(…), and use torch.view_as_complex in forward"
+            )
         if tensor.dtype != torch.float32:
             raise _engine.InputError(
                 f"model: {name} is {tensor.dtype}; expected float32, as model.float() makes it; for mixed precision, "

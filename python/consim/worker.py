@@ -37,7 +37,7 @@ class Worker:
         self._batches, self._precision = training.batches, training.precision
         self._generators = [*replica.inside.generators, *training.shared_generators]
         self._scorer = scoring.Scorer(replica.model, replica.loss)
-        self._needs_plain_kernels = False
+        self._needs_plain_kernels = self._evaluates_with_gradients = False
 
     def gradient(
         self, arrays: Any, seed: int, samples: numpy.ndarray, place: Place, wanted: int
@@ -66,16 +66,22 @@ class Worker:
 
     def evaluate(self, arrays: Any, seed: int, samples: numpy.ndarray, of_training: bool) -> scoring.Score:
         def score(batch: Batch, found: scoring.Forward) -> scoring.Score:
-            with self._precision.forward():
+            with self._precision.forward(), torch.no_grad():
                 score = self._scorer.score(batch, len(samples), found)
             if math.isnan(score.correct) and scoring.looks_like_classes(batch[1], found.criteria):
                 self._findings.note(scoring.NO_ACCURACY)
             return score
 
         def work() -> scoring.Score:
-            with torch.no_grad():
+            with torch.set_grad_enabled(self._evaluates_with_gradients):
                 return self._evaluated(Rows(*arrays), self._batches.plain(samples, of_training), score)
 
+        try:
+            return self._run(seed, work)
+        except RuntimeError as error:
+            if self._evaluates_with_gradients or "does not require grad" not in str(error):
+                raise
+        self._evaluates_with_gradients = True  # it calls autograd itself, as for a gradient penalty
         return self._run(seed, work)
 
     def translate(self, arrays: Any, seed: int, samples: numpy.ndarray, count: int) -> numpy.ndarray:
@@ -218,7 +224,8 @@ class Worker:
         batch = self._placed(batch)
         while True:
             with self._replica.loaded(rows):
-                self._replica.model.eval()
+                with contextlib.suppress(NotImplementedError):  # torch.export fixes the mode
+                    self._replica.model.eval()
                 with self._precision.forward():
                     found = self._scorer.forward(each(batch[0], Tensor.clone), batch[1])
                 if found is not None:

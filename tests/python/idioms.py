@@ -286,6 +286,38 @@ class Annealed(nn.Module):
 
 
 @layer
+class SlottedCounter(nn.Module):
+    class Schedule:
+        __slots__ = ("steps",)
+
+    def __init__(self):
+        super().__init__()
+        self.schedule = self.Schedule()
+        self.schedule.steps = 0
+
+    def forward(self, x):
+        self.schedule.steps += self.training
+        return x * min(1, self.schedule.steps / 4)
+
+
+@layer
+class ResizingObserver(nn.Module):
+    """As the observers of quantization-aware training, which learn the number of channels from their first input."""
+
+    def __init__(self):
+        super().__init__()
+        self.register_buffer("scale", torch.ones(1))
+        self.register_buffer("offset", torch.full((WIDTH,), 0.1))
+
+    def forward(self, x):
+        if self.scale.numel() == 1:
+            self.scale.resize_(WIDTH).fill_(1)
+        if self.training:
+            self.scale.lerp_(x.detach().abs().amax(0), 0.1)
+        return x / self.scale + self.offset
+
+
+@layer
 class LateDropout(nn.Module):
     def __init__(self):
         super().__init__()
@@ -378,6 +410,19 @@ class GrowingCache(nn.Module):
         if length > self.length:
             self.grow(length)
         return x + self.table[length - 1]
+
+
+@layer
+class InstallsHook(Linear):
+    """As Hugging Face models do at their first call, to capture hidden states."""
+
+    has_hook = False
+
+    def forward(self, x):
+        if not self.has_hook:
+            self.register_forward_hook(lambda module, inputs, outputs: None)
+            self.has_hook = True
+        return super().forward(x)
 
 
 @layer

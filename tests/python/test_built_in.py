@@ -71,10 +71,10 @@ class BuiltIn(unittest.TestCase):
     def test_smoothed_losses_and_squared_errors_are_those_of_the_program(self):
         for loss in ({"name": "cross_entropy", "label_smoothing": 0.2}, "squared_error"):
             found, expected = self.assert_trains_alike({**PICTURES, "model": "lenet", "loss": loss})
-            # With smoothing, the two builds count 60 and 58 kernels, since only Python's counts in-place operators.
+            # With smoothing, one of its 53 operators is counted in Python, but in C++ with the one that calls it.
             # PyTorch 2 does the same with four operators less than 1.13.
             versions = {result.attributes["libtorch_version"].split(".")[0] for result in (found, expected)}
-            others = 2 if len(versions) == 1 else 5
+            others = 1 if len(versions) == 1 else 5
             self.assertLess(abs(found.simulated_seconds / expected.simulated_seconds - 1), others / 50)
             for column in ("test_loss", "test_accuracy"):
                 # One of the 60 test samples may be on the other side.

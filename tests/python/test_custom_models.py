@@ -1,6 +1,7 @@
 """Custom models beyond plain D-SGD: resuming, other algorithms, the caller's settings, and what is rejected."""
 
 import functools
+import itertools
 import os
 import pathlib
 import signal
@@ -178,6 +179,17 @@ class Training(unittest.TestCase):
             with mock.patch.object(snapshot, "_WINDOW", 8):
                 reference.compare(functools.partial(with_layer, Table), Setup(steps=steps), TOLERANCE)
 
+    def test_a_model_may_call_autograd_in_an_evaluation(self):
+        class Derivative(Linear):
+            def forward(self, x):
+                x = x if x.requires_grad else x.requires_grad_()
+                return torch.autograd.grad(super().forward(x).sum(), x, create_graph=True)[0] * x
+
+        result, (case, *_) = reference.compare(functools.partial(with_layer, Derivative), Setup(), TOLERANCE)
+        case.model.load_state_dict(result.state_dict())
+        loss = case.loss(case.model(case.inputs), case.targets).item()
+        self.assertAlmostEqual(result.evaluations.test_loss.iloc[-1], loss, delta=TOLERANCE)
+
     def test_a_borrowed_model_is_returned_after_an_error(self):
         class Failing(nn.BatchNorm1d):
             def forward(self, x):
@@ -271,6 +283,30 @@ class Messages(unittest.TestCase):
         self.assert_rejected(case, r"unfreezes 0\.2\.bias")
         self.assert_noted(with_layer(Unregistered), r"0\.2\.layers\.0\.weight gets a gradient but isn't trained")
         self.assert_rejected(with_layer(lambda: nn.LazyLinear(8)), "call the model once")
+
+    def test_an_iterator_or_an_optimizer_that_steps_advance_is_rejected(self):
+        class Scheduled(nn.Module):
+            def __init__(self):
+                super().__init__()
+                self.steps = itertools.count()
+
+            def forward(self, x):
+                return x if next(self.steps) < 1000 else 2 * x
+
+        class Adapting(Linear):
+            def __init__(self):
+                super().__init__()
+                self.optimizer = torch.optim.Adam(self.parameters(), 0.1)
+
+            def forward(self, x):
+                if self.training:
+                    super().forward(x.detach()).square().mean().backward()
+                    self.optimizer.step()
+                    self.optimizer.zero_grad()
+                return super().forward(x)
+
+        self.assert_rejected(with_layer(Scheduled), r"advances the iterator 0\.2\.steps")
+        self.assert_rejected(with_layer(Adapting), r"earlier steps left in 0\.2\.optimizer\.state")
 
     def test_parameters_in_the_same_memory_are_rejected(self):
         case = with_layer(Linear)

@@ -52,6 +52,10 @@ def focal(logits, labels):
     return ((1 - (-losses).exp()) ** 2 * losses).mean()
 
 
+def with_margin(features, labels):
+    return F.cross_entropy(features[:, :7] - F.one_hot(labels, 7), labels)
+
+
 class Metrics(unittest.TestCase):
     def evaluate(self, model, loss, inputs, targets, **keys):
         """The last evaluation, and the trained model's outputs for all samples at once."""
@@ -94,6 +98,12 @@ class Metrics(unittest.TestCase):
                 Y,
             ),
         }
+        tasks["auxiliary head first"] = (
+            lambda logits, x: (x, logits),
+            lambda out, y: tasks["auxiliary head"][1](out[::-1], y),
+            Y,
+        )
+        tasks["margin"] = (lambda logits, x: logits.repeat(1, 2), with_margin, Y)
         for name, (wrap, loss, targets) in tasks.items():
             with self.subTest(name):
                 model = Wrapped(nn.Linear(8, 7), wrap)
@@ -111,6 +121,17 @@ class Metrics(unittest.TestCase):
         ):
             row, outputs, _ = self.evaluate(nn.Linear(8, 1), loss, X, BINARY)
             self.assert_accuracy(row, outputs[:, 0] > 0, BINARY)
+
+    def test_a_mask_after_the_loss_applies_to_the_accuracy(self):
+        def loss(outputs, labels):
+            losses = F.binary_cross_entropy_with_logits(outputs[:, 0], labels[0].float(), reduction="none")
+            return (losses * labels[1]).sum() / labels[1].sum().clamp(min=1)
+
+        mask = (torch.arange(50) % 5 < torch.arange(50) // 12 + 1).long()
+        model, data = nn.Linear(8, 1), [(x, (y, m)) for x, y, m in zip(X, BINARY, mask)]
+        result = reference.simulate(Case(model, loss, X, Y), reference.Setup(batch_size=12), train=data, test=data)
+        model.load_state_dict(result.state_dict())
+        self.assert_accuracy(result.evaluations.iloc[-1], (model(X)[:, 0] > 0)[mask == 1], BINARY[mask == 1])
 
     def test_segmentation_counts_the_pixels_that_the_loss_counts(self):
         labels = IMAGES.argmax(1).masked_fill(IMAGES[:, 0] > 1, 255)
@@ -150,6 +171,10 @@ class Metrics(unittest.TestCase):
         tasks = {
             "several labels": (F.binary_cross_entropy_with_logits, (X[:, :7] > 0).float()),
             "ordinal regression": (lambda out, y: F.mse_loss(out.sum(1), y.float()), Y),
+            "two tasks": (
+                lambda out, y: F.cross_entropy(out, y[:, 0]) + F.cross_entropy(-out, y[:, 1]),
+                torch.stack([Y, BINARY], 1),
+            ),
             "only an auxiliary classifier": (with_other_classifier, Y),
         }
         for name, (loss, targets) in tasks.items():
@@ -159,7 +184,12 @@ class Metrics(unittest.TestCase):
                 self.assertRegex(" ".join(notes), "accuracy is NaN")
 
     def test_the_evaluation_batch_follows_the_training_batch_or_its_key(self):
-        for keys, expected in (({}, 16), ({"run.evaluation_batch_size": 25}, 25)):
+        """Four training batches, but 33 samples would leave a last batch of one."""
+        for keys, expected in (
+            ({}, 16),
+            ({"run.test_samples_evaluated": 33}, 15),
+            ({"run.evaluation_batch_size": 25}, 25),
+        ):
             sizes = []
             model = Wrapped(nn.Linear(8, 7), lambda logits, x, sizes=sizes: sizes.append(len(x)) or logits)
             reference.simulate(Case(model, F.cross_entropy, X, Y), reference.Setup(), set=keys, threads=1)

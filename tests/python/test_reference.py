@@ -9,9 +9,8 @@ import idioms
 import reference
 import torch
 import zoo
+from environment import current
 from reference import Setup
-
-current = unittest.skipUnless(hasattr(torch.nn, "attention"), "needs a current PyTorch")
 
 # Both sides compute the same float32 gradients, but round the update and the mixing differently, by 6e-8 for numbers
 # of size 1. A few steps amplify that, most of all through normalization over four samples. An idiom that is lost
@@ -30,6 +29,11 @@ class Reference(unittest.TestCase):
             with self.subTest(name):
                 result, nodes = reference.compare(make, Setup(steps=2, optimizer="momentum"), TOLERANCE)
                 self.assertEqual(result.notes, [])
+                case = nodes[0]
+                case.model.load_state_dict(result.state_dict())
+                with torch.no_grad():
+                    loss = float(case.loss(case.model.eval()(case.inputs), case.targets))
+                self.assertAlmostEqual(result.evaluations.test_loss.iloc[-1], loss, delta=TOLERANCE * loss)
 
     def test_each_idiom_trains_as_in_pytorch(self):
         for name in idioms.IDIOMS:
