@@ -71,9 +71,13 @@ models::GivenData given_data(const NetworkWorkload& workload, std::int64_t all) 
 
 constexpr const char* kModelIsReplaced = "workload.model has no effect, since model= replaces it";
 
-void warn_of_replaced(const NetworkWorkload& workload) {
-  if (!std::holds_alternative<models::GivenData>(workload.dataset))
+// `augment` was written for the named dataset. The caller's may have transforms of its own.
+void drop_replaced(NetworkWorkload& workload) {
+  if (!std::holds_alternative<models::GivenData>(workload.dataset)) {
     warn("workload.dataset and its keys have no effect, since train= and test= replace them");
+    if (std::exchange(workload.augment, false))
+      warn("workload.augment has no effect on train=, unless workload.dataset is \"given\"");
+  }
   if (!std::holds_alternative<models::GivenNetwork>(workload.model)) warn(kModelIsReplaced);
 }
 
@@ -153,7 +157,7 @@ void put(const Given& given, Scenario& scenario) {
   const auto labels = nb::cast<Labels>(given.labels(scenario.output.path.value_or("")));
   if (!given.task.is_none()) {
     auto& workload = std::get<NetworkWorkload>(scenario.workload);
-    warn_of_replaced(workload);
+    drop_replaced(workload);
     workload.dataset =
         given_data(workload, nb::cast<std::int64_t>(given.task.attr("train_samples")));
     workload.model = models::GivenNetwork{labels[0], labels[1]};

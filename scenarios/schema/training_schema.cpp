@@ -88,9 +88,8 @@ Fields<RunConfig> evaluation_keys() {
            {.name = "test_samples_evaluated",
             .doc = "largest number of test samples in an evaluation; the first ones"})
       .add(&RunConfig::evaluation_batch_size,
-           optional(
-               whole<std::int64_t>(1, 100'000'000),
-               "four training batches, at most 500; built-in models: 500, or one batch of text"),
+           optional(whole<std::int64_t>(1, 100'000'000),
+                    "4 training batches, up to 500; built-in: 500, or 1 batch of text"),
            {.name = "evaluation_batch_size", .doc = "samples in a forward pass of an evaluation"})
       .add(
           &RunConfig::batch_norm_statistics,

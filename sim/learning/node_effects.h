@@ -8,9 +8,9 @@
 //   x ← x + Δ − η·u(g, x + Δ)     for blocks with a gradient
 //   x ← x + Δ                     for idle blocks
 //
-// An algorithm that applies another direction than the node's own gradient, such as a gradient
-// tracker, moves idle blocks too, since other nodes may have a gradient for them. It only leaves
-// out their weight decay.
+// An algorithm may apply another direction than the node's own gradient, such as the average of all
+// gradients. An idle block is then skipped only if that direction is 0 in it. Weight decay that is
+// part of the gradient comes only from the nodes that used the block.
 #pragma once
 
 #include <algorithm>

@@ -236,7 +236,7 @@ void Swarm::apply(NodeId id, Variable direction) {
     const bool has_effects = !store.effects.empty();
     if (has_effects) after_.push_back(store.buffer_tasks(id).writer);
     ref = has_effects || updates_matrices(*update.optimizer)
-              ? work_.submit(StepAlongMatrices{step, id, direction == kGradient}, after_)
+              ? work_.submit(StepAlongMatrices{step, id}, after_)
               : work_.submit(step, after_);
     if (has_effects) store.buffer_tasks(id).writer = ref;
   }

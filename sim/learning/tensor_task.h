@@ -103,7 +103,6 @@ struct StepAlong {
 struct StepAlongMatrices {
   StepAlong step;
   NodeId node = 0;
-  bool is_gradient = false;  ///< the direction is the node's own gradient
   void run(Store& store, Workplace& workplace) const;
   void finish(RowPool& pool) const { step.finish(pool); }
 };

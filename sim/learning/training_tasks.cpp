@@ -93,39 +93,33 @@ void add_change(std::span<T> out, std::span<const T> values, const std::vector<f
     out[i] = change.empty() ? values[i] : values[i] + static_cast<T>(change[i]);
 }
 
-struct EffectsOfStep {
-  NodeEffects* effects;
-  bool skips_idle;  ///< else idle blocks only go without weight decay
-};
-
 // The step on a whole row, by the formulas of node_effects.h.
 template <class T>
-void take_whole_step(OptimizerStep step, Store& store, Direction<T> along, EffectsOfStep with) {
-  if (with.effects == nullptr) return take_step<T>(step, store, {0, store.dimension}, along);
-  NodeEffects& effects = *with.effects;
+void take_whole_step(OptimizerStep step, Store& store, Direction<T> along, NodeId node) {
+  if (effects_of(store, node) == nullptr)
+    return take_step<T>(step, store, {0, store.dimension}, along);
+  NodeEffects& effects = *effects_of(store, node);
   const std::vector<float> change = std::exchange(effects.last.change, {});
   std::vector<T> changed_point(change.size());
   add_change<T>(changed_point, along.point, change);
   if (!change.empty()) along.point = changed_point;
   add_change<T>(store.row(step.out).as<T>(), store.row(step.x).as<T>(), change);
   step.x = step.out;
-  if (with.skips_idle && !effects.last.idle.empty()) effects.skipped.resize(store.blocks.size());
-  const Optimizer undecayed = without_decay(*step.optimizer);
   for (std::size_t b = 0; b < store.blocks.size(); ++b) {
-    const ColumnRange columns{store.blocks[b].offset,
-                              store.blocks[b].offset + store.blocks[b].size};
-    if (with.skips_idle && effects.is_idle(b)) {
+    const ParameterBlock& block = store.blocks[b];
+    const ColumnRange columns{block.offset, block.offset + block.size};
+    const auto at = static_cast<std::size_t>(block.offset);
+    const Direction<T> part{along.point.subspan(at, columns.size()),
+                            along.values.subspan(at, columns.size())};
+    if (effects.is_idle(b) && std::ranges::all_of(part.values, [](T v) { return v == 0; })) {
+      effects.skipped.resize(store.blocks.size());
       ++effects.skipped[b];
       for (std::size_t k = 0; k < kMostStates; ++k) state_of_step<T>(step, k, store, columns);
       continue;
     }
     OptimizerStep own = step;
-    if (effects.is_idle(b)) own.optimizer = &undecayed;
     if (!effects.skipped.empty()) own.size.count -= effects.skipped[b];
-    const auto at = static_cast<std::size_t>(columns.begin);
-    take_step<T>(
-        own, store, columns,
-        {along.point.subspan(at, columns.size()), along.values.subspan(at, columns.size())});
+    take_step<T>(own, store, columns, part);
   }
 }
 
@@ -246,8 +240,7 @@ void LocalStep::run(Store& store, Workplace& workplace) const {
     take_gradient<T>(gradient, store, workplace, g);
     clip<T>(g, store.clip_norm);
     const ConstRow point = store.row(gradient.point);
-    take_whole_step<T>(update, store, {point.as<T>(), ConstRow(g).as<T>()},
-                       {effects_of(store, gradient.node), /*skips_idle=*/true});
+    take_whole_step<T>(update, store, {point.as<T>(), ConstRow(g).as<T>()}, gradient.node);
     if (gradient.probes)
       probe<T>(gradient, store, workplace, {store.row(gradient.copy), store.row(update.out)});
   });
@@ -376,8 +369,7 @@ void StepAlong::run(Store& store, ColumnRange columns) const {
 void StepAlongMatrices::run(Store& store, Workplace&) const {
   with_type(store.scalar, [&]<class T>(T) {
     take_whole_step<T>(step.update, store,
-                       {store.row(step.update.x).as<T>(), store.row(step.direction).as<T>()},
-                       {effects_of(store, node), is_gradient});
+                       {store.row(step.update.x).as<T>(), store.row(step.direction).as<T>()}, node);
   });
 }
 

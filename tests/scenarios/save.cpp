@@ -314,7 +314,7 @@ record_every_steps = 1
 checkpoint_every_epochs = 0
 train_samples_evaluated = 10000
 # test_samples_evaluated: all of them; 10000 with `dataset = "text"`
-# evaluation_batch_size: four training batches, at most 500; built-in models: 500, or one batch of text
+# evaluation_batch_size: 4 training batches, up to 500; built-in: 500, or 1 batch of text
 batch_norm_statistics = "average"
 evaluate_local_models = "end"
 evaluate_before_mixing = false
