@@ -78,6 +78,7 @@ class _Walk:
         self._known = known
         self._names: set[str] = set()
         self._live: set[types.CodeType] = set()  # functions that can run during training
+        self._passed_on: set[str] = set()  # a dict of such a name may be read by computed keys
         self._assigned: set[source.Target] = set()
         self._mutated: set[source.Target] = set()
 
@@ -98,6 +99,7 @@ class _Walk:
         while live:
             self._live |= live
             uses = [source.uses_of(one) for one in live]
+            self._passed_on.update(*(one.passed_on for one in uses))
             self._assigned.update(*(one.assigned for one in uses))
             self._mutated.update(*(one.mutated for one in uses))
             called = set().union(*(one.names | one.globals for one in map(source.uses_of, self._live)))
@@ -220,7 +222,9 @@ class _Walk:
 
     def _container(self, value: Any, place: _Place) -> str:
         if isinstance(value, Mapping):
-            return self._items(self._unwritten(self._named(list(value.items())), place), place)
+            entries = list(value.items())
+            read = entries if place.name in self._passed_on else self._named(entries)
+            return self._items(self._unwritten(read, place), place)
         if isinstance(value, (set, frozenset)):
             return ",".join(sorted(self._of(one, place) for one in list(value)))
         items = list(value)

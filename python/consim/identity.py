@@ -198,7 +198,7 @@ class Outputs:
 
     def _continued(self, output: pathlib.Path) -> Labels | None:
         """A run that resumes from a checkpoint, its own or a pilot's, keeps the identity that it began with."""
-        for path in [output, *_pilots_of(output)] if any(self.default) else []:
+        for path in [output, *pilots_of(output)] if any(self.default) else []:
             stored = _labels_of(path) if os.path.exists(f"{path}.checkpoint") else None
             if stored is not None and stored.has_parts_of(self.default) and not self._identity.conflicts(stored):
                 return stored
@@ -230,7 +230,7 @@ def _subjects(keys: list[str]) -> str:
     return "differences in " + " and ".join(dict.fromkeys(_SUBJECTS[key] for key in causes)) if causes else ""
 
 
-def _pilots_of(output: pathlib.Path) -> list[pathlib.Path]:
+def pilots_of(output: pathlib.Path) -> list[pathlib.Path]:
     return sorted(output.parent.glob(f"{glob.escape(output.name.removesuffix('.h5'))}.pilot-*.h5"))
 
 
@@ -240,7 +240,7 @@ def of_run(identity: Identity, arguments: Mapping[str, Any], is_temporary: bool)
     references = _mentioned([arguments["scenario"], arguments["set"]], pathlib.Path(arguments["file"]).parent)
     if is_temporary and not references:
         return identity.labels, []
-    nearby = [*([output] if arguments["resume"] else []), *_pilots_of(output), *references]
+    nearby = [*([output] if arguments["resume"] else []), *pilots_of(output), *references]
     outputs = Outputs(identity, nearby, True, "overwrite=True without resume=True starts over")
     return outputs.labels(str(output)) if arguments["resume"] else outputs.default, outputs.notes
 

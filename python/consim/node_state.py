@@ -18,7 +18,7 @@ from torch import Tensor
 from consim import _engine
 from consim.reach import Slot
 from consim.snapshot import Change, is_dense
-from consim.state_dicts import ATTRIBUTE
+from consim.state_dicts import ATTRIBUTE, WIDE
 
 _EXACT = 2**24  # float32 holds all integers up to here
 _NUMBERS = ("bool", "int", "float")
@@ -26,54 +26,77 @@ _NUMBERS = ("bool", "int", "float")
 
 @dataclasses.dataclass(frozen=True)
 class Leaf:
-    """A tensor, a NumPy array or a Python number. A number takes two floats, whose sum has 48 significant bits."""
+    """A tensor, a NumPy array or a Python number.
 
-    kind: str  # "int", "torch.float32", "numpy.int64", …
-    shape: tuple[int, ...] = (2,)
+    Numbers, float64 values and integers from 2**24 on are *wide*: each takes two floats along a last axis, whose sum
+    has 48 significant bits."""
+
+    kind: str  # "int", "torch.float32", "numpy.int64+", …; WIDE marks the wide arrays
+    shape: tuple[int, ...] = (2,)  # in the row
 
     @staticmethod
     def of(value: Any) -> Leaf | None:
-        if isinstance(value, Tensor):
-            return Leaf(str(value.dtype), tuple(value.shape)) if is_dense(value) and not value.is_complex() else None
-        if isinstance(value, numpy.ndarray):
-            return Leaf(f"numpy.{value.dtype}", value.shape) if value.dtype.kind in "biuf" else None
-        if isinstance(value, (bool, numpy.bool_)):
+        if isinstance(value, Tensor) and is_dense(value) and not value.is_complex():
+            kind = str(value.dtype)
+        elif isinstance(value, numpy.ndarray) and value.dtype.kind in "biuf":
+            kind = f"numpy.{value.dtype}"
+        elif isinstance(value, (bool, numpy.bool_)):
             return Leaf("bool")
-        if isinstance(value, numbers.Real):
+        elif isinstance(value, numbers.Real):
             return Leaf("int" if isinstance(value, numbers.Integral) else "float")
-        return None
+        else:
+            return None
+        is_large = kind.endswith(("int32", "int64")) and _largest(value) >= _EXACT
+        narrow = Leaf(kind, tuple(value.shape))
+        return narrow.widened() if is_large or kind.endswith("float64") else narrow
 
     @property
     def size(self) -> int:
         return math.prod(self.shape)
 
+    @property
+    def is_wide(self) -> bool:
+        return self.kind in _NUMBERS or self.kind.endswith(WIDE)
+
+    def widened(self) -> Leaf:
+        return self if self.is_wide else Leaf(self.kind + WIDE, (*self.shape, 2))
+
     def fits(self, value: Any) -> bool:
         other = Leaf.of(value)
         if other is not None and self.kind in _NUMBERS and other.kind in _NUMBERS:
             return _NUMBERS.index(other.kind) <= _NUMBERS.index(self.kind)
-        return other == self
+        return other is not None and self in (other, other.widened())
 
     def encode(self, value: Any, out: numpy.ndarray) -> bool:
         """Returns whether integers are stored exactly."""
-        if self.kind in _NUMBERS:
-            out[0] = value
-            out[1] = value - float(out[0]) if math.isfinite(out[0]) else 0
-            return self.kind == "float" or abs(value) <= _EXACT**2
         if isinstance(value, Tensor):
-            value = value.item() if value.dim() == 0 else value.detach().float().cpu().numpy().reshape(-1)
-        out[:] = numpy.ravel(value)
-        return "float" in self.kind or out.size == 0 or max(out.max(), -out.min()) < _EXACT
+            value = value.item() if value.dim() == 0 else value.detach().cpu().double().numpy()
+        if not self.is_wide:
+            out[:] = numpy.ravel(value)
+            return True
+        exact = numpy.asarray(value, numpy.float64).reshape(-1)
+        with numpy.errstate(all="ignore"):  # infinities
+            out[0::2] = exact
+            out[1::2] = numpy.where(numpy.isfinite(out[0::2]), exact - out[0::2], 0)
+        return "float" in self.kind or _largest(exact) <= _EXACT**2
 
     def decode(self, row: numpy.ndarray, device: torch.device) -> Any:
         """The average over the nodes of an integer is rounded."""
+        values = row.reshape(self.shape)
+        values = values.sum(-1, numpy.float64) if self.is_wide else values
+        if self.kind == "float":
+            return float(f"{values:.14g}")
         if self.kind in _NUMBERS:
-            value = float(row[0]) + float(row[1])
-            if self.kind == "float":
-                return float(f"{value:.14g}")
-            return round(value) if self.kind == "int" else value >= 0.5
-        library, _, name = self.kind.partition(".")
-        values = (row.copy() if "float" in name else row.round()).reshape(self.shape)
+            return round(float(values)) if self.kind == "int" else bool(values >= 0.5)
+        library, _, name = self.kind.removesuffix(WIDE).partition(".")
+        values = numpy.array(values if "float" in name else values.round())
         return values.astype(name) if library == "numpy" else torch.from_numpy(values).to(device, getattr(torch, name))
+
+
+def _largest(values: Any) -> float:
+    if math.prod(values.shape) == 1:
+        return abs(values.item())
+    return float(abs(values).max()) if math.prod(values.shape) > 0 else 0
 
 
 @dataclasses.dataclass(frozen=True)
@@ -140,12 +163,12 @@ class _Entry:
         for leaf, item, part in zip(self.form.leaves, self.form.items(value), self.parts):
             if not leaf.encode(item, row[part]):
                 raise _engine.InputError(
-                    f"model: {self.slot.name} has grown too large for a node's state, which holds integer tensors "
-                    "below 2**24 and Python integers up to 2**48; count in a Python int, or in larger units"
+                    f"model: {self.slot.name} has grown too large for a node's state, which holds integers up to "
+                    "2**48; count in larger units"
                 )
 
     def read(self, row: numpy.ndarray, device: torch.device) -> None:
-        if self.is_in_place and self.initial.dim() == 0 and not self.initial.is_floating_point():
+        if self.is_in_place and self.form.leaves[0].shape == () and not self.initial.is_floating_point():
             self.initial.data.fill_(round(float(row[self.whole.start])))  # batch norm's counter, quickly
         elif self.is_in_place:
             self.initial.data.copy_(self.form.leaves[0].decode(row[self.whole], device))
@@ -178,6 +201,8 @@ class NodeState:
         self._tensors = [entry.initial.data for entry in together]
         self._views = [self._flat[entry.whole].view(entry.initial.shape) for entry in together]
         self._others = [entry for entry in self._entries.values() if entry not in frozenset(together)]
+        narrow = (one for one in self._others if one.is_in_place and not one.form.leaves[0].is_wide)
+        self._integers = [one for one in narrow if not one.initial.is_floating_point()]
 
     @property
     def tensors(self) -> list[Tensor]:
@@ -189,7 +214,7 @@ class NodeState:
         """The names and shapes of the row's parts."""
         blocks = []
         for name, entry in self._entries.items():
-            is_registered = entry.is_in_place and entry.slot.container.is_registry
+            is_registered = entry.is_in_place and entry.slot.container.is_registry and not entry.form.leaves[0].is_wide
             names = [name] if is_registered else entry.form.block_names(name)
             blocks += [(one, list(leaf.shape)) for one, leaf in zip(names, entry.form.leaves)]
         return blocks
@@ -198,6 +223,11 @@ class NodeState:
         """Whether the row can store the changed value."""
         entry = self._entries.get(change.name)
         return entry is not None and entry.form.fits(change.value)
+
+    def outgrown(self, row: numpy.ndarray) -> dict[str, Form | None]:
+        """The wide forms of the integer tensors that have grown in place beyond what `current` could store."""
+        large = [one for one in self._integers if _largest(row[one.whole]) >= _EXACT]
+        return {one.slot.name: Form((one.form.leaves[0].widened(),)) for one in large}
 
     def columns(self, prefixes: Iterable[str]) -> list[slice]:
         """The parts of the row that hold the buffers of the named modules."""
@@ -218,7 +248,9 @@ class NodeState:
         row = self._flat.to("cpu", copy=True).numpy()
         replaced = [self._entries[change.name] for change in changes if change.name in self._entries]
         for entry in dict.fromkeys([*self._others, *replaced]):
-            if not entry.is_in_place or entry.form.fits(entry.slot.get()):
+            if entry.is_in_place and entry not in replaced:
+                entry.form.leaves[0].encode(entry.initial, row[entry.whole])
+            elif not entry.is_in_place or entry.form.fits(entry.slot.get()):
                 entry.write(row)
         return row
 

@@ -140,7 +140,10 @@ class Replica:
         moved = None if same_bits(self.row, self._loaded) else (self.row - self._loaded).cpu().numpy()
         idle = [i for i, one in enumerate(self._parameters) if one.grad is None]
         unexplained = any(change.name not in self.findings.scratch for change in self.unkept(changes))
-        return Outcome(self.state.current(changes), idle, moved, unexplained)
+        state = self.state.current(changes)
+        if outgrown := self.state.outgrown(state):
+            raise Discovery(outgrown)
+        return Outcome(state, idle, moved, unexplained)
 
     def verify(self) -> None:
         """Compares all of each large tensor, between steps. Raises Discovery if a write has gone unnoticed."""

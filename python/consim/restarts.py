@@ -7,13 +7,12 @@ lists the state by name, so a resumed run starts with what the first one found."
 from __future__ import annotations
 
 import contextlib
-import glob
 import os
 import pathlib
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from consim import node_state, results
+from consim import identity, node_state, results
 from consim.replica import Discovery
 from consim.training import Task
 
@@ -21,7 +20,7 @@ from consim.training import Task
 def run(task: Task, engine: Callable[..., dict[str, Any]], arguments: Mapping[str, Any]) -> dict[str, Any]:
     """Calls the engine with `arguments` until a run ends without a discovery. Returns its summary."""
     output = pathlib.Path(arguments["output"])
-    resumed = [output, *output.parent.glob(f"{glob.escape(output.stem)}.pilot-*.h5")] if arguments["resume"] else []
+    resumed = [output, *identity.pilots_of(output)] if arguments["resume"] else []
     for path in filter(os.path.exists, [*arguments["begin_from"], *reversed(resumed)]):
         with contextlib.suppress(Exception):  # the engine reports what is wrong with the file
             task.findings.kept.update(node_state.forms_in(results.Result(path).model_shapes()))

@@ -89,7 +89,9 @@ class Scorer:
         total = weight * float(loss.detach()) if weight > 0 else 0.0
         if answers is None:
             return Score(total, weight, math.nan, math.nan, count, math.nan)
-        return Score(total, weight, *_hits(answers), count, _log_loss(answers, inputs, targets, samples))
+        is_binary = main is not None and main.function in THRESHOLDS
+        log_loss = math.nan if is_binary else _log_loss(answers, inputs, targets, samples)
+        return Score(total, weight, *_hits(answers), count, log_loss)
 
     def _answers(self, main: Criterion, found: Forward, targets: Any) -> _Answers | None:
         answers = _observed_answers(main)
@@ -167,7 +169,7 @@ def looks_like_classes(targets: Any, criteria: list[Criterion]) -> bool:
 def _observed_answers(criterion: Criterion) -> _Answers | None:
     scores, targets = criterion.scores, criterion.targets
     if criterion.function in THRESHOLDS:
-        is_multi_label = scores.dim() >= 2 and scores.dim() != 3 and scores.shape[1] > 1
+        is_multi_label = scores.dim() >= 2 and scores.shape[1] > 1
         if is_multi_label or not _is_binary(targets):
             return None
         threshold = torch.full_like(scores, THRESHOLDS[criterion.function]).reshape(-1)

@@ -56,6 +56,7 @@ class Uses:
 
     globals: set[str] = dataclasses.field(default_factory=set)
     names: set[str] = dataclasses.field(default_factory=set)  # attributes that it reads, and string literals
+    passed_on: set[str] = dataclasses.field(default_factory=set)  # variables and attributes that aren't just indexed
     imports: set[tuple[str, int]] = dataclasses.field(default_factory=set)  # modules, with their leading dots
     assigned: set[Target] = dataclasses.field(default_factory=set)  # as a whole or by index
     mutated: set[Target] = dataclasses.field(default_factory=set)  # by a method such as `append`
@@ -70,6 +71,9 @@ def uses_of(code: types.CodeType) -> Uses:
             items = constant if isinstance(constant, (tuple, frozenset)) else [constant]
             uses.names.update(one for one in items if isinstance(one, str))
         for i, step in enumerate(steps):
+            is_load = step.opname in _ATTRIBUTE_LOADS or step.opname.startswith((*_VARIABLE_LOADS, "LOAD_FAST"))
+            if is_load and not _reads_named_item(steps[i + 1 : i + 3]):
+                uses.passed_on.update(step.argval if isinstance(step.argval, tuple) else [step.argval])
             if step.opname in ("LOAD_GLOBAL", "LOAD_NAME"):
                 uses.globals.add(step.argval)
             elif step.opname in _ATTRIBUTE_LOADS:
@@ -83,6 +87,17 @@ def uses_of(code: types.CodeType) -> Uses:
             elif target := _assigned(steps, i):
                 uses.assigned.add(target)
     return uses
+
+
+def _reads_named_item(steps: Sequence[dis.Instruction]) -> bool:
+    """Whether the instructions are `["key"]`, `.get("key"` or `.key`, rather than a lookup by a computed key."""
+    if len(steps) < 2:
+        return False
+    first, second = steps
+    if first.opname in _ATTRIBUTE_LOADS:
+        return not hasattr(dict, first.argval) or (first.argval == "get" and second.opname == "LOAD_CONST")
+    is_subscript = second.opname in ("BINARY_SUBSCR", "STORE_SUBSCR") or second.argrepr == "[]"
+    return first.opname == "LOAD_CONST" and is_subscript
 
 
 def _assigned(steps: Sequence[dis.Instruction], i: int) -> Target | None:

@@ -5,11 +5,15 @@ those of `named_parameters()` and `named_buffers()`, with the markers below for 
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Mapping
 from typing import Any
 
+import numpy
+
 LOSS = "(loss)"  # the first component of names that belong to the loss module
 ATTRIBUTE = "@"  # precedes the name of a plain attribute, which no state dict has
+WIDE = "+"  # ends the name of an array whose values are the sums along its last axis
 
 
 class Template:
@@ -28,9 +32,15 @@ def of_model(arrays: Mapping[str, Any], template: Template | None) -> dict[str, 
     stored = _tensors({name: array for name, array in arrays.items() if not name.startswith(LOSS)})
     if template is None:
         return stored
-    for key, name in template.stored_as.items():  # buffers that got their shape in training
-        if (resized := f"{name}{ATTRIBUTE}{template.dtypes[key]}") in arrays:
-            stored.update(_tensors({name: arrays[resized]}))
+    for key, name in template.stored_as.items():  # buffers that were resized, or need more than float32
+        typed = f"{name}{ATTRIBUTE}{template.dtypes[key]}"
+        if typed in arrays:
+            stored.update(_tensors({name: arrays[typed]}))
+        elif typed + WIDE in arrays:
+            stored.update(_tensors({name: numpy.asarray(arrays[typed + WIDE].sum(-1, numpy.float64))}))
+    if any(key.endswith("_extra_state") for key in template.stored_as) and any(ATTRIBUTE in name for name in arrays):
+        changed = ", ".join(name.partition(ATTRIBUTE)[0] for name in arrays if ATTRIBUTE in name)
+        warnings.warn(f"the state dict has the initial get_extra_state(), but training changed {changed}", stacklevel=3)
     return {
         key: _as_type(stored[name], template.dtypes[key]) if name in stored else _copy(template.constants[key])
         for key, name in template.stored_as.items()

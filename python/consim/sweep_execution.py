@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import pathlib
 import re
 import time
@@ -11,6 +12,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from consim import _engine, runs
+from consim.results import Result
 
 POLLING_INTERVAL = 0.05  # seconds
 
@@ -49,7 +51,7 @@ class Execution:
         self.marker.unlink(missing_ok=True)
         try:
             # Cancelling a Slurm job kills it, so the checkpoints come first. Another Ctrl-C ends the wait.
-            while any(_engine.writer_lives(self.all[i]["output"]) and not f.done() for i, f in self.running.items()):
+            while any(_may_be_writing(self.all[i]["output"]) and not f.done() for i, f in self.running.items()):
                 time.sleep(POLLING_INTERVAL)
         finally:
             for future in self.running.values():
@@ -100,6 +102,13 @@ class Execution:
     def _fail(self, i: int, reason: str) -> None:
         self.failed.add(i)
         self.failures[self.all[i]["name"]] = reason
+
+
+def _may_be_writing(output: str) -> bool:
+    """Without locks, only the status that the file itself stores can tell."""
+    if _engine.supports_locks(output):
+        return _engine.writer_lives(output)
+    return os.path.exists(output) and Result(output).attributes["status"] == "running"
 
 
 def _make(run: dict[str, Any], begin_from: list[str], work: runs.Work, marker: str = "") -> Outcome:

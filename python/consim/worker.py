@@ -37,7 +37,8 @@ class Worker:
         self._batches, self._precision = training.batches, training.precision
         self._generators = [*replica.inside.generators, *training.shared_generators]
         self._scorer = scoring.Scorer(replica.model, replica.loss)
-        self._needs_plain_kernels = self._evaluates_with_gradients = False
+        self._evaluates_with_gradients = False
+        self._needs_plain_kernels: set[str] = set()  # the names of the derivatives that do
 
     def gradient(
         self, arrays: Any, seed: int, samples: numpy.ndarray, place: Place, wanted: int
@@ -126,7 +127,7 @@ class Worker:
 
     def sample_gradient(self, arrays: Any, seed: int, samples: numpy.ndarray) -> int:
         """Computes the gradient of the summed loss in evaluation mode. Returns the number of its terms."""
-        return self._of_summed_loss(Rows(*arrays), seed, samples, torch.Tensor.backward)
+        return self._of_summed_loss(Rows(*arrays), seed, samples, _differentiate)
 
     def hessian_product(self, arrays: Any, seed: int, samples: numpy.ndarray) -> int:
         """Replaces the vector by its product with the Hessian of that loss. Returns the number of its terms."""
@@ -242,11 +243,11 @@ class Worker:
         def work() -> int:
             return self._evaluated(rows, self._batches.plain(samples, True), differentiate)
 
-        if not self._needs_plain_kernels:
+        if backward.__name__ not in self._needs_plain_kernels:
             try:
                 return self._run(seed, work)
             except RuntimeError:  # fused attention has no second derivative, and cuDNN's RNNs none in evaluation mode
-                self._needs_plain_kernels = True
+                self._needs_plain_kernels.add(backward.__name__)
         with self._exclusive(seed), torch_state.plain_kernels():
             return work()
 
@@ -272,6 +273,10 @@ class Worker:
 
     def _placed(self, batch: Batch) -> Batch:
         return each(batch, lambda tensor: tensor.to(self._replica.device))
+
+
+def _differentiate(loss: Tensor) -> None:
+    loss.backward()
 
 
 def _contiguous(tensor: Tensor) -> Tensor:

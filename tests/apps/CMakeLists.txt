@@ -23,7 +23,7 @@ if(CONSIM_TEST_PYTHON)
   list(APPEND fast_with_pip plot)  # Debian has no vl-convert
 endif()
 # These use TorchScript, which the newest PyTorch has dropped, so pip's command runs them with Debian's.
-set(with_torchscript own_data own_networks trained_models text)
+set(with_torchscript own_data own_networks trained_models)
 # These test MPI and LibTorch's module.
 set(native_only ranks stopped_evaluations)
 

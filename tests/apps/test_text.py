@@ -47,6 +47,7 @@ class Text(program.ProgramTest):
         with h5py.File(self.folder / "text.h5") as file:
             return {name: column[:] for name, column in file["evaluations"].items()}, file.attrs["trajectory_hash"]
 
+    @program.native_only  # the newest PyTorch has no TorchScript
     def test_a_network_written_in_python_learns_what_pytorch_learns(self):
         torch.manual_seed(1)
         network = Bigrams()

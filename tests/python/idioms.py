@@ -286,6 +286,22 @@ class Annealed(nn.Module):
 
 
 @layer
+class PreciseCounters(nn.Module):
+    """float32 can hold neither: one passes 2**24 in the third step, and the other grows in the ninth digit."""
+
+    def __init__(self):
+        super().__init__()
+        self.register_buffer("tokens", torch.tensor(0))
+        self.register_buffer("time", torch.ones(1, dtype=torch.float64))
+
+    def forward(self, x):
+        if self.training:
+            self.tokens += 2**23 - 1
+            self.time += 1e-8
+        return x * (1 + self.tokens % 2 / 4) * (1 + 1e7 * (self.time - 1)).float()
+
+
+@layer
 class SlottedCounter(nn.Module):
     class Schedule:
         __slots__ = ("steps",)

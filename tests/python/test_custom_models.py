@@ -78,6 +78,11 @@ class Training(unittest.TestCase):
             for name in ("0.2.idle", "0.3.running_mean"):
                 torch.testing.assert_close(found[name], case.model.state_dict()[name])
 
+    def test_averaged_gradients_keep_nodes_equal_although_they_use_different_layers(self):
+        keys = {"algorithm": {"kind": "allreduce", "average": "gradients"}}
+        result = simulate(idioms.build("layer_drop"), Setup(steps=8, optimizer="adamw"), set=keys)
+        self.assertEqual(result.steps.consensus_distance.max(), 0)
+
     def test_recomputed_statistics_are_those_of_the_training_samples(self):
         case = idioms.build("cumulative_batch_norm")
         keys = {"run.batch_norm_statistics": "recompute", "run.train_samples_evaluated": 64}

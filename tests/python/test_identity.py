@@ -54,6 +54,11 @@ CHANGES = [
     ("loss", "s = {'n': 0, 'T': $}\ndef loss(o, t):\n s['n'] += 1\n return F.cross_entropy(o / s['T'], t)"),
     ("loss", "teacher = nn.Linear(2, 2, False); nn.init.constant_(teacher.weight, $)\nloss = lambda o, t: teacher(o)"),
     ("model", "model.append(nn.Dropout($ / 4))"),
+    (
+        "model",
+        "C = {'training': 1, 'p0': $ / 4}\n"
+        "model.register_forward_hook(lambda m, i, o: F.dropout(o, C[f'p{len(i) - 1}'], m.training))",
+    ),
     ("model", "model[0].requires_grad_(False); model[0].weight.fill_($); model[0].bias.zero_()"),
     ("model", "model.register_buffer('graph', torch.eye(3).roll($, 0).to_sparse())"),
     ("model", "model.precision = [torch.float16, torch.bfloat16][$ - 1]"),

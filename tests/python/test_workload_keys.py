@@ -100,6 +100,16 @@ class Samples(unittest.TestCase):
         _, evaluated, _ = observe({"workload.validation_samples": 8})
         self.assertEqual(numbers_in(evaluated), set(range(SAMPLES)) - set(numpy.flatnonzero(is_trained)))
 
+    def test_the_augmentation_of_a_replaced_dataset_is_dropped_with_a_warning(self):
+        data = torch.randn(16, 3, 8, 8), torch.arange(16) % 2
+        work = {"model": nn.Sequential(nn.Flatten(), nn.Linear(192, 2)), "loss": F.cross_entropy}
+        scenario = {"topology": {"family": "ring", "nodes": 4}, "workload": {"batch_size": 4}}
+        expected = consim.run(scenario, **work, train=data, test=data)
+        named = {"workload.dataset": "cifar10", "workload.model": "resnet20", "workload.augment": True}
+        with self.assertWarnsRegex(UserWarning, "workload.augment has no effect"):
+            found = consim.run(scenario, set=named, **work, train=data, test=data)
+        self.assertEqual(found.summary["trajectory_hash"], expected.summary["trajectory_hash"])
+
     def test_augmented_images_are_shifted_or_mirrored_originals(self):
         images = torch.rand(CLASSES, 2, 10, 10, generator=torch.Generator().manual_seed(0)) + 1
         data = images[LABELS], LABELS
