@@ -127,7 +127,8 @@ def _chunks_of_tensor(tensor: Any) -> Iterator[numpy.ndarray]:
     flat = tensor.reshape(-1)
     for begin in range(0, len(flat), _CHUNK):
         chunk = flat[begin : begin + _CHUNK].cpu().resolve_conj()
-        yield (chunk.float() if chunk.is_floating_point() and chunk.element_size() < 4 else chunk).numpy()
+        # .numpy() on the tensor itself would forbid resizing it
+        yield (chunk.float() if chunk.is_floating_point() and chunk.element_size() < 4 else chunk.clone()).numpy()
 
 
 def _chunks_of_array(array: Any) -> Iterator[numpy.ndarray]:

@@ -71,6 +71,8 @@ def examine(replica: Replica, rows: Rows, step: Step, other: Step) -> None:
     caches = {once[name].module for name in once.keys() - stable}
     _keep(replica, once, {name for name in remembering & stable if once[name].module not in caches})
     _keep(replica, once, {name for name in stable if once[name].is_saved} - findings.kept.keys())
+    forms = {name: once[name].form for name in stable - optional - findings.kept.keys()}
+    _keep(replica, once, _read_before_written(replica, rows, [step, other], forms, pairs[0][0]))
     findings.scratch.update(once)
     findings.unchecked.update(optional & {name for name, value in once.items() if value.keeps_form})
     for name in sorted(accumulating - stable):
@@ -96,25 +98,62 @@ def _rejection(names: Sequence[str]) -> Exception:
     )
 
 
+def _read_before_written(
+    replica: Replica, rows: Rows, steps: list[Step], forms: Mapping[str, Form | None], expected: _Replay
+) -> set[str]:
+    """Finds state that two batches happen not to reveal, such as a running maximum, by planting extreme values.
+
+    Scratch overwrites them, and a cache keeps them. Anything else depends on its own history."""
+    planted = {name: form for name, form in forms.items() if form and all("float" in one.kind for one in form.leaves)}
+
+    def replay(number: float) -> tuple[_Replay, dict[str, Any]]:
+        contents = {}
+
+        def plant(change: Change) -> None:
+            if form := planted.get(change.name):
+                items = [one.decode(numpy.full(one.size, number, numpy.float32), replica.device) for one in form.leaves]
+                change.slot.set(form.joined(items))
+                contents[change.name] = _copy_of(change.value)
+
+        return _replay(replica, rows, steps, plant), contents
+
+    while planted:
+        try:
+            replays = [replay(number) for number in (1e4, -1e4)]
+        except Exception:  # a cache whose values are checked or used as indices
+            return set()
+        caches = {
+            name
+            for name in planted
+            if all(name in one.values and _is_same(one.values[name].content, own.get(name)) for one, own in replays)
+        }
+        if not caches:  # they would disturb what is computed from them
+            return {name for name in planted if not all(_agree(expected, one, name) for one, _ in replays)}
+        planted = {name: form for name, form in planted.items() if name not in caches}
+    return set()
+
+
 def _with_and_without(
     replica: Replica, rows: Rows, steps: list[Step], names: Collection[str]
 ) -> tuple[_Replay, _Replay | None]:
     kept = _replay(replica, rows, steps)
     try:
-        return kept, _replay(replica, rows, steps, names)
+        return kept, _replay(replica, rows, steps, lambda change: change.undo() if change.name in names else None)
     except Exception:  # the second step needs what was reset
         return kept, None
 
 
-def _replay(replica: Replica, rows: Rows, steps: list[Step], reset: Collection[str] = ()) -> _Replay:
-    """Runs steps at the same parameters, and resets the named slots between them."""
+def _replay(
+    replica: Replica, rows: Rows, steps: list[Step], between: Callable[[Change], None] | None = None
+) -> _Replay:
+    """Runs steps at the same parameters, and calls `between` with each change that a row doesn't keep."""
     gradient = numpy.empty_like(rows.parameters)
     with replica.loaded(rows):
         for step in steps:
             replica.clear_gradients()
-            for change in replica.snapshot.changes(thorough=True) if reset else ():
-                if change.name in reset and not replica.state.holds(change):
-                    change.undo()
+            if between is not None:
+                for change in replica.unkept(replica.snapshot.changes(thorough=True)):
+                    between(change)
             loss = step()
         replica.take_gradient(gradient)
         changes = replica.snapshot.changes(thorough=True)

@@ -205,7 +205,7 @@ def _numbers(array: Any) -> str:
     import numpy
 
     try:
-        values = numpy.asarray(array.detach().cpu() if hasattr(array, "detach") else array)
+        values = numpy.asarray(array.detach().cpu().clone() if hasattr(array, "detach") else array)
     except (TypeError, RuntimeError):  # NumPy has no sparse tensors and no bfloat16
         return str(array)
     some = values[:: 1 + values.nbytes // _MOST_BYTES] if values.ndim else values

@@ -70,7 +70,7 @@ class Leaf:
     def encode(self, value: Any, out: numpy.ndarray) -> bool:
         """Returns whether integers are stored exactly."""
         if isinstance(value, Tensor):
-            value = value.item() if value.dim() == 0 else value.detach().cpu().double().numpy()
+            value = value.item() if value.dim() == 0 else value.detach().to("cpu", torch.float64, copy=True).numpy()
         if not self.is_wide:
             out[:] = numpy.ravel(value)
             return True
@@ -121,6 +121,9 @@ class Form:
         if self.sequence and (type(value).__name__ != self.sequence or len(value) != len(self.leaves)):
             return False
         return all(leaf.fits(item) for leaf, item in zip(self.leaves, self.items(value)))
+
+    def joined(self, items: list[Any]) -> Any:
+        return tuple(items) if self.sequence == "tuple" else items if self.sequence else items[0]
 
     def block_names(self, name: str) -> list[str]:
         """The names of the leaves in a result file, from which `forms_in` recovers the form."""
@@ -174,7 +177,7 @@ class _Entry:
             self.initial.data.copy_(self.form.leaves[0].decode(row[self.whole], device))
         elif not (self.starts_unset and numpy.isnan(row[self.whole]).all()):
             items = [leaf.decode(row[part], device) for leaf, part in zip(self.form.leaves, self.parts)]
-            self.slot.set(tuple(items) if self.form.sequence == "tuple" else items if self.form.sequence else items[0])
+            self.slot.set(self.form.joined(items))
 
 
 class NodeState:

@@ -290,4 +290,6 @@ def bytes_of(tensor: Tensor) -> Any:
         return bytes(bytes_of(entries.indices())) + bytes(bytes_of(entries.values()))
     if tensor.is_quantized:
         tensor = tensor.int_repr()
+    if tensor.numel() < 1 << 20:  # .numpy() forbids resizing the storage, as the observers of quantization do
+        tensor = tensor.clone()
     return tensor.cpu().reshape(-1).contiguous().view(torch.uint8).numpy() if tensor.numel() else b""

@@ -42,6 +42,10 @@ class Reference(unittest.TestCase):
                 result, _ = reference.compare(functools.partial(idioms.build, name), setup, TOLERANCE)
                 self.assertEqual([note for note in result.notes if "started over" not in note], [])
 
+    def test_a_running_maximum_is_kept_although_the_first_steps_only_raise_it(self):
+        make = functools.partial(idioms.build, "slotted_counter", "running_maximum", "penalty_in_loss")
+        reference.compare(make, Setup(steps=8, batch_size=8), TOLERANCE)
+
     def test_random_combinations_of_idioms_train_as_in_pytorch(self):
         for seed in range(int(os.environ.get("CONSIM_COMBINATIONS", 15))):
             chance = random.Random(seed)
