@@ -65,6 +65,8 @@ def examine(replica: Replica, rows: Rows, step: Step, other: Step) -> None:
     replays = [one.values for pair in pairs for one in pair if one is not None]
     stable = {name for name, value in once.items() if value.form and all(_has_form(v, name, value) for v in replays)}
     if not all(reset is not None and _are_close(kept.results, reset.results) for kept, reset in pairs):
+        growing = {once[name].module for name in (once.keys() - stable) | plain}  # caches, and their lengths
+        _keep(replica, once, {name for name in stable if once[name].module not in growing} - findings.kept.keys())
         _keep(replica, once, stable)
         raise _rejection(sorted(once))
     remembering = {name for kept, reset in pairs if reset for name in once if not _agree(kept, reset, name)} - optional

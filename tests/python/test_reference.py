@@ -46,6 +46,10 @@ class Reference(unittest.TestCase):
         make = functools.partial(idioms.build, "slotted_counter", "running_maximum", "penalty_in_loss")
         reference.compare(make, Setup(steps=8, batch_size=8), TOLERANCE)
 
+    def test_a_growing_cache_stays_scratch_beside_state_that_is_kept(self):
+        make = functools.partial(idioms.build, "annealed", "growing_cache", "lazy_cache", "resizing_observer")
+        reference.compare(make, Setup(nodes=3, steps=6, batch_size=8), TOLERANCE)
+
     def test_random_combinations_of_idioms_train_as_in_pytorch(self):
         for seed in range(int(os.environ.get("CONSIM_COMBINATIONS", 15))):
             chance = random.Random(seed)
