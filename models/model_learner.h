@@ -84,7 +84,7 @@ class ModelLearner : public sim::Learner, public EarlierReleases {
     std::uint64_t fingerprint = 0;
   };
 
-  /// A constructor goes on with one of `use_dataset` and `use_custom_data`, and then `start_at`.
+  /// A derived constructor calls `use_dataset` or `use_custom_data`, and then `start_at`.
   /// All three throw InputError.
   explicit ModelLearner(NetworkLearnerConfig config) : config_(std::move(config)) {}
   /// Requires that check(config, data) finds nothing. `data` must outlive the learner.

@@ -128,7 +128,7 @@ bool is_of_other_build(const record::CheckpointTexts& texts, const Assembly& par
 // Whether the checkpoint's data and model are the learner's. The earliest programs didn't say.
 bool has_same_learner(const record::CheckpointTexts& texts, const Assembly& parts) {
   const std::string before = text_of(texts, "learner"), layout = text_of(texts, "layout");
-  // Generated pictures can't have changed, but earlier programs generated more of them.
+  // Synthetic images can't have changed, but earlier versions generated more of them.
   if (before.empty() || parts.machine.has_one_batch) return true;
   if (is_of_other_build(texts, parts) && !layout.empty() && layout != layout_fingerprint(parts))
     return false;
@@ -207,7 +207,7 @@ bool has_same_files(const record::Checkpoint& checkpoint, const Scenario& scenar
   if (!has_same_algorithms(checkpoint, parts, phases) || !has_same_learner(texts, parts))
     return false;
   const std::string before = text_of(texts, "learner");  // earlier programs didn't store it
-  // Theirs is one fingerprint of generated pictures and graph files, so neither can be compared.
+  // They hashed synthetic images and graph files together, so neither can be compared.
   if (parts.machine.has_one_batch && before.empty()) return true;
   const std::string learner = before.empty() ? learner_fingerprint(parts) : before;
   if (text_of(texts, "files") == files_fingerprint(parts, phases, learner)) return true;

@@ -170,7 +170,7 @@ def _globals(code: types.CodeType) -> list[str]:
 
 
 def _of_plain(values: list[Any] | tuple[Any, ...]) -> str | None:
-    """Of a million names of files, say; None where there is more than numbers and texts."""
+    """A checksum of a long list, such as file names. None if it holds more than numbers and strings."""
     try:
         return f"{len(values)} values {zlib.crc32(marshal.dumps(values, 0))}"  # version 0: the same in all processes
     except ValueError:

@@ -29,7 +29,7 @@ namespace nb = nanobind;
 class PythonLearner final : public models::ModelLearner {
  public:
   /// `data`: those of a built-in model, which the task owns; null for a custom model. Requires
-  /// Python's lock. Throws InputError if the samples can't be dealt out as asked for.
+  /// Python's lock. Throws InputError if the samples can't be partitioned as requested.
   PythonLearner(nb::object task, models::NetworkLearnerConfig config,
                 const models::Dataset* data = nullptr);
   ~PythonLearner() override;
@@ -50,7 +50,7 @@ class PythonLearner final : public models::ModelLearner {
 
   nb::object task_, training_;
   std::vector<std::int32_t> labels_;
-  /// Of a built-in model in release 5e45d5a9, whose rows also held batch norm's counters.
+  /// A built-in model's fingerprint in release 5e45d5a9, whose rows held batch norm's counters.
   std::optional<std::uint64_t> counting_fingerprint_;
   sim::Library library_;
   std::string device_;
