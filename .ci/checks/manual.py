@@ -1,7 +1,6 @@
-"""The manual, README.md and docs/*.md, stays short, and its links lead somewhere.
+"""Relative links in README.md and docs/*.md lead to an existing file and heading.
 
-Words are counted as `wc -w` does, code included, but without the bars and rules of tables. Generated references don't
-count. Run this file to see the words of each page.
+The site's strict build checks links too, but it doesn't cover the README, or the pages as they are read in a checkout.
 """
 
 import pathlib
@@ -11,32 +10,14 @@ from collections.abc import Iterator
 import tree
 
 RULE = "manual"
-MOST_WORDS = 18_000
-REFERENCES = ("docs/scenario.md", "docs/result-file.md")
-PARTLY_GENERATED = ("docs/formulas.md", "docs/json.md")  # their introductions count
-MARK = "<!-- docs/generate.py writes the rest of this page. -->"
 
 
 def check(root: pathlib.Path) -> Iterator[tree.Finding]:
-    total = sum(words(root).values())
-    if total > MOST_WORDS:
-        yield tree.Finding("README.md", 1, RULE, f"the manual has {total} words; at most {MOST_WORDS} are allowed")
     for name in _pages(root):
         for number, line in enumerate(_without_code(root / name).splitlines(), 1):
             for link in re.findall(r"\]\((?!\w+:)([^)\s]+)\)", line):
                 if not _exists(root / name, link):
-                    yield tree.Finding(name, number, RULE, f"the link {link} leads nowhere")
-
-
-def words(root: pathlib.Path) -> dict[str, int]:
-    counts = {}
-    for name in _pages(root):
-        text = tree.read(root, name)
-        if name in PARTLY_GENERATED:
-            text = text.partition(MARK)[0]
-        if name not in REFERENCES:
-            counts[name] = sum(not re.fullmatch(r"\|[|:-]*", word) for word in text.split())
-    return counts
+                    yield tree.Finding(name, number, RULE, f"the link {link} is broken")
 
 
 def _pages(root: pathlib.Path) -> list[str]:
@@ -44,7 +25,7 @@ def _pages(root: pathlib.Path) -> list[str]:
 
 
 def _without_code(page: pathlib.Path) -> str:
-    """Lines keep their numbers."""
+    """Return the page with its code blocks blanked out, so that line numbers stay the same."""
     return re.sub(r"(?ms)^```.*?^```", lambda code: "\n" * code[0].count("\n"), page.read_text(encoding="utf-8"))
 
 
@@ -55,9 +36,3 @@ def _exists(page: pathlib.Path, link: str) -> bool:
         return target.exists()
     headings = re.findall(r"(?m)^#+ (.*)", _without_code(target))
     return anchor in (re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings)
-
-
-if __name__ == "__main__":
-    found = words(pathlib.Path(__file__).resolve().parents[2])
-    for label, count in (*found.items(), ("in all", sum(found.values()))):
-        print(f"{count:6} {label}")

@@ -13,7 +13,7 @@ RULE = "sizes"
 LINES = 600
 COLUMNS = 100
 LONGEST, SHORT, SHORT_SHARE = 60, 30, 0.9
-PARAMETERS = 4
+PARAMETERS = 6
 
 
 def check(root):

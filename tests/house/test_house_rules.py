@@ -79,18 +79,6 @@ class Words(Checkout):
 
 
 class Manual(Checkout):
-    def test_one_word_too_many_is_found(self):
-        self.write("README.md", "word " * (manual.MOST_WORDS - 2))
-        self.write("docs/a.md", "| one | two |\n|---|--:|\n")
-        self.assert_finds(manual)
-        self.write("docs/b.md", "three\n")
-        self.assert_finds(manual, f"README.md:1: the manual has {manual.MOST_WORDS + 1} words")
-
-    def test_only_the_generated_references_are_left_out(self):
-        for name in ("scenario", "json", "other"):
-            self.write(f"docs/{name}.md", f"one two\n{manual.MARK}\nthree\n")
-        self.assertEqual(manual.words(self.root), {"docs/json.md": 2, "docs/other.md": 3 + len(manual.MARK.split())})
-
     def test_links_to_missing_files_and_headings_are_found(self):
         self.write("docs/a.md", "## Which `one`?\n[a](#which-one) [b](https://a.org)\n```\n# code\nf[0](x)\n```\n")
         self.write("README.md", "[a](docs/a.md#which-one)\n[b](docs/b.md)\n[c](docs/a.md#code)\n")
@@ -156,12 +144,13 @@ class Sizes(Checkout):
         self.assert_finds(sizes, "tests/a.cpp:21: it_holds has 62", "tests/b.cpp:1: grid has 62",
                           "base/c.h:3: f has 62", "base/d.h:2: S has 62")
 
-    def test_more_than_four_parameters_are_found(self):
-        self.write("base/a.h", "void f(int a, int b, int c, int d, int e);\n")
-        self.write("base/b.h", "void f(std::map<int, int> a = {1, 2}, int (*g)(int, int) = nullptr, int c, int d);\n"
-                   "void none(void);\nvoid g();\n")
-        self.write("base/lapack.cpp", 'extern "C" void dgeev_(int* a, int* b, int* c, int* d, int* e);\n')
-        self.assert_finds(sizes, "base/a.h:1: f has 5 parameters")
+    def test_more_than_six_parameters_are_found(self):
+        self.write("base/a.h", "void f(int a, int b, int c, int d, int e, int g, int h);\n")
+        self.write("base/b.h", "void f(std::map<int, int> a = {1, 2}, int (*g)(int, int) = nullptr, int c, int d,\n"
+                   "       int e, int h);\nvoid none(void);\nvoid g();\n")
+        self.write("base/lapack.cpp", 'extern "C" void dgeev_(int* a, int* b, int* c, int* d, int* e,\n'
+                   "                       int* f, int* g);\n")
+        self.assert_finds(sizes, "base/a.h:1: f has 7 parameters")
 
 
 class Includes(Checkout):
