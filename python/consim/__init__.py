@@ -1,11 +1,11 @@
-"""Decentralized deep learning, simulated in time and really trained.
+"""Simulate decentralized deep learning: nodes really train, on the clock of a simulated cluster.
 
     import consim, torch.nn.functional as F
 
     result = consim.run("ring.toml", model=net, loss=F.cross_entropy, train=(x, y), test=(u, v))
     result.evaluations          # a DataFrame
 
-`help(consim.run)` explains the arguments.
+Start with `help(consim.run)`.
 """
 
 import importlib
@@ -43,7 +43,7 @@ __all__ = [
 ]
 
 
-# Modules take PyTorch, h5py and others, so each is imported when it is needed.
+# Submodules are imported on first use, because they import PyTorch, h5py and other large packages.
 _MODULES = {
     "built_in": ("dataset", "network"),
     "results": ("Result", "open_result"),

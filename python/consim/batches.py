@@ -1,4 +1,4 @@
-"""Turns sample indices into batches as the scenario says: selection, augmentation and label flipping."""
+"""Turns sample indices into batches, with the scenario's subsets, augmentation and label flipping."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ class Batches:
         self._flipped = frozenset(settings.flipped_nodes)
         if self._flipped and len(train.labels) == 0:
             raise _engine.InputError(
-                'cluster.attackers.kind: "flipped_labels" needs one class for each sample; expected another kind'
+                'cluster.attackers.kind: "label_flipping" needs one class for each sample; expected another kind'
             )
         self._augments = settings.augment and not train.augments
         shape = self.inputs.shape
@@ -69,7 +69,7 @@ class Batches:
         return inputs, targets
 
     def plain(self, indices: numpy.ndarray, of_training: bool) -> Batch:
-        """A batch for an evaluation."""
+        """Returns a batch without augmentation or label flipping, as for an evaluation."""
         return (self.train if of_training else self.test).batch(torch.from_numpy(indices))
 
     def trial(self, size: int, number: int) -> numpy.ndarray:

@@ -1,10 +1,10 @@
-"""The data sets and the networks that scenarios name. The engine reads the data; PyTorch trains the networks."""
+"""The built-in datasets and models. The engine reads the data, and PyTorch trains the models."""
 
 from __future__ import annotations
 
 import warnings
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy
 import torch
@@ -15,31 +15,48 @@ from consim import _engine, networks, torch_state
 from consim.samples import NO_TARGET, Inputs, Place, Samples, samples_of
 from consim.training import Task
 
+if TYPE_CHECKING:
+    from consim.runs import Data
+
 
 def dataset(name: str, *, augment: bool = False, seed: int = 1, **keys: Any) -> tuple[Split, Split]:
-    """The training and the test samples of a built-in data set: dataset("cifar10", data_dir="data").
+    """Loads a built-in dataset, for use with a custom model or a DataLoader.
 
-    keys:     of the data set, as docs/scenario.md lists them: data_dir, train_samples, …
-    augment:  shift and mirror pictures in training, at random
-    seed:     of synthetic data and of what `augment` draws"""
+    Args:
+        name: The dataset, such as "cifar10", "fashion_mnist" or "digits".
+        augment: Randomly shift and flip the training images.
+        seed: The seed for synthetic data and for augmentation.
+        **keys: The dataset's keys from docs/scenario.md, such as `data_dir` or `train_samples`.
+
+    Returns:
+        The training set and the test set. Each is a sequence of (input, target) pairs.
+
+    Raises:
+        InputError: The name or a key is unknown, or the files are missing.
+
+    Example:
+        >>> train, test = consim.dataset("digits", train_samples=100)
+        >>> len(train)
+        100
+    """
     given = {"name": name, **keys}
     data = _engine.Data(given, seed)
     if augment and not data.has_pictures:
-        raise _engine.InputError("augment: needs pictures; expected bytes (uint8) of channels × height × width")
+        raise _engine.InputError("augment: needs images; expected bytes (uint8) of channels × height × width")
     return Split(data, True, augment, (given, seed)), Split(data, False, False, (given, seed))
 
 
 class Split(Samples):
-    """The training or the test samples: pairs of an input and a target, also for a DataLoader."""
+    """The training or test set of a built-in dataset: (input, target) pairs, which a DataLoader also accepts."""
 
     def __init__(
         self, data: _engine.Data, of_training: bool, augment: bool, origin: tuple[Mapping[str, Any], int] | None = None
     ) -> None:
-        """`origin`: from which another process reads the same data."""
+        """`origin` holds the keys and the seed with which another process can load the same data."""
         self._data, self._of_training, self._augment, self._origin = data, of_training, augment, origin
         self.augments = augment
         self.labels: numpy.ndarray = data.labels(of_training)
-        self.vectors = False  # classes as vectors, for squared errors
+        self.vectors = False  # whether targets are one-hot vectors, for the squared error
         self.fingerprint = data.fingerprint(of_training) % 2**32
 
     def __len__(self) -> int:
@@ -53,7 +70,7 @@ class Split(Samples):
 
     @property
     def targets(self) -> numpy.ndarray:
-        """A class of each sample; empty without classes."""
+        """The class of each sample; empty if the dataset has no classes."""
         return self.labels
 
     def batch(self, indices: Tensor, place: Place | None = None) -> tuple[Tensor, Tensor]:
@@ -81,11 +98,24 @@ def _read(origin: tuple[Mapping[str, Any], int], of_training: bool, augment: boo
     return Split(_engine.Data(*origin), of_training, augment, origin)
 
 
-def network(name: str, data: Any, **keys: Any) -> nn.Module:
-    """A built-in network for such samples: network("resnet20", train, norm="group").
+def network(name: str, data: Data, **keys: Any) -> nn.Module:
+    """Creates a built-in neural network as a PyTorch module, which you can modify and pass as `model`.
 
-    data:     samples as consim.run takes them, which tell the shape of the inputs and the number of classes
-    keys:     of the network, as docs/scenario.md lists them: width, norm, hidden, …"""
+    Args:
+        name: The model, such as "mlp", "resnet20" or "gpt".
+        data: Samples as for `consim.run`. They determine the input shape and the number of classes.
+        **keys: The model's keys from docs/scenario.md, such as `width`, `norm` or `hidden`.
+
+    Returns:
+        The model, initialized from PyTorch's global random generator.
+
+    Raises:
+        InputError: The name or a key is unknown, or the model doesn't fit the data.
+
+    Example:
+        >>> train, test = consim.dataset("digits")
+        >>> model = consim.network("mlp", train, hidden=[32])
+    """
     inputs = samples_of(data, "data").model_inputs()
     given = _engine.network_keys({"name": name, **keys}, list(inputs.shape), inputs.outputs, inputs.text)
     return _make(inputs.shape, inputs.outputs, given)
@@ -99,10 +129,10 @@ def _make(shape: Sequence[int], outputs: int, keys: Mapping[str, Any]) -> nn.Mod
 
 
 class Loss:
-    """That of built-in networks; models/loss.h has the formulas. Evaluations report it without smoothing."""
+    """The loss of built-in models, with the formulas of models/loss.h. Evaluations report it without smoothing."""
 
     def __init__(self, label_smoothing: float | None) -> None:
-        """None: squared error."""
+        """`label_smoothing` is None for the squared error."""
         self.label_smoothing = label_smoothing
 
     def __call__(self, outputs: Tensor, targets: Tensor) -> Tensor:
@@ -114,23 +144,24 @@ class Loss:
 
 
 class BuiltInTask(Task):
-    """Its rows are those of the native build, so that each can resume the other's runs: batch norm's counters, on
-    which no result depends, are left out.
+    """A built-in model as a task. Its rows match those of the native build, so that each can resume the other's runs.
+
+    They leave out batch norm's counters, on which no result depends.
 
     Attributes:
         translates: Whether evaluations measure BLEU.
-        counting_fingerprint: That of release 5e45d5a9, whose rows held the counters.
+        counting_fingerprint: The fingerprint of release 5e45d5a9, whose rows held the counters.
     """
 
     uncounted = ("aten::masked_fill_", "aten::index_put_")  # of label smoothing; the native build leaves them out too
 
-    def __init__(self, network: nn.Module, loss: Loss, train: Split, test: Split, *options: Any) -> None:
-        super().__init__(network, loss, train, test, *options)
+    def __init__(self, model: nn.Module, loss: Loss, train: Split, test: Split, *options: Any) -> None:
+        super().__init__(model, loss, train, test, *options)
         self.trial_size = 2  # enough for batch norm
         inputs = train.model_inputs()
-        self.translates = inputs.text and len(inputs.shape) == 2 and hasattr(network, "translate")
+        self.translates = inputs.text and len(inputs.shape) == 2 and hasattr(model, "translate")
         self.counting_fingerprint = self.fingerprint
-        for name, module in network.named_modules():
+        for name, module in model.named_modules():
             if hasattr(module, "num_batches_tracked") and getattr(module, "momentum", None) is not None:
                 self.findings.scratch.add(f"{name}.num_batches_tracked")
         self.findings.unchecked.update(self.findings.scratch)
@@ -152,7 +183,7 @@ def task(
     device: str,
     in_processes: bool | None,
 ) -> Task:
-    """What a scenario names, with the initial parameters that its seed gives."""
+    """Creates the task for a scenario's built-in model, with initial parameters drawn from `initial_seed`."""
     with torch_state.seeded(initial_seed):
         made = _make(data.shape, data.outputs, model)
     train, test = Split(data, True, augment), Split(data, False, False)
@@ -163,18 +194,18 @@ def task(
 def write_script(
     model: Mapping[str, Any], shape: Sequence[int], outputs: int, tensors: Mapping[str, numpy.ndarray], file: str
 ) -> None:
-    """A trained network as TorchScript, for any number of pictures."""
+    """Saves a trained model as TorchScript that accepts any batch size."""
     if not hasattr(torch.jit, "trace"):
         raise _engine.InputError(
-            f"PyTorch {torch.__version__} writes no TorchScript; open_result(…).state_dict() has the model"
+            f"PyTorch {torch.__version__} can't write TorchScript; load the model with open_result(…).state_dict()"
         )
-    network = _make(shape, outputs, model).eval()
+    trained = _make(shape, outputs, model).eval()
     with torch.no_grad(), warnings.catch_warnings():
-        for name, tensor in [*network.named_parameters(), *network.named_buffers()]:
+        for name, tensor in [*trained.named_parameters(), *trained.named_buffers()]:
             if name in tensors and tensors[name].shape == tensor.shape:
                 tensor.copy_(torch.tensor(tensors[name]))
-            elif tensor.requires_grad or (tensor.is_floating_point() and name in dict(network.named_buffers())):
-                raise _engine.InputError(f"the result has no {name} that fits the network")
-        warnings.simplefilter("ignore", torch.jit.TracerWarning)  # of sizes that are the same for all pictures
-        is_script = isinstance(network, torch.jit.ScriptModule)
-        torch.jit.save(network if is_script else torch.jit.trace(network, torch.zeros(2, *shape)), file)
+            elif tensor.requires_grad or (tensor.is_floating_point() and name in dict(trained.named_buffers())):
+                raise _engine.InputError(f"the result has no {name} that fits the model")
+        warnings.simplefilter("ignore", torch.jit.TracerWarning)  # they concern sizes that all images share
+        is_script = isinstance(trained, torch.jit.ScriptModule)
+        torch.jit.save(trained if is_script else torch.jit.trace(trained, torch.zeros(2, *shape)), file)

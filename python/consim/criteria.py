@@ -37,7 +37,7 @@ class Criterion:
         return self.targets != self.options.get("ignore_index", -100)
 
     def denominator(self, loss: Tensor, samples: int, count: int) -> float:
-        """What the batch's loss is a mean over. `count` targets are scored."""
+        """Returns the number by which the batch's mean loss was divided. `count` is the number of scored targets."""
         if self.options.get("reduction", "mean") == "mean":
             if not self.has_labels:
                 return samples

@@ -30,8 +30,8 @@ from consim.source import short_hash
 
 TOLERANCE = 1e-5  # about 100 units in the last place of a float32
 
-_MOST_ITEMS = 100_000  # of a list of objects; they are spread over it
-_MOST_DEPTH = 60
+_MAX_ITEMS = 100_000  # longer lists of objects are subsampled evenly
+_MAX_DEPTH = 60
 _CONSTRUCTORS = ("__init__", "__new__", "__post_init__", "__setstate__", "__getstate__", "__del__")
 _REFLECTION = {"vars", "asdict", "astuple", "__dict__", "items", "values", "keys"}  # they read without naming
 _PLAIN_BASES = ("object", "Generic", "ABC", "Dataset", "SimpleNamespace", "Namespace", "_AttributeHolder")
@@ -48,9 +48,9 @@ class Description(NamedTuple):
 
 
 class _Place(NamedTuple):
-    """How the walk has reached a value."""
+    """The way in which the traversal reached a value."""
 
-    name: str = ""  # of the variable or attribute
+    name: str = ""  # name of the variable or attribute
     is_restored: bool = False  # runs restore a model's attributes, so those that its code writes count too
     is_called: bool = True  # false below a method, which runs only if some code names it
     library_depth: int = 0
@@ -58,7 +58,7 @@ class _Place(NamedTuple):
 
 
 def describe(value: Any, known: Mapping[int, str] | None = None) -> Description:
-    """`known` gives the texts for objects that are described elsewhere, by their `id`."""
+    """Describes a value. `known` maps the `id` of objects that are described elsewhere to their text."""
     walk = _Walk(known or {})
     while True:  # more names lead to more code, which has more names
         text = walk.start(value)
@@ -117,7 +117,7 @@ class _Walk:
                 return repr(float(value))
             self.arrays.append(numpy.array(float(value)))
             return "float"
-        if id(value) not in self._texts and place.depth < _MOST_DEPTH:
+        if id(value) not in self._texts and place.depth < _MAX_DEPTH:
             self._texts[id(value)] = value, type(value).__name__  # for cycles, and for proxies that can't be inspected
             with contextlib.suppress(Exception):
                 self._texts[id(value)] = value, short_hash([self._object(value, place._replace(depth=place.depth + 1))])
@@ -189,7 +189,12 @@ class _Walk:
         if source.is_library(kind):
             return kind.__name__
         texts = [kind.__name__, self._all(kind.__bases__, place)]
-        for key, value in self._unwritten(sorted(vars(kind).items()), place._replace(name=kind.__name__)):
+        members = [
+            (source.FORMER_HOOKS.get(key, key) if callable(one) else key, one) for key, one in vars(kind).items()
+        ]
+        for key, value in self._unwritten(
+            sorted(members, key=lambda item: item[0]), place._replace(name=kind.__name__)
+        ):
             is_special = key.startswith("__") and key not in _CONSTRUCTORS
             overrides = any(hasattr(base, key) for base in kind.__mro__ if source.is_library(base))
             if _is_method(value):
@@ -233,7 +238,7 @@ class _Walk:
                 self.paths.append(text)
                 return str(len(items))
             return text
-        return f"{len(items)}:" + self._all(items[:: 1 + len(items) // _MOST_ITEMS], place)
+        return f"{len(items)}:" + self._all(items[:: 1 + len(items) // _MAX_ITEMS], place)
 
     def _is_state(self, kind: type, key: str, value: Any) -> bool:
         """Whether an object's own methods write the attribute during training."""
@@ -304,12 +309,12 @@ def _is_module(value: Any) -> bool:
 
 
 def _is_path(value: Any) -> bool:
-    """Absolute paths differ between machines that have the same data."""
+    """Whether a value is a path. Paths are kept apart, since they differ between machines with the same data."""
     return isinstance(value, os.PathLike) or (isinstance(value, str) and len(value) > 1 and os.path.isabs(value))
 
 
 def _is_cache(key: str, value: Any) -> bool:
-    """Code can also fill a cache through another name for it."""
+    """Whether an attribute is a cache by its name. Code may fill a cache through an alias, which hides the write."""
     return "cache" in key.lower() and isinstance(value, _CONTAINERS)
 
 
@@ -318,7 +323,7 @@ def _is_method(value: Any) -> bool:
 
 
 def _is_generated(kind: type, method: Any) -> bool:
-    """The methods of a dataclass name all of its fields, and differ between versions of Python."""
+    """Whether dataclass generated the method. Such methods name all fields and differ between Python versions."""
     file = getattr(getattr(inspect.unwrap(method), "__code__", None), "co_filename", "")
     is_record = dataclasses.is_dataclass(kind) or issubclass(kind, tuple)
     return is_record and (file == "<string>" or source.is_library_file(file))
@@ -355,7 +360,7 @@ def _attributes(value: Any) -> dict[str, Any]:
 
 
 def _is_setting(kind: type, key: str, value: Any) -> bool:
-    """Defaults are left out, so that an option which a newer version of the library adds doesn't count."""
+    """Whether a library object's attribute counts. Defaults don't, so that newly added options are ignored."""
     if key.startswith(("_", "prev")) or key.endswith("_version") or value is None:  # context managers set `prev`
         return False
     default = _defaults(kind).get(key)

@@ -1,4 +1,4 @@
-"""What a notebook shows of a result: a few numbers, and the curve of its accuracy or loss."""
+"""Renders a result in a notebook: a short summary, and its accuracy or loss curve."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from consim.results import Result
 
-WIDTH, HEIGHT = 320, 120  # pixels of the curve
+WIDTH, HEIGHT = 320, 120  # size of the curve in pixels
 
 
 def summary(result: Result) -> str:
@@ -32,7 +32,7 @@ def summary(result: Result) -> str:
 
 
 def _curve(x: list[float], y: list[float], label: str) -> str:
-    """Over simulated time. It takes its colour from the text, so that it suits dark notebooks too."""
+    """Draws y over simulated time as SVG, in the color of the text so that it also suits dark themes."""
     if len(x) < 2 or x[-1] <= x[0]:
         return ""
     low, high = min(y), max(y)

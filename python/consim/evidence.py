@@ -1,4 +1,4 @@
-"""Fingerprints that survive rounding, since another CPU computes the same data and the same loss with other bits."""
+"""Fingerprints that tolerate rounding, since another CPU computes slightly different data and losses."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from consim.source import short_hash
 
 _WIDTH = 4096  # elements in a row of a projection
 _CHUNK = 64 * _WIDTH  # elements that are converted at a time
-_MOST_ON_DISK = 1 << 24  # elements that are read of an array in a file
+_MAX_ON_DISK = 1 << 24  # elements that are read of an array in a file
 
 
 @dataclasses.dataclass(frozen=True)
@@ -110,7 +110,7 @@ class Sketch:
             self._count += 1
 
     def signal(self, tolerance: float) -> Signal:
-        """The rounding errors of many arrays add up like a random walk, so the tolerance grows beyond 100 of them."""
+        """Returns the signal. Rounding errors add up like a random walk, so the tolerance grows beyond 100 arrays."""
         numbers = tuple(map(float, self._sums)) if self._count else ()
         return Signal(short_hash(self._exact), numbers, tolerance * max(1.0, math.sqrt(self._count) / 10))
 
@@ -134,10 +134,10 @@ def _chunks_of_tensor(tensor: Any) -> Iterator[numpy.ndarray]:
 def _chunks_of_array(array: Any) -> Iterator[numpy.ndarray]:
     is_on_disk = isinstance(array, numpy.memmap) or not isinstance(array, (numpy.ndarray, numpy.generic))
     size = math.prod(array.shape)
-    if is_on_disk and size > _MOST_ON_DISK:
+    if is_on_disk and size > _MAX_ON_DISK:
         length = len(array)
         blocks = min(length, 64)
-        rows = max(1, _MOST_ON_DISK // blocks // (size // length))
+        rows = max(1, _MAX_ON_DISK // blocks // (size // length))
         parts = (array[length * i // blocks : length * i // blocks + rows] for i in range(blocks))
     else:
         parts = (one for one in [array])

@@ -25,7 +25,7 @@ _registration = threading.Lock()  # PyTorch has one table of kernels for all thr
 
 @dataclasses.dataclass
 class Signature:
-    """What the count needs to know of a fused operator's call before it runs."""
+    """The properties of a fused operator's call that the counter needs before the call runs."""
 
     output_sizes: list[int]
     gradients: list[bool]  # the `output_mask` of models/operator_work.h

@@ -1,4 +1,4 @@
-"""Decides what a change to the model means: state that a node must keep, or scratch that can be reset.
+"""Classifies a step's changes to the model as state that a node must keep, or as scratch values that can be reset.
 
 A number or a tensor that keeps its shape is simply kept. For everything else, such as an attribute that starts as None
 or a cache that grows, steps are replayed with and without resetting it in between. If the second step comes out the

@@ -55,7 +55,7 @@ _WARNINGS = {
 
 
 class Labels(NamedTuple):
-    """What a scenario stores; empty where there is no custom model or rule."""
+    """The names and identities that a scenario stores; empty where there is no custom model or rule."""
 
     model: str = ""
     model_identity: str = ""
@@ -63,7 +63,7 @@ class Labels(NamedTuple):
     rule_identity: str = ""
 
     def has_parts_of(self, other: Labels) -> bool:
-        """If it hasn't, the engine reports the keys that differ."""
+        """Whether both have the same kinds of custom parts. If not, the engine reports the keys that differ."""
         return (bool(self.model), bool(self.rule)) == (bool(other.model), bool(other.rule))
 
 
@@ -82,7 +82,7 @@ class _Part:
         return ""
 
     def differences(self, name: str, identity: str) -> list[str]:
-        """The keys of the signals that differ. One that either side lacks couldn't be measured there."""
+        """Returns the keys of the signals that differ. Signals that one side couldn't measure are skipped."""
         if not identity:
             return [] if name == self.legacy_name else ["legacy"]
         stored = evidence.from_text(identity)
@@ -110,7 +110,7 @@ class Identity:
             from consim import probes  # it imports PyTorch
 
             legacy = functools.partial(legacy_identity.model_name, task)
-            self.model = _Part(type(task.network).__name__, probes.structure(task), legacy, self.version)
+            self.model = _Part(type(task.model).__name__, probes.structure(task), legacy, self.version)
         if rule is not None:
             found = describe(rule)
             signals = {"rule": found.values, "rule.code": found.code, "paths": found.paths}
@@ -139,7 +139,7 @@ class Identity:
         return [key for part, label in pairs if part and label[0] for key in part.differences(*label)]
 
     def conflicts(self, stored: Labels) -> list[str]:
-        """The differences that rule out using a result. Not even a version makes other parameters fit."""
+        """Returns the differences that rule out reusing a result. `version=` can't excuse other parameter shapes."""
         found = [key for key in self.differences(stored) if key not in _WARNINGS]
         if self.version is None or not _versions(stored):
             return found
@@ -184,7 +184,7 @@ class Outputs:
         return next((name for name in [*fitting, own] if name not in taken), f"{own}#{short_hash(self.default)}")
 
     def labels(self, output: str) -> Labels:
-        """Raises InputError if `output` is to be reused, but comes from another model, loss, dataset or rule."""
+        """Returns the labels for `output`. Raises InputError if it is to be reused but has other code or data."""
         path = pathlib.Path(output)
         stored = _labels_of(path) if any(self.default) else None
         if stored is not None and self._identity.conflicts(stored):
@@ -197,7 +197,7 @@ class Outputs:
         return self._continued(path) or self.default._replace(model=stored.model, rule=stored.rule)
 
     def _continued(self, output: pathlib.Path) -> Labels | None:
-        """A run that resumes from a checkpoint, its own or a pilot's, keeps the identity that it began with."""
+        """Returns the labels of the checkpoint that a run resumes from, its own or a pilot's, since it keeps them."""
         for path in [output, *pilots_of(output)] if any(self.default) else []:
             stored = _labels_of(path) if os.path.exists(f"{path}.checkpoint") else None
             if stored is not None and stored.has_parts_of(self.default) and not self._identity.conflicts(stored):
@@ -224,7 +224,7 @@ class Outputs:
 
 
 def _subjects(keys: list[str]) -> str:
-    """Words the differences. Outputs and the loss follow from the rest, so they are named only if nothing else is."""
+    """Names the differences for a message. Outputs and loss follow from the rest, so they are named only alone."""
     keys = [key for key in keys if key in _SUBJECTS]
     causes = [key for key in keys if key not in ("outputs", "loss.value")] or keys[:1]
     return "differences in " + " and ".join(dict.fromkeys(_SUBJECTS[key] for key in causes)) if causes else ""
@@ -272,7 +272,7 @@ def _mentioned(keys: Any, folder: pathlib.Path) -> list[pathlib.Path]:
 
 
 def _versions(stored: Labels) -> list[str]:
-    """The last word of a name is the caller's version, or else a hash."""
+    """Returns the last word of each name, which is the caller's version or a hash."""
     return [name.rpartition(" ")[2].partition("#")[0] for name in (stored.model, stored.rule) if name]
 
 

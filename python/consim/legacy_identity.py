@@ -16,7 +16,7 @@ import zlib
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-_MOST_BYTES = 1 << 28  # of an array that are looked at
+_MAX_BYTES = 1 << 28  # larger arrays are subsampled for their checksum
 
 
 def rule_name(rule: Any) -> str:
@@ -24,21 +24,21 @@ def rule_name(rule: Any) -> str:
 
 
 def model_name(task: Any) -> str:
-    network = task.network
-    code = [f"{name} {described(module)}" for name, module in network.named_modules()]
-    parameters = [(name, list(p.shape)) for name, p in network.named_parameters() if p.requires_grad]
+    model = task.model
+    code = [f"{name} {described(module)}" for name, module in model.named_modules()]
+    parameters = [(name, list(p.shape)) for name, p in model.named_parameters() if p.requires_grad]
     parts = [*code, described(task.loss), str(parameters), str(fingerprint(task))]
-    return f"{type(network).__name__} {short_hash(parts)}"
+    return f"{type(model).__name__} {short_hash(parts)}"
 
 
 def fingerprint(task: Any) -> int:
-    """Checkpoints hold this hash of the data and of the tensors that aren't trained."""
+    """Returns the hash of the data and of the frozen tensors, which checkpoints store."""
     import torch
 
     from consim.samples import bytes_of
 
     rest = 0
-    for tensor in task.network.state_dict(keep_vars=True).values():
+    for tensor in task.model.state_dict(keep_vars=True).values():
         if isinstance(tensor, torch.Tensor) and not tensor.requires_grad:
             rest = zlib.crc32(bytes_of(tensor), rest)
     return _of_samples(task.train) ^ (_of_samples(task.test) << 32) ^ rest
@@ -83,14 +83,14 @@ def short_hash(texts: Iterable[str | bytes]) -> str:
 
 
 def described(value: Any) -> str:
-    """A function, class or object: its code with all that it uses, and its settings. Libraries count by their names."""
+    """Describes a value by its code, everything that the code uses, and its attributes. Libraries count by name."""
     return _Description().of(value)
 
 
 class _Description:
     def __init__(self) -> None:
-        self._told: set[int] = set()  # functions and classes
-        self._open: set[int] = set()  # what is being described, since it may hold itself
+        self._seen: set[int] = set()  # ids of the functions and classes described so far
+        self._open: set[int] = set()  # ids of the objects being described, to detect cycles
 
     def of(self, value: Any) -> str:
         if value is None or isinstance(value, (bool, int, float, complex, str, bytes)):
@@ -99,9 +99,9 @@ class _Description:
             return value.__name__
         if isinstance(value, (types.FunctionType, type)):
             name = f"{value.__module__}.{value.__qualname__}"
-            if id(value) in self._told or _is_of_library(value):
+            if id(value) in self._seen or _is_of_library(value):
                 return name
-            self._told.add(id(value))
+            self._seen.add(id(value))
             return self._function(value) if isinstance(value, types.FunctionType) else self._class(value)
         if id(value) in self._open:
             return "itself"
@@ -129,7 +129,7 @@ class _Description:
         return f"{code.co_code.hex()} {code.co_names} {constants}"
 
     def _class(self, cls: type) -> str:
-        # Python's own notes, such as __slotnames__, come while the class is used.
+        # Python adds attributes such as __slotnames__ while the class is in use.
         own = {name: value for name, value in vars(cls).items() if callable(value) or not name.startswith("__")}
         return f"{self._all(cls.__bases__)} {self._items(own)}"
 
@@ -156,14 +156,14 @@ class _Description:
 
 
 def _held(function: types.FunctionType) -> Iterator[tuple[str, Any]]:
-    """What it has from the functions around it."""
+    """Yields the variables of a function's closure."""
     for name, cell in zip(function.__code__.co_freevars, function.__closure__ or ()):
         with contextlib.suppress(ValueError):  # it is still empty
             yield name, cell.cell_contents
 
 
 def _globals(code: types.CodeType) -> list[str]:
-    """The names that a function and those inside it read."""
+    """Returns the global names that a function and its inner functions read."""
     names = {one.argval for one in dis.get_instructions(code) if one.opname in ("LOAD_GLOBAL", "LOAD_NAME")}
     inside = (name for one in code.co_consts if isinstance(one, types.CodeType) for name in _globals(one))
     return sorted(names.union(inside))
@@ -191,8 +191,7 @@ def _is_of_library(value: Any) -> bool:
 
 
 def _settings(value: Any) -> dict[str, Any]:
-    """An object's attributes. Of a module of PyTorch, those that every module has are left out: its parameters and its
-    parts, which the caller looks at, and PyTorch's own notes."""
+    """Returns an object's attributes, without those that every nn.Module has, such as its parameters and submodules."""
     own = getattr(value, "__dict__", {})
     torch = sys.modules.get("torch")
     if torch is None or not isinstance(value, torch.nn.Module):
@@ -208,6 +207,6 @@ def _numbers(array: Any) -> str:
         values = numpy.asarray(array.detach().cpu().clone() if hasattr(array, "detach") else array)
     except (TypeError, RuntimeError):  # NumPy has no sparse tensors and no bfloat16
         return str(array)
-    some = values[:: 1 + values.nbytes // _MOST_BYTES] if values.ndim else values
+    some = values[:: 1 + values.nbytes // _MAX_BYTES] if values.ndim else values
     content = str(some.tolist()).encode() if values.dtype.hasobject else some.tobytes()
     return f"{values.dtype}{values.shape} {zlib.crc32(content)}"

@@ -1,8 +1,7 @@
-"""The built-in networks as modules of PyTorch. The headers in models/networks/ describe them and give their sources.
+"""The built-in models as PyTorch modules. The headers in models/networks/ describe them and cite their sources.
 
-Modules, parameters and initial numbers are those of the networks in C++, so that one can go on with the other's model.
-Only networks of text begin with other numbers.
-This file takes nothing but PyTorch."""
+Modules, parameters and initial values match the C++ models, so that each build can resume the other's runs. Only the
+text models start from different values. This file depends on nothing but PyTorch."""
 
 from __future__ import annotations
 
@@ -15,18 +14,18 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional as F
 
-PADDING, BEGIN, END = 0, 2, 3  # tokens that stand for no text
+PADDING, BEGIN, END = 0, 2, 3  # special tokens
 
 
 def make(name: str, shape: Sequence[int], outputs: int, **keys: Any) -> nn.Module:
-    """A network for samples of this shape: make("resnet20", (3, 32, 32), 10, width=16, norm="batch").
+    """Creates a model for samples of the given shape: make("resnet20", (3, 32, 32), 10, width=16, norm="batch").
 
-    keys: all that the network has, as docs/scenario.md lists them. PyTorch's random generator draws the parameters."""
+    `keys` must hold all of the model's keys from docs/scenario.md. Parameters are drawn from PyTorch's generator."""
     if name in _NETWORKS:
         return _NETWORKS[name](shape, outputs, **keys)
     depth = re.fullmatch(r"resnet(\d+)", name)
     if depth is None:
-        raise ValueError(f"{name}: no such network")
+        raise ValueError(f"{name}: no such model")
     return Resnet(shape, outputs, depth=int(depth[1]), **keys)
 
 
@@ -44,12 +43,12 @@ class Mlp(nn.Module):
         return self.fc(x)
 
 
-def _numbers_after(layers: nn.Module, shape: Sequence[int]) -> int:
+def _output_size(layers: nn.Module, shape: Sequence[int]) -> int:
     with torch.no_grad():
         return layers(torch.zeros(1, *shape)).numel()
 
 
-# The numbers of these two are drawn from the last layer to the first, as in C++.
+# The two LeNets initialize their layers from last to first, as in C++.
 
 
 class Lenet(nn.Module):
@@ -58,7 +57,7 @@ class Lenet(nn.Module):
         padding = 2 if min(shape[1:]) < 32 else 0
         conv2, conv1 = nn.Conv2d(6, 16, 5), nn.Conv2d(shape[0], 6, 5, padding=padding)
         self.features = nn.Sequential(conv1, nn.ReLU(), nn.MaxPool2d(2), conv2, nn.ReLU(), nn.MaxPool2d(2))
-        fc3, fc2, fc1 = nn.Linear(84, outputs), nn.Linear(120, 84), nn.Linear(_numbers_after(self.features, shape), 120)
+        fc3, fc2, fc1 = nn.Linear(84, outputs), nn.Linear(120, 84), nn.Linear(_output_size(self.features, shape), 120)
         self.classifier = nn.Sequential(fc1, nn.ReLU(), fc2, nn.ReLU(), fc3)
 
     def forward(self, x: Tensor) -> Tensor:
@@ -75,14 +74,14 @@ class GnLenet(nn.Module):
             *(conv2, nn.GroupNorm(2, 32), nn.MaxPool2d(3, 2), nn.ReLU()),
             *(conv3, nn.GroupNorm(2, 64), nn.MaxPool2d(3, 2), nn.ReLU()),
         )
-        self.fc = nn.Linear(_numbers_after(self.features, shape), outputs)
+        self.fc = nn.Linear(_output_size(self.features, shape), outputs)
 
     def forward(self, x: Tensor) -> Tensor:
         return self.fc(self.features(x).flatten(1))
 
 
 class EvonormS0(nn.Module):
-    """A norm with its own activation: y = γ x σ(v x) / sqrt(s² + ε) + β, with ε = 10⁻⁵."""
+    """Normalization with a built-in activation: y = γ x σ(v x) / sqrt(s² + ε) + β, with ε = 10⁻⁵."""
 
     def __init__(self, channels: int) -> None:
         super().__init__()
@@ -118,8 +117,9 @@ def _convolution(inputs: int, outputs: int, side: int, norm: str, stride: int = 
 
 
 class Arranged(nn.Module):
-    """Pictures with the channels of each pixel side by side, which is faster; but not if group norms follow, as
-    models/networks/convolution.h says."""
+    """Converts images to the faster channels-last layout, unless the model uses group normalization.
+
+    models/networks/convolution.h gives the reason."""
 
     def __init__(self, norm: str) -> None:
         super().__init__()
@@ -134,7 +134,7 @@ class Vgg11(nn.Module):
         super().__init__()
         layers: list[nn.Module] = []
         channels = shape[0]
-        for factor in (1, 0, 2, 0, 4, 4, 0, 8, 8, 0, 8, 8, 0):  # 0: halve the picture
+        for factor in (1, 0, 2, 0, 4, 4, 0, 8, 8, 0, 8, 8, 0):  # 0: pooling halves the image
             if factor == 0:
                 layers.append(nn.MaxPool2d(2))
                 continue
@@ -143,7 +143,7 @@ class Vgg11(nn.Module):
             channels = factor * width
         self.arranged = Arranged(norm)
         self.features = nn.Sequential(*layers)
-        self.fc = nn.Linear(_numbers_after(self.features, shape), outputs)
+        self.fc = nn.Linear(_output_size(self.features, shape), outputs)
 
     def forward(self, x: Tensor) -> Tensor:
         return self.fc(self.features(self.arranged(x)).flatten(1))
@@ -157,7 +157,7 @@ def _shortcut(inputs: int, outputs: int, stride: int, norm: str) -> nn.Sequentia
 
 
 def _arranged_for_projection(x: Tensor) -> Tensor:
-    """As models/networks/convolution.h says."""
+    """Makes x contiguous unless its channel count is a multiple of 8; see models/networks/convolution.h."""
     return x if x.shape[1] % 8 == 0 else x.contiguous()
 
 
@@ -179,7 +179,7 @@ class _Block(nn.Module):
 
 
 class _Bottleneck(nn.Module):
-    """Has four times as many outputs."""
+    """A bottleneck block, whose output has 4 × `width` channels."""
 
     def __init__(self, inputs: int, width: int, stride: int, norm: str) -> None:
         super().__init__()
@@ -199,7 +199,7 @@ class _Bottleneck(nn.Module):
         return self.relu(y)
 
 
-# Blocks of each stage. Other depths have three stages of (depth − 2)/6 blocks.
+# The number of blocks in each stage. Other depths have three stages of (depth − 2)/6 blocks.
 _STAGES = {18: (2, 2, 2, 2), 34: (3, 4, 6, 3), 50: (3, 4, 6, 3), 101: (3, 4, 23, 3), 152: (3, 8, 36, 3)}
 
 
@@ -231,12 +231,12 @@ class Resnet(nn.Module):
         return self.fc(x.mean((2, 3)))
 
 
-def _later_tokens(text: Tensor) -> Tensor:
+def _causal_mask(text: Tensor) -> Tensor:
     return torch.ones(text.shape[1], text.shape[1], dtype=torch.bool, device=text.device).triu(1)
 
 
-def _waves(length: int, embedding: Tensor) -> Tensor:
-    """Of position p and column 2i or 2i + 1: sin or cos of p/10000^(2i/width)."""
+def _position_encodings(length: int, embedding: Tensor) -> Tensor:
+    """Returns sinusoidal position encodings: sin and cos of p/10000^(2i/width) in columns 2i and 2i + 1 of row p."""
     columns = torch.arange(embedding.shape[1], dtype=torch.float64)
     odd = columns.remainder(2)
     frequencies = torch.exp((odd - columns) * math.log(1e4) / embedding.shape[1])
@@ -247,7 +247,7 @@ def _waves(length: int, embedding: Tensor) -> Tensor:
 def _layers(
     kind: Callable[..., nn.Module], layers: int, width: int, norm: str, **options: Any
 ) -> Iterator[tuple[str, nn.Module]]:
-    """Layers of PyTorch, whose weights begin as Glorot's, and the norm that ends them."""
+    """Yields Transformer layers with Glorot initialization, and the final LayerNorm of a pre-norm stack."""
     for i in range(layers):
         layer = kind(width, dim_feedforward=4 * width, batch_first=True, norm_first=norm == "first", **options)
         for module in layer.modules():
@@ -270,17 +270,17 @@ class _Stack(nn.Module):
         return x
 
 
-class _Attending:
-    """Attention for one new token at a time, which keeps the keys and values of all that it has seen."""
+class _CachedAttention:
+    """Attention for one new token at a time, with a cache of the earlier keys and values."""
 
     def __init__(self, attention: Any, source: Tensor | None = None, absent: Tensor | None = None) -> None:
-        """Without a source, the tokens attend to themselves."""
+        """Without `source`, this is self-attention. `absent` masks the source's padding."""
         self._attention, self._is_self = attention, source is None
         self._seen = None if source is None else torch.stack([self._heads(source, 1), self._heads(source, 2)])
         self._absent = None if absent is None else absent[:, None, None]
 
     def _heads(self, x: Tensor, part: int) -> Tensor:
-        """Queries, keys or values, as N × heads × tokens × numbers."""
+        """Projects x to queries, keys or values (`part` 0, 1 or 2) of shape N × heads × tokens × features."""
         weight, bias = self._attention.in_proj_weight.chunk(3)[part], self._attention.in_proj_bias.chunk(3)[part]
         return F.linear(x, weight, bias).view(*x.shape[:2], self._attention.num_heads, -1).transpose(1, 2)
 
@@ -297,10 +297,10 @@ class _Attending:
 
 
 def _decoding(layer: Any, source: Tensor, absent: Tensor) -> Callable[[Tensor], Tensor]:
-    """A decoder layer in evaluation mode, as a function of each next token's N × 1 × width numbers."""
+    """Returns an incremental decoder layer in evaluation mode, which maps the N × 1 × width input of each new token."""
     steps: list[tuple[Callable[[Tensor], Tensor], nn.Module]] = [
-        (_Attending(layer.self_attn), layer.norm1),
-        (_Attending(layer.multihead_attn, source, absent), layer.norm2),
+        (_CachedAttention(layer.self_attn), layer.norm1),
+        (_CachedAttention(layer.multihead_attn, source, absent), layer.norm2),
         (lambda x: layer.linear2(layer.linear1(x).relu()), layer.norm3),
     ]
 
@@ -313,7 +313,7 @@ def _decoding(layer: Any, source: Tensor, absent: Tensor) -> Callable[[Tensor], 
 
 
 class Transformer(nn.Module):
-    """Of N × 2 × T tokens, sources and texts, it makes N × T × tokens scores."""
+    """An encoder–decoder that maps N × 2 × T tokens (source and target) to N × T × vocabulary logits."""
 
     def __init__(
         self,
@@ -336,23 +336,25 @@ class Transformer(nn.Module):
 
     def embed(self, tokens: Tensor) -> Tensor:
         embedding = self.embedding.weight
-        return self.dropout(self.embedding(tokens) * math.sqrt(embedding.shape[1]) + _waves(tokens.shape[1], embedding))
+        return self.dropout(
+            self.embedding(tokens) * math.sqrt(embedding.shape[1]) + _position_encodings(tokens.shape[1], embedding)
+        )
 
     def forward(self, pairs: Tensor) -> Tensor:
         source, text = pairs.unbind(1)
         absent = source == PADDING
         states = self.encoder(self.embed(source), src_key_padding_mask=absent)
-        masks = {"tgt_mask": _later_tokens(text), "memory_key_padding_mask": absent}
+        masks = {"tgt_mask": _causal_mask(text), "memory_key_padding_mask": absent}
         return self.decoder(self.embed(text), states, **masks) @ self.embedding.weight.T
 
     def translate(self, source: Tensor) -> Tensor:
-        """Greedy decoding of N × T tokens, in evaluation mode. What follows END in a row doesn't count."""
+        """Decodes N × T source tokens greedily, in evaluation mode. Tokens after END in a row are to be ignored."""
         absent, embedding = source == PADDING, self.embedding.weight
         states = self.encoder(self.embed(source), src_key_padding_mask=absent)
         parts = self.decoder.named_children()
         layers = [layer if name == "norm" else _decoding(layer, states, absent) for name, layer in parts]
         text = source.new_full((len(source), 1), BEGIN)
-        for position in _waves(self.longest, embedding):
+        for position in _position_encodings(self.longest, embedding):
             x = self.embedding(text[:, -1:]) * math.sqrt(embedding.shape[1]) + position
             for layer in layers:
                 x = layer(x)
@@ -363,7 +365,7 @@ class Transformer(nn.Module):
 
 
 class Gpt(nn.Module):
-    """Of N × T tokens, it makes N × T × tokens scores."""
+    """A decoder-only language model that maps N × T tokens to N × T × vocabulary logits."""
 
     def __init__(self, shape: Sequence[int], outputs: int, width: int, layers: int, heads: int, dropout: float) -> None:
         super().__init__()
@@ -375,7 +377,7 @@ class Gpt(nn.Module):
         self._draw_weights(last=0.02 / math.sqrt(2 * layers))
 
     def _draw_weights(self, last: float) -> None:
-        """`last`: the deviation of those that end a step of a layer."""
+        """Initializes the weights as GPT-2 does. `last` is the standard deviation of the residual projections."""
         for name, parameter in self.named_parameters():
             if "norm" not in name and name.endswith("weight"):
                 ends_step = name.endswith(("out_proj.weight", "linear2.weight"))
@@ -387,13 +389,13 @@ class Gpt(nn.Module):
         x = self.dropout(self.tokens(text) + self.positions.weight[: text.shape[1]])
         for name, layer in self.named_children():
             if name.startswith("layer"):
-                x = layer(x, src_mask=_later_tokens(text))
+                x = layer(x, src_mask=_causal_mask(text))
         return self.get_submodule("norm")(x) @ self.tokens.weight.T
 
 
 def _scripted(shape: Sequence[int], outputs: int, file: str, shuffled: bool) -> nn.Module:
     if not hasattr(torch.jit, "load"):
-        raise ValueError(f"{file}: PyTorch {torch.__version__} has no TorchScript; give the module as `model`")
+        raise ValueError(f"{file}: PyTorch {torch.__version__} has no TorchScript; pass the module as `model`")
     try:
         network = torch.jit.load(file, map_location="cpu").train()
     except RuntimeError as error:

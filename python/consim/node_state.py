@@ -68,7 +68,7 @@ class Leaf:
         return other is not None and self in (other, other.widened())
 
     def encode(self, value: Any, out: numpy.ndarray) -> bool:
-        """Returns whether integers are stored exactly."""
+        """Writes a value to `out`. Returns whether its integers are stored exactly."""
         if isinstance(value, Tensor):
             value = value.item() if value.dim() == 0 else value.detach().to("cpu", torch.float64, copy=True).numpy()
         if not self.is_wide:
@@ -81,7 +81,7 @@ class Leaf:
         return "float" in self.kind or _largest(exact) <= _EXACT**2
 
     def decode(self, row: numpy.ndarray, device: torch.device) -> Any:
-        """The average over the nodes of an integer is rounded."""
+        """Reads a value from a row. Integers are rounded, since the row may be an average over nodes."""
         values = row.reshape(self.shape)
         values = values.sum(-1, numpy.float64) if self.is_wide else values
         if self.kind == "float":
@@ -108,7 +108,7 @@ class Form:
 
     @staticmethod
     def of(value: Any) -> Form | None:
-        """None for a value that a row can't hold."""
+        """Returns the form of a value, or None if a row can't hold it."""
         is_sequence = type(value) in (tuple, list)
         items = value if is_sequence else [value]
         leaves = tuple(leaf for leaf in map(Leaf.of, items) if leaf is not None)

@@ -56,14 +56,14 @@ class Counter(TorchDispatchMode):
 
     @classmethod
     def _should_skip_dynamo(cls) -> bool:
-        """Newer PyTorch would import its compiler, for seconds, to keep it out of __torch_dispatch__."""
+        """Returns False. Otherwise newer PyTorch spends seconds importing its compiler for __torch_dispatch__."""
         return False
 
-    def __init__(self, network: nn.Module) -> None:
+    def __init__(self, model: nn.Module) -> None:
         super().__init__()
         self.calls: list[Call] = []
         self.notes: list[str] = []
-        self._layers = {_address(p): name.rpartition(".")[0] for name, p in network.named_parameters()}
+        self._layers = {_address(p): name.rpartition(".")[0] for name, p in model.named_parameters()}
         self._layer = "input"
         self._paused = False
         self._in_fused_backward = False
@@ -241,7 +241,7 @@ def _unfused_dropout(call: Call) -> list[Call]:
 
 
 def _does_work(function: Any, inputs: list[Tensor], outputs: list[Tensor]) -> bool:
-    """Views, uninitialized memory and transfers between the host's devices are free."""
+    """Whether an operator costs time. Views, uninitialized memory and transfers between devices are free."""
     schema = function._schema
     if schema.name in _FREE or any(tag.name == "inplace_view" for tag in function.tags):
         return False

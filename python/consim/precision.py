@@ -14,7 +14,7 @@ _TYPES = {"bfloat16": torch.bfloat16, "float16": torch.float16}
 
 
 class Precision:
-    """Autocast is a setting of one thread, so this takes over the caller's for all workers.
+    """Applies mixed precision in all workers. Autocast is thread-local, so this copies the caller's setting.
 
     Attributes:
         loss_scales: The factors on the loss to try, until the gradient is finite. float16 needs them, since
@@ -35,7 +35,7 @@ class Precision:
 
     @contextlib.contextmanager
     def step(self) -> Iterator[None]:
-        """Surrounds a whole step, since the engine may run it in the caller's thread, with that thread's modes."""
+        """Resets PyTorch's modes for a whole step, since the engine may run it in the caller's thread."""
         with contextlib.ExitStack() as modes:
             if torch.is_inference_mode_enabled():
                 modes.enter_context(torch.inference_mode(False))
@@ -46,7 +46,7 @@ class Precision:
             yield
 
     def forward(self, is_counted: bool = False) -> contextlib.AbstractContextManager[Any]:
-        """Work is counted in float32, since device profiles know what a lower precision saves."""
+        """Returns the autocast context. Work is counted in float32, since device profiles model lower precision."""
         dtype = self._around if is_counted else self._type
         return contextlib.nullcontext() if dtype is None else torch.autocast(self._device, dtype)
 

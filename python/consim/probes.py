@@ -28,15 +28,15 @@ from consim.source import short_hash
 from consim.state_dicts import LOSS
 from consim.training import Task
 
-_MOST_SAMPLES, _MOST_ELEMENTS = 256, 1 << 21  # that are read from a Dataset
+_MAX_SAMPLES, _MAX_ELEMENTS = 256, 1 << 21  # limits on what is read from a Dataset
 _SAMPLE_TOLERANCE = 1e-3  # resizing an 8-bit image rounds a few pixels differently on another CPU
 _BATCH_SIZE = 4
 _CPU = torch.device("cpu")
 
 
 def structure(task: Task) -> dict[str, Signal]:
-    """The evidence that takes no call of the user's code."""
-    model = task.network
+    """Returns the evidence that doesn't require calling the user's code."""
+    model = task.model
     with lock_of(model):
         trained = _trained(task)
         known = {id(one): name for name, one in trained.items()}
@@ -60,7 +60,7 @@ def structure(task: Task) -> dict[str, Signal]:
 
 
 def behavior(task: Task) -> dict[str, Signal]:
-    """Some samples, and the outputs and the loss at fixed parameters. Leaves out what fails or is random."""
+    """Returns some samples, and the outputs and loss at fixed parameters. Omits what fails or is random."""
     signals: dict[str, Signal] = {}
     with contextlib.ExitStack() as modes:
         modes.enter_context(torch.inference_mode(False))
@@ -81,8 +81,8 @@ def _loss_modules(task: Task) -> list[torch.nn.Module]:
 
 
 def _trained(task: Task) -> dict[str, Tensor]:
-    """The parameters that many programs draw again each time."""
-    trained: dict[str, Tensor] = {name: one for name, one in task.network.named_parameters() if one.requires_grad}
+    """Returns the trained parameters, whose initial values many programs draw anew in each run."""
+    trained: dict[str, Tensor] = {name: one for name, one in task.model.named_parameters() if one.requires_grad}
     if (loss := reach.loss_module(task.loss)) is not None:
         own = set(map(id, trained.values()))
         for prefix, module in loss.named_modules(prefix=LOSS):
@@ -109,7 +109,7 @@ def _reading(samples: Samples) -> Iterator[None]:
     """Seeds a dataset's random transforms, and afterwards undoes what reading has changed, such as its cache."""
     containers = reach.of_dataset(samples.dataset).containers if isinstance(samples, Items) else []
     # Restoring only some of them could leave a cache inconsistent.
-    is_watchable = all(len(one.holder) <= reach.MOST_ITEMS for one in containers)
+    is_watchable = all(len(one.holder) <= reach.MAX_ITEMS for one in containers)
     generators = samples.generators
     with torch_state.generators_kept(generators), torch_state.seeded(0, generators=generators), samples.unopened():
         before = Containers(containers if is_watchable else [])
@@ -136,7 +136,7 @@ def _is_repeatable(samples: Samples) -> bool:
 
 def _some_samples(samples: Samples) -> Signal:
     elements = sum(one.numel() for one in tensors_in(_batch(samples))) // _BATCH_SIZE
-    count = min(max(_MOST_ELEMENTS // max(elements, 1), 16), _MOST_SAMPLES)
+    count = min(max(_MAX_ELEMENTS // max(elements, 1), 16), _MAX_SAMPLES)
     with _reading(samples):
         return _sketch(tensors_in(samples.batch(_spread(samples, count))), _SAMPLE_TOLERANCE)
 
@@ -144,9 +144,9 @@ def _some_samples(samples: Samples) -> Signal:
 def _at_fixed_point(task: Task) -> dict[str, Signal]:
     """Evaluates a replica on the CPU. A second, nearby point shows how much this model amplifies rounding errors."""
     batch = _batch(task.train)
-    with lock_of(task.network):
+    with lock_of(task.model):
         findings = Findings(kept={name: None for name in _trained(task) if name.startswith(LOSS)})
-        replicas = Replicas(task.network, task.loss, _CPU, findings)
+        replicas = Replicas(task.model, task.loss, _CPU, findings)
         with contextlib.closing(replicas):
             first, nearby = (_evaluate(replicas, batch, _fixed_point(replicas.first, shift)) for shift in (0, 1e-4))
     is_coarse = any(one.dtype in (torch.float16, torch.bfloat16) for _, one in replicas.first.inside.tensors)
@@ -192,6 +192,6 @@ def _evaluate(replicas: Replicas, batch: Any, parameters: numpy.ndarray) -> dict
 
 
 def _eager() -> contextlib.AbstractContextManager[Any]:
-    """Compiling for this batch could take minutes."""
+    """Turns off torch.compile, which could take minutes for this one batch."""
     stance = getattr(getattr(torch, "compiler", None), "set_stance", None)
     return stance("force_eager") if stance and "torch._dynamo" in sys.modules else contextlib.nullcontext()

@@ -1,4 +1,4 @@
-"""Gradients computed in processes of their own.
+"""Computes gradients in worker processes.
 
 Python runs one thread at a time, and PyTorch has one random generator for all threads. So models that spend their time
 in Python, draw random numbers or can't be copied are faster in processes. A process is forked with the model and the
@@ -31,12 +31,12 @@ if TYPE_CHECKING:
     from consim.training import Training
 
 _forking = threading.Lock()
-_ends: set[Connection] = set()  # this process's, of the connections to all workers
+_ends: set[Connection] = set()  # this process's ends of the pipes to all workers
 
 
 @atexit.register
 def _close_ends() -> None:
-    """Python waits for its processes, and they wait for this."""
+    """Closes the pipes, which ends the workers. Python would otherwise wait for them forever at exit."""
     for end in _ends:
         end.close()
 
@@ -49,7 +49,7 @@ def start_autograd() -> None:
 
 
 def can_train_in_forks() -> bool:
-    """False if torch.compile has come first. Only a fork can tell."""
+    """Returns whether a forked process can run autograd. It can't if torch.compile ran first; a test fork finds out."""
     if "torch._dynamo" not in sys.modules:
         return True
     with _forking, warnings.catch_warnings():
@@ -128,8 +128,8 @@ class ProcessWorker:
         except (EOFError, OSError):
             self._process.join(5)
             raise RuntimeError(
-                f"a process that computed gradients has ended with exit code {self._process.exitcode}; "
-                "−9 mostly means that the machine has too little memory"
+                f"a worker process ended with exit code {self._process.exitcode}; "
+                "−9 usually means that the machine ran out of memory"
             ) from None
         for note in notes:
             self._findings.note(note)
@@ -144,11 +144,11 @@ class ProcessWorker:
 
 
 def _serve(training: Training, connection: Connection, rows: Rows) -> None:
-    """Answers calls until the other end is closed, as it is when its process dies."""
-    _close_ends()  # copies, which would keep them open
+    """Serves calls until the pipe is closed, which also happens if the parent dies."""
+    _close_ends()  # the fork's copies would keep the pipes open
     _detach_files()
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, signal.SIG_IGN)  # they are for the process that asks
+        signal.signal(number, signal.SIG_IGN)  # the parent handles these
     worker, notes = training.make_local_worker(), training.replicas.findings.notes
     while True:
         try:
@@ -160,14 +160,14 @@ def _serve(training: Training, connection: Connection, rows: Rows) -> None:
             reply: tuple[Any, Exception | None] = (getattr(worker, method)(*arguments), None)
         except Exception as error:
             reply = (None, _as_sent(error))
-        with contextlib.suppress(OSError):  # nobody is there any more
+        with contextlib.suppress(OSError):  # the parent has exited
             connection.send((*reply, notes[known:]))
 
 
 def _detach_files() -> None:
     """Forked processes share the position in each open file, so one's seek would disturb another's read.
 
-    Each readable file is opened again at its position. The locks of results are closed: they go with the parent."""
+    Each readable file is reopened at its position. Lock files are closed, so that their locks end with the parent."""
     for descriptor in map(int, os.listdir("/proc/self/fd")):
         path = f"/proc/self/fd/{descriptor}"
         with contextlib.suppress(OSError):
@@ -183,7 +183,7 @@ def _detach_files() -> None:
 
 
 def _as_sent(error: Exception) -> Exception:
-    """With its place in the other process, where Python can tell it."""
+    """Prepares an error for the parent process: picklable, and with the worker's traceback where Python allows."""
     text = "".join(traceback.format_exception(type(error), error, error.__traceback__))
     try:
         pickle.loads(pickle.dumps(error))

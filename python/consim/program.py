@@ -1,6 +1,7 @@
-"""The program consim, as pip installs it. The engine has all of it but what is here.
+"""The `consim` command as pip installs it.
 
-PyTorch, downloads, subwords, and figures as PDF and PNG are Python's: so the package stays small."""
+The engine implements the command. This module supplies the parts that other Python packages already provide, which
+keeps the wheel small: PyTorch, downloads, subword tokenization, and conversion of figures to PDF and PNG."""
 
 from __future__ import annotations
 
@@ -20,19 +21,19 @@ from consim import _engine
 if TYPE_CHECKING:
     import numpy
 
-_to_the_end = contextlib.ExitStack()  # of the program
+_until_exit = contextlib.ExitStack()  # closed when the command ends
 
-# How a batch starts its runs. The first place where Python looks for modules would be the current folder.
+# The code with which a batch starts each run. It keeps the working directory out of the module search path.
 _START = "import sys; sys.path[:] = filter(None, sys.path); from consim.program import main; sys.exit(main())"
 
 
 def main() -> int:
-    """Runs the program with the words of its command line. Returns its exit code."""
-    for number in (signal.SIGINT, signal.SIGPIPE):  # as for other programs: Python has ways of its own
+    """Runs the command with the arguments in `sys.argv` and returns its exit code."""
+    for number in (signal.SIGINT, signal.SIGPIPE):  # replace Python's handlers by the defaults
         if number == signal.SIGPIPE or signal.getsignal(number) != signal.SIG_IGN:
             signal.signal(number, signal.SIG_DFL)
     parts = SimpleNamespace(**{part.__name__: part for part in _PARTS})
-    with _to_the_end:
+    with _until_exit:
         return _engine.main([b"consim", *map(os.fsencode, sys.argv[1:])], [sys.executable, "-c", _START], parts)
 
 
@@ -46,7 +47,7 @@ def make_task(data: _engine.Data, model: Mapping[str, Any], *, device: str, **se
     from consim import built_in, torch_state
 
     chosen = torch_state.device_named(device)
-    _to_the_end.enter_context(torch_state.state.kept())
+    _until_exit.enter_context(torch_state.state.kept())
     if chosen != "cpu":
         torch_state.state.make_gpus_exact()
     in_processes = False if torch_state.obstacle_to_processes(chosen) else None
@@ -56,14 +57,14 @@ def make_task(data: _engine.Data, model: Mapping[str, Any], *, device: str, **se
 def write_script(
     model: Mapping[str, Any], shape: Sequence[int], outputs: int, tensors: Mapping[str, numpy.ndarray], file: str
 ) -> None:
-    """As models/torch/script_export.h has it."""
+    """Saves a trained model as TorchScript, like models/torch/script_export.h."""
     from consim import built_in
 
     built_in.write_script(model, shape, outputs, tensors, file)
 
 
 def fetch(address: str, part: str, progress: Callable[[int], None]) -> None:
-    """Appends to the file what it lacks. Errors: the address, and the reason."""
+    """Downloads `address` into the file `part`, continuing after the bytes that it already has."""
     import http.client
     import urllib.error
     import urllib.request
@@ -112,7 +113,7 @@ _SUBWORDS = {
     "bos_id": 2,
     "eos_id": 3,
     "minloglevel": 2,
-}  # models/subwords/module.cpp has the same
+}  # must match models/subwords/module.cpp
 
 
 def _sentencepiece() -> Any:
@@ -140,13 +141,13 @@ def learn_subwords(texts: Sequence[str], size: int) -> bytes:
 
 
 def split_into_subwords(model: bytes, lines: Sequence[str]) -> tuple[list[list[int]], list[bytes]]:
-    """The tokens of each line, and the text of each token."""
+    """Returns the tokens of each line, and the text of each token."""
     processor = _sentencepiece().SentencePieceProcessor(model_proto=model)
     return processor.encode(list(lines)), [_text_of(processor, token) for token in range(processor.get_piece_size())]
 
 
 def _text_of(processor: Any, token: int) -> bytes:
-    """ "▁mann" is " mann", and "<0xC3>" one byte."""
+    """Decodes one token: "▁mann" is " mann", and "<0xC3>" is a single byte."""
     if processor.is_control(token) or processor.is_unknown(token):
         return b""
     piece: str = processor.id_to_piece(token)
@@ -154,19 +155,19 @@ def _text_of(processor: Any, token: int) -> bytes:
 
 
 def to_pdf(svg: str) -> bytes:
-    return _pictures().svg_to_pdf(_without_units(svg))
+    return _vl_convert().svg_to_pdf(_without_units(svg))
 
 
 def to_png(svg: str) -> bytes:
-    return _pictures().svg_to_png(_without_units(svg), ppi=300)
+    return _vl_convert().svg_to_png(_without_units(svg), ppi=300)
 
 
 def _without_units(svg: str) -> str:
-    """vl-convert takes a pixel for a point, so a figure whose size is in points would grow by a third."""
+    """Removes the unit "pt": vl-convert maps pixels to points, so the figure would otherwise grow by a third."""
     return re.sub(r'\b(width|height)="([\d.]+)pt"', r'\1="\2"', svg, count=2)
 
 
-def _pictures() -> Any:
+def _vl_convert() -> Any:
     try:
         import vl_convert
     except ImportError:

@@ -8,7 +8,7 @@ from typing import Any
 
 
 class Bar:
-    """How far a run is. Each pilot has a bar of its own."""
+    """Shows the progress of a run. Each pilot run gets its own bar."""
 
     def __init__(self, wanted: bool) -> None:
         self.make: Any = None

@@ -28,7 +28,7 @@ from consim.state_dicts import LOSS
 
 MISSING: Any = type("Missing", (), {})()  # the value of a key that a container doesn't have
 WHOLE: Any = type("Whole", (), {})()  # the key of a container whose length changes
-MOST_ITEMS = 10_000  # of a container that is searched; larger ones hold data
+MAX_ITEMS = 10_000  # larger containers hold data and aren't searched
 
 _GENERATORS = (torch.Generator, numpy.random.Generator, numpy.random.RandomState, random.Random)
 _NAMESPACES = (types.SimpleNamespace, argparse.Namespace)
@@ -75,7 +75,7 @@ class Container:
     name: str
     holder: Any
     module: str  # the name of the module that it belongs to
-    is_registry: bool = False  # of a module's parameters, buffers or submodules
+    is_registry: bool = False  # whether it holds a module's parameters, buffers or submodules
 
     @property
     def is_mapping(self) -> bool:
@@ -142,7 +142,7 @@ class Reach:
         return next((Slot(one, key) for one in owners if not one.is_registry), None)
 
     def add_modules(self, root: nn.Module, prefix: str) -> None:
-        """Registered tensors come first, so that they get the names that PyTorch gives them."""
+        """Adds a module tree. Registered tensors come first, so that they get PyTorch's names."""
         modules = {name: one for name, one in root.named_modules(prefix=prefix) if self._is_new(one)}
         self.modules.update(modules)
         for name, module in modules.items():
@@ -156,7 +156,7 @@ class Reach:
         if isinstance(value, _PLAIN):
             return
         if isinstance(value, (tuple, frozenset)):
-            for item in value if len(value) <= MOST_ITEMS else ():
+            for item in value if len(value) <= MAX_ITEMS else ():
                 self.add(item, slot)
         elif isinstance(value, types.MethodType):
             self.add((value.__self__, value.__func__), slot)
@@ -218,7 +218,7 @@ class Reach:
     def _add_container(self, container: Container) -> None:
         self._seen[id(container.holder)] = container.holder
         self.containers.append(container)
-        if len(container.holder) > MOST_ITEMS:
+        if len(container.holder) > MAX_ITEMS:
             return
         for key, value in list(container.items()):
             if not (container.is_registry and isinstance(value, nn.Module)):
@@ -288,7 +288,7 @@ def inside(model: nn.Module, loss: Any) -> Reach:
 
 
 def outside(state: Reach, loss: Any) -> Reach:
-    """What the code of a model and of its loss refers to."""
+    """Finds the objects that the code of a model and its loss refers to."""
     found = Reach(state)
     found.add(tuple(dict.fromkeys(state.code)), _unnamed(""))
     if loss_module(loss) is None:

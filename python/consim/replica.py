@@ -21,7 +21,7 @@ from consim.state_dicts import LOSS
 
 
 class Rows(NamedTuple):
-    """The engine's memory, valid during one call."""
+    """Views of a node's rows in the engine's memory, valid during one call."""
 
     parameters: numpy.ndarray
     state: numpy.ndarray
@@ -30,7 +30,7 @@ class Rows(NamedTuple):
 
 @dataclasses.dataclass
 class Findings:
-    """What steps have revealed about a model. All replicas of a run share it."""
+    """The facts that steps have revealed about a model. All replicas of a run share them."""
 
     kept: dict[str, Form | None] = dataclasses.field(default_factory=dict)  # node state, and a loss's parameters
     scratch: set[str] = dataclasses.field(default_factory=set)  # changes that no later step depends on
@@ -59,7 +59,7 @@ class Discovery(Exception):
 
 
 class Outcome(NamedTuple):
-    """What a training step hands back besides the gradient."""
+    """The effects of a training step besides the gradient."""
 
     state: numpy.ndarray
     idle: list[int]  # the parameters without a gradient
@@ -154,7 +154,7 @@ class Replica:
             self.snapshot.restore(changes)
 
     def _keep_large_tensors(self, changes: list[Change]) -> None:
-        """An earlier step may have made such a change, so replaying this one wouldn't explain it."""
+        """Makes nodes keep changed large tensors. An earlier step may have changed them, so a replay can't decide."""
         large = (one for one in self.unkept(changes) if one.saved and one.saved.is_large)
         forms = {one.name: Form.of(one.value) for one in large if one.name not in self.findings.kept}
         if any(forms.values()):
@@ -165,7 +165,7 @@ class Replica:
         return [one for one in changes if one.name not in self.trained and not self.state.holds(one)]
 
     def _take_replaced(self, change: Change) -> None:
-        """After `weight.data = …`, the parameter no longer is a view of the row."""
+        """Copies a parameter back into the row after `weight.data = …` has replaced its memory."""
         parameter, view = self.trained[change.name], self._views[change.name]
         if change.value is not parameter or parameter.shape != view.shape:
             raise replacement_error(change.name)

@@ -27,7 +27,7 @@ _locks_guard = threading.Lock()
 
 
 def lock_of(model: nn.Module) -> Any:
-    """Held while a run reads or borrows the model, since runs in several threads may share it."""
+    """Returns the lock held while a run reads or borrows the model, since concurrent runs may share it."""
     with _locks_guard:
         return _locks.setdefault(id(model), threading.RLock())
 
@@ -212,7 +212,7 @@ def _restored(state: reach.Reach) -> Iterator[None]:
 
 
 def _note_modes(model: nn.Module, findings: Findings) -> None:
-    """A trainable part in evaluation mode may be meant, or left over from loading it."""
+    """Warns about trainable submodules in evaluation mode, which may be intended or left over from loading."""
     for name, module in model.named_modules():
         has_parts = next(module.children(), None) is not None
         if not module.training and has_parts and any(one.requires_grad for one in module.parameters()):

@@ -1,4 +1,4 @@
-"""What a run has recorded, as people use it in Python."""
+"""Reads result files as DataFrames, xarray datasets and state dicts."""
 
 from __future__ import annotations
 
@@ -11,21 +11,44 @@ import time
 import warnings
 import weakref
 from collections.abc import Callable, Iterator
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import h5py
 import numpy
 
 from consim import _engine, state_dicts
 
+if TYPE_CHECKING:
+    import pandas
+    import xarray
+    from matplotlib.axes import Axes
+    from torch import Tensor, nn
+
 TABLES = tuple(_engine.columns)
-PATIENCE = 2.0  # seconds; a write takes a millisecond, but a busy computer may interrupt it
+PATIENCE = 2.0  # seconds to retry a read; a write takes a millisecond, but a busy machine may suspend the writer
 
 Value = TypeVar("Value")
 
 
 def open_result(path: str | os.PathLike[str]) -> Result:
-    """Opens a result file, also while it grows. Warns if incompatible numerics versions computed parts of the run."""
+    """Opens a result file, even while its run is still writing to it.
+
+    Warns if parts of the run were computed by incompatible numerics versions.
+
+    Args:
+        path: The HDF5 file that `consim.run` or the `consim` command wrote.
+
+    Returns:
+        A view of the file. Each access reads the file again, so it shows the run's current state.
+
+    Raises:
+        FileNotFoundError: The file doesn't exist.
+
+    Example:
+        >>> _ = consim.run("quadratic-ring", output="ring.h5", overwrite=True)
+        >>> consim.open_result("ring.h5").status
+        'complete'
+    """
     if not os.path.exists(path):
         raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), os.fspath(path))
     if note := _engine.mixed_numerics([os.fspath(path)]):
@@ -34,16 +57,27 @@ def open_result(path: str | os.PathLike[str]) -> Result:
 
 
 class Result:
-    """A run's tables and its averaged model. docs/result-file.md explains each column."""
+    """The tables and the averaged model of one run, as returned by `consim.run` and `consim.open_result`.
+
+    docs/result-file.md describes every table and column.
+
+    Attributes:
+        path: The result file.
+        summary: The summary of a run that `consim.run` has just finished; empty for an opened file.
+
+    Example:
+        >>> result = consim.run("quadratic-ring")
+        >>> distance = result.steps.set_index("step")["consensus_distance"]
+    """
 
     def __init__(
         self,
         path: str | os.PathLike[str],
         summary: dict[str, Any] | None = None,
         folder: str | None = None,
-        model: Any = None,
+        model: nn.Module | None = None,
     ) -> None:
-        """`folder`: of a result that nobody has named, removed with this object. `model`: that was trained."""
+        # `folder` holds a temporary result and is deleted with this object. `model` is the custom model, if any.
         self.path = pathlib.Path(path)
         self.summary = summary or {}
         self._template = None if model is None else state_dicts.Template(model)
@@ -55,10 +89,10 @@ class Result:
             with _open(self.path) as file:
                 return take(file)
 
-        return self._patiently(read)
+        return self._with_retries(read)
 
-    def _patiently(self, read: Callable[[], Value]) -> Value:
-        """While a run writes to the file, others can't open it, or find half of what is there. Then they look again."""
+    def _with_retries(self, read: Callable[[], Value]) -> Value:
+        """Repeats a read that fails because the run is writing: the file may then be locked or incomplete."""
         end, is_final = time.monotonic() + PATIENCE, False
         while True:
             try:
@@ -68,7 +102,7 @@ class Result:
             except Exception:
                 if is_final or time.monotonic() > end:
                     raise
-                is_final = self._has_ended()  # maybe just now: so the file is read once more
+                is_final = self._has_ended()  # it may have just ended, so read once more
             if not is_final:
                 time.sleep(0.01)
 
@@ -81,12 +115,15 @@ class Result:
 
     @property
     def attributes(self) -> dict[str, Any]:
-        """What the file says of the run as a whole: its status, seed, steps, simulated seconds, …"""
+        """The file's attributes, such as `status`, `seed`, `steps_done` and `simulated_seconds`."""
         return self._read(_attributes)
 
     @property
     def status(self) -> str:
-        """One of "running", "complete", "diverged", "failed", "interrupted", "killed" and "paused" (by halving)."""
+        """The run's status: "running", "complete", "diverged", "failed", "interrupted", "killed" or "paused".
+
+        Successive halving pauses the trials that it eliminates.
+        """
         stored = str(self.attributes["status"])  # a killed run's file still says "running"
         if stored in ("running", "interrupted") and not _engine.writer_lives(str(self.path)):
             with contextlib.suppress(_engine.InputError):  # another run has just begun to replace it
@@ -95,11 +132,24 @@ class Result:
 
     @property
     def simulated_seconds(self) -> float:
-        """How long the cluster would have taken."""
+        """The duration of the run on the simulated cluster, in seconds."""
         return float(self.attributes["simulated_seconds"])
 
-    def table(self, name: str) -> Any:
-        """A table as a pandas.DataFrame: "steps", "evaluations", "phases", "nodes" or "events"."""
+    def table(self, name: str) -> pandas.DataFrame:
+        """Reads a table of the result file.
+
+        Args:
+            name: One of "steps", "evaluations", "phases", "nodes" and "events".
+
+        Returns:
+            The rows that have been written so far.
+
+        Raises:
+            KeyError: The file has no such table.
+
+        Example:
+            >>> nodes = consim.run("quadratic-ring").table("nodes")
+        """
         import pandas
 
         tables, columns = self._read(lambda file: _columns(file, name))
@@ -107,8 +157,21 @@ class Result:
             raise KeyError(f"{name}: {self.path} has {', '.join(tables)}")
         return pandas.DataFrame(columns)
 
-    def dataset(self, name: str) -> Any:
-        """A group of the file as an xarray.Dataset, with units and descriptions: "steps", "layers", "topology", …"""
+    def dataset(self, name: str) -> xarray.Dataset:
+        """Reads a group of the result file with its units and descriptions. Requires xarray and h5netcdf.
+
+        Args:
+            name: The group, such as "steps", "layers" or "topology".
+
+        Returns:
+            The group's arrays, loaded into memory.
+
+        Raises:
+            KeyError: The file has no such group.
+
+        Example:
+            >>> units = consim.run("quadratic-ring").dataset("steps")["simulated_time"].units
+        """
         import xarray
 
         def read() -> Any:
@@ -117,35 +180,39 @@ class Result:
             with _source(self.path) as source, xarray.open_dataset(source, group=name, engine="h5netcdf") as data:
                 return data.isel({dimension: slice(rows) for dimension in data.encoding["unlimited_dims"]}).load()
 
-        return self._patiently(read)
+        return self._with_retries(read)
 
     @property
-    def steps(self) -> Any:
-        """A row for each recorded step."""
+    def steps(self) -> pandas.DataFrame:
+        """The table with one row per recorded step: loss, consensus distance, traffic and simulated time."""
         return self.table("steps")
 
     @property
-    def evaluations(self) -> Any:
-        """A row for each evaluation of the averaged model."""
+    def evaluations(self) -> pandas.DataFrame:
+        """The table with one row per evaluation of the averaged model."""
         return self.table("evaluations")
 
-    def state_dict(self) -> dict[str, Any]:
-        """The average of the nodes' models, for load_state_dict.
+    def state_dict(self) -> dict[str, Tensor]:
+        """Returns the average of the nodes' final models, for `load_state_dict`.
 
-        A file opened with consim.open_result holds only what training changes. Load it with strict=False if the model
-        also has frozen parameters."""
+        A file opened with `consim.open_result` holds only the tensors that training changes. Load them with
+        `strict=False` if the model also has frozen parameters.
+
+        Raises:
+            ValueError: The run hasn't ended yet, or stores no model (see `output.models`).
+        """
         return state_dicts.of_model(self._stored_arrays(), self._template)
 
-    def loss_state_dict(self) -> dict[str, Any]:
-        """The averaged parameters and buffers that training changed in a loss module, such as an ArcFace head."""
+    def loss_state_dict(self) -> dict[str, Tensor]:
+        """Returns the averaged parameters and buffers of a trained loss module, such as an ArcFace head."""
         return state_dicts.of_loss(self._stored_arrays())
 
     def scenario_text(self) -> str:
-        """The run's scenario as TOML, with all defaults."""
+        """Returns the run's scenario as TOML, with all defaults filled in."""
         return self._read(lambda file: str(file["scenario"][()], "utf-8"))
 
     def model_shapes(self) -> dict[str, tuple[int, ...]]:
-        """The shape of each array of the stored model, also before the run has ended."""
+        """Returns the shape of each tensor of the stored model, by name. Works before the run has ended."""
         return self._read(lambda file: {name: file["model"][name].shape for name in _arrays(file["model"])})
 
     def _stored_arrays(self) -> dict[str, Any]:
@@ -156,15 +223,31 @@ class Result:
             raise ValueError(f"{self.path} has no model yet: the run stores it when it ends")
         return arrays
 
-    def plot(self, y: str | None = None, x: str = "simulated_time", ax: Any = None, **style: Any) -> Any:
-        """Draws a column of `evaluations` or `steps`, by default the test accuracy. Returns the Axes of matplotlib."""
+    def plot(self, y: str | None = None, x: str = "simulated_time", ax: Axes | None = None, **style: Any) -> Axes:
+        """Plots a column of `evaluations` or `steps` with Matplotlib.
+
+        Args:
+            y: The column to plot; by default the test accuracy, or the test loss if there is no accuracy.
+            x: The column for the horizontal axis.
+            ax: The axes to draw on; by default the current ones.
+            **style: Arguments for `Axes.plot`, such as `label`.
+
+        Returns:
+            The axes.
+
+        Raises:
+            KeyError: Neither table has the column.
+
+        Example:
+            >>> ax = consim.run("quadratic-ring").plot("consensus_distance", x="step")
+        """
         import matplotlib.pyplot
 
         table = self.evaluations
         column = y or ("test_accuracy" if table["test_accuracy"].notna().any() else "test_loss")
         table = table if column in table else self.steps
         if column not in table:
-            raise KeyError(f"{column}: there are {', '.join([*self.evaluations, *table])}")
+            raise KeyError(f"{column}: no such column; there are {', '.join([*self.evaluations, *table])}")
         ax = ax or matplotlib.pyplot.gca()
         seen = table[table[column].notna()]
         ax.plot(seen[x], seen[column], **style)
@@ -182,7 +265,7 @@ class Result:
 
 
 def _source(path: pathlib.Path) -> contextlib.AbstractContextManager[Any]:
-    """What HDF5 opens: the path, or a file object if the file system has no locks, since HDF5 doesn't lock that."""
+    """Returns the path, or a file object if the file system has no locks: HDF5 doesn't lock file objects."""
     return contextlib.nullcontext(path) if _engine.supports_locks(str(path)) else path.open("rb", buffering=0)
 
 
@@ -192,7 +275,7 @@ def _open(path: pathlib.Path) -> Iterator[h5py.File]:
         yield file
 
 
-# These take each thing by its name, since h5py's items() has None for what it fails to read.
+# These functions look members up by name, because h5py's items() silently yields None for those that it can't read.
 
 
 def _attributes(file: h5py.File) -> dict[str, Any]:
@@ -201,7 +284,7 @@ def _attributes(file: h5py.File) -> dict[str, Any]:
 
 
 def _columns(file: h5py.File, name: str) -> tuple[list[str], dict[str, Any]]:
-    """The tables that there are, and the columns of one."""
+    """Returns the names of the file's tables, and the columns of table `name`."""
     tables = [one for one in TABLES if one in file]
     if name not in tables:
         return tables, {}
@@ -210,14 +293,14 @@ def _columns(file: h5py.File, name: str) -> tuple[list[str], dict[str, Any]]:
 
 
 def _whole_rows(group: h5py.Group) -> int | None:
-    """A run at work may have written some columns first. None: nothing in the group grows."""
+    """Returns the number of rows that all columns have, or None if the group has no growing column."""
     members = [group[name] for name in group]
     growing = [one for one in members if isinstance(one, h5py.Dataset) and one.maxshape[:1] == (None,)]
     return min(map(len, growing), default=None)
 
 
 def _model(file: h5py.File) -> tuple[int | None, dict[str, Any]]:
-    """After which step it was stored, 0 for not yet, and its arrays."""
+    """Returns the step at which the model was stored (0: not yet; None: never), and its arrays."""
     if "model" not in file:
         return None, {}
     model = file["model"]

@@ -1,4 +1,4 @@
-"""Running a scenario from Python."""
+"""Runs a scenario from Python."""
 
 from __future__ import annotations
 
@@ -10,12 +10,24 @@ import shutil
 import tempfile
 import warnings
 from collections.abc import Mapping
-from typing import Any, Union
+from typing import TYPE_CHECKING, Any, Union
 
 from consim import _engine, identity, topologies, torch_state
 from consim import progress as progress_bar
 from consim.results import Result
 from consim.rule import Rule
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from numpy.typing import ArrayLike
+    from torch import Tensor, nn
+    from torch.utils.data import Dataset
+
+    from consim.built_in import Split
+    from consim.training import Task
+
+    Data = Union[tuple[ArrayLike, ArrayLike], Dataset[Any], Split]
 
 Scenario = Union[str, os.PathLike[str], Mapping[str, Any]]
 
@@ -23,10 +35,10 @@ Scenario = Union[str, os.PathLike[str], Mapping[str, Any]]
 def run(
     scenario: Scenario,
     *,
-    model: Any = None,
-    loss: Any = None,
-    train: Any = None,
-    test: Any = None,
+    model: nn.Module | None = None,
+    loss: Callable[..., Tensor] | None = None,
+    train: Data | None = None,
+    test: Data | None = None,
     rule: type[Rule] | Rule | None = None,
     set: Mapping[str, Any] | None = None,
     output: str | os.PathLike[str] | None = None,
@@ -38,37 +50,47 @@ def run(
     version: str | None = None,
     progress: bool = True,
 ) -> Result:
-    """Trains the nodes of a simulated cluster, and returns what was recorded.
+    """Trains the nodes of a simulated cluster and returns the recorded results.
 
-    With a custom model, the run equals a PyTorch program in which each node has its own copy of the model and its own
-    optimizer. The caller's model is left as it was.
+    With a custom model, the run is equivalent to a PyTorch program in which each node has its own copy of the model and
+    its own optimizer. The model that you pass is not modified.
 
     Args:
-        scenario: A file, an example such as "quickstart", or keys: {"topology": {"family": "ring", "nodes": 16}, …}.
-        model: A PyTorch module, with `loss`, `train` and `test`. Without it, the scenario names the model.
-        loss: A function of (outputs, targets) that returns the batch's mean loss. The parameters of a loss module are
+        scenario: A scenario file, the name of an example such as `"quickstart"`, or a dict of scenario keys such as
+            `{"topology": {"family": "ring", "nodes": 16}}`.
+        model: A custom model; requires `loss`, `train` and `test`. By default, the scenario selects a built-in model.
+        loss: A function of (outputs, targets) that returns the mean loss of a batch. Parameters of a loss module are
             trained with the model.
         train: The samples to partition among the nodes: a pair (inputs, targets) of tensors, arrays or DataFrames, or
             a Dataset of (input, target) pairs.
         test: The samples on which the averaged model is evaluated.
         rule: A custom algorithm: a subclass of consim.Rule, or an instance of one.
-        set: Keys that replace those of the scenario: {"topology.nodes": 32}.
-        output: The result file. Without it, the result lasts as long as the returned object.
-        threads: The number of workers that compute gradients; by default one for each usable core. It doesn't change
-            any result. Models that draw random numbers or can't be copied get processes instead.
+        set: Scenario keys to override, such as `{"topology.nodes": 32}`.
+        output: Path of the result file. By default, a temporary file that is deleted with the returned object.
+        threads: The number of workers that compute gradients; by default one per available core. Results don't depend
+            on it. Models that draw random numbers or can't be copied use worker processes instead.
         processes: The number of worker processes, for models that spend their time in Python.
-        device: Where gradients are computed: "cpu", "cuda", "cuda:1", …, or "auto" for a GPU if there is one.
-        resume: Continue an interrupted run of the same scenario.
+        device: The device that computes gradients: `"cpu"`, `"cuda"`, `"cuda:1"`, or `"auto"` for a GPU if available.
+        resume: Resume an interrupted run of the same scenario from its checkpoint.
         overwrite: Replace an existing result.
-        version: Your name for the model, loss, data and rule, such as "v2". It overrules their comparison with those of
-            a stored result, which is resumed only if it has this version.
-        progress: Show a progress bar for runs of more than a few seconds, in a terminal or a notebook.
+        version: A label for the model, loss, data and rule, such as `"v2"`. If given, a stored result is resumed when
+            its label matches, instead of when the fingerprints of the code and data match.
+        progress: Show a progress bar in a terminal or notebook if the run takes more than a few seconds.
 
     Returns:
         The result. Notes on the run, such as a key without effect, are issued as warnings.
 
     Raises:
-        InputError: If an argument or a key is wrong, or if the model does something that nodes can't reproduce.
+        InputError: An argument or scenario key is invalid, or the model does something that consim can't simulate.
+
+    Example:
+        >>> import torch
+        >>> x = torch.randn(256, 4)
+        >>> data = (x, (x.sum(1) > 0).long())
+        >>> scenario = {"topology": {"family": "ring", "nodes": 4}, "run": {"steps": 20}}
+        >>> model, loss = torch.nn.Linear(4, 2), torch.nn.functional.cross_entropy
+        >>> consim.run(scenario, model=model, loss=loss, train=data, test=data).status
+        'complete'
     """
     given, file = _read(scenario)
     folder = None if output is not None else tempfile.mkdtemp(prefix="consim-")
@@ -82,7 +104,7 @@ def run(
         if folder is not None:
             shutil.rmtree(folder, ignore_errors=True)
         elif isinstance(error, KeyboardInterrupt):
-            raise KeyboardInterrupt(f"{output} goes on with resume=True") from None
+            raise KeyboardInterrupt(f"to continue {output}, pass resume=True") from None
         raise
     if summary["status"] == "diverged":
         warnings.warn(f"the run diverged after {summary['steps']} steps: {summary['reason']}", stacklevel=2)
@@ -90,7 +112,7 @@ def run(
     if folder is not None:
         flags = {"resume": resume, "overwrite": overwrite}
         notes += [f"{name} has no effect, since output is not given" for name, flag in flags.items() if flag]
-        is_example = bool(file) and not os.path.exists(file)  # its path is meant for the command
+        is_example = bool(file) and not os.path.exists(file)  # an example's output.path is for the command
         if summary["output_path"] and (not is_example or "output.path" in (set or {})):
             notes.append("output.path has no effect, since consim.run writes to output= or to a temporary file")
     for note in notes:
@@ -99,7 +121,7 @@ def run(
 
 
 def _unused_workers(work: Work, summary: Mapping[str, Any]) -> list[str]:
-    """Notes on the arguments that say where gradients are computed, for runs that don't use PyTorch for that."""
+    """Returns notes on `threads`, `processes` and `device` if the run computes no gradients with PyTorch."""
     given = {"threads": work.threads, "processes": work.processes, "device": str(work.device) != "cpu"}
     if summary["timing_only"]:
         cause = "a timing-only run computes no gradients"
@@ -113,7 +135,7 @@ def _unused_workers(work: Work, summary: Mapping[str, Any]) -> list[str]:
 
 @dataclasses.dataclass(frozen=True)
 class Work:
-    """What is trained, and by what: arguments of `run`, which an executor may take to another machine."""
+    """The arguments of `run` that say what to train and where. An executor may send them to another machine."""
 
     model: Any
     loss: Any
@@ -131,12 +153,12 @@ class Work:
 
 
 def execute(work: Work, what: Mapping[str, Any], is_temporary: bool = False, **more: Any) -> dict[str, Any]:
-    """The engine's run; `what` and `more` are its own arguments."""
+    """Calls the engine with the keyword arguments in `what` and `more`, and returns the run's summary."""
     if work.model is None and not (work.loss is work.train is work.test is None):
-        raise _engine.InputError("model: missing; loss, train and test are for one")
+        raise _engine.InputError("model: missing; loss, train and test require a custom model")
     arguments = {"keep_phases": [], "begin_from": [], "progress": None, **what, **more}
     with contextlib.ExitStack() as kept:
-        tasks = []
+        tasks: list[Any] = []
 
         def prepare_pytorch() -> str:
             kept.enter_context(torch_state.state.kept())
@@ -177,11 +199,11 @@ def execute(work: Work, what: Mapping[str, Any], is_temporary: bool = False, **m
     return {**summary, "notes": list(dict.fromkeys(notes))}
 
 
-def task_of(work: Work) -> Any:
-    """The caller's network as the engine takes it; None without one."""
+def task_of(work: Work) -> Task | None:
+    """Validates a custom model and its data, and wraps them for the engine. Returns None without a custom model."""
     if work.model is None:
         return None
-    from consim import samples, training  # they take PyTorch, which runs without a module do without
+    from consim import samples, training  # imports PyTorch, which other runs don't need
 
     for name, value in {"model": work.model, "loss": work.loss}.items():
         if isinstance(value, type):
@@ -202,24 +224,24 @@ def task_of(work: Work) -> Any:
 
 
 def _in_processes(work: Work) -> bool | None:
-    """Whether workers are processes; None: if threads would have to take turns."""
+    """Returns whether workers must be processes, or None to use them only if threads would be serialized."""
     obstacle = torch_state.obstacle_to_processes(torch_state.device_named(str(work.device)))
     if work.processes and obstacle:
-        raise _engine.InputError(f"processes: {obstacle}; give threads")
+        raise _engine.InputError(f"processes: {obstacle}; use threads instead")
     if work.processes:
         return True
-    return None if work.workers > 1 and not obstacle else False  # a single worker has the generator to itself
+    return None if work.workers > 1 and not obstacle else False  # one worker never waits for the generators
 
 
 def _read(scenario: Scenario) -> tuple[Any, str]:
-    """A scenario's text, and the file that it is from or would be; a dict stays one."""
+    """Returns a scenario's text (or its dict) and its file name."""
     if isinstance(scenario, Mapping):
         return with_graphs(scenario), ""
     return _engine.named_text(os.fspath(scenario))
 
 
 def with_graphs(keys: Mapping[str, Any]) -> dict[str, Any]:
-    """Topologies may be graphs or matrices that the caller has."""
+    """Replaces in-memory graphs and matrices among the values by topology keys."""
     return {key: _with_graph(key, value) for key, value in keys.items()}
 
 

@@ -1,4 +1,4 @@
-"""What networks are trained and evaluated on: tensors, arrays, or a Dataset of PyTorch."""
+"""Training and test data: tensors, arrays or a PyTorch Dataset."""
 
 from __future__ import annotations
 
@@ -20,18 +20,18 @@ from consim import _engine, reach
 
 @dataclasses.dataclass(frozen=True)
 class Inputs:
-    """What a network takes and makes, for those who use it after the run."""
+    """The input and output format of a model, which the result file stores for later use of the model."""
 
-    shape: Sequence[int]  # of one sample; empty if it isn't a tensor
-    outputs: int  # classes; 0 if there are none
-    text: bool = False  # inputs are tokens
-    mean: Sequence[float] = ()  # of each channel: the network sees (byte − mean)/deviation
+    shape: Sequence[int]  # shape of one sample; empty if it isn't a tensor
+    outputs: int  # number of classes; 0 if there are none
+    text: bool = False  # whether inputs are tokens
+    mean: Sequence[float] = ()  # per channel; the model receives (byte − mean)/deviation
     deviation: Sequence[float] = ()
 
 
 Place = tuple[int, int]  # a node and its step
 
-NO_TARGET = -100  # what cross_entropy leaves out, such as the padding of a text
+NO_TARGET = -100  # cross_entropy's ignore_index, used for padding
 
 
 _NO_LABELS = numpy.zeros(0, numpy.int32)
@@ -39,18 +39,18 @@ _PAIRS = "expected a pair (inputs, targets) of tensors, arrays or DataFrames, or
 
 
 class Samples(ABC):
-    """What is trained or evaluated on."""
+    """A training or test set that can be read in batches."""
 
-    labels: numpy.ndarray  # a class of each sample; empty without classes
+    labels: numpy.ndarray  # the class of each sample; empty without classes
     augments = False  # whether training batches already have the augmentation of `workload.augment`
-    generators: Sequence[Any] = ()  # random generators of its own, which the run seeds
+    generators: Sequence[Any] = ()  # the dataset's own random generators, which the run seeds
 
     @abstractmethod
     def __len__(self) -> int: ...
 
     @abstractmethod
     def batch(self, indices: Tensor, place: Place | None = None) -> tuple[Any, Any]:
-        """`place`: of a batch in training, whose samples may be augmented."""
+        """Returns (inputs, targets). `place` is given for training batches, and seeds their augmentation."""
 
     def model_inputs(self) -> Inputs:
         first, _ = self.batch(torch.zeros(1, dtype=torch.int64))
@@ -58,7 +58,7 @@ class Samples(ABC):
         return Inputs(list(first.shape[1:]) if isinstance(first, Tensor) else [], classes)
 
     def find_labels(self) -> None:  # noqa: B027
-        """Makes sure of `labels`, even if that takes reading all samples."""
+        """Fills in `labels`, even if that requires reading all samples."""
 
     def unopened(self) -> contextlib.AbstractContextManager[None]:
         """Files and connections that are opened within the block aren't kept, so each worker opens its own."""
@@ -66,7 +66,7 @@ class Samples(ABC):
 
 
 class Arrays(Samples):
-    """Inputs and targets in memory, the samples along the first dimension."""
+    """Inputs and targets in memory, with samples along the first dimension."""
 
     def __init__(self, inputs: Tensor, targets: Tensor) -> None:
         self.inputs, self.targets = _single(inputs), _single(targets)
@@ -75,7 +75,7 @@ class Arrays(Samples):
             self.targets = self.targets.long()
         self._format = torch.contiguous_format
         if self.inputs.dim() == 4 and not self.inputs.is_contiguous():
-            self._format = torch.channels_last  # as the caller has arranged them
+            self._format = torch.channels_last  # keep the caller's layout
 
     def __len__(self) -> int:
         return len(self.inputs)
@@ -96,7 +96,7 @@ class Items(Samples):
         self.dataset, self._argument = dataset, argument
         targets = _targets_of(dataset)
         self.labels = _labels(targets) if targets is not None and len(targets) == len(dataset) else _NO_LABELS
-        self._one_reads = threading.Lock()  # few datasets expect several threads
+        self._one_reads = threading.Lock()  # few datasets are thread-safe
         self._has_checked_labels = False
 
     def __len__(self) -> int:
@@ -151,7 +151,7 @@ class Items(Samples):
 
 
 class Selection(Samples):
-    """Some of the samples."""
+    """A subset of other samples."""
 
     def __init__(self, whole: Samples, indices: numpy.ndarray) -> None:
         self._whole, self._indices = whole, torch.from_numpy(indices)
@@ -170,7 +170,7 @@ def _is_handle(value: Any) -> bool:
 
 
 def _targets_of(dataset: Any) -> Any:
-    """Without reading the samples; None if the dataset doesn't list them."""
+    """Returns a dataset's targets without reading its samples, or None if it doesn't list them."""
     if isinstance(dataset, torch_data.TensorDataset):
         return dataset.tensors[-1].cpu()
     if isinstance(dataset, torch_data.Subset):
@@ -192,7 +192,7 @@ def _as_classes(targets: Tensor) -> Tensor:
 
 
 def _labels(targets: Any) -> numpy.ndarray:
-    """Classes are integers from 0 on, one for each sample; other targets aren't classes."""
+    """Returns the targets as class labels if they are one non-negative integer per sample, else an empty array."""
     try:
         targets = targets.detach().cpu().numpy() if isinstance(targets, Tensor) else numpy.asarray(targets)
     except (TypeError, ValueError):  # bfloat16, or sequences of different lengths
@@ -202,7 +202,7 @@ def _labels(targets: Any) -> numpy.ndarray:
 
 
 def samples_of(data: Any, argument: str) -> Samples:
-    """Checks what the caller has passed as `argument`."""
+    """Validates and wraps the data that the caller passed as `argument`."""
     if isinstance(data, Samples):
         return data
     if problem := _problem_with(data):
@@ -255,7 +255,7 @@ def _check_item(item: Any, argument: str) -> None:
 
 
 def _tensor_of(values: Any, subject: str) -> Tensor:
-    """pandas counts by position, whatever its index says."""
+    """Converts values to a tensor. Rows of pandas objects are taken by position, regardless of their index."""
     kind = type(values).__name__
     try:
         if hasattr(values, "columns") and len(set(values.dtypes)) > 1:
@@ -279,7 +279,7 @@ def _tensor_of(values: Any, subject: str) -> Tensor:
 
 
 def _single(tensor: Tensor) -> Tensor:
-    """NumPy's numbers have double precision if nothing else is said."""
+    """Converts float64, which is NumPy's default, to float32."""
     return tensor.float() if tensor.dtype == torch.float64 else tensor
 
 

@@ -1,8 +1,8 @@
 """Accuracy and perplexity of a custom model, without guessing what its outputs and targets mean.
 
-The loss knows which scores belong to which labels, and which labels don't count. So an evaluation observes the calls
+The loss knows which logits belong to which labels, and which labels don't count. So an evaluation observes the calls
 of cross_entropy, nll_loss and binary_cross_entropy in it. For a hand-written loss it asks the gradient instead: at
-uniform scores, a classification loss falls fastest along the true class, and ignored positions have no gradient. Where
+uniform logits, a classification loss falls fastest along the true class, and ignored positions have no gradient. Where
 neither is conclusive, the accuracy is NaN."""
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ NO_ACCURACY = (
     "sample, token or pixel, so compute other metrics from result.state_dict()"
 )
 
-_MOST_PROBED = 4  # outputs of a model that may be its scores
+_MAX_PROBED = 4  # outputs of a model that may be its scores
 
 
 class Score(NamedTuple):
@@ -109,7 +109,7 @@ class Scorer:
         return self._without_margin(answers, main, found, targets)
 
     def _masked(self, answers: _Answers, main: Criterion, found: Forward, targets: Any) -> _Answers | None:
-        """After reduction="none", the loss may mask targets. Mining the hardest ones masks none."""
+        """Applies the mask that the loss puts on targets after reduction="none". Hard-example mining masks none."""
         loss, place = functools.partial(self._loss, found.outputs, targets), found.criteria.index(main)
         first, second = (influences(loss, len(found.criteria), order) for order in (1, -1))
         if first is None or second is None:
@@ -119,7 +119,7 @@ class Scorer:
         return answers._replace(counted=answers.counted & mask) if is_fixed else answers
 
     def _without_margin(self, answers: _Answers, main: Criterion, found: Forward, targets: Any) -> _Answers | None:
-        """ArcFace and CosFace lower the logit of the true class. With other labels, they leave it as it is."""
+        """Returns the logits without the margin that ArcFace or CosFace subtracts from the true class."""
         scores, labels, counted = answers
         if not (isinstance(targets, Tensor) and scores.dim() == 2 and targets.shape == labels.shape and counted.all()):
             return answers
@@ -136,7 +136,7 @@ class Scorer:
         return answers[0] if len(answers) == 1 else None
 
     def _probe(self, outputs: Any, scores: Tensor, targets: Any) -> _Answers | None:
-        """Reads the alignment of scores and labels from the loss's gradient at uniform scores."""
+        """Reads the alignment of logits and labels from the loss's gradient at uniform logits."""
         if not (candidates := list(_alignments(scores, targets))):
             return None
         uniform = torch.full_like(scores, 1 / scores.shape[candidates[0][0]], dtype=torch.float32).requires_grad_()
@@ -183,7 +183,7 @@ def _observed_answers(criterion: Criterion) -> _Answers | None:
 
 
 def _alignments(scores: Tensor, targets: Any) -> Iterator[tuple[int, Tensor]]:
-    """The ways in which the targets could be labels of the scores: the axis of the classes, and the labels."""
+    """The ways in which the targets could be labels for the logits: the axis of the classes, and the labels."""
     given = next(tensors_in(targets), None)
     if given is None or scores.dim() < 2 or given.is_complex():
         return
@@ -204,10 +204,10 @@ def _alignments(scores: Tensor, targets: Any) -> Iterator[tuple[int, Tensor]]:
 
 
 def _candidates(outputs: Any) -> Iterator[Tensor]:
-    """The outputs that may be scores: those named logits, or else the first few."""
+    """Yields the outputs that may be logits: those with that name, or else the first few."""
     named = outputs.get("logits") if isinstance(outputs, Mapping) else getattr(outputs, "logits", None)
     tensors = tensors_in(outputs if named is None else named)
-    return itertools.islice((one for one in tensors if one.dim() > 0 and one.is_floating_point()), _MOST_PROBED)
+    return itertools.islice((one for one in tensors if one.dim() > 0 and one.is_floating_point()), _MAX_PROBED)
 
 
 def _replaced(outputs: Any, old: Tensor, new: Tensor) -> Any:

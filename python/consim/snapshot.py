@@ -17,7 +17,7 @@ from typing import Any
 import torch
 from torch import Tensor
 
-from consim.reach import MISSING, MOST_ITEMS, WHOLE, Container, Places, Slot
+from consim.reach import MAX_ITEMS, MISSING, WHOLE, Container, Places, Slot
 
 # Bytes of a tensor that one step compares, so that a large frozen embedding costs little. Writes that advance the
 # version counter or touch all elements are seen at once, others when the window reaches them or when the run ends.
@@ -56,7 +56,7 @@ class Containers:
     """The contents of containers at one moment."""
 
     def __init__(self, containers: Iterable[Container]) -> None:
-        self._containers = [one for one in containers if len(one.holder) <= MOST_ITEMS]
+        self._containers = [one for one in containers if len(one.holder) <= MAX_ITEMS]
         self._live = [one.holder.values() if isinstance(one.holder, dict) else one.holder for one in self._containers]
         self._saved = [list(values) for values in self._live]
         self._items = [list(one.items()) for one in self._containers]
@@ -168,7 +168,7 @@ class Snapshot:
                 one.move_window()
 
     def changes(self, thorough: bool = False) -> list[Change]:
-        """What has changed. `thorough` compares all of each large tensor."""
+        """Returns the changes since the snapshot. `thorough` compares large tensors in full."""
         in_place = [Change(one.slot, one.slot.get(), one) for one in self._tensors if one.has_changed(thorough)]
         return [*self._containers.changes(), *in_place]
 

@@ -21,6 +21,14 @@ _VARIABLE_LOADS = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_DEREF")
 _ATTRIBUTE_LOADS = ("LOAD_ATTR", "LOAD_METHOD", "LOAD_SUPER_ATTR", "IMPORT_FROM")
 _MUTATORS = ("add", "append", "appendleft", "clear", "extend", "insert", "pop", "popitem", "setdefault", "update")
 _WITHOUT_EFFECT = ("annotation", "returns", "type_comment", "kind", "ctx")  # fields of syntax trees
+# Names in the interface of rules are hashed in their former spelling, so that either spelling resumes a run.
+FORMER_HOOKS = {"skip_exchanges": "leaves_out"}
+_FORMER_NAMES = {
+    **FORMER_HOOKS,
+    **{"maximum": "greatest", "div_sqrt": "over_root", "floor": "least", "multiply": "product", "normalize": "unit"},
+    **{"zero": "forget", "div_lr": "per_rate", "div_last_lr": "per_last_rate", "lr_ratio": "change_of_rate"},
+    **{"shared_random": "common_random", "index": "place"},
+}
 
 
 def short_hash(texts: Iterable[str]) -> str:
@@ -183,5 +191,15 @@ def _dump(node: Any) -> str:
         return f"[{','.join(map(_dump, kept))}]"
     if not isinstance(node, ast.AST):
         return repr(node)
-    fields = ((key, value) for key, value in ast.iter_fields(node) if key not in _WITHOUT_EFFECT)
+    fields = ((key, _respelled(node, value)) for key, value in ast.iter_fields(node) if key not in _WITHOUT_EFFECT)
     return type(node).__name__ + "(" + ",".join(f"{k}={_dump(v)}" for k, v in fields if v not in (None, [])) + ")"
+
+
+def _respelled(node: ast.AST, field: Any) -> Any:
+    """Returns the former spelling of a name in the interface of rules. A class's own attributes keep their names."""
+    if not isinstance(field, str) or not isinstance(node, (ast.FunctionDef, ast.Attribute, ast.keyword)):
+        return field
+    is_own = isinstance(node, ast.FunctionDef) or (
+        isinstance(node, ast.Attribute) and getattr(node.value, "id", "") == "self"
+    )
+    return (FORMER_HOOKS if is_own else _FORMER_NAMES).get(field, field)

@@ -105,7 +105,7 @@ class Execution:
 
 
 def _may_be_writing(output: str) -> bool:
-    """Without locks, only the status that the file itself stores can tell."""
+    """Whether a run may still be writing its result. Without locks, only the stored status can tell."""
     if _engine.supports_locks(output):
         return _engine.writer_lives(output)
     return os.path.exists(output) and Result(output).attributes["status"] == "running"

@@ -1,10 +1,10 @@
-"""Many runs, and tables of their results.
+"""Runs sweeps over scenario keys, and compares their results.
 
     runs = consim.sweep(scenario, axes={"topology.nodes": [8, 16, 32], "seed": [1, 2, 3]}, output_dir="results")
     runs.table("test_accuracy", "simulated_seconds").groupby("topology.nodes").mean()
 
-An executor spreads the runs over a cluster: any that `concurrent.futures` knows, and those of Dask, submitit and
-mpi4py. All its machines must see `output_dir`."""
+An executor distributes the runs over a cluster. Those of `concurrent.futures`, Dask, submitit and mpi4py have the
+required interface. Every machine must have access to `output_dir`."""
 
 from __future__ import annotations
 
@@ -14,13 +14,22 @@ import pathlib
 import re
 import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from consim import _engine, identity, runs, torch_state
 from consim.results import Result
 from consim.sweep_execution import Execution
 
-# File names of the texts that are made from arguments. Stored results have the second one as their scenario's name.
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from concurrent.futures import Executor
+
+    import pandas
+    from torch import Tensor, nn
+
+    from consim.rule import Rule
+
+# File names for the TOML texts generated from arguments. Stored results have the second as their scenario's name.
 _ARGUMENTS, _DICT = "<arguments>", "run.toml"
 
 
@@ -41,8 +50,8 @@ class Sweep:
         self.tuned: dict[str, dict[str, Any]] = {}
         self.trials: dict[str, Result] = {}
 
-    def table(self, *values: str) -> Any:
-        """Returns `consim.table` of the results."""
+    def table(self, *values: str) -> pandas.DataFrame:
+        """Compares the sweep's results; see `consim.table` for `values` and the returned DataFrame."""
         return table([result.path for result in self.results.values()], *values)
 
     def __repr__(self) -> str:
@@ -58,20 +67,20 @@ def sweep(
     tune: Mapping[str, Any] | None = None,
     set: Mapping[str, Any] | None = None,
     output_dir: str | os.PathLike[str],
-    executor: Any = None,
+    executor: Executor | None = None,
     retry_failed: bool = False,
     overwrite: bool = False,
-    model: Any = None,
-    loss: Any = None,
-    train: Any = None,
-    test: Any = None,
-    rule: Any = None,
+    model: nn.Module | None = None,
+    loss: Callable[..., Tensor] | None = None,
+    train: runs.Data | None = None,
+    test: runs.Data | None = None,
+    rule: type[Rule] | Rule | None = None,
     threads: int | None = None,
     processes: int | None = None,
     device: str = "cpu",
     version: str | None = None,
 ) -> Sweep:
-    """Runs a sweep, after tuning its hyperparameters if it asks for that.
+    """Runs a scenario for every combination of values, optionally after tuning its hyperparameters.
 
     After an interruption, call `sweep` again: it skips finished runs and resumes the rest.
 
@@ -81,10 +90,19 @@ def sweep(
         tune: The `[tune]` table of a sweep file, as a dict.
         set: Keys to override in all runs.
         output_dir: The folder for the results.
-        executor: Executes the runs. By default, this process executes them one after another.
+        executor: Runs the points, through its `submit` method: an executor of `concurrent.futures`, submitit or a
+            similar library. By default, this process runs them one after another.
         retry_failed: Also repeat runs that failed or diverged.
         overwrite: Replace results in the folder that come from other settings.
-        model, loss, train, test, rule, threads, processes, device, version: As for `consim.run`.
+        model: A custom model, as for `consim.run`.
+        loss: Its loss function.
+        train: Its training samples.
+        test: Its test samples.
+        rule: A custom algorithm, as for `consim.run`.
+        threads: The number of workers per run.
+        processes: The number of worker processes per run.
+        device: The device that computes gradients.
+        version: A label for the model, loss, data and rule, which replaces their fingerprints when results are reused.
 
     Returns:
         The results, the failures and the tuned values.
@@ -129,12 +147,12 @@ def sweep(
     return done
 
 
-def table(results: str | os.PathLike[str] | Sequence[str | os.PathLike[str]], *values: str) -> Any:
-    """Compares results. Warns of runs that ended early, and of results from incompatible numerics versions.
+def table(results: str | os.PathLike[str] | Sequence[str | os.PathLike[str]], *values: str) -> pandas.DataFrame:
+    """Compares results in a table. Warns about incomplete runs and about incompatible numerics versions.
 
     Args:
         results: Result files, or folders of them.
-        values: Quantities as for `consim table --value`, such as "test_accuracy", "steps/consensus_distance:max" or
+        *values: Quantities as for `consim table --value`, such as "test_accuracy", "steps/consensus_distance:max" or
             "simulated_time@test_accuracy>=80%". The default is the last test accuracy.
 
     Returns:
@@ -144,7 +162,9 @@ def table(results: str | os.PathLike[str] | Sequence[str | os.PathLike[str]], *v
         InputError: A file isn't a result, a folder has none, or a quantity is unknown.
 
     Example:
-        >>> frame = consim.table("results", "train_loss", "simulated_seconds")
+        >>> _ = consim.sweep("quadratic-ring", axes={"seed": [1, 2]}, output_dir="seeds")
+        >>> len(consim.table("seeds", "train_loss", "simulated_seconds"))
+        2
     """
     import pandas
 
@@ -164,7 +184,7 @@ def table(results: str | os.PathLike[str] | Sequence[str | os.PathLike[str]], *v
         try:
             frame[column] = pandas.to_numeric(frame[column])
         except (ValueError, TypeError):
-            continue  # words
+            continue  # a column of text
     early = [
         f"{name} ({row['status']})" for name, row in zip(names, rows) if row["status"] not in ("complete", "paused")
     ]
@@ -179,7 +199,7 @@ def table(results: str | os.PathLike[str] | Sequence[str | os.PathLike[str]], *v
 def _source(
     scenario: runs.Scenario, axes: Mapping[str, Sequence[Any]] | None, tune: Mapping[str, Any] | None
 ) -> dict[str, Any]:
-    """The sweep file, or the texts of a sweep and its base, whose paths are relative to the working directory."""
+    """Returns the sweep file, or TOML texts of a sweep and its base with paths relative to the working directory."""
     if isinstance(scenario, Mapping):
         base, base_text = _DICT, _engine.toml(runs.with_graphs(scenario))
     elif axes is None and tune is None:
@@ -199,7 +219,7 @@ def _axes(axes: Mapping[str, Sequence[Any]]) -> dict[str, list[Any]]:
 
 
 def _in_terms_of_arguments(message: str, source: Mapping[str, Any]) -> str:
-    """Removes positions in texts that the user hasn't written, and options of the command."""
+    """Rewrites a message for Python callers: without line numbers of generated TOML, and without command flags."""
     place = r"(:\d+){0,2}: "
     message = re.sub(rf"{_ARGUMENTS}{place}(?=tune|base)", "", message)
     message = re.sub(rf"{_ARGUMENTS}{place}", "axes: ", message)
@@ -226,7 +246,7 @@ def _outcome(planned: _engine.Sweep, last: Execution, model: Any) -> Sweep:
         points = [run for run in stage if not run["is_pilot"] and os.path.exists(run["output"])]
         return {run["name"]: Result(run["output"], model=model) for run in points}
 
-    if planned.is_tuning:  # a trial that diverges only loses
+    if planned.is_tuning:  # a trial that diverges is no failure: it just isn't chosen
         failed = {run["name"] for run in planned.trials() if run["status"] != "diverged"}
         done = Sweep({}, {f"trials/{name}": reason for name, reason in last.failures.items() if name in failed})
     else:

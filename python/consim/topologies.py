@@ -1,11 +1,11 @@
-"""Graphs and mixing matrices: what is known of them, and how those that a program has get into a scenario.
+"""Spectral analysis of graphs and mixing matrices, and their conversion to scenario keys.
 
     consim.topology("torus:rows=4,cols=8").spectral_gap
     consim.topology(networkx.karate_club_graph(), mixing="fastest")
     consim.topology(W).rounds_to[0.01]                                  # a NumPy array or a SciPy matrix
     consim.run({"topology": graph, …})
 
-A matrix of ones and zeros says who talks to whom, and any other one is W itself: X ← W X.
+A matrix of zeros and ones is an adjacency matrix. Any other matrix is the mixing matrix W itself: X ← W X.
 """
 
 from __future__ import annotations
@@ -15,13 +15,26 @@ import os
 import pathlib
 import tempfile
 from collections.abc import Iterable, Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from consim import _engine
 
+if TYPE_CHECKING:
+    import networkx
+    import numpy
+    from numpy.typing import ArrayLike
+
 
 class Topology:
-    """What is known of a graph and its mixing matrix. docs/json.md explains the values, which are attributes."""
+    """The analysis of a graph and its mixing matrix, as returned by `consim.topology`.
+
+    Every field of `consim topology --json` (docs/json.md) is an attribute, such as `nodes`, `edges`, `diameter`,
+    `spectral_gap` and `rounds_to`.
+
+    Attributes:
+        keys: The topology as a scenario specifies it.
+        values: All fields, by name.
+    """
 
     def __init__(self, keys: str | dict[str, Any], eigenvalues: bool = False) -> None:
         self.keys = keys
@@ -35,8 +48,16 @@ class Topology:
     def __dir__(self) -> Iterable[str]:
         return [*super().__dir__(), *self.values]
 
-    def weights(self, round: int = 0) -> Any:
-        """W of a round, as a NumPy array."""
+    def weights(self, round: int = 0) -> numpy.ndarray:
+        """Returns the mixing matrix W as a dense n × n array.
+
+        Args:
+            round: The gossip round, which matters only for time-varying topologies.
+
+        Example:
+            >>> consim.topology("ring:nodes=4").weights().shape
+            (4, 4)
+        """
         import numpy
 
         rows, columns, weights = _engine.weights(self.keys, round)
@@ -48,12 +69,27 @@ class Topology:
         return str(self.values["text"])
 
 
-def topology(graph: Any = None, *, eigenvalues: bool = False, **keys: Any) -> Topology:
-    """Analyses a topology.
+def topology(
+    graph: str | networkx.Graph | ArrayLike | Mapping[str, Any] | None = None, *, eigenvalues: bool = False, **keys: Any
+) -> Topology:
+    """Analyzes a topology: its spectral gap, diameter, degrees and the rounds that gossip needs.
 
-    graph:       a text as `consim topology` takes it, a graph of networkx, or a matrix of NumPy or SciPy
-    eigenvalues: all of them, in `.eigenvalues`
-    keys:        those of a scenario's [topology], such as family="ring", nodes=16 or mixing="lazy_metropolis"
+    Args:
+        graph: A specification as for the `consim topology` command, a NetworkX graph, or a NumPy or SciPy matrix. A
+            matrix of zeros and ones is an adjacency matrix; any other is the mixing matrix itself.
+        eigenvalues: Also compute all eigenvalues, for the attribute `eigenvalues`.
+        **keys: Keys of a scenario's `[topology]` table, such as `family="ring"`, `nodes=16` or
+            `mixing="lazy_metropolis"`.
+
+    Returns:
+        The analysis.
+
+    Raises:
+        InputError: A key is unknown, or the graph or matrix is invalid.
+
+    Example:
+        >>> round(consim.topology(family="ring", nodes=8).spectral_gap, 3)
+        0.195
     """
     if isinstance(graph, str):
         more = ",".join(f"{key}={value}" for key, value in keys.items())
@@ -62,21 +98,21 @@ def topology(graph: Any = None, *, eigenvalues: bool = False, **keys: Any) -> To
 
 
 def described(graph: Any) -> dict[str, Any]:
-    """The keys of a scenario's [topology]. A graph in memory becomes a file, whose name is made of what is in it."""
+    """Returns the keys of a scenario's [topology] table. An in-memory graph is saved to a file named by its hash."""
     if isinstance(graph, Mapping):
         return dict(graph)
     if not hasattr(graph, "nodes"):
         return _of_matrix(graph)
     names = list(graph.nodes)
     if set(names) == set(range(len(names))):
-        names.sort()  # numbers stay as they are
+        names.sort()  # nodes numbered 0 … n − 1 keep their numbers
     places = {node: i for i, node in enumerate(names)}
     edges = [(places[a], places[b], data.get("weight")) for a, b, data in graph.edges(data=True)]
     return _of_graph(len(places), edges, graph.is_directed())
 
 
 def _of_graph(nodes: int, edges: list[tuple[int, int, float | None]], directed: bool) -> dict[str, Any]:
-    """Weights are those of mixing = "native"."""
+    """Returns the keys for an edge list. Its weights are used with mixing = "native"."""
     lines = [
         '<graphml xmlns="http://graphml.graphdrawing.org/xmlns">',
         '<key id="w" for="edge" attr.name="weight" attr.type="double"/>',
@@ -106,7 +142,7 @@ def _of_matrix(matrix: Any) -> dict[str, Any]:
         raise _engine.InputError(
             f"topology: found an array of shape {tuple(matrix.shape)}; expected a graph or n × n numbers"
         )
-    # In a matrix of ones and zeros i talks to j. In W, w_ij is what i takes from j.
+    # An adjacency matrix has an edge from i to j at (i, j). In W, w_ij is the weight that i gives to j's model.
     is_w = any(weight not in (0, 1) for weight in weights)
     arrows = {(j, i) if is_w else (i, j) for i, j in zip(rows, columns) if i != j}
     directed = any((j, i) not in arrows for i, j in arrows)
@@ -119,7 +155,7 @@ def _of_matrix(matrix: Any) -> dict[str, Any]:
 
 
 def _stored(lines: list[str], ending: str) -> str:
-    """A file with these lines. The same lines have the same file, so that runs on them are equal, and can resume."""
+    """Writes the lines to a cached file. Equal contents have the same path, so that runs match and can resume."""
     text = "\n".join([*lines, ""])
     base = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
     name = hashlib.sha256(text.encode()).hexdigest()[:16] + ending

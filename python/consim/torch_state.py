@@ -1,4 +1,4 @@
-"""What PyTorch, NumPy and Python have once for the whole program: settings that runs change, and random generators."""
+"""Manages the global state of PyTorch, NumPy and Python that runs change: settings and random generators."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from consim import _engine
 Result = TypeVar("Result")
 
 
-class _Turns:
+class _GeneratorLock:
     """A readers–writer lock on the global random generators. Waiting writers go first."""
 
     def __init__(self) -> None:
@@ -27,7 +27,7 @@ class _Turns:
         self._changed, self._writer = threading.Condition(), threading.Lock()
         self.first_reader = threading.Lock()
         self._readers = self._writers = 0
-        self.states: tuple[Any, ...] | None = None  # of the generators, since the last writer
+        self.states: tuple[Any, ...] | None = None  # the generators' states after the last writer
 
     @contextlib.contextmanager
     def together(self) -> Iterator[None]:
@@ -57,15 +57,15 @@ class _Turns:
                 self._changed.notify_all()
 
 
-_turns = _Turns()
-os.register_at_fork(after_in_child=_turns.reset)  # another thread may hold it during the fork
+_generator_lock = _GeneratorLock()
+os.register_at_fork(after_in_child=_generator_lock.reset)  # another thread may hold it during the fork
 
 
 @contextlib.contextmanager
 def seeded(seed: int, device: Any = None, generators: Sequence[Any] = ()) -> Iterator[None]:
-    """All random numbers that are drawn within the block are functions of the seed. Other steps wait meanwhile."""
-    with _turns.alone():
-        _turns.states = None
+    """Makes all random numbers drawn in the block a function of the seed. Other steps wait until it ends."""
+    with _generator_lock.alone():
+        _generator_lock.states = None
         seed_all(seed, device, generators)
         yield
 
@@ -93,14 +93,14 @@ def seed_all(seed: int, device: Any, generators: Sequence[Any]) -> None:
 
 def unseeded(work: Callable[[], Result]) -> tuple[Result, bool]:
     """Runs `work` alongside other unseeded work. Returns its result, and whether a random number was drawn."""
-    with _turns.together():
-        with _turns.first_reader:
-            if _turns.states is None:
+    with _generator_lock.together():
+        with _generator_lock.first_reader:
+            if _generator_lock.states is None:
                 import numpy
 
                 numpy.random.seed(0)  # drops a cached normal deviate, which a step could take without a trace
-                _turns.states = generator_states()
-        return work(), generator_states() != _turns.states
+                _generator_lock.states = generator_states()
+        return work(), generator_states() != _generator_lock.states
 
 
 def generator_states() -> tuple[Any, ...]:
@@ -164,7 +164,7 @@ def _set_tf32(restoring: contextlib.ExitStack, backend: Any, is_allowed: bool) -
 
 @contextlib.contextmanager
 def _exact_gpus() -> Iterator[None]:
-    """GPUs compute in float32 and the same way each time, as the program has them: models/torch/compute_device.cpp."""
+    """Makes GPUs compute deterministically and in full float32, like models/torch/compute_device.cpp."""
     import torch
 
     before = torch.are_deterministic_algorithms_enabled(), torch.is_deterministic_algorithms_warn_only_enabled()
@@ -179,7 +179,7 @@ def _exact_gpus() -> Iterator[None]:
 
 
 def device_named(name: str) -> str:
-    """ "auto" is a GPU if there is one; "auto:2" the third, or one that has fewer runs if there aren't so many."""
+    """Resolves a device name. "auto" is a GPU if there is one, and "auto:k" is GPU k modulo their number."""
     import torch
 
     if name in ("", "cpu"):
@@ -196,33 +196,34 @@ def device_named(name: str) -> str:
 
 
 def obstacle_to_processes(device: str) -> str:
-    """Why gradients can't be computed in forked processes; empty if they can."""
+    """Returns the reason why gradients can't be computed in forked processes, or "" if they can."""
     import torch
 
     accelerator = getattr(torch, "accelerator", None)
     if device != "cpu" or torch.cuda.is_available() or (accelerator is not None and accelerator.is_available()):
         return "PyTorch can't train in forked processes where it uses a GPU"
     if multiprocessing.current_process().daemon:
-        return "this process may have none, since it belongs to a pool"
+        return "this process belongs to a pool, so it can't start processes"
     return ""
 
 
-_MMAP_THRESHOLD, _TRIM_THRESHOLD = -3, -1  # of mallopt
+_MMAP_THRESHOLD, _TRIM_THRESHOLD = -3, -1  # parameters of mallopt
 
 
-def _keep_freed_memory(one: int, together: int) -> None:
-    """Pieces of up to so many bytes, and so many bytes of them. The C library gives back to the system what is more,
-    and asks again for it in the next step. A ResNet-20 needs a quarter more time for that."""
-    with contextlib.suppress(AttributeError):  # another C library than GNU's
+def _keep_freed_memory(block_bytes: int, total_bytes: int) -> None:
+    """Makes malloc keep freed blocks of up to `block_bytes`, and `total_bytes` in all.
+
+    Otherwise it returns them to the system and requests them again in each step, which slows ResNet-20 by a quarter."""
+    with contextlib.suppress(AttributeError):  # the C library isn't glibc
         libc = ctypes.CDLL(None)
-        libc.mallopt(_MMAP_THRESHOLD, min(one, 32 << 20))  # older versions take no more
-        libc.mallopt(_MMAP_THRESHOLD, one)
-        libc.mallopt(_TRIM_THRESHOLD, together)
+        libc.mallopt(_MMAP_THRESHOLD, min(block_bytes, 32 << 20))  # the maximum in older versions
+        libc.mallopt(_MMAP_THRESHOLD, block_bytes)
+        libc.mallopt(_TRIM_THRESHOLD, total_bytes)
         libc.malloc_trim(0)
 
 
 class _State:
-    """PyTorch's number of threads, the C library's memory, and all random generators."""
+    """The global state that runs change: PyTorch's thread count, malloc's thresholds and all random generators."""
 
     def __init__(self) -> None:
         self.lock, self.runs = threading.Lock(), 0
@@ -231,11 +232,11 @@ class _State:
 
     @contextlib.contextmanager
     def kept(self) -> Iterator[None]:
-        """Restores it when the last of the runs at the same time ends."""
+        """Configures the global state for a run, and restores it when the last concurrent run ends."""
         with self.lock:
             if self.runs == 0:
                 self.before = self._now()
-                _turns.states = None
+                _generator_lock.states = None
                 _keep_freed_memory(1 << 30, 1 << 30)
             self.runs += 1
         try:
@@ -244,22 +245,22 @@ class _State:
         finally:
             with self.lock:
                 self.runs -= 1
-                if self.runs == 0:  # the last of runs at the same time
+                if self.runs == 0:
                     if self.of_gpus is not None:
                         self.of_gpus.close()
                         self.of_gpus = None
                     self._restore(*self.before)
-                    _keep_freed_memory(32 << 20, 64 << 20)  # the most that the C library itself comes to
+                    _keep_freed_memory(32 << 20, 64 << 20)  # the maxima of glibc's own adaptive thresholds
 
     def make_gpus_exact(self) -> None:
-        """Until the last run ends. Requires one."""
+        """Makes GPUs deterministic until the last run ends. Requires a `kept` block."""
         with self.lock:
             if self.of_gpus is None:
                 self.of_gpus = contextlib.ExitStack()
                 self.of_gpus.enter_context(_exact_gpus())
 
     def allow_tf32(self) -> None:
-        """Until the last run ends. Requires `make_gpus_exact`."""
+        """Allows TF32 until the last run ends. Requires `make_gpus_exact`."""
         import torch
 
         with self.lock:
@@ -268,7 +269,7 @@ class _State:
             _set_tf32(self.of_gpus, torch.backends.cuda.matmul, True)
 
     def _take_one_thread(self) -> None:
-        """The engine has threads of its own. In a forked process PyTorch would wait forever for those of its parent."""
+        """Limits PyTorch to one thread: the engine has its own, and a fork would wait forever for the parent's pool."""
         import torch
 
         torch.set_num_threads(1)

@@ -1,12 +1,12 @@
-"""A PyTorch model as the engine trains it: python/engine/python_learner.h has the other side.
+"""Trains a PyTorch model for the engine, whose side is in python/engine/python_learner.h.
 
 The contract: a run equals the program that gives each node its own copy of the model and its own optimizer, or it is
 rejected with the cause. The parts that keep it:
 
-    Task, Training   what is trained, and one run of it, which starts with trial steps
+    Task, Training   the model with its loss and data, and one run of it, which starts with trial steps
     Replicas         copies of the model, or the model itself where copies would differ (replicas.py)
     Replica          binds a model to a node's rows for one step, and checks what the step changes (replica.py)
-    hidden_state     tells state that a node must keep from scratch
+    hidden_state     distinguishes state that a node must keep from temporary values
     Worker           gradients and evaluations for one thread (worker.py) or process (processes.py)
 """
 
@@ -43,30 +43,30 @@ class Task:
 
     def __init__(
         self,
-        network: nn.Module,
+        model: nn.Module,
         loss: Loss,
         train: Samples,
         test: Samples,
         device: str,
         in_processes: bool | None = None,
     ) -> None:
-        """`in_processes`: whether workers are processes; None: if threads would have to take turns."""
-        self.network, self.loss, self.train, self.test, self.device = network, loss, train, test, device
+        """`in_processes` says whether workers are processes; None chooses them if threads would be serialized."""
+        self.model, self.loss, self.train, self.test, self.device = model, loss, train, test, device
         self.in_processes = in_processes
         self.library = torch.__version__
         self.train_samples = len(train)
         self.findings = Findings()
-        self.has_step_time = False  # the scenario gives it, so that counted work doesn't matter
-        self.trial_size: int | None = None  # samples of a trial step; None: a whole batch
+        self.has_step_time = False  # the scenario sets a step time, so counted work is unused
+        self.trial_size: int | None = None  # samples per trial step; None: a whole batch
         self.replicas: Replicas | None = None
         self.unverified: list[Worker | ProcessWorker] = []  # workers whose `verify` is due when the runs end
         self._cleanup = contextlib.ExitStack()
-        with lock_of(network):
-            _check_parameters(network)
+        with lock_of(model):
+            _check_parameters(model)
 
     @functools.cached_property
     def fingerprint(self) -> int:
-        """Checkpoints store it. It is set to 0 if the scenario has an identity (identity.py), which says more."""
+        """The hash that checkpoints store. It is set to 0 if the scenario has a full identity (identity.py)."""
         return legacy_identity.fingerprint(self)
 
     def start(self, **settings: Any) -> Training:
@@ -92,7 +92,7 @@ class Task:
 
     def replicas_for(self, loss: Loss) -> Replicas:
         if self.replicas is None:
-            self.replicas = Replicas(self.network, loss, torch.device(self.device), self.findings)
+            self.replicas = Replicas(self.model, loss, torch.device(self.device), self.findings)
             self._cleanup.callback(self.replicas.close)
             generators = [*self.replicas.first.inside.generators, *self.shared_generators()]
             self._cleanup.enter_context(torch_state.generators_kept(generators))
@@ -104,7 +104,7 @@ class Task:
         return [*self.replicas.outside.generators, *self.train.generators, *self.test.generators]
 
     def close(self) -> None:
-        """Gives the caller's model back as it was."""
+        """Restores the caller's model."""
         self.unverified.clear()
         self._cleanup.close()
         self.replicas = None
@@ -142,12 +142,12 @@ class Training:
         return worker
 
     def make_local_worker(self) -> Worker:
-        torch.set_num_threads(1)  # of this thread: the engine has its own
+        torch.set_num_threads(1)  # for this thread; the engine provides the parallelism
         with self.precision.step():
             return Worker(self, self.replicas.make())
 
     def count_work(self, samples: list[int]) -> list[Call]:
-        """The operators of one step with a mini-batch."""
+        """Lists the operators of one training step on these samples."""
         with self._task.train.unopened():
             counter = Worker(self, self.replicas.first).count_work(self._initial_rows(), numpy.asarray(samples))
         for note in [] if self._task.has_step_time else counter.notes:
@@ -158,7 +158,7 @@ class Training:
         return Rows(self.initial_parameters, self.initial_buffers, numpy.empty_like(self.initial_parameters))
 
     def _try_steps(self, size: int) -> None:
-        """Finds out early what later steps would: the state of a node, random draws, and what isn't reproducible."""
+        """Runs trial steps to discover per-node state, random draws and anything that isn't reproducible."""
         replica, findings = self.replicas.first, self._task.findings
         worker, rows = Worker(self, replica), self._initial_rows()
         batch, reading_draws = self._try_reading(size)
@@ -219,11 +219,11 @@ def _is_same(one: float, other: float) -> bool:
     return one == other or (math.isnan(one) and math.isnan(other))
 
 
-def _check_parameters(network: Any) -> None:
-    if not isinstance(network, nn.Module):
-        raise _engine.InputError(f"model: found {type(network).__name__}; expected a torch.nn.Module")
+def _check_parameters(model: Any) -> None:
+    if not isinstance(model, nn.Module):
+        raise _engine.InputError(f"model: found {type(model).__name__}; expected a torch.nn.Module")
     addresses: dict[int, str] = {}
-    for name, tensor in [*network.named_parameters(), *network.named_buffers()]:
+    for name, tensor in [*model.named_parameters(), *model.named_buffers()]:
         if nn.parameter.is_lazy(tensor):
             raise _engine.InputError(f"model: {name} has no shape yet; call the model once with a batch before the run")
         if not (isinstance(tensor, nn.Parameter) or tensor.is_leaf) or not tensor.requires_grad:

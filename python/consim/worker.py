@@ -30,7 +30,7 @@ _FIRST_AUDIT = 32
 
 
 class Worker:
-    """All results are functions of the arguments, so they don't depend on which worker computes them."""
+    """Computes for any node. Results are functions of the arguments, so they don't depend on the worker."""
 
     def __init__(self, training: Training, replica: Replica) -> None:
         self._replica, self._replicas, self._findings = replica, training.replicas, replica.findings

@@ -149,7 +149,7 @@ class BuiltIn(unittest.TestCase):
             train[20]
         vectors = self.folder / "own.npz"
         numpy.savez(vectors, **{f"{kind}_{part}": numpy.zeros(4) for kind in "xy" for part in ("train", "test")})
-        with self.assertRaisesRegex(consim.InputError, "augment: needs pictures"):
+        with self.assertRaisesRegex(consim.InputError, "augment: needs images"):
             consim.dataset("arrays", file=str(vectors), augment=True)
         some = Subset(train, numpy.arange(5, dtype=numpy.int32))
         self.assertEqual([int(target) for _, target in some], list(train.targets[:5]))

@@ -196,7 +196,7 @@ class Runs(unittest.TestCase):
                 return super().forward(x)
 
         parent = os.getpid()
-        with self.assertRaisesRegex(RuntimeError, "has ended with exit code -9"):
+        with self.assertRaisesRegex(RuntimeError, "worker process ended with exit code -9"):
             train(model=Deadly(6, 3), processes=2)
 
     def test_wrong_input_is_told_by_its_key(self):
