@@ -1,17 +1,17 @@
-# The page of reports, as one source file.
+# Embeds the report page in one source file.
 set(report_parts "${CMAKE_CURRENT_BINARY_DIR}/report_parts.cpp")
 add_custom_command(OUTPUT "${report_parts}"
   COMMAND "${CMAKE_COMMAND}" "-DOUTPUT=${report_parts}" "-DPAGE=${CMAKE_CURRENT_SOURCE_DIR}/report"
           -P "${CMAKE_CURRENT_SOURCE_DIR}/report/embed.cmake"
   DEPENDS report/page.html report/page.css report/page.js report/scales.js report/embed.cmake
-  COMMENT "Embedding the page of reports" VERBATIM)
+  COMMENT "Embedding the report page" VERBATIM)
 set_source_files_properties("${report_parts}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 consim_add_module(analysis
   HEADERS aligned_text.h chart.h first_difference.h graph_layout.h least_squares.h quantity.h report.h result_table.h run_chart.h svg.h svg_module.h timeline.h topology_comparison.h topology_picture.h
   SOURCES aligned_text.cpp chart.cpp first_difference.cpp graph_layout.cpp least_squares.cpp quantity.cpp report.cpp result_table.cpp run_chart.cpp svg.cpp table_text.cpp timeline.cpp topology_comparison.cpp topology_picture.cpp "${report_parts}"
   PUBLIC consim::base consim::cluster consim::results consim::topologies
-  PRIVATE Boost::headers $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>) # headers alone
+  PRIVATE Boost::headers $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>) # header-only
 consim_optimise_less(consim_analysis)
 if(LIBRSVG_FOUND)
   add_subdirectory(svg_converter)

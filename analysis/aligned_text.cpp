@@ -35,7 +35,7 @@ namespace {
 
 constexpr std::array kBlocks = {"▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"};
 
-// Of the numbers that are finite; else NaN.
+// Returns the mean of the finite values in [begin, end), or NaN if there are none.
 double mean_between(const std::vector<double>& values, std::size_t begin, std::size_t end) {
   double sum = 0;
   int count = 0;
@@ -49,7 +49,7 @@ double mean_between(const std::vector<double>& values, std::size_t begin, std::s
 
 }  // namespace
 
-std::string small_curve(const std::vector<double>& values, std::size_t width) {
+std::string sparkline(const std::vector<double>& values, std::size_t width) {
   CONSIM_ASSERT(width >= 1);
   const std::size_t columns = std::min(width, values.size());
   std::vector<double> heights;

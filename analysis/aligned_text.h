@@ -1,4 +1,4 @@
-// Lines of cells as text whose columns are aligned.
+// Formats rows of cells as text with aligned columns.
 //
 //   aligned({{"graph", "rounds"}, {"ring", "179"}}) == "graph  rounds\nring      179\n"
 #pragma once
@@ -10,19 +10,22 @@
 
 namespace consim::analysis {
 
-/// Where the cells of all columns but the first stand; those of the first one stand at the left.
+/// Alignment of all columns but the first, which is always left-aligned.
 enum class Side : std::uint8_t { kRight, kLeft };
 
-/// Requires lines of equal length, of printable text (base/printable.h).
+/// All lines must have the same number of cells, and only printable text (base/printable.h).
 std::string aligned(const std::vector<std::vector<std::string>>& lines, Side side = Side::kRight);
 
-// A curve in one line of a terminal.
+// A sparkline: a curve in one line of a terminal.
 //
-//   small_curve({1, 2, 4, 8}, 40) == "▁▂▄█"
+//   sparkline({1, 2, 4, 8}, 40) == "▁▂▄█"
 
-/// A block for each number, as high as the number lies between the least and the greatest; a blank
-/// for one that isn't finite. Of more than `width` numbers, neighbours are averaged. Requires
+/// Draws one block character per value, scaled between the minimum and maximum, and a space for
+/// non-finite values. If there are more than `width` values, adjacent ones are averaged. Requires
 /// width >= 1.
-std::string small_curve(const std::vector<double>& values, std::size_t width);
+std::string sparkline(const std::vector<double>& values, std::size_t width);
+inline std::string small_curve(const std::vector<double>& values, std::size_t width) {
+  return sparkline(values, width);  // former name
+}
 
 }  // namespace consim::analysis

@@ -18,7 +18,7 @@ namespace {
 constexpr double kFont = 8, kSmall = 7, kGap = 4, kBetween = 10, kLine = 14, kRight = 8;
 constexpr std::string_view kGrid = "#e2e2e2";
 
-// Of all numbers that are drawn along an axis, with some room on both sides.
+// The range of all values on an axis, with a margin on both sides.
 class Extent {
  public:
   explicit Extent(const Axis& axis) : axis_(axis) {}
@@ -47,11 +47,11 @@ class Extent {
   double low_ = std::numeric_limits<double>::infinity(), high_ = -low_;
 };
 
-// One direction of a panel: from numbers to places on the page.
+// Maps data values to page coordinates along one axis of a panel.
 struct Scale {
   bool logarithmic = false;
   Range range;
-  double begin = 0, end = 1;  ///< on the page; y grows upwards, so that its begin is greater
+  double begin = 0, end = 1;  ///< page coordinates; begin > end for the y axis
 
   double operator()(double value) const {
     const double part = logarithmic ? std::log(value / range.low) / std::log(range.high / range.low)
@@ -142,7 +142,7 @@ class Drawing {
     return {kColours[place % kColours.size()], static_cast<Dashes>(place / kColours.size() % 3)};
   }
 
-  // Of points above the same name, so that none hides another.
+  // Returns a horizontal offset that keeps points of the same category from overlapping.
   double place_beside(const std::string& label) const {
     if (chart_.x.names.empty()) return 0;
     const auto place =
@@ -152,20 +152,20 @@ class Drawing {
     return (place - (count - 1) / 2) * std::min(6.0, 0.7 * room / count);
   }
 
-  bool is_there(const std::string& label) const {
+  bool has_curve(const std::string& label) const {
     return std::ranges::any_of(chart_.curves, [&](const std::vector<Curve>& panel) {
       return std::ranges::find(panel, label, &Curve::label) != panel.end();
     });
   }
   bool has_legend() const { return chart_.labels.size() > 1 || !chart_.labels.front().empty(); }
 
-  // Calls visit(label, where its entry begins) for each; returns where the last row stands. Entries
-  // that need several rows stand below each other.
+  // Calls visit(label, position) for each legend entry, and returns the y of the last row. If the
+  // entries need several rows, they are aligned in columns.
   template <class Visit>
   double for_each_entry(const Visit& visit) const {
     double widest = 0, all = -kBetween;
     for (const std::string& label : chart_.labels) {
-      if (!is_there(label)) continue;
+      if (!has_curve(label)) continue;
       widest = std::max(widest, entry_width(label));
       all += entry_width(label) + kBetween;
     }
@@ -173,7 +173,7 @@ class Drawing {
     const double begin = is_one_row ? left_ : kGap;
     Point at{begin, kFont + 1};
     for (const std::string& label : chart_.labels) {
-      if (!is_there(label)) continue;
+      if (!has_curve(label)) continue;
       const double width = is_one_row ? entry_width(label) : widest;
       if (at.x > begin && at.x + width > chart_.width) at = {begin, at.y + kFont + kGap};
       visit(label, at);
@@ -259,7 +259,7 @@ class Drawing {
       if (!shade.empty()) svg.area(shade, style.colour, 0.18);
       svg.polyline(line, {.stroke = style.colour, .width = 1.2, .dashes = style.dashes});
     }
-    constexpr std::size_t kFewPoints = 15;  // which are marked
+    constexpr std::size_t kFewPoints = 15;  // curves this short get markers
     if (chart_.lines && line.size() > kFewPoints) return;
     for (std::size_t i = 0; i < line.size(); ++i) {
       svg.circle(line[i], chart_.lines && line.size() > 1 ? 1.5 : 2.2, style.colour);
@@ -273,8 +273,8 @@ class Drawing {
   std::vector<Range> y_ranges_;
   std::vector<Tick> x_ticks_;
   std::vector<std::vector<Tick>> y_ticks_;
-  double x_size_ = kSmall;     ///< of the marks' texts
-  double left_ = 0, top_ = 0;  ///< of the first panel
+  double x_size_ = kSmall;     ///< font size of the x tick labels
+  double left_ = 0, top_ = 0;  ///< corner of the first panel
   double panel_width_ = 0, panel_height_ = 0;
 };
 
@@ -285,11 +285,11 @@ std::string draw(const Chart& chart) {
   return Drawing(chart).finish();
 }
 
-// The program that matplotlib_script writes: the data first, then the few lines that draw them.
+// The script that matplotlib_script() writes: the data, followed by the plotting code.
 
 namespace {
 
-// A literal of Python.
+// Quotes text as a Python string literal.
 std::string literal(const std::string& words) {
   std::string text = "\"";
   for (const char c : words) {
@@ -303,7 +303,7 @@ std::string literal(const std::string& words) {
   return text + '"';
 }
 
-// matplotlib takes what stands between dollars for a formula.
+// Also escapes dollar signs, which matplotlib would parse as math.
 std::string shown(std::string words) {
   for (std::size_t at = 0; (at = words.find('$', at)) != std::string::npos; at += 2)
     words.insert(at, 1, '\\');
@@ -369,10 +369,10 @@ figure.savefig(FILE, dpi=300)
 
 std::string matplotlib_script(const Chart& chart, const std::string& file) {
   std::string text =
-      "\"\"\"Draws a figure with matplotlib: change it, then python3 THIS_FILE.\"\"\"\n\n"
+      "\"\"\"Draws a figure with matplotlib. Edit it, then run it with python3.\"\"\"\n\n"
       "import matplotlib.pyplot as pyplot\n"
       "from matplotlib.ticker import EngFormatter\n\n";
-  text += fmt::format("FILE = {}\nWIDTH = {:g}  # in points, 72 an inch\nLINES = {}\n",
+  text += fmt::format("FILE = {}\nWIDTH = {:g}  # in points, 72 per inch\nLINES = {}\n",
                       literal(file), chart.width, chart.lines ? "True" : "False");
   text += fmt::format("COLOURS = [\"{}\"]\n", fmt::join(kColours, "\", \""));
   text += fmt::format("X = {}  # label, scale, in bytes, names\nROWS = [", text_of(chart.x));

@@ -1,12 +1,12 @@
-// Curves in panels that share their axes, drawn for a page of a paper.
+// Draws curves in a grid of panels with shared axes, sized for a paper.
 //
-// Panels stand in rows and columns: a row shares its y axis, all share the x axis. A curve's colour
-// follows from the place of its label among `labels`; those that are there have an entry above. The
-// shade around a curve goes from `low` to `high`.
+// Panels in a row share the y axis, and all panels share the x axis. A curve's color depends on the
+// index of its label in `labels`. The legend, above the panels, lists the labels that occur. The
+// shaded band around a curve spans `low` to `high`.
 //
 //   Chart chart{.x = {"epoch"}, .y = {{"test accuracy [%]"}}, .columns = {""}, .labels = {"ring"}};
 //   chart.curves = {{{.label = "ring", .x = {1, 2, 3}, .y = {40, 52, 58}}}};
-//   std::string svg = draw(chart);             // 3.25 in wide, a column of two
+//   std::string svg = draw(chart);             // 3.25 in wide, for a two-column layout
 //
 // Requires finite numbers, and positive ones on a logarithmic axis. Complexity: O(points).
 #pragma once
@@ -20,24 +20,24 @@ struct Axis {
   std::string label;
   bool logarithmic = false;
   bool bytes = false;                   ///< ticks are "2 GB"
-  std::vector<std::string> names = {};  ///< labels of 0, 1, …, if the axis shows things
+  std::vector<std::string> names = {};  ///< categorical axis: the labels of 0, 1, …
 };
 
 struct Curve {
   std::string label;
   std::vector<double> x = {}, y = {};
-  std::vector<double> low = {}, high = {};  ///< as many, or none
+  std::vector<double> low = {}, high = {};  ///< same size as y, or empty
 };
 
 struct Chart {
   static constexpr double kColumnWidth = 234, kPageWidth = 486;  ///< points, 3.25 and 6.75 inches
 
   Axis x = {};
-  std::vector<Axis> y = {};                     ///< of each row
-  std::vector<std::string> columns = {};        ///< their titles; one without a title: {""}
-  std::vector<std::string> labels = {};         ///< of all curves
+  std::vector<Axis> y = {};                     ///< one per row
+  std::vector<std::string> columns = {};        ///< titles; {""} for one untitled column
+  std::vector<std::string> labels = {};         ///< labels of all curves
   std::vector<std::vector<Curve>> curves = {};  ///< by row, then by column
-  bool lines = true;                            ///< false: points alone
+  bool lines = true;                            ///< false: scatter plot
   double width = kColumnWidth;
 
   const std::vector<Curve>& at(std::size_t row, std::size_t column) const {
@@ -45,10 +45,11 @@ struct Chart {
   }
 };
 
-/// An SVG document. Requires curves for each panel, and a point that can be drawn in each row.
+/// Returns an SVG document. Requires an entry of `curves` per panel, and a drawable point in each
+/// row.
 std::string draw(const Chart& chart);
 
-/// A program in Python that draws the same with matplotlib into `file`.
+/// Returns a Python script that draws the chart with matplotlib and saves it to `file`.
 std::string matplotlib_script(const Chart& chart, const std::string& file);
 
 }  // namespace consim::analysis

@@ -16,7 +16,7 @@ bool equal(double a, double b) { return a == b || (std::isnan(a) && std::isnan(b
 bool equal(std::int64_t a, std::int64_t b) { return a == b; }
 bool equal(const std::string& a, const std::string& b) { return a == b; }
 
-// In full where that is too short to see the difference.
+// Formats with six digits. compare() falls back to full precision if that hides the difference.
 template <class Value>
 std::string short_text(const Value& value) {
   if constexpr (std::is_same_v<Value, double>) return fmt::format("{:.6g}", value);
@@ -34,7 +34,7 @@ void compare(std::string_view name, const Value& a, const Value& b, std::vector<
   found.push_back(std::move(differing));
 }
 
-// The first number that differs stands for all of the row.
+// For a vector column, reports only the first element that differs.
 void compare(std::string_view name, const std::vector<double>& a, const std::vector<double>& b,
              std::vector<Differing>& found) {
   const auto [x, y] = std::ranges::mismatch(a, b, [](double p, double q) { return equal(p, q); });
@@ -43,7 +43,7 @@ void compare(std::string_view name, const std::vector<double>& a, const std::vec
   found.push_back({fmt::format("{}[{}]", name, x - a.begin()), text(x, a.end()), text(y, b.end())});
 }
 
-// The first column numbers the rows, by step, phase or node.
+// Rows are matched on the first column: step, phase or node.
 template <class Row>
 void compare_tables(const std::vector<Row>& a, const std::vector<Row>& b,
                     std::vector<FirstDifference>& all) {

@@ -14,7 +14,7 @@ namespace consim::analysis {
 namespace {
 
 using Eigen::MatrixXd;
-using Places = Eigen::MatrixX2d;  ///< a row a node
+using Places = Eigen::MatrixX2d;  ///< one row per node
 
 MatrixXd distances_of(const topologies::Graph& graph) {
   const int n = graph.nodes();
@@ -28,8 +28,8 @@ MatrixXd distances_of(const topologies::Graph& graph) {
   return (d.array() < 0).select(apart, d);
 }
 
-// Nodes 0, …, n − 1 clockwise from the top. Every other node lies a little further in: a start that
-// is as symmetric as the graph could lack a direction that the layout needs.
+// Places nodes 0, …, n − 1 clockwise from the top, with slightly perturbed radii: a start as
+// symmetric as the graph could be orthogonal to a direction that the layout needs.
 Places circle(int n) {
   Places x(n, 2);
   for (int i = 0; i < n; ++i) {
@@ -59,30 +59,30 @@ Places classical_scaling(const MatrixXd& d) {
   return x.array().rowwise() * eigenvalues.array().sqrt();
 }
 
-// Row sums 0.
+// Sets the diagonal so that each row sums to 0.
 void close_laplacian(MatrixXd& l) {
   l.diagonal().setZero();
   l.diagonal() = -l.rowwise().sum();
 }
 
 Places least_stress(const MatrixXd& d) {
-  constexpr int kMostSteps = 300;
-  constexpr double kWorthwhile = 1e-4;  ///< part of the stress that a step removes
+  constexpr int kMaxSteps = 300;
+  constexpr double kMinImprovement = 1e-4;  ///< minimum relative decrease in stress per step
   const auto n = static_cast<double>(d.rows());
   MatrixXd l = -d.array().square().inverse();
   close_laplacian(l);
-  l.array() += 1 / n;  // moving all nodes alike would leave L x as it is
+  l.array() += 1 / n;  // removes the null space of L (translations)
   const Eigen::LLT<MatrixXd> solver(l);
 
   Places x = classical_scaling(d);
   double before = std::numeric_limits<double>::infinity();
   MatrixXd apart(d.rows(), d.cols());
-  for (int step = 0; step < kMostSteps; ++step) {
+  for (int step = 0; step < kMaxSteps; ++step) {
     for (Eigen::Index i = 0; i < d.cols(); ++i)
       apart.col(i) = (x.rowwise() - x.row(i)).rowwise().norm().cwiseMax(1e-9);
     apart.diagonal().setZero();
     const double stress = (apart - d).cwiseQuotient(d.cwiseMax(1)).squaredNorm();
-    if (stress >= (1 - kWorthwhile) * before) break;
+    if (stress >= (1 - kMinImprovement) * before) break;
     before = stress;
     apart = -(d.cwiseProduct(apart)).cwiseInverse();
     close_laplacian(apart);

@@ -19,7 +19,7 @@ constexpr double kInfinite = std::numeric_limits<double>::infinity();
 
 std::vector<double> numbers(const VectorXd& x) { return {x.begin(), x.end()}; }
 
-// In the form that Eigen's solver takes.
+// Adapts the residuals to the interface of Eigen's solver.
 class Problem : public Eigen::DenseFunctor<double> {
  public:
   Problem(const Residuals& residuals, std::size_t inputs, std::size_t values)
@@ -45,7 +45,7 @@ class Problem : public Eigen::DenseFunctor<double> {
   }
 
  private:
-  // Points that aren't allowed get a large sum, so that the solver leaves them.
+  // Infeasible points get large residuals, so that the solver avoids them.
   VectorXd vector(const std::optional<std::vector<double>>& found) const {
     if (!found) return VectorXd::Constant(values(), 1e6);
     return Eigen::Map<const VectorXd>(found->data(), values());
@@ -71,7 +71,7 @@ Fit least_squares(const Residuals& residuals, std::vector<double> start) {
   const Index more = jacobian.rows() - jacobian.cols();
   const Eigen::CompleteOrthogonalDecomposition<MatrixXd> decomposition(jacobian);
   if (more == 0 || decomposition.rank() < jacobian.cols()) return fit;
-  const MatrixXd inverse = decomposition.pseudoInverse();  // (JᵀJ)⁻¹ is its product with itself
+  const MatrixXd inverse = decomposition.pseudoInverse();  // (JᵀJ)⁻¹ = J⁺ J⁺ᵀ
   const double variance = left.squaredNorm() / static_cast<double>(more);
   for (Index k = 0; k < x.size(); ++k)
     fit.error[static_cast<std::size_t>(k)] = std::sqrt(variance) * inverse.row(k).norm();

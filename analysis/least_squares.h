@@ -1,14 +1,14 @@
-// Least squares: the x at which Σ r_i(x)² is smallest, found by Levenberg and Marquardt's method.
+// Nonlinear least squares: minimizes Σ r_i(x)² with the Levenberg-Marquardt method.
 //
 //   const Fit fit = least_squares(residuals, {0, 0});
-//   fit.x[0];  fit.error[0];     // a number with its standard error
+//   fit.x[0];  fit.error[0];     // a parameter and its standard error
 //
-// Derivatives are differences over a step of kDerivativeStep. So x should be of size 1, for example
-// the logarithm of a factor, and r smooth on that scale.
+// Derivatives are finite differences with step kDerivativeStep, so x should be of order 1 (such as
+// the logarithm of a factor), and r smooth on that scale.
 //
-// Standard errors take the residuals for independent draws with one variance. Without more
-// residuals than numbers nothing is known of them: they are infinite. So is the error of a number
-// that the residuals don't determine. Source: more1978levenberg.
+// Standard errors assume independent residuals with equal variance. They are infinite unless there
+// are more residuals than parameters and the residuals determine every parameter. Source:
+// more1978levenberg.
 #pragma once
 
 #include <functional>
@@ -21,14 +21,14 @@ inline constexpr double kDerivativeStep = 0.01;
 
 struct Fit {
   std::vector<double> x;
-  std::vector<double> error;  ///< standard errors, by number
+  std::vector<double> error;  ///< standard error of each parameter
 };
 
-/// Residuals at x, always as many; nothing where x isn't allowed.
+/// Returns the residuals at x, always the same number of them, or nothing if x is infeasible.
 using Residuals = std::function<std::optional<std::vector<double>>(const std::vector<double>& x)>;
 
-/// Requires an allowed start, and at least as many residuals as numbers. Each number may move by
-/// kDerivativeStep in one direction at least.
+/// Requires a feasible start and at least as many residuals as parameters. Each parameter must be
+/// able to move by kDerivativeStep in at least one direction.
 Fit least_squares(const Residuals& residuals, std::vector<double> start);
 
 }  // namespace consim::analysis

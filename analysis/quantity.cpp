@@ -29,14 +29,14 @@ constexpr NamedReduction kReductions[] = {{"last", Reduction::kLast}, {"first", 
                                           {"min", Reduction::kMin},   {"max", Reduction::kMax},
                                           {"mean", Reduction::kMean}, {"sum", Reduction::kSum}};
 
-// Of the numbers in a row, which have no time.
+// Reductions across the values of a row. These are unordered, so first and last don't apply.
 constexpr std::string_view kAcross[] = {"min", "max", "mean", "sum"};
 
 constexpr const char* kAllowed =
     "a column of /steps, /evaluations, /phases or /nodes, or of /layers or /node_evaluations with "
     "[WHICH], or steps_done, simulated_seconds, host_seconds, seed";
 
-// Calls visit(table, rows of a file) for each table that numbers are taken from.
+// Calls visit(table, rows) for each table that quantities can refer to.
 template <class Visit>
 void for_each_table(const ResultFile& file, const Visit& visit) {
   results::for_each_table([&]<class Row>(std::vector<Row> ResultFile::* rows) {
@@ -49,13 +49,13 @@ bool is_number(const results::Column<Row>& column) {
   return !std::holds_alternative<std::string Row::*>(column.member);
 }
 
-// Several numbers in a row.
+// Returns whether the column has several values per row.
 template <class Row>
 bool is_wide(const results::Column<Row>& column) {
   return std::holds_alternative<std::vector<double> Row::*>(column.member);
 }
 
-// Names that other tools have for a number.
+// Suggests a valid name, recognizing common aliases from other tools.
 std::string nearest_quantity(std::string_view name) {
   constexpr std::pair<std::string_view, const char*> kOtherNames[] = {
       {"accuracy", "test_accuracy"},    {"val_accuracy", "test_accuracy"},
@@ -72,14 +72,13 @@ bool is_total(std::string_view name) {
   return std::ranges::find(kTotals, name) != std::end(kTotals);
 }
 
-// What a name stands for: the group, and whether there are several numbers in a row.
+// The group of a resolved column, and whether it has several values per row.
 struct Found {
   std::string group;
   bool wide = false;
 };
 
-// A column is looked for among those that have as many numbers in a row as the name asks for, then
-// among the others. An empty group is any.
+// Finds a column by name, preferring one whose shape matches `wide`. An empty group matches any.
 std::optional<Found> find_column(std::string_view group, std::string_view name, bool wide) {
   std::optional<Found> found;
   for_each_table(ResultFile{}, [&](const auto& table, const auto&) {
@@ -93,7 +92,7 @@ std::optional<Found> find_column(std::string_view group, std::string_view name, 
   return found;
 }
 
-// `after`, the end of `name`, begins with a colon.
+// Parses `after`, the suffix of `name` that should start with a colon.
 void parse_reduction(std::string_view name, std::string_view after, Quantity& quantity) {
   const std::string_view text = after.starts_with(':') ? after.substr(1) : std::string_view();
   const auto* known = std::ranges::find(kReductions, text, &NamedReduction::name);
@@ -106,11 +105,11 @@ void parse_reduction(std::string_view name, std::string_view after, Quantity& qu
   if (error == std::errc() && end == text.data() + text.size()) return;
   throw base::InputError(
       {.key = std::string(name.substr(0, 60)),
-       .what = fmt::format("\"{}\" is no way to choose from rows", after.substr(0, 60)),
-       .allowed = "expected :last, :first, :min, :max, :mean, :sum, or :N, a row's number from 0"});
+       .what = fmt::format("\"{}\" is not a valid reduction", after.substr(0, 60)),
+       .allowed = "expected :last, :first, :min, :max, :mean, :sum, or :N, a row index from 0"});
 }
 
-// NaN where nothing is left to reduce.
+// Returns NaN if there are no values other than NaN.
 double reduced(std::vector<double> values, Reduction how) {
   std::erase_if(values, [](double value) { return std::isnan(value); });
   if (values.empty()) return results::kNone;
@@ -148,7 +147,7 @@ double total(const ResultFile& file, std::string_view name) {
   return static_cast<double>(file.summary.attributes.seed);
 }
 
-// The place in a row that `which` names, if it names one.
+// Returns the index in a row that `which` selects by name or number, if any.
 std::optional<std::size_t> place_of(const std::string& which,
                                     const std::vector<std::string>& parts) {
   const auto named = std::ranges::find(parts, which);
@@ -179,7 +178,7 @@ double number_in(const results::Column<Row>& column, const Row& row, const std::
   return whole == results::kNotCounted ? results::kNone : static_cast<double>(whole);
 }
 
-// After so many steps the goal is reached; -1 if never.
+// Returns the first step at which the goal is reached, or -1.
 std::int64_t step_of_goal(const ResultFile& file, const Goal& goal) {
   const Course course = course_of(file, {.group = goal.group, .column = goal.column});
   for (std::size_t i = 0; i < course.steps.size(); ++i)
@@ -188,7 +187,7 @@ std::int64_t step_of_goal(const ResultFile& file, const Goal& goal) {
   return -1;
 }
 
-// The last recorded or evaluated step that the budget is enough for.
+// Returns the last recorded or evaluated step within the budget.
 std::int64_t last_step_within(const ResultFile& file, const Budget& budget) {
   if (const auto* goal = std::get_if<Goal>(&budget)) return step_of_goal(file, *goal);
   std::int64_t last = 0;
@@ -209,7 +208,7 @@ struct Text {
   bool has_group = false, has_which = false, has_how = false;
 };
 
-// The parts of a name as they stand; a layer's name may have colons and slashes in it.
+// Splits a name into its parts, without validation. Layer names may contain colons and slashes.
 Text split(std::string_view text) {
   Text parts;
   const std::size_t open = text.find('[');
@@ -238,7 +237,7 @@ Text split(std::string_view text) {
                           .suggestion = std::move(suggestion)});
 }
 
-// "test_accuracy>=80%"; nothing without such a sign.
+// Parses a goal such as "test_accuracy>=80%". Returns nothing if there is no >= or <=.
 std::optional<Goal> parse_goal(std::string_view text) {
   const std::size_t sign = text.find_first_of("<>");
   if (sign == std::string_view::npos || text.substr(sign + 1, 1) != "=") return {};
@@ -252,7 +251,7 @@ std::optional<Goal> parse_goal(std::string_view text) {
                                  has_group ? name.substr(slash + 1) : name, false);
   if (error != std::errc() || (!rest.empty() && rest != "%") || !found || found->wide ||
       (found->group != "steps" && found->group != "evaluations"))
-    refuse(text, "is no goal",
+    refuse(text, "is not a valid target",
            "a column of /steps or /evaluations, >= or <=, and a number, such "
            "as test_accuracy>=80% or train_loss<=0.5",
            found ? "" : nearest_quantity(name));
@@ -263,7 +262,7 @@ std::optional<Goal> parse_goal(std::string_view text) {
   return goal;
 }
 
-// Takes the budget off the end of `text`.
+// Parses the budget and removes it from the end of `text`.
 std::optional<Budget> parse_budget(std::string_view& text) {
   const std::size_t at = text.rfind('@');
   if (at == std::string_view::npos || text.find(']', at) != std::string_view::npos) return {};
@@ -272,18 +271,18 @@ std::optional<Budget> parse_budget(std::string_view& text) {
   if (const auto time = base::parse_duration(budget)) return *time;
   if (const auto bytes = base::parse_bytes(budget)) return *bytes;
   if (const auto goal = parse_goal(budget)) return *goal;
-  refuse(whole, fmt::format("\"{}\" is no time, number of bytes or goal", budget.substr(0, 60)),
-         "a simulated time, the bytes sent or a goal, such as @60s, @2GB or @test_accuracy>=80%");
+  refuse(whole, fmt::format("\"{}\" is not a time, byte count or target", budget.substr(0, 60)),
+         "a simulated time, the bytes sent or a target, such as @60s, @2GB or @test_accuracy>=80%");
 }
 
 void require_which(std::string_view text, const Text& parts, bool wide) {
   const std::string_view name = text.substr(0, text.find_first_of("[:"));
   if (wide && parts.which.empty())
-    refuse(text, "has several numbers in a row",
-           fmt::format("{}[WHICH], a layer's name or the number of a layer or node from 0, or {}",
-                       name, fmt::join(kAcross, ", ")));
+    refuse(text, "has several values per row",
+           fmt::format("{}[WHICH], a layer name, a layer or node index from 0, or {}", name,
+                       fmt::join(kAcross, ", ")));
   if (!wide && parts.has_which)
-    refuse(text, "has one number in a row, of which nothing is to be chosen",
+    refuse(text, "has one value per row, so [WHICH] doesn't apply",
            fmt::format("{}, or {}:HOW to choose a row", name, name));
 }
 
@@ -314,7 +313,7 @@ Quantity parse_quantity(std::string_view text) {
                            : find_column(parts.group, parts.column, parts.has_which);
     if (!found) {
       const std::string_view name = text.substr(0, text.find_first_of("[:"));
-      refuse(name, "no result has such a number", kAllowed, nearest_quantity(name));
+      refuse(name, "unknown metric", kAllowed, nearest_quantity(name));
     }
     quantity.group = found->group;
     wide = found->wide;
@@ -324,7 +323,7 @@ Quantity parse_quantity(std::string_view text) {
   if (parts.has_how) parse_reduction(text, parts.how, quantity);
   const std::string_view group = quantity.group;
   if (within && (group.empty() || group == "phases" || group == "nodes"))
-    refuse(whole, "is a number of the whole run",
+    refuse(whole, "is a total of the whole run, so a budget doesn't apply",
            "a column of /steps, /evaluations, /layers or /node_evaluations before @");
   return quantity;
 }
@@ -374,7 +373,8 @@ Course course_of(const ResultFile& file, const Quantity& quantity) {
       }
     }
   });
-  // Earlier versions recorded it in /steps alone, and timing-only runs have no evaluations.
+  // Fall back to /steps: older files record it only there, and timing-only runs have no
+  // evaluations.
   const bool nowhere = std::ranges::all_of(course.values, [](double x) { return std::isnan(x); });
   if (nowhere && quantity.group == "evaluations" && quantity.column == "bytes_sent")
     return course_of(file, {.group = "steps", .column = quantity.column});
@@ -397,7 +397,7 @@ std::optional<double> quantity_of(const ResultFile& file, const Quantity& quanti
   return value_of_rows(std::move(course.values), quantity);
 }
 
-// How tables and figures show a quantity: its name, its unit, and whether more of it is better.
+// Display properties of a quantity: its label, its unit, and whether higher is better.
 
 namespace {
 
@@ -453,10 +453,10 @@ std::string label_of(const Quantity& quantity) { return label(quantity, false); 
 std::vector<std::string> labels_of(const std::vector<Quantity>& quantities) {
   std::vector<std::string> labels;
   for (const Quantity& quantity : quantities) {
-    const auto is_called_alike = [&](const Quantity& other) {
+    const auto has_same_label = [&](const Quantity& other) {
       return label_of(other) == label_of(quantity);
     };
-    labels.push_back(label(quantity, std::ranges::count_if(quantities, is_called_alike) > 1));
+    labels.push_back(label(quantity, std::ranges::count_if(quantities, has_same_label) > 1));
   }
   return labels;
 }

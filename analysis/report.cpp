@@ -25,7 +25,7 @@ struct Shown {
   const char* rows;
   const char* column;
 };
-// In the order of the page.
+// The metrics to plot, in page order.
 constexpr std::array kShown = {Shown{"evaluations", "test_accuracy"},
                                Shown{"evaluations", "test_bleu"},
                                Shown{"evaluations", "test_loss"},
@@ -39,7 +39,7 @@ constexpr std::array kShown = {Shown{"evaluations", "test_accuracy"},
 
 Quantity quantity(const Shown& shown) { return {.group = shown.rows, .column = shown.column}; }
 
-// With nine digits, which halves the page.
+// Rounds to nine digits, which halves the size of the page.
 Json number(double value) {
   if (!std::isfinite(value)) return nullptr;
   return std::strtod(fmt::format("{:.9g}", value).c_str(), nullptr);
@@ -51,7 +51,7 @@ Json list(const std::vector<double>& values, double scale = 1) {
   return result;
 }
 
-// The curves of one kind of rows.
+// Adds the curves of one table, "steps" or "evaluations".
 void add_rows(const ReportSeries& series, const std::string& rows, Json& out) {
   std::vector<Quantity> quantities;
   for (const char* axis : kAxes) quantities.push_back({.group = rows, .column = axis});
@@ -74,7 +74,7 @@ void add_rows(const ReportSeries& series, const std::string& rows, Json& out) {
   out["rows_a_point"] = std::max(out.value("rows_a_point", std::size_t{1}), means.rows_a_point);
 }
 
-// Whether its curves say more than a table would.
+// Returns whether the metric changes during any series; otherwise it needs no figure.
 bool varies(const Json& data, const char* column) {
   return std::ranges::any_of(data["series"], [&](const Json& series) {
     if (!series["values"].contains(column)) return false;
@@ -86,7 +86,7 @@ bool varies(const Json& data, const char* column) {
   });
 }
 
-// The mean of the complete runs that have one.
+// Returns the mean over the complete runs that have the value, or null.
 Json at_end(const ReportSeries& series, const Quantity& value) {
   double sum = 0, count = 0;
   for (const results::ResultFile* seed : series.seeds)
@@ -97,7 +97,7 @@ Json at_end(const ReportSeries& series, const Quantity& value) {
   return count == 0 ? Json() : number(sum / count);
 }
 
-// Nothing if no run has one.
+// Returns the main metric, or nothing if no run has one.
 std::optional<Quantity> score_of(const Report& report) {
   for (const char* name : kScores)
     for (const ReportSeries& series : report.series)
@@ -106,7 +106,7 @@ std::optional<Quantity> score_of(const Report& report) {
   return {};
 }
 
-// Parts of a node's time: computing, communicating, idle.
+// Returns the fractions of a node's time spent computing, communicating and idle.
 std::array<double, 3> parts_of(const results::NodeRow& node) {
   const double all = node.compute_seconds + node.communication_seconds + node.idle_seconds;
   if (all <= 0) return {0, 0, 1};
@@ -135,13 +135,13 @@ struct Column {
   Quantity value;
 };
 
-// The last part of a key, if no other one ends so.
+// Shortens a key to its last part if that is unambiguous.
 std::string heading_of(const std::string& key, const std::vector<std::string>& keys) {
   const std::string last = key.substr(key.rfind('.') + 1);
-  const auto ends_so = [&](const std::string& other) {
+  const auto has_same_suffix = [&](const std::string& other) {
     return other == last || other.ends_with("." + last);
   };
-  return std::ranges::count_if(keys, ends_so) == 1 ? last : key;
+  return std::ranges::count_if(keys, has_same_suffix) == 1 ? last : key;
 }
 
 Json table_of(const Report& report, const std::vector<Column>& columns) {
@@ -202,7 +202,7 @@ Json data_of(const Report& report) {
   data["table"] = table_of(report, columns);
   if (together > 1)
     data["notes"].push_back(fmt::format(
-        "Long curves are thinned out: a point is the mean of up to {} rows.", together));
+        "Long curves are downsampled: each point is the mean of up to {} rows.", together));
   const results::RootAttributes& made = report.series.front().seeds.front()->summary.attributes;
   data["footer"] = fmt::format("Results of consim {}, {}", made.consim_version, made.created);
   return data;
@@ -213,7 +213,7 @@ void put(std::string& page, std::string_view name, std::string_view text) {
   page.replace(at, name.size(), text);
 }
 
-// Nothing in it can end the element that it stands in.
+// Serializes the data with "<" escaped, so that it cannot close its script element.
 std::string for_script(const Json& data) {
   std::string text;
   for (const char c : data.dump(-1, ' ', true, Json::error_handler_t::replace))

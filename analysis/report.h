@@ -1,12 +1,12 @@
-// Results as one page of HTML, which needs no server and no network.
+// Renders results as a self-contained HTML page that works offline.
 //
 //   Report report{.title = "ring", .series = {{.label = "", .seeds = {&result}}}};
 //   std::string page = report_page(report);
 //
-// It has curves with a choice of their horizontal axis, what each of the series costs and reaches,
-// how the nodes spent their time, and the scenarios. analysis/report/page.js draws it.
+// The page shows curves with a selectable x axis, each series' final metric against its cost, a
+// breakdown of node time, and the scenarios. analysis/report/page.js draws it.
 //
-// Guarantee: texts of files are shown, never interpreted. Complexity: O(rows).
+// Text from result files is displayed, never interpreted as markup. Complexity: O(rows).
 #pragma once
 
 #include <string>
@@ -16,7 +16,7 @@
 
 namespace consim::analysis {
 
-/// Runs that differ in their seeds alone.
+/// Runs that differ only in their seeds.
 struct ReportSeries {
   std::string label;
   std::vector<const results::ResultFile*> seeds;
@@ -26,9 +26,9 @@ struct ReportSeries {
 struct Report {
   std::string title;
   std::vector<std::string> notes = {};
-  std::vector<std::string> keys = {};  ///< in which the series differ
+  std::vector<std::string> keys = {};  ///< keys in which the series differ
   std::vector<ReportSeries> series;
-  std::vector<std::string> topologies = {};  ///< drawings, as SVG
+  std::vector<std::string> topologies = {};  ///< SVG figures
 };
 
 std::string report_page(const Report& report);

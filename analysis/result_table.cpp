@@ -19,9 +19,9 @@ namespace consim::analysis {
 
 namespace {
 
-using Rows = std::map<std::int64_t, std::vector<double>>;  ///< by step, a number for each quantity
+using Rows = std::map<std::int64_t, std::vector<double>>;  ///< step -> one value per quantity
 
-// The steps in which all quantities have a row.
+// Returns the rows for the steps at which every quantity was recorded.
 Rows rows_of(const results::ResultFile& file, const std::vector<Quantity>& quantities) {
   Rows rows;
   for (std::size_t k = 0; k < quantities.size(); ++k) {
@@ -35,7 +35,7 @@ Rows rows_of(const results::ResultFile& file, const std::vector<Quantity>& quant
   return rows;
 }
 
-// Of the numbers among those that are added.
+// A running mean that ignores NaN.
 struct Mean {
   double sum = 0, count = 0;
 
@@ -70,7 +70,7 @@ SeedMeans seed_means(const std::vector<const results::ResultFile*>& seeds,
   const std::size_t count = runs.front().size();
   SeedMeans means{.columns = std::vector<SeedMeans::Column>(quantities.size())};
   means.rows_a_point =
-      std::max<std::size_t>(1, (count + SeedMeans::kMostPoints - 1) / SeedMeans::kMostPoints);
+      std::max<std::size_t>(1, (count + SeedMeans::kMaxPoints - 1) / SeedMeans::kMaxPoints);
   auto row = runs.front().begin();
   for (std::size_t begin = 0; begin < count; begin += means.rows_a_point) {
     std::vector<std::vector<Mean>> values(quantities.size(), std::vector<Mean>(runs.size()));
@@ -96,7 +96,7 @@ std::optional<double> magnitude_of(const std::string& label) {
 
 namespace {
 
-// Each once: those that are no numbers as they come, then numbers by size.
+// Returns the distinct labels: non-numeric ones in order of appearance, then numeric ones by value.
 std::vector<std::string> labels(std::span<const TableEntry> entries, std::string TableEntry::* of) {
   std::vector<std::string> found;
   for (const TableEntry& entry : entries)
@@ -111,7 +111,8 @@ double mean_of(const std::vector<double>& values) {
   return sum / static_cast<double>(values.size());
 }
 
-// 0 where it may be all of the mean's rounding (result_table.h).
+// Returns the sample standard deviation, or 0 if it is within the mean's rounding error
+// (result_table.h).
 double deviation_from(double mean, const std::vector<double>& values) {
   if (!std::isfinite(mean)) return std::numeric_limits<double>::quiet_NaN();
   double greatest = 0, squares = 0, sizes = 0;
@@ -120,7 +121,7 @@ double deviation_from(double mean, const std::vector<double>& values) {
     sizes += std::abs(value);
   }
   if (greatest == 0) return 0;
-  // In units of the greatest, whose square might not be a number of the machine.
+  // Scale by the largest difference, whose square could overflow or underflow.
   for (const double value : values) squares += std::pow((value - mean) / greatest, 2);
   const double deviation = greatest * std::sqrt(squares / static_cast<double>(values.size() - 1));
   return deviation <= std::numeric_limits<double>::epsilon() * sizes ? 0 : deviation;
@@ -150,7 +151,7 @@ TableCell cell_of(std::span<const TableEntry> entries, const std::string& row,
   return cell;
 }
 
-/// The numbers of each seed.
+/// The values of a cell, grouped by seed.
 using BySeed = std::map<std::uint64_t, std::vector<double>>;
 
 BySeed by_seed(std::span<const TableEntry> entries, const std::string& row,
@@ -162,8 +163,8 @@ BySeed by_seed(std::span<const TableEntry> entries, const std::string& row,
   return all;
 }
 
-// Runs that share a seed, such as those of several topologies, are averaged. A seed is left out if
-// the baseline has another number of them, since some have failed then.
+// Runs that share a seed, such as those on several topologies, are averaged. A seed is skipped if
+// the baseline has a different number of runs for it, which means that some failed.
 std::optional<PairedDifference> paired_difference(const BySeed& runs, const BySeed& baseline) {
   std::vector<double> differences;
   for (const auto& [seed, values] : runs)
@@ -174,7 +175,7 @@ std::optional<PairedDifference> paired_difference(const BySeed& runs, const BySe
   PairedDifference found{mean_of(differences), std::ssize(differences)};
   if (found.seeds < 2 || !std::isfinite(found.mean)) return found;
   const double deviation = deviation_from(found.mean, differences);
-  if (deviation == 0) return found;  // the test isn't defined then
+  if (deviation == 0) return found;  // the t statistic is undefined
   const auto seeds = static_cast<double>(found.seeds);
   const boost::math::students_t distribution(seeds - 1);
   const double t = std::abs(found.mean) / (deviation / std::sqrt(seeds));
@@ -222,7 +223,7 @@ void add_value(const std::vector<double>& values, std::string& line) {
   }
 }
 
-// Whole numbers that some files don't have.
+// Returns whether an optional integer column has no value in this row.
 template <class Row>
 bool is_absent(const results::Column<Row>& column, const Row& row) {
   const auto* whole = std::get_if<std::int64_t Row::*>(&column.member);
@@ -230,7 +231,7 @@ bool is_absent(const results::Column<Row>& column, const Row& row) {
          row.**whole == results::kNotCounted;
 }
 
-// Of several numbers in a row, one for each.
+// Returns the column's CSV header: one name per element for a vector column.
 template <class Row>
 std::string names_of(const results::Column<Row>& column, const Row& row,
                      const std::vector<results::LayerRecord>& layers) {
@@ -245,7 +246,7 @@ std::string names_of(const results::Column<Row>& column, const Row& row,
   return names;
 }
 
-// Complete lines, but for columns without numbers.
+// Appends a table as CSV, omitting vector columns that have no elements.
 template <class Row>
 void add_table(const std::vector<Row>& rows, const std::vector<results::LayerRecord>& layers,
                std::vector<CsvTable>& tables) {

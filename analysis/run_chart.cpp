@@ -40,7 +40,8 @@ std::optional<double> number(const std::string& text) {
   return whole ? std::optional(value) : std::nullopt;
 }
 
-// Numbers as they are, else names in the order in which they come, or by size if they have units.
+// The axis is numeric if all values are plain numbers. Otherwise it is categorical, in order of
+// appearance, or sorted by value if they have units.
 Axis axis_of(const KeyAxis& key, const std::vector<ChartRun>& runs) {
   Axis axis{.label = key.key};
   for (const ChartRun& run : runs)
@@ -55,7 +56,7 @@ class Builder {
  public:
   Builder(const ChartRequest& request, const Axis& x) : request_(request), x_(x) {}
 
-  // The mean of seeds at one place, and how far they are apart.
+  // Adds a point with the mean, minimum and maximum over seeds.
   void add_seeds(Curve& curve, double x, const std::vector<double>& values) {
     const auto [least, greatest] = std::ranges::minmax(values);
     add(curve, x,
@@ -63,7 +64,7 @@ class Builder {
          least, greatest});
   }
 
-  Curve in_the_course(const Seeds& seeds, const Quantity& value) {
+  Curve over_training(const Seeds& seeds, const Quantity& value) {
     std::vector<const results::ResultFile*> files;
     for (const ChartRun* seed : seeds) files.push_back(seed->file);
     const Quantity x{.group = value.group == "steps" ? "steps" : "evaluations",
@@ -112,7 +113,7 @@ class Builder {
   Curve curve_of(const Seeds& seeds, const Quantity& value, const Axis& y) {
     y_ = &y;
     is_cut_ = false;
-    Curve curve = std::holds_alternative<Progress>(request_.against)  ? in_the_course(seeds, value)
+    Curve curve = std::holds_alternative<Progress>(request_.against)  ? over_training(seeds, value)
                   : std::holds_alternative<KeyAxis>(request_.against) ? by_key(seeds, value)
                                                                       : scattered(seeds, value);
     curve.label = seeds.front()->label;
@@ -162,7 +163,7 @@ Axis x_axis(const std::vector<ChartRun>& runs, const ChartRequest& request) {
   return axis;
 }
 
-// By label, in the order in which these come.
+// Groups a column's runs by label, in order of appearance.
 std::vector<Seeds> seeds_in(const std::vector<ChartRun>& runs, const std::string& column) {
   std::vector<Seeds> all;
   for (const ChartRun& run : runs) {
@@ -175,20 +176,20 @@ std::vector<Seeds> seeds_in(const std::vector<ChartRun>& runs, const std::string
   return all;
 }
 
-void require_course(const Quantity& value) {
+void require_curve(const Quantity& value) {
   const bool has_rows = !value.group.empty() && value.group != "phases" && value.group != "nodes";
   if (has_rows && value.how == Reduction::kLast && !value.within) return;
   throw base::InputError({.key = label_of(value),
-                          .what = "is one number of each run, not a curve",
-                          .allowed = "--against a key, such as topology.nodes, or another number"});
+                          .what = "is a single value per run, not a curve",
+                          .allowed = "--against a key, such as topology.nodes, or another metric"});
 }
 
 [[noreturn]] void refuse(const Quantity& value) {
   const bool has_goal = value.within && std::holds_alternative<Goal>(*value.within);
   throw base::InputError({.key = label_of(value),
-                          .what = has_goal ? "no complete run has come there"
-                                           : "these results hold nothing of it that can be drawn",
-                          .allowed = has_goal ? "another goal"
+                          .what = has_goal ? "no complete run reached this target"
+                                           : "these results have no values of it to plot",
+                          .allowed = has_goal ? "another target"
                                               : "another --value or --against; `consim info --all` "
                                                 "shows what a result has"});
 }
@@ -207,7 +208,7 @@ RunChart chart_of(const std::vector<ChartRun>& runs, const ChartRequest& request
   }
   const std::vector<std::string> labels = labels_of(request.values);
   for (const Quantity& value : request.values) {
-    if (std::holds_alternative<Progress>(request.against)) require_course(value);
+    if (std::holds_alternative<Progress>(request.against)) require_curve(value);
     chart.y.push_back(axis_of(value, request.log_y && !is_fraction(value)));
     chart.y.back().label = labels[chart.y.size() - 1];
     bool any = false;

@@ -1,23 +1,23 @@
-// Charts of results: curves of quantities in the course of runs, or one point for each run.
+// Builds charts from results: training curves, or one point per run.
 //
-// Runs with the same label and column are seeds of one thing: their curve is the mean, with a shade
-// from the least to the greatest. What stands along the x axis:
+// Runs with the same label and column are treated as seeds of one configuration. Their curve is the
+// mean, with a shaded band from the minimum to the maximum. The x axis is one of:
 //
-//   Progress     the progress of training: epochs, steps, simulated seconds or bytes sent
-//   KeyAxis      a key of the scenarios, such as topology.nodes: numbers or names
-//   Quantity     another number of each run: a point for each
+//   Progress     training progress: epochs, steps, simulated seconds or bytes sent
+//   KeyAxis      a scenario key, such as topology.nodes; numeric or categorical
+//   Quantity     another per-run value, for a scatter plot
 //
-// The last two take complete runs only.
+// The last two use complete runs only.
 //
 //   std::vector<ChartRun> runs = {{&ring, "ring"}, {&torus, "torus"}};
 //   const std::vector<Quantity> values = {parse_quantity("test_accuracy")};
 //   RunChart made = chart_of(runs, {.values = values, .against = Progress::kTime});
 //   std::string svg = draw(made.chart);
 //
-// Seeds are compared as analysis/result_table.h says: a point of a long curve is the mean of
+// Seeds are aggregated as described in analysis/result_table.h: each point of a long curve averages
 // `rows_a_point` rows. Accuracies are in percent.
 //
-// Errors: InputError if no run has a number of one of the values. Complexity: O(rows).
+// Throws InputError if no run has data for one of the values. Complexity: O(rows).
 #pragma once
 
 #include <cstddef>
@@ -35,8 +35,8 @@ namespace consim::analysis {
 
 struct ChartRun {
   const results::ResultFile* file = nullptr;
-  std::string label;        ///< of its curve
-  std::string column = {};  ///< title of the panels that it belongs to
+  std::string label;        ///< label of its curve
+  std::string column = {};  ///< title of its column of panels
   std::string key = {};     ///< its value of KeyAxis::key
 };
 
@@ -46,20 +46,20 @@ struct KeyAxis {
 };
 
 struct ChartRequest {
-  std::vector<Quantity> values;  ///< a row of panels for each
+  std::vector<Quantity> values;  ///< one row of panels each
   std::variant<Progress, KeyAxis, Quantity> against = Progress::kEpoch;
   bool log_x = false, log_y = false;  ///< percentages stay linear
   double width = Chart::kColumnWidth;
-  /// Only points with such a y, as it is shown: accuracies in percent. What
-  /// shows how far seeds are apart is cut off there.
+  /// The y range in display units (percent for accuracies). Points outside it are dropped, and the
+  /// band over seeds is clipped to it.
   Range shown = {-std::numeric_limits<double>::infinity(), std::numeric_limits<double>::infinity()};
 };
 
 struct RunChart {
   Chart chart;
-  std::size_t rows_a_point = 1;
-  std::vector<std::string> left_out = {};  ///< curves with points that no logarithmic axis has
-  std::size_t without = 0;                 ///< complete runs without a number that was asked for
+  std::size_t rows_a_point = 1;            ///< rows averaged per point
+  std::vector<std::string> left_out = {};  ///< curves with points omitted by a log axis
+  std::size_t without = 0;                 ///< complete runs that lack a requested value
 };
 
 RunChart chart_of(const std::vector<ChartRun>& runs, const ChartRequest& request);

@@ -43,7 +43,7 @@ std::string stroke_attributes(const Stroke& stroke) {
 
 }  // namespace
 
-// In hundredths of the font's size, from the blank to the tilde; 64 for all others.
+// Widths are in hundredths of the font size, for ASCII space to tilde; other characters count 64.
 double text_width(std::string_view words, double size) {
   constexpr std::array<unsigned char, 95> kWidths = {
       32, 40, 46, 84, 64, 95, 78, 27, 39, 39, 50, 84, 32, 36,  32, 34, 64, 64, 64,
@@ -54,7 +54,7 @@ double text_width(std::string_view words, double size) {
   double sum = 0;
   for (const char c : words) {
     const auto byte = static_cast<unsigned char>(c);
-    if ((byte & 0xC0U) == 0x80U) continue;  // the rest of a character in UTF-8
+    if ((byte & 0xC0U) == 0x80U) continue;  // UTF-8 continuation byte
     sum += byte >= 32 && byte < 127 ? kWidths[byte - 32U] : 64;
   }
   return sum * size / 100;
@@ -122,7 +122,7 @@ std::string Svg::finish() {
 
 namespace {
 
-// The smallest of 1, 2, 5, 10, … times a power of ten that isn't below `least`.
+// Rounds `least` up to 1, 2 or 5 times a power of ten.
 double round_up(double least) {
   const double decade = std::pow(10, std::floor(std::log10(least)));
   for (const double factor : {1, 2, 5})
@@ -130,7 +130,7 @@ double round_up(double least) {
   return 10 * decade;
 }
 
-// Decades from 0.001 to 100000 are written out.
+// Uses plain notation from 0.001 to 100000, and scientific notation otherwise.
 std::string text_of(double value) {
   const double size = std::abs(value);
   if (size != 0 && (size < 1e-3 || size >= 1e6)) return fmt::format("{:.0e}", value);
@@ -146,7 +146,7 @@ std::vector<Tick> linear_ticks(const Range& range, int most) {
     first = std::ceil(range.low / step - 1e-9);
     last = std::floor(range.high / step + 1e-9);
     if (last > first) break;
-    step = round_up(step / 2.5);  // the next smaller one
+    step = round_up(step / 2.5);  // the next smaller step
   }
   const int decimals = std::max(0, -static_cast<int>(std::floor(std::log10(step) + 1e-9)));
   const bool is_long = std::max(std::abs(range.low), std::abs(range.high)) >= 1e6 || decimals > 5;
@@ -160,7 +160,7 @@ std::vector<Tick> linear_ticks(const Range& range, int most) {
 
 namespace {
 
-// "10⁻⁴", "2·10⁻⁴".
+// Formats a tick as "10⁻⁴" or "2·10⁻⁴".
 std::string power_text(int factor, int decade) {
   constexpr std::array kRaised = {"⁰", "¹", "²", "³", "⁴", "⁵", "⁶", "⁷", "⁸", "⁹"};
   std::string text = factor == 1 ? "10" : fmt::format("{}·10", factor);
@@ -179,7 +179,7 @@ std::vector<Tick> decade_ticks(const Range& range, int most) {
   const double decades = std::log10(range.high / range.low);
   if (decades < 1) return linear_ticks(range, most);
   const int every = std::max(1, static_cast<int>(std::ceil(decades / most)));
-  const bool has_powers = first < -3 || last > 5;  // 10⁻⁴ beside 0.001 is hard to read
+  const bool has_powers = first < -3 || last > 5;  // don't mix 10⁻⁴ with 0.001
   std::vector<Tick> ticks;
   for (int decade = first; decade <= last; ++decade)
     for (const int factor : {1, 2, 5}) {

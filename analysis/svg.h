@@ -1,4 +1,4 @@
-// A drawing as SVG text: lines, areas, circles and words, written in order, later ones on top.
+// A minimal SVG writer for lines, polygons, circles and text. Later elements are drawn on top.
 //
 //   Svg svg(400, 300);
 //   svg.line({10, 10}, {390, 290}, {.stroke = "#888", .width = 2});
@@ -7,7 +7,7 @@
 //   std::string page = svg.finish();
 //
 // Lengths are in `unit`, pixels or points of 1/72 inch; the origin is the upper left corner.
-// Numbers have two decimals, so that the same drawing is the same text everywhere.
+// Coordinates have two decimals, so a drawing yields the same text on every platform.
 #pragma once
 
 #include <array>
@@ -31,7 +31,7 @@ struct Stroke {
   double width = 1;
   double opacity = 1;
   Dashes dashes = Dashes::kNone;
-  bool arrow = false;  ///< a head at the end of a line
+  bool arrow = false;  ///< draws an arrowhead at the end
 };
 
 struct TextStyle {
@@ -39,16 +39,16 @@ struct TextStyle {
   std::string_view anchor = "start";  ///< start, middle or end
   std::string_view fill = "#333333";
   bool bold = false;
-  bool upwards = false;  ///< turned to the left
+  bool upwards = false;  ///< rotated 90° counterclockwise
 };
 
-/// Okabe and Ito's colours, told apart by everyone.
+/// A colorblind-safe palette based on Okabe and Ito's.
 inline constexpr std::array kColours = {"#0072b2", "#d55e00", "#009e73", "#cc79a7",
                                         "#e69f00", "#56b4e9", "#999933", "#555555"};
 
 inline constexpr std::string_view kInk = "#333333";
 
-/// About the width of words in one line: that of DejaVu Sans, the widest font which is asked for.
+/// Estimates the width of a line of text in DejaVu Sans, the widest of the fonts used.
 double text_width(std::string_view words, double size);
 
 class Svg {
@@ -63,19 +63,19 @@ class Svg {
   void ring(Point centre, double radius, const Stroke& stroke);
   void text(Point at, std::string_view words, const TextStyle& style);
 
-  /// The whole document. The drawing can't be used afterwards.
+  /// Returns the document. The object can't be used afterwards.
   std::string finish();
 
  private:
   std::string text_;
 };
 
-// Where the marks of an axis stand, and what is written beside them.
+// Positions and labels of axis ticks.
 //
 //   linear_ticks({0, 0.83}, 5)    ->  0, 0.2, 0.4, 0.6, 0.8
 //   decade_ticks({3e-3, 40}, 5)   ->  0.01, 0.1, 1, 10;  with less than two decades also 2 and 5
 //
-// Requires low < high, farther apart than rounding, and 0 < low for decades.
+// Requires low < high by more than rounding error, and 0 < low for decade_ticks().
 
 struct Range {
   double low = 0, high = 1;
@@ -83,14 +83,14 @@ struct Range {
 
 struct Tick {
   double at = 0;
-  std::string text;  ///< empty: a mark alone
+  std::string text;  ///< empty: an unlabeled tick
 };
 
-/// At least two; at most `most` or a few more.
+/// Returns at least two ticks, and at most about `most`.
 std::vector<Tick> linear_ticks(const Range& range, int most);
 std::vector<Tick> decade_ticks(const Range& range, int most);
 
-/// "1.217 GB".
+/// Formats a byte count, such as "1.217 GB".
 std::string bytes_text(double bytes, int digits = 4);
 
 }  // namespace consim::analysis

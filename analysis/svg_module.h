@@ -1,16 +1,16 @@
-// What the module libconsim_svg.so exports as `consim_svg_module`: librsvg, which loads some thirty
-// other libraries, so that only programs that convert a drawing open it.
+// The function table that libconsim_svg.so exports as `consim_svg_module`. librsvg pulls in about
+// thirty other libraries, so it is loaded only when a figure is converted.
 #pragma once
 
 #include <string>
 
 namespace consim::analysis {
 
-/// Bytes of a file. Both throw std::runtime_error for what isn't SVG.
+/// Both converters return the file's bytes, and throw std::runtime_error for invalid SVG.
 struct SvgModule {
   std::string (*consim_version)();
   std::string (*to_pdf)(const std::string& svg);
-  std::string (*to_png)(const std::string& svg);  ///< 300 pixels an inch
+  std::string (*to_png)(const std::string& svg);  ///< at 300 dpi
 };
 
 }  // namespace consim::analysis

@@ -18,19 +18,19 @@ namespace {
 
 constexpr const char* kNothing = "-";
 
-/// How a format writes things.
+/// The notation of an output format.
 struct Symbols {
   std::string_view plus_minus;
-  std::string_view before, after;                 // a number
-  std::function<std::string(std::string)> power;  // 1e-05
+  std::string_view before, after;                 // delimiters around a number
+  std::function<std::string(std::string)> power;  // formats exponents, as in 1e-05
   std::function<std::string(std::string)> escape;
-  std::function<std::string(std::string)> bold = {};  // none: the best isn't marked
+  std::function<std::string(std::string)> bold = {};  // null: don't highlight the best
 };
 
-/// How the numbers of a column are written: "2.50 ± 0.71", "1.217 GB ± 1.5 MB".
+/// Formats the numbers of a column: "2.50 ± 0.71", "1.217 GB ± 1.5 MB".
 struct Form {
   NumberStyle style;
-  std::optional<int> decimals;  ///< of all numbers; none: each has the style's digits
+  std::optional<int> decimals;  ///< shared by all cells; empty: use style.digits
 
   std::string number(double value) const {
     if (style.bytes) return bytes_text(value);
@@ -45,8 +45,8 @@ struct Form {
   }
 };
 
-// The least deviation has two digits, but no number more than the style's. None where numbers
-// differ too much in size for common decimals.
+// Chooses the decimals that give the smallest deviation two digits, without exceeding the style's
+// digits for any mean. Returns nothing if the means differ too much in magnitude.
 std::optional<int> common_decimals(const ResultTable& table, std::size_t column,
                                    const NumberStyle& style) {
   if (style.percent) return 2;
@@ -62,12 +62,12 @@ std::optional<int> common_decimals(const ResultTable& table, std::size_t column,
   if (style.bytes || !std::isfinite(deviation) || !(most <= kSimilar * least)) return {};
   const auto place = [](double value) { return static_cast<int>(std::floor(std::log10(value))); };
   const int decimals = std::min(1 - place(deviation), style.digits - 1 - place(most));
-  constexpr int kMostDecimals = 5;
-  if (decimals < 0 || decimals > kMostDecimals) return {};
+  constexpr int kMaxDecimals = 5;
+  if (decimals < 0 || decimals > kMaxDecimals) return {};
   return decimals;
 }
 
-// Runs and what became of others: " (2, 1 diverged)".
+// Formats the run count and any excluded runs: "2, 1 diverged".
 std::string counts(const TableCell& cell) {
   std::string text = fmt::format("{}", cell.runs);
   for (const TableCell::Ended& ended : cell.ended)
@@ -76,7 +76,7 @@ std::string counts(const TableCell& cell) {
   return text;
 }
 
-/// What all cells with runs have in common, if they do: a line says it once.
+/// Returns the run count if all nonempty cells share it, so that the caption can state it once.
 std::optional<std::int64_t> runs_of_each(const ResultTable& table) {
   std::optional<std::int64_t> common;
   for (const ResultTable::Row& row : table.rows)
@@ -134,7 +134,7 @@ class CellWriter {
   }
 
  private:
-  // As it is written, so that numbers that look equal are both bold. Empty: there is none.
+  // Returns the best value as formatted, so that visible ties are all bold; "" if there is none.
   std::string best_of(std::size_t column) const {
     const Form& form = forms_[column];
     if (!symbols_.bold || form.style.better == Better::kNeither) return "";
@@ -150,8 +150,8 @@ class CellWriter {
   const ResultTable& table_;
   const Symbols& symbols_;
   bool has_counts_;
-  bool has_scores_;          ///< beside which differences of other columns would only distract
-  std::vector<Form> forms_;  ///< by column
+  bool has_scores_;                ///< if so, only score columns show differences
+  std::vector<Form> forms_;        ///< by column
   std::vector<std::string> best_;  ///< by column
 };
 
@@ -170,7 +170,7 @@ Lines lines_of(const ResultTable& table, Styles styles, const Symbols& symbols) 
   return lines;
 }
 
-// What the numbers are, for the caption.
+// Returns the caption.
 std::string explained(const ResultTable& table, const Symbols& symbols) {
   const std::optional<std::int64_t> runs = runs_of_each(table);
   std::string text = table.shown.empty() ? "" : symbols.escape(base::printable(table.shown)) + ": ";
@@ -178,7 +178,7 @@ std::string explained(const ResultTable& table, const Symbols& symbols) {
     text += fmt::format("mean {}{}{} standard deviation (number of runs).", symbols.before,
                         symbols.plus_minus, symbols.after);
   else if (*runs == 1)
-    text += "one run for each number.";
+    text += "one run per cell.";
   else
     text += fmt::format("mean {}{}{} standard deviation of {} runs.", symbols.before,
                         symbols.plus_minus, symbols.after, *runs);
@@ -187,23 +187,24 @@ std::string explained(const ResultTable& table, const Symbols& symbols) {
     return std::ranges::any_of(row.cells, &TableCell::marked);
   };
   if (std::ranges::any_of(table.rows, is_marked))
-    text += " A star marks values that are the least or the greatest ones tried in tuning.";
+    text +=
+        " A star marks results whose hyperparameters were tuned to the edge of the search grid.";
   if (table.baseline.empty()) return text;
-  return fmt::format("{} Differences and p-values are those to {}, over common seeds.", text,
+  return fmt::format("{} Differences and p-values are relative to {}, over common seeds.", text,
                      symbols.escape(base::printable(table.baseline)));
 }
 
 std::string same(std::string text) { return text; }
 
-// What would end a cell.
+// Escapes "|", which would end the cell.
 std::string markdown_escaped(std::string text) {
   for (std::size_t at = 0; (at = text.find('|', at)) != std::string::npos; at += 2)
     text.insert(at, 1, '\\');
   return text;
 }
 
-// In the fonts that LaTeX takes by itself, < > | are other signs, and it knows these signs of
-// mathematics only between dollars. Behind the end of a row, [ would begin a distance.
+// LaTeX's default fonts render < > | as other glyphs, and the math symbols work only in math mode.
+// After a row's \\, a "[" would start a spacing argument.
 std::string latex_escaped(const std::string& text) {
   static constexpr std::pair<std::string_view, std::string_view> kSigns[] = {
       {"\\", "\\textbackslash{}"},

@@ -18,14 +18,14 @@ namespace {
 
 using results::EventRow;
 
-/// The events of one node, each list in the order of begins.
+/// The events of one node, each list sorted by start time.
 struct NodeEvents {
-  std::vector<const EventRow*> steps;    // one after another
+  std::vector<const EventRow*> steps;    // non-overlapping
   std::vector<const EventRow*> traffic;  // collectives, and messages to and from it
-  std::vector<const EventRow*> outages;  // one after another
+  std::vector<const EventRow*> outages;  // non-overlapping
 };
 
-// A step that its node gives up ends with the next one, or with the run.
+// Truncates each abandoned step at the start of the node's next step, or at the end of the run.
 std::vector<EventRow> cut_steps(const results::ResultFile& file) {
   std::vector<EventRow> events = file.events;
   std::vector<EventRow*> steps;
@@ -63,15 +63,15 @@ std::vector<NodeEvents> by_node(const std::vector<EventRow>& events) {
   return all;
 }
 
-/// A local step that has ended.
+/// The end of a local step.
 struct End {
   std::int64_t time = 0, node = 0;
 };
 
-/// Fills what lies between a node's local steps.
+/// Fills the gaps between a node's local steps with activities.
 class Gaps {
  public:
-  /// `ends`: of the steps of all nodes, in their order.
+  /// `ends` holds the step ends of all nodes, sorted by time.
   Gaps(std::int64_t node, const NodeEvents& events, const std::vector<End>& ends)
       : node_(node), traffic_(events.traffic), ends_(ends) {
     for (const EventRow* event : traffic_)
@@ -79,7 +79,7 @@ class Gaps {
     std::ranges::stable_sort(arrivals_, {}, &EventRow::end_ns);
   }
 
-  /// Requires ascending gaps.
+  /// Gaps must be filled in chronological order.
   void fill(std::int64_t begin, std::int64_t end, std::vector<Activity>& activities) {
     std::int64_t now = begin;
     for (; next_ < traffic_.size() && traffic_[next_]->start_ns < end; ++next_) {
@@ -87,32 +87,33 @@ class Gaps {
       const bool is_collective = event.to == results::kNoNode;
       if (event.end_ns <= now) continue;
       if (event.start_ns > now) {
-        add(Doing::kWait, now, event.start_ns, activities);
+        add(ActivityKind::kWait, now, event.start_ns, activities);
         if (is_collective) find_last_to_join(activities.back());
         now = event.start_ns;
       }
       const std::int64_t until = std::min(event.end_ns, end);
-      add(is_collective ? Doing::kCollective : Doing::kTransfer, now, until, activities);
+      add(is_collective ? ActivityKind::kCollective : ActivityKind::kTransfer, now, until,
+          activities);
       activities.back().step = is_collective ? event.step : 0;
       now = until;
-      if (event.end_ns > end) break;  // goes on in a later gap
+      if (event.end_ns > end) break;  // continues in a later gap
     }
-    if (now < end) add(Doing::kWait, now, end, activities);
+    if (now < end) add(ActivityKind::kWait, now, end, activities);
     if (begin < end) find_message(activities.back());
   }
 
  private:
-  static void add(Doing doing, std::int64_t begin, std::int64_t end,
+  static void add(ActivityKind doing, std::int64_t begin, std::int64_t end,
                   std::vector<Activity>& activities) {
-    const bool goes_on = doing == Doing::kTransfer && !activities.empty() &&
-                         activities.back().doing == doing && activities.back().end == begin;
-    if (goes_on)
+    const bool continues = doing == ActivityKind::kTransfer && !activities.empty() &&
+                           activities.back().doing == doing && activities.back().end == begin;
+    if (continues)
       activities.back().end = end;
     else
       activities.push_back({.doing = doing, .begin = begin, .end = end});
   }
 
-  // Whose arrival ends it.
+  // Sets the cause to the sender of the message whose arrival ends the activity.
   void find_message(Activity& last) const {
     const auto found = std::ranges::lower_bound(arrivals_, last.end, {}, &EventRow::end_ns);
     if (found == arrivals_.end() || (*found)->end_ns != last.end) return;
@@ -132,7 +133,7 @@ class Gaps {
   const std::vector<const EventRow*>& traffic_;
   const std::vector<End>& ends_;
   std::vector<const EventRow*> arrivals_;  // by end
-  std::size_t next_ = 0;                   // of the traffic: what may lie in the next gap
+  std::size_t next_ = 0;                   // first event of traffic_ that may lie in the next gap
 };
 
 std::vector<End> ends_of_steps(const std::vector<EventRow>& events) {
@@ -143,8 +144,7 @@ std::vector<End> ends_of_steps(const std::vector<EventRow>& events) {
   return ends;
 }
 
-// The activities, with outages in place of what a node would have done then. An outage may last
-// through several activities.
+// Overlays the outages on the activities. An outage may span several activities.
 std::vector<Activity> interrupted(const std::vector<Activity>& activities,
                                   const std::vector<const EventRow*>& outages) {
   std::vector<Activity> result;
@@ -160,7 +160,7 @@ std::vector<Activity> interrupted(const std::vector<Activity>& activities,
       if (begin > (*next)->start_ns)
         result.back().end = end;
       else
-        result.push_back({.doing = Doing::kAway, .begin = begin, .end = end});
+        result.push_back({.doing = ActivityKind::kAway, .begin = begin, .end = end});
       rest.begin = end;
       if ((*next)->end_ns > rest.end) break;
     }
@@ -171,7 +171,7 @@ std::vector<Activity> interrupted(const std::vector<Activity>& activities,
 
 }  // namespace
 
-const char* to_string(Doing doing) {
+const char* to_string(ActivityKind doing) {
   constexpr const char* kNames[] = {"compute", "collective", "transfer", "wait", "away"};
   return kNames[static_cast<std::size_t>(doing)];
 }
@@ -189,7 +189,7 @@ Timeline timeline_of(const results::ResultFile& file) {
     std::int64_t now = 0;
     for (const EventRow* step : nodes[i].steps) {
       gaps.fill(now, step->start_ns, activities);
-      activities.push_back({.doing = Doing::kCompute,
+      activities.push_back({.doing = ActivityKind::kCompute,
                             .begin = step->start_ns,
                             .end = step->end_ns,
                             .step = step->step});
@@ -204,9 +204,9 @@ Timeline timeline_of(const results::ResultFile& file) {
 namespace {
 
 constexpr double kFontSize = 7, kSpace = 4, kRightEdge = 10;
-constexpr double kMostHeight = 10, kMostOfAll = 420;  // of a bar; of all bars
+constexpr double kMaxBarHeight = 10, kMaxTotalHeight = 420;  // height of one bar; of all bars
 
-// Of Doing: blue, green and orange of the palette, a light grey and a dark one.
+// Fill color per `ActivityKind` value: blue, green, orange, light gray and dark gray.
 constexpr std::array<std::string_view, 5> kFills = {kColours[0], kColours[2], kColours[4],
                                                     "#dddddd", "#777777"};
 
@@ -216,7 +216,7 @@ void fill(Svg& svg, Point corner, Point opposite, std::string_view colour) {
   svg.area(corners, colour, 1);
 }
 
-// Where there is room; neighbouring steps are kept apart by a thin line.
+// Draws a thin separator before the step, and its number if it fits.
 void write_step(Svg& svg, std::int64_t step, Point from, Point to) {
   constexpr double kHeight = 5.5;
   const std::string number = fmt::format("{}", step);
@@ -226,15 +226,16 @@ void write_step(Svg& svg, std::int64_t step, Point from, Point to) {
            {.size = kHeight, .anchor = "middle", .fill = "#ffffff"});
 }
 
-bool has(const Timeline& timeline, Doing doing) {
+bool has(const Timeline& timeline, ActivityKind doing) {
   return std::ranges::any_of(timeline.nodes, [&](const std::vector<Activity>& activities) {
     return std::ranges::find(activities, doing, &Activity::doing) != activities.end();
   });
 }
 
 void draw_names(Svg& svg, const Timeline& timeline, double left) {
-  for (const Doing doing :
-       {Doing::kCompute, Doing::kCollective, Doing::kTransfer, Doing::kWait, Doing::kAway}) {
+  for (const ActivityKind doing :
+       {ActivityKind::kCompute, ActivityKind::kCollective, ActivityKind::kTransfer,
+        ActivityKind::kWait, ActivityKind::kAway}) {
     if (!has(timeline, doing)) continue;
     fill(svg, {left, kSpace}, {left + 8, kSpace + 6}, kFills[static_cast<std::size_t>(doing)]);
     svg.text({left + 11, kSpace + 6}, to_string(doing), {.size = kFontSize});
@@ -248,7 +249,7 @@ Period steps_of(const Timeline& timeline, std::int64_t first, std::int64_t last)
   Period period{std::numeric_limits<std::int64_t>::max(), 0};
   for (const std::vector<Activity>& activities : timeline.nodes)
     for (const Activity& activity : activities) {
-      if (activity.doing != Doing::kCompute) continue;
+      if (activity.doing != ActivityKind::kCompute) continue;
       if (activity.step == first) period.begin = std::min(period.begin, activity.begin);
       if (activity.step == last) period.end = std::max(period.end, activity.end);
     }
@@ -258,7 +259,7 @@ Period steps_of(const Timeline& timeline, std::int64_t first, std::int64_t last)
 std::string draw(const Timeline& timeline, const Period& period, double width) {
   CONSIM_ASSERT(period.begin < period.end && !timeline.nodes.empty());
   const std::size_t nodes = timeline.nodes.size();
-  const double bar = std::min(kMostHeight, kMostOfAll / static_cast<double>(nodes));
+  const double bar = std::min(kMaxBarHeight, kMaxTotalHeight / static_cast<double>(nodes));
   const std::string last = fmt::format("{}", nodes - 1);
   const double left = text_width(last, kFontSize) + kFontSize + 4 * kSpace;
   const double top = kFontSize + 3 * kSpace;
@@ -278,7 +279,7 @@ std::string draw(const Timeline& timeline, const Period& period, double width) {
       const Point from{place(std::max(activity.begin, period.begin)), y};
       const Point to{place(std::min(activity.end, period.end)), y + 0.85 * bar};
       fill(svg, from, to, kFills[static_cast<std::size_t>(activity.doing)]);
-      if (activity.doing == Doing::kCompute) write_step(svg, activity.step, from, to);
+      if (activity.doing == ActivityKind::kCompute) write_step(svg, activity.step, from, to);
     }
     if (i % every == 0)
       svg.text({left - kSpace, y + 0.5 * (bar + 0.7 * kFontSize)}, fmt::format("{}", i),
@@ -303,9 +304,9 @@ namespace {
 
 // Groups of tracks.
 constexpr int kNodes = 1, kMessages = 2;
-// Of node 0: readers have a meaning of their own for small numbers of tracks.
+// Track id of node 0. Trace viewers treat small ids specially.
 constexpr std::int64_t kFirstTrack = 1000;
-constexpr std::size_t kPart = std::size_t{1} << 20;  // bytes that are written together
+constexpr std::size_t kPart = std::size_t{1} << 20;  // bytes buffered per write
 
 class Writer {
  public:
@@ -339,7 +340,7 @@ class Writer {
   bool first_ = true;
 };
 
-// The unit of the format.
+// The trace format's time unit is the microsecond.
 std::string microseconds(std::int64_t nanoseconds) {
   return fmt::format("{}.{:03}", nanoseconds / 1000, nanoseconds % 1000);
 }
@@ -363,14 +364,15 @@ void write_names(Writer& writer, std::size_t nodes) {
 }
 
 std::string name_of(const Activity& activity) {
-  const bool has_step = activity.doing == Doing::kCompute || activity.doing == Doing::kCollective;
+  const bool has_step =
+      activity.doing == ActivityKind::kCompute || activity.doing == ActivityKind::kCollective;
   if (has_step) return fmt::format("{} {}", to_string(activity.doing), activity.step);
   if (activity.cause == results::kNoNode) return to_string(activity.doing);
-  const char* word = activity.doing == Doing::kWait ? "for" : "from";
+  const char* word = activity.doing == ActivityKind::kWait ? "for" : "from";
   return fmt::format("{} {} node {}", to_string(activity.doing), word, activity.cause);
 }
 
-// An arrow binds to the slice that is there at its time, so both ends lie a nanosecond inside.
+// An arrow binds to the slice that encloses its timestamp, so both ends are moved 1 ns inside.
 void write_arrow(Writer& writer, std::int64_t track, const Activity& activity, std::size_t id) {
   writer.event(R"({{"ph":"s","cat":"cause","name":"cause","id":{},"pid":{},"tid":{},"ts":{}}})", id,
                kNodes, track_of(activity.cause),
@@ -391,7 +393,7 @@ void write_trace(const results::ResultFile& file,
   for (std::size_t node = 0; node < timeline.nodes.size(); ++node) {
     const std::int64_t track = track_of(node);
     for (const Activity& activity : timeline.nodes[node]) {
-      // Begin and end, since readers round a duration apart from the next begin.
+      // Use begin and end events: viewers round a duration differently from the next start time.
       writer.event(R"({{"ph":"B","cat":"{}","name":"{}","pid":{},"tid":{},"ts":{}}})",
                    to_string(activity.doing), name_of(activity), kNodes, track,
                    microseconds(activity.begin));

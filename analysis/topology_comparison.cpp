@@ -79,7 +79,7 @@ double seconds_with_step(const AllReduceCost& all_reduce, const GossipCost& cost
   return all_reduce.seconds + base::seconds(cost.local_step);
 }
 
-// W = J: nothing is left of the disagreement, and each node averages over all.
+// All-reduce has W = J: it reaches consensus in one round, and every node averages over all nodes.
 Line line_of(const AllReduceCost& all_reduce, const ComparisonOptions& options) {
   const std::string nodes = fmt::format("{}", all_reduce.nodes);
   const std::string sent = bytes(all_reduce.bytes);
@@ -92,7 +92,7 @@ Line line_of(const AllReduceCost& all_reduce, const ComparisonOptions& options) 
 }
 
 struct Row {
-  double seconds;  ///< until the nodes agree
+  double seconds;  ///< time to consensus
   Line line;
 };
 
@@ -133,7 +133,7 @@ std::string comparison_table(std::span<const TopologyReport> reports,
                 fmt::format("rounds to {}", options.fraction), "time", "sent"});
   std::string text = aligned(lines);
   if (std::ranges::any_of(reports, [](const TopologyReport& r) { return r.period != 1; }))
-    text += "* of a round in the long run: graphs that change\n";
+    text += "* time-varying graph: asymptotic gap per round\n";
   for (const TopologyReport& report : reports)
     if (report.note)
       text += base::printable(fmt::format("{}: {}", report.spec, *report.note)) + '\n';
@@ -141,13 +141,14 @@ std::string comparison_table(std::span<const TopologyReport> reports,
 }
 
 std::string describe_cost(const TopologyReport& report, const GossipCost& cost, double fraction) {
-  std::string text = fmt::format("  {:<15}{} a round of {} messages, {} sent a node", "time",
+  std::string text = fmt::format("  {:<15}{} per round with {} messages, {} sent per node", "time",
                                  seconds(round_seconds(report, cost)),
                                  bytes(static_cast<double>(cost.message.count)),
                                  bytes(bytes_per_round(report, cost)));
   const auto found = agreement(report, cost, fraction);
   if (!found) return text + '\n';
-  text += fmt::format("; {} to {} of the disagreement", seconds(found->seconds), fraction);
+  text +=
+      fmt::format("; {} to reach {} of the consensus distance", seconds(found->seconds), fraction);
   if (cost.local_step > base::Duration{})
     text += fmt::format(" in {} steps of {} and {} gossip rounds", found->steps,
                         seconds(base::seconds(cost.local_step)), cost.rounds_per_step);

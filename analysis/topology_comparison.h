@@ -1,9 +1,10 @@
-// Topologies side by side, as a table of text: what each costs, and how fast it agrees.
+// A text table that compares topologies by communication cost and speed of consensus.
 //
-// Columns: topology, nodes, degree, gap (1 − contraction a round), p, n_W at the first γ, bytes a
-// node sends a step, seconds a gossip round; then rounds, seconds and bytes a node sends until the
-// consensus distance is a tenth. Sorted by these seconds; what isn't known comes last. An
-// all-reduce among as many nodes, which agree at once, is a row to compare with.
+// Columns: topology, nodes, degree, gap (1 − contraction per round), p, n_W at the first γ, bytes
+// sent per node and step, and seconds per gossip round; then the rounds, seconds and bytes per node
+// needed to reduce the consensus distance to `fraction`. Rows are sorted by that time, with unknown
+// times last. An all-reduce over the same number of nodes, which reaches consensus in one round, is
+// included as a baseline.
 //
 //   fmt::print("{}", comparison_table(reports, {.cost = cost, .fraction = 0.1}));
 #pragma once
@@ -21,12 +22,13 @@
 
 namespace consim::analysis {
 
-// What a topology's gossip costs: bytes, seconds a round, and until the nodes agree.
+// The cost of gossip on a topology: bytes and seconds per round, and until consensus.
 //
-// Of equal nodes; what a round costs is said in sim/cluster/network_cost.h. Agreement to a fraction
-// f: the report's rounds_to_agreement[f]; of rounds that never repeat the least k with
-// contraction_per_round^k <= f, which holds in the mean square. With training, a step is a local
-// step and then some gossip rounds: ⌈rounds / rounds a step⌉ steps.
+// Nodes are assumed identical; sim/cluster/network_cost.h defines the cost of a round. The rounds
+// needed to reduce the consensus distance to a fraction f are the report's rounds_to_agreement[f].
+// For non-periodic sequences they are the smallest k with contraction_per_round^k <= f, which holds
+// in mean square. With training, each step is a local step followed by gossip rounds, which gives
+// ⌈rounds / rounds_per_step⌉ steps.
 //
 //   GossipCost cost{.link = link, .message = {1'089'896}};
 //   Agreement tenfold = agreement(report, cost, 0.1);
@@ -35,47 +37,48 @@ namespace consim::analysis {
 struct GossipCost {
   sim::LinkModel link;
   base::Bytes message{};
-  base::Duration local_step{};       ///< 0: gossip alone
-  std::int64_t rounds_per_step = 1;  ///< with local steps
+  base::Duration local_step{};       ///< 0: gossip only
+  std::int64_t rounds_per_step = 1;  ///< gossip rounds after each local step
 };
 
-/// Bytes that a node sends in a round, in the mean.
+/// Returns the mean number of bytes that a node sends per round.
 double bytes_per_round(const topologies::TopologyReport& report, const GossipCost& cost);
 double round_seconds(const topologies::TopologyReport& report, const GossipCost& cost);
 
 struct Agreement {
   std::int64_t rounds = 0;
-  std::int64_t steps = 0;  ///< of training
-  double seconds = 0;      ///< of these steps; of the rounds alone without local steps
-  double bytes = 0;        ///< that a node sends in this time, in the mean
+  std::int64_t steps = 0;  ///< training steps
+  double seconds = 0;      ///< duration, including any local steps
+  double bytes = 0;        ///< mean bytes sent per node in that time
 };
 
-/// Nothing if it isn't known when, or never. Requires 0 < fraction < 1.
+/// Returns the cost of reaching `fraction`, or nothing if it is unknown or never reached. Requires
+/// 0 < fraction < 1.
 std::optional<Agreement> agreement(const topologies::TopologyReport& report, const GossipCost& cost,
                                    double fraction);
 
-/// One exact average of all nodes' parameters.
+/// The cost of one exact average of all nodes' parameters.
 struct AllReduceCost {
   std::int64_t nodes = 1;
   double seconds = 0;
-  double bytes = 0;  ///< that a node sends
+  double bytes = 0;  ///< sent per node
 };
 
 struct ComparisonOptions {
   GossipCost cost;
-  double fraction = 0.1;                       ///< one of those the reports were made for
-  std::vector<AllReduceCost> all_reduce = {};  ///< further rows of the table
+  double fraction = 0.1;                       ///< must be among the reports' fractions
+  std::vector<AllReduceCost> all_reduce = {};  ///< extra baseline rows
 };
 
-/// The reports in the order of the table: their indices.
+/// Returns the indices of the reports in table order.
 std::vector<std::size_t> comparison_order(std::span<const topologies::TopologyReport> reports,
                                           const ComparisonOptions& options);
 
-/// Lines with their ends; a header, a line for each report, notes below.
+/// Returns a header, one line per report and any notes, each ending in a newline.
 std::string comparison_table(std::span<const topologies::TopologyReport> reports,
                              const ComparisonOptions& options);
 
-/// One line for the text of a single topology: "  time           …".
+/// Returns the cost line of a single topology's description: "  time           …".
 std::string describe_cost(const topologies::TopologyReport& report, const GossipCost& cost,
                           double fraction);
 

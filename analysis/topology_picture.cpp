@@ -28,7 +28,7 @@ using topologies::TopologyReport;
 
 constexpr double kWidth = 1040, kHeight = 600;
 
-// A square part of the drawing whose corners have the coordinates low and high.
+// A square panel whose corners have the data coordinates `low` and `high`.
 struct Panel {
   double left, top, size;
   Point low, high;
@@ -45,16 +45,16 @@ constexpr double kRightLeft = 590, kRightTop = 90, kRightSize = 420;
 constexpr std::string_view kFaint = "#cccccc", kAccent = "#d55e00", kNode = "#0072b2";
 
 void require_drawable(const topologies::Graph& graph) {
-  if (graph.nodes() <= kMostDrawnNodes && graph.edges() <= kMostDrawnEdges) return;
+  if (graph.nodes() <= kMaxDrawnNodes && graph.edges() <= kMaxDrawnEdges) return;
   base::Problem problem;
   problem.key = "plot";
   problem.what =
-      fmt::format("{} nodes and {} edges can't be told apart", graph.nodes(), graph.edges());
-  problem.allowed = fmt::format("up to {} nodes and {} edges", kMostDrawnNodes, kMostDrawnEdges);
+      fmt::format("{} nodes and {} edges are too many to draw", graph.nodes(), graph.edges());
+  problem.allowed = fmt::format("up to {} nodes and {} edges", kMaxDrawnNodes, kMaxDrawnEdges);
   throw base::InputError(std::move(problem));
 }
 
-// The round that has an edge first; all 0 if the graph is fixed.
+// Maps each edge to the first round that uses it. Empty if the graph is fixed.
 std::map<Edge, std::size_t> first_rounds(const Topology& topology) {
   std::map<Edge, std::size_t> rounds;
   const std::int64_t period = topology.mixing.period();
@@ -95,7 +95,7 @@ void draw_graph(Svg& svg, const Topology& topology) {
   }
 }
 
-// Which colour stands for which round.
+// Draws the legend of edge colors by round.
 void draw_legend(Svg& svg, std::int64_t period) {
   if (period < 2) return;
   constexpr double kBaseline = kHeight - 24, kEntry = 58;
@@ -162,7 +162,7 @@ void draw_complex(Svg& svg, const TopologyReport& report) {
            "solid: the unit circle; dashed: β", {.size = 11, .anchor = "middle"});
 }
 
-// Below this is rounding beside 1.
+// Smaller values are below double precision relative to 1.
 constexpr double kLowestDecade = -16;
 
 void draw_contraction(Svg& svg, const std::vector<double>& contraction) {
@@ -170,7 +170,7 @@ void draw_contraction(Svg& svg, const std::vector<double>& contraction) {
   const double least = std::log10(std::max(contraction.back(), 1e-300));
   const double low = std::clamp(std::floor(least), kLowestDecade, -1.0);
   const Panel panel{kRightLeft, kRightTop, kRightSize, {0, low}, {rounds, 0}};
-  draw_frame(svg, panel, "Disagreement left after k rounds, at most");
+  draw_frame(svg, panel, "Worst-case contraction after k rounds");
   const double spacing = low < -4 ? 4 : 1;
   for (double decade = 0; decade >= low; decade -= spacing) {
     draw_level(svg, panel, decade, {.stroke = kFaint, .width = 0.5});
@@ -192,12 +192,12 @@ void draw_reason(Svg& svg, const TopologyReport& report) {
   draw_frame(svg, panel, "Eigenvalues of W");
   const Point middle = panel.at(0.5, 0.5);
   svg.text(middle,
-           report.period == 1   ? "no list of eigenvalues"
-           : report.period == 0 ? "none: the graph is another in each round"
+           report.period == 1   ? "eigenvalues not computed"
+           : report.period == 0 ? "none: each round has a new graph"
                                 : "none: the graph changes from round to round",
            {.size = 13, .anchor = "middle"});
   if (report.period == 0 && report.p)
-    svg.text({middle.x, middle.y + 20}, fmt::format("p = {:.6g} in the mean square", *report.p),
+    svg.text({middle.x, middle.y + 20}, fmt::format("p = {:.6g} in mean square", *report.p),
              {.size = 12, .anchor = "middle"});
   if (report.lambda2 && report.lambda_n)
     svg.text({middle.x, middle.y + 20},
@@ -206,9 +206,9 @@ void draw_reason(Svg& svg, const TopologyReport& report) {
 }
 
 std::string facts_line(const TopologyReport& report) {
-  std::string line =
-      fmt::format("{} nodes, {} {}, degree {} to {}", report.nodes, report.edges,
-                  report.directed ? "arrows" : "edges", report.degree_min, report.degree_max);
+  std::string line = fmt::format("{} nodes, {} {}, degree {} to {}", report.nodes, report.edges,
+                                 report.directed ? "directed edges" : "edges", report.degree_min,
+                                 report.degree_max);
   if (report.diameter) line += fmt::format(", diameter {}", *report.diameter);
   line += fmt::format("; {} weights", report.mixing);
   if (report.spectral_gap)
@@ -219,16 +219,16 @@ std::string facts_line(const TopologyReport& report) {
 
 }  // namespace
 
-std::string draw(const TopologyPicture& picture) {
-  require_drawable(picture.topology.graph);
-  const TopologyReport& report = picture.report;
+std::string draw(const TopologyFigure& figure) {
+  require_drawable(figure.topology.graph);
+  const TopologyReport& report = figure.report;
   Svg svg(kWidth, kHeight);
   svg.text({40, 34}, report.spec, {.size = 18, .bold = true});
   svg.text({40, 56}, facts_line(report), {.size = 12});
-  draw_graph(svg, picture.topology);
-  draw_legend(svg, picture.topology.mixing.period());
-  if (!picture.contraction.empty())
-    draw_contraction(svg, picture.contraction);
+  draw_graph(svg, figure.topology);
+  draw_legend(svg, figure.topology.mixing.period());
+  if (!figure.contraction.empty())
+    draw_contraction(svg, figure.contraction);
   else if (!report.eigenvalues)
     draw_reason(svg, report);
   else if (report.eigenvalues->real)

@@ -1,14 +1,15 @@
-// A topology as a picture: the graph beside what its mixing matrix does.
+// Draws a topology: its graph next to the spectrum or contraction of its mixing matrix.
 //
-// Left: the graph (graph_layout.h); edges of a sequence in the colour of the round that has them
-// first. Right: of a fixed W the eigenvalues, λ_k over k if they are real (with
-// ±β), in the unit circle if not; of a sequence ‖W_{k−1} ⋯ W_0 − J‖₂ over the rounds k.
+// The left panel shows the graph (graph_layout.h). In a time-varying topology, each edge is colored
+// by the first round that uses it. For a fixed W, the right panel shows the eigenvalues: λ_k
+// against k with ±β if they are real, otherwise in the unit circle. For a sequence it shows
+// ‖W_{k−1} ⋯ W_0 − J‖₂ against the round k.
 //
-//   TopologyPicture picture{topology, report, {}};
-//   std::string svg = draw(picture);   // a document of 1040 × 600
+//   TopologyFigure figure{topology, report, {}};
+//   std::string svg = draw(figure);   // a document of 1040 × 600
 //
-// Requires a report with eigenvalues if they are to be drawn; without them the panel says why.
-// Complexity: the layout's; more than kMostDrawnNodes nodes don't look like anything.
+// If the report has no eigenvalues, the right panel says why. The layout dominates the running
+// time.
 #pragma once
 
 #include <string>
@@ -19,17 +20,20 @@
 
 namespace consim::analysis {
 
-/// More nodes, or more edges, can't be told apart in a picture.
-inline constexpr int kMostDrawnNodes = 2000;
-inline constexpr int kMostDrawnEdges = 20'000;
+/// Size limits, beyond which a figure is unreadable.
+inline constexpr int kMaxDrawnNodes = 2000;
+inline constexpr int kMaxDrawnEdges = 20'000;
+inline constexpr auto kMostDrawnNodes = kMaxDrawnNodes;  // former name
+inline constexpr auto kMostDrawnEdges = kMaxDrawnEdges;  // former name
 
-struct TopologyPicture {
+struct TopologyFigure {
   const topologies::Topology& topology;
   const topologies::TopologyReport& report;
-  std::vector<double> contraction = {};  ///< of a sequence: after 1, 2, … rounds
+  std::vector<double> contraction = {};  ///< for a sequence: after 1, 2, … rounds
 };
+using TopologyPicture = TopologyFigure;  // former name
 
-/// SVG text. Throws InputError (key "plot") for more nodes or edges than are drawn.
-std::string draw(const TopologyPicture& picture);
+/// Returns an SVG document. Throws InputError (key "plot") if the graph exceeds the size limits.
+std::string draw(const TopologyFigure& figure);
 
 }  // namespace consim::analysis

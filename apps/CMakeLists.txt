@@ -12,7 +12,7 @@ consim_optimise_less(consim_program)
 
 add_executable(consim main.cpp)
 target_link_libraries(consim PRIVATE consim_program)
-set_target_properties(consim PROPERTIES ENABLE_EXPORTS ON) # for algorithms that it opens
+set_target_properties(consim PROPERTIES ENABLE_EXPORTS ON) # for custom algorithm libraries
 consim_compile_settings(consim)
 if(TARGET consim_models_torch)
   add_dependencies(consim consim_models_torch)

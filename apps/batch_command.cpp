@@ -40,7 +40,7 @@ using Points = std::vector<PointReport>;
 struct BatchCommandOptions {
   std::string sweep;
   std::string folder;
-  int jobs = 0;  ///< 0: by the cores
+  int jobs = 0;  ///< 0: one per core
   std::string device = "auto";
   bool retry_failed = false;
   bool dry_run = false;
@@ -102,7 +102,8 @@ Json to_json(const Points& points, const BatchReport& report) {
   return object;
 }
 
-// " (its trials choose peak)": until they have ended, names have the first value that they try.
+// Returns a suffix such as " (its trials choose peak)". Until the trials finish, point names show
+// the first candidate value.
 std::string open_choice(const scenarios::SweepPoint& point) {
   std::vector<std::string> keys;
   for (const description::Change& change : point.tuned)
@@ -110,7 +111,7 @@ std::string open_choice(const scenarios::SweepPoint& point) {
   return keys.empty() ? "" : fmt::format("  (its trials choose {})", fmt::join(keys, " and "));
 }
 
-// All runs but pilots that are there or that nobody needs.
+// Prints all runs, except pilots that already exist or aren't needed.
 void print_plan(const Batch& batch, const std::set<std::string>& open) {
   const auto name = [&](std::size_t run) { return batch.runs[run].output.stem().string(); };
   for (const run::PlannedRun& run : batch.runs) {
@@ -129,7 +130,7 @@ void print_plan(const Batch& batch, const std::set<std::string>& open) {
                          batch.points.size() == 1 ? "point" : "points", batch.to_run()));
 }
 
-// For each number of values that there is. "to 25 %" is of a run's steps.
+// Prints the successive-halving schedule for each grid size. "to 25 %" refers to a run's steps.
 void print_stages(const scenarios::Trials& trials) {
   const scenarios::Halving& halving = trials.halving;
   if (!halving.has_stages()) return;
@@ -140,7 +141,7 @@ void print_stages(const scenarios::Trials& trials) {
     for (int stage = 0; stage < halving.stages; ++stage)
       stages.push_back(fmt::format("{} to {:.3g} %", halving.values_in(stage, count),
                                    100 * halving.end_of(stage)));
-    print_line(fmt::format("halving: {} values run {}, which takes as long as {:.3g} whole runs",
+    print_line(fmt::format("halving: {} values run {}, which costs as much as {:.3g} full runs",
                            count, fmt::join(stages, ", "), halving.whole_runs(count)));
   }
 }
@@ -168,14 +169,14 @@ void print_summary(const Points& points, const BatchReport& report) {
                              point.state.reason));
 }
 
-// What another batch is running may end well.
+// Points that another batch is still running don't count as failures.
 int exit_code(const Points& points, const BatchReport& report) {
   if (report.signal != 0) return 128 + report.signal;
   const auto well = count(points, RunStatus::kComplete) + count(points, RunStatus::kRunning);
   return well == std::ssize(points) ? kDone : kEndedEarly;
 }
 
-// A scenario would be told as a sweep with all keys wrong.
+// Detects a scenario file, which would otherwise be reported as a sweep with only invalid keys.
 std::vector<scenarios::SweepPoint> load(const BatchCommandOptions& options,
                                         std::vector<std::string>* notes = nullptr) {
   if (is_result_file(options.sweep))
@@ -191,23 +192,23 @@ std::vector<scenarios::SweepPoint> load(const BatchCommandOptions& options,
         {.file = options.sweep,
          .what = "is a scenario, not a sweep",
          .allowed =
-             fmt::format("expected a file with base; consim run {} runs it", options.sweep)});
+             fmt::format("expected a file with a base key; consim run {} runs it", options.sweep)});
   }
 }
 
-// Somebody may remove a result while others are made.
+// Marks runs as failed if their result was deleted while the batch was running.
 void fail_lost(Batch& batch) {
   for (run::PlannedRun& run : batch.runs)
     if (!run.is_pilot() && run.state.status == RunStatus::kComplete && !fs::exists(run.output))
       run.state = {
           .status = RunStatus::kFailed,
-          .reason = "its result has been removed; give the same command again to make a new one"};
+          .reason = "its result has been removed; run the same command again to recreate it"};
 }
 
 TunedBatch make_plan(const BatchCommandOptions& options) {
   std::vector<std::string> notes;
   std::vector<scenarios::SweepPoint> sweep = load(options, &notes);
-  if (own_rank().number == 0) tell_notes(notes);
+  if (own_rank().number == 0) print_notes(notes);
   run::BatchRequest request{.sweep = options.request()};
   request.existing.retry_failed = options.retry_failed;
   if (own_rank().number == 0)
@@ -247,7 +248,7 @@ void print_tuned(const std::vector<run::Tuned>& all) {
   for (const run::Tuned& one : all)
     print_line(fmt::format("tuned              {}{}{}{}", one.name, one.name.empty() ? "" : ": ",
                            run::text_of(one.tried[one.best].values),
-                           one.at_border().empty() ? "" : "  (at the border of what was tried)"));
+                           one.at_border().empty() ? "" : "  (at the edge of the search grid)"));
 }
 
 void print_end(const TunedBatch& plan, const Points& last, const BatchReport& report, bool json) {
@@ -269,10 +270,11 @@ void add(BatchReport& sum, const BatchReport& more) {
   sum.signal = more.signal;
 }
 
-// The trial runs, stage by stage. False if they haven't all ended well enough to choose by them.
+// Executes the trial runs, stage by stage. Returns false if interruptions or failures prevent
+// choosing values.
 bool make_trials(TunedBatch& plan, BatchReport& report, const BatchCommandOptions& options,
                  const SharedFolder& folder) {
-  const MadeFolder trials(plan.trials.directory);
+  const CreatedFolder trials(plan.trials.directory);
   while (plan.is_tuning()) {
     add(report, execute(plan.tried, options, folder, {.awaits_others = true}));
     if (report.signal != 0 || !advance(plan)) return false;
@@ -280,7 +282,7 @@ bool make_trials(TunedBatch& plan, BatchReport& report, const BatchCommandOption
   return true;
 }
 
-// Makes the trial runs, if there are any, then the points. Returns what it has come to.
+// Executes the trial runs, if any, then the sweep points. Returns the last batch that was executed.
 const Batch& execute(TunedBatch& plan, BatchReport& report, const BatchCommandOptions& options,
                      const SharedFolder& folder) {
   if (plan.is_tuning() && !make_trials(plan, report, options, folder)) return plan.tried;
@@ -289,8 +291,8 @@ const Batch& execute(TunedBatch& plan, BatchReport& report, const BatchCommandOp
     write_tuning(plan.tuned, options.folder, !options.only.empty());
     if (rank.number == 0 && !options.json) print_tuned(plan.tuned);
   }
-  // Of those that were started together, the first one tells how all has ended. Then mpirun may end
-  // the others, so they mustn't be at work on what has failed here.
+  // Under mpirun or srun, rank 0 reports the final state. mpirun may then kill the other ranks, so
+  // they must not be retrying runs that failed here.
   const bool leads = rank.count > 1 && rank.number == 0;
   add(report,
       execute(plan.batch, options, folder, {.awaits_others = leads, .keeps_failed = leads}));
@@ -317,11 +319,11 @@ void check_locks(const SharedFolder& folder, const std::string& name) {
       name));
 }
 
-// What another version of the program has made is kept, and what it has begun is continued.
+// Notes mixed numerics: results from another version are kept, and its unfinished runs are resumed.
 void note_numerics(const Points& points) {
   std::vector<results::ResultSummary> summaries;
   std::vector<std::string> continued;
-  base::AllProblems ignored;  // somebody may have changed a file since its run ended
+  base::AllProblems ignored;  // a file may have been modified after its run ended
   for (const PointReport& point : points)
     if (point.state.status == RunStatus::kComplete)
       ignored.of([&] {
@@ -330,10 +332,10 @@ void note_numerics(const Points& points) {
           continued.push_back(point.file.string());
       });
   if (!continued.empty())
-    print_note(fmt::format(
-        "consim: another program, which may round differently, had a part in {} of these "
-        "runs, such as {}. The result files record it",
-        continued.size(), continued.front()));
+    print_note(
+        fmt::format("consim: another build, which may round differently, computed part of {} of "
+                    "these runs, such as {}. The result files record this",
+                    continued.size(), continued.front()));
   std::vector<const results::ResultSummary*> all;
   for (const results::ResultSummary& one : summaries) all.push_back(&one);
   if (const std::string note = run::mixed_numerics(all); !note.empty())
@@ -341,12 +343,12 @@ void note_numerics(const Points& points) {
 }
 
 int run(const BatchCommandOptions& options) {
-  // For the runs to come, should the program be replaced.
+  // Keep the modules available to later runs, in case the installation is replaced meanwhile.
   models::keep_torch_module();
   models::keep_subwords_module();
   if (options.dry_run) return dry_run(options);
   const Clock::time_point begin = Clock::now();
-  load(options);  // a sweep with mistakes leaves no folder
+  load(options);  // validate first, so that an invalid sweep creates no folder
   const SharedFolder folder(options.folder);
   check_locks(folder, options.folder);
   TunedBatch plan = make_plan(options);
@@ -356,11 +358,11 @@ int run(const BatchCommandOptions& options) {
   BatchReport report;
   const Batch& made = execute(plan, report, options, folder);
   const Points last = reports(made);
-  // Reading and planning take the jobs' time too.
+  // Count loading and planning as job time.
   const double all = std::chrono::duration<double>(Clock::now() - begin).count();
   report.job_seconds += report.jobs * (all - report.wall_seconds);
   report.wall_seconds = all;
-  // If one process ends with another code, mpirun ends all.
+  // mpirun kills all ranks if one exits with a nonzero code.
   if (own_rank().number > 0 && report.signal == 0) return kDone;
   if (own_rank().number == 0) {
     print_end(plan, last, report, options.json);
@@ -370,7 +372,7 @@ int run(const BatchCommandOptions& options) {
     print_note(
         "consim: some trial runs have failed, so no values are chosen yet; "
         "--retry-failed runs them again");
-  if (report.signal != 0) print_note("consim: to continue, give the same command again");
+  if (report.signal != 0) print_note("consim: to continue, run the same command again");
   return exit_code(last, report);
 }
 
@@ -378,27 +380,26 @@ int run(const BatchCommandOptions& options) {
 
 Command batch_command(CLI::App& program) {
   const auto options = std::make_shared<BatchCommandOptions>();
-  CLI::App* app = program.add_subcommand(
-      "batch", "Run a scenario with many combinations of values (a sweep), on all cores");
+  CLI::App* app = program.add_subcommand("batch", "Run a parameter sweep, using all cores");
   app->add_option("sweep", options->sweep, "sweep file (TOML)")->required();
   app->add_option("-o,--output-dir", options->folder, "folder for the result files")->required();
   app->add_option("--set", options->overrides,
-                  "override a key of all points: --set run.epochs=1; not an axis")
+                  "override a key in all points, such as --set run.epochs=1 (not a sweep axis)")
       ->allow_extra_args(false)
       ->take_all();
   app->add_option("--only", options->only,
-                  "run only the points whose names have these parts, and what they refer to: "
-                  "--only controlled,seed=1; may be given several times")
+                  "run only the points whose names contain these parts, and their dependencies: "
+                  "--only controlled,seed=1; repeatable")
       ->allow_extra_args(false)
       ->take_all();
-  app->add_option("--jobs", options->jobs, "number of runs at a time (default: number of cores)")
+  app->add_option("--jobs", options->jobs, "number of concurrent runs (default: number of cores)")
       ->check(CLI::Range(1, 1024));
   add_device_option(*app, options->device);
   app->add_flag("--retry-failed", options->retry_failed, "run failed and diverged points again");
-  app->add_flag("--dry-run", options->dry_run, "print the plan and run nothing");
+  app->add_flag("--dry-run", options->dry_run, "print the plan without running it");
   app->add_flag("--json", options->json, "print one JSON object");
   app->footer(
-      "After an interruption, give the same command again: it skips complete runs and\n"
+      "After an interruption, run the same command again: it skips complete runs and\n"
       "resumes the others.\n\n"
       "Example (rounds.toml):\n"
       "  base = \"quadratic-ring\"\n"

@@ -41,9 +41,9 @@ struct FirstStep final : sim::Observer {
   base::Time time;
 };
 
-// How long the steps of a run take on the simulated cluster, without learning anything: the mean of
-// all after the first, which may wait for an average of the parameters; of a single step its own
-// time. Infinite if the clock doesn't reach the end.
+// Returns the simulated step time, without training: the mean over all steps but the first, which
+// may wait for an initial parameter average. A one-step run gives that step's time. Infinite if the
+// simulation doesn't finish.
 double step_seconds(const run::Assembly& parts) {
   sim::Variables variables;
   const auto algorithm = make_algorithm(parts, variables);
@@ -71,14 +71,14 @@ std::vector<MeasuredStep> rows_of(const CalibrateOptions& options) {
   return std::move(steps.rows);
 }
 
-// To four digits, so that people can read it.
+// Rounds to four significant digits, for readability.
 double rounded(double value) { return std::stod(fmt::format("{:.4g}", value)); }
 
 std::string time(double seconds) {
   return seconds < 1 ? fmt::format("{:.4g} ms", 1e3 * seconds) : fmt::format("{:.4g} s", seconds);
 }
 
-// A duration, bandwidth or number times the factor; empty if it is none of these, or 0.
+// Multiplies a duration, bandwidth or number by `factor`. Returns "" for anything else, and for 0.
 std::string scaled(const std::string& text, double factor) {
   if (const auto time = base::parse_duration(text); time && time->count() > 0) {
     const double nanoseconds = rounded(static_cast<double>(time->count()) * factor);
@@ -92,8 +92,8 @@ std::string scaled(const std::string& text, double factor) {
   return fmt::format("{}", rounded(number->value * factor));
 }
 
-// The figures of profiles become keys of the scenario where one of them changes.
-void open_profiles(Scenario& scenario, const std::vector<std::string>& changes) {
+// Expands device and link profiles into explicit scenario keys if any of their values is changed.
+void expand_profiles(Scenario& scenario, const std::vector<std::string>& changes) {
   const auto changes_any = [&](const std::string& begin) {
     return std::ranges::any_of(changes, [&](const auto& key) { return key.starts_with(begin); });
   };
@@ -113,8 +113,8 @@ void open_profiles(Scenario& scenario, const std::vector<std::string>& changes) 
   network.link.reset();
 }
 
-// A fit of the step time begins at the one that the device's profile gives.
-void give_step_time(Scenario& scenario) {
+// Sets cluster.step_time from the device profile, as the starting point of the fit.
+void set_initial_step_time(Scenario& scenario) {
   if (scenario.cluster.step_time) return;
   const run::Machine machine = run::make_machine(scenario, run::make_task(scenario));
   scenario.cluster.step_time = scenarios::StepTimeConfig{{machine.cluster.step_time.front()}};
@@ -128,30 +128,30 @@ class Calibration {
     std::vector<std::string> changed = options.keys;
     const std::vector<std::string>& columns = rows_.front().overrides;
     changed.insert(changed.end(), columns.begin(), columns.end());
-    open_profiles(scenario, changed);
+    expand_profiles(scenario, changed);
     if (std::ranges::find(options.keys, "cluster.step_time") != options.keys.end())
-      give_step_time(scenario);
+      set_initial_step_time(scenario);
     whole_text_ = to_toml(scenario);
     text_ = without_training(scenario);
     for (const std::string& key : options.keys) {
       const std::string value = scenarios::value_of(scenario, key);
       const std::vector<std::string> known = scenarios::keys_of(scenario);
       if (value == scenarios::kNotGiven && std::ranges::find(known, key) == known.end())
-        refuse_option("--fit", "the scenario has no key " + key, "expected a key of [cluster]",
+        reject_option("--fit", "the scenario has no key " + key, "expected a key of [cluster]",
                       base::nearest(key, known));
       if (!key.starts_with("cluster.") || scaled(value, 1).empty())
-        refuse_option("--fit", fmt::format("{} is {}", key, value),
-                      "expected a key of [cluster] with a duration, a bandwidth or a number above "
-                      "0 to start from; --set gives it one");
+        reject_option("--fit", fmt::format("{} is {}", key, value),
+                      "expected a key of [cluster] whose starting value is a positive duration, "
+                      "bandwidth or number; set one with --set");
       if (!is_continuous(key, value))
-        refuse_option("--fit", fmt::format("{} = {} can't be fitted", key, value),
-                      "expected a key that can take values in between");
+        reject_option("--fit", fmt::format("{} = {} can't be fitted", key, value),
+                      "expected a key with continuous values");
       if (std::ranges::count(options.keys, key) > 1)
-        refuse_option("--fit", key + " is given twice", "expected each key once");
+        reject_option("--fit", key + " is given twice", "expected each key once");
       start_.push_back(value);
     }
     if (rows_.size() < options.keys.size())
-      refuse_option("--fit",
+      reject_option("--fit",
                     fmt::format("{} keys for {} measurements", options.keys.size(), rows_.size()),
                     "expected at least as many measurements");
     const std::vector<double> unchanged(start_.size(), 0);
@@ -216,11 +216,11 @@ class Calibration {
     return result;
   }
 
-  /// One line for each key that the measurements don't tell.
-  std::vector<std::string> doubts() const {
+  /// Returns a warning for each key that the measurements don't determine.
+  std::vector<std::string> warnings() const {
     if (start_.empty()) return {};
     if (rows_.size() == start_.size())
-      return {"consim: no errors are known without more measurements than keys"};
+      return {"consim: error estimates need more measurements than keys"};
     std::vector<std::string> lines;
     for (std::size_t k = 0; k < start_.size(); ++k)
       if (!(fit_.error[k] < 0.5))
@@ -245,13 +245,13 @@ class Calibration {
     } catch (const base::InputError&) {
       throw base::InputError(
           base::Problem{.file = options_.scenario,
-                        .what = "how often its nodes exchange depends on the training",
+                        .what = "its number of gossip rounds depends on the training",
                         .allowed = "expected a scenario without consensus control"});
     }
     return text;
   }
 
-  // A count isn't. The value may be the key's largest or smallest.
+  // Returns false for integer keys. Tries both directions, since the value may be at a bound.
   bool is_continuous(const std::string& key, const std::string& value) const {
     const auto can_be = [&](double factor) {
       try {
@@ -286,7 +286,7 @@ class Calibration {
     }
   }
 
-  // Seconds of a step.
+  // Returns the simulated step time in seconds.
   double simulate(const MeasuredStep& row, const std::vector<double>& x) {
     const Scenario scenario = scenario_of(row, x);
     run::Assembly& parts = parts_.at(row.overrides);
@@ -296,7 +296,7 @@ class Calibration {
     return step_seconds(parts);
   }
 
-  // By measurement; those that differ in nothing else are simulated once.
+  // Returns the step time for each measurement. Repeated configurations are simulated once.
   std::vector<double> simulate(const std::vector<double>& x) {
     std::map<Overrides, double> known;
     std::vector<double> seconds;
@@ -307,10 +307,11 @@ class Calibration {
     return seconds;
   }
 
-  // Logarithms of simulated / measured.
+  // Returns log(simulated / measured) for each measurement.
   std::optional<std::vector<double>> residuals(const std::vector<double>& x) {
-    constexpr double kFarthest = 14;  // a factor of a million
-    if (std::ranges::any_of(x, [](double one) { return !(std::abs(one) < kFarthest); })) return {};
+    constexpr double kMaxLogFactor = 14;  // a factor of a million
+    if (std::ranges::any_of(x, [](double one) { return !(std::abs(one) < kMaxLogFactor); }))
+      return {};
     try {
       std::vector<double> left = simulate(x);
       for (std::size_t i = 0; i < rows_.size(); ++i) left[i] = std::log(left[i] / rows_[i].seconds);
@@ -322,9 +323,9 @@ class Calibration {
 
   const CalibrateOptions& options_;
   std::vector<MeasuredStep> rows_;
-  std::string whole_text_;          ///< the scenario, resolved
-  std::string text_;                ///< the same without training
-  std::vector<std::string> start_;  ///< by key
+  std::string whole_text_;          ///< the resolved scenario
+  std::string text_;                ///< the scenario in timing-only mode
+  std::vector<std::string> start_;  ///< starting value of each key
   std::map<Overrides, run::Assembly> parts_;
   analysis::Fit fit_;
 };
@@ -338,7 +339,7 @@ int calibrate(const CalibrateOptions& options) {
     print_json(calibration.json());
   else
     print_text(calibration.table() + (options.keys.empty() ? "" : "\n" + calibration.values()));
-  for (const std::string& doubt : calibration.doubts()) print_note(doubt);
+  for (const std::string& warning : calibration.warnings()) print_note(warning);
   return kDone;
 }
 
@@ -347,13 +348,13 @@ int calibrate(const CalibrateOptions& options) {
 Command calibrate_command(CLI::App& program) {
   const auto options = std::make_shared<CalibrateOptions>();
   CLI::App* app = program.add_subcommand(
-      "calibrate", "Compare simulated with measured training steps, and fit the cluster to them");
+      "calibrate", "Compare simulated and measured step times, and fit cluster parameters");
   app->add_option("scenario", options->scenario, "scenario file, or result file")->required();
   app->add_option("--measured", options->measured,
-                  "table with keys that differ and the times of steps, such as a CSV file")
+                  "CSV file of measured step times, with a column for each key that varies")
       ->required();
   CLI::Option* fit =
-      app->add_option("--fit", options->keys, "a key of [cluster] to fit; may be given again")
+      app->add_option("--fit", options->keys, "a key of [cluster] to fit; repeatable")
           ->allow_extra_args(false)
           ->take_all();
   app->add_option("--set", options->overrides, "override a key: --set topology.nodes=8")
@@ -365,9 +366,9 @@ Command calibrate_command(CLI::App& program) {
   app->add_flag("--json", options->json, "print one JSON object");
   app->footer(
       "Without --fit the times are only compared.\n\n"
-      "The fit begins at the scenario's values, or those of its profiles. Relative differences\n"
-      "count, so short and long steps weigh the same. Nothing is trained.\n\n"
-      "Example, with a file that begins with topology.nodes,step_seconds:\n"
+      "The fit starts from the values in the scenario or its profiles. It minimizes relative\n"
+      "errors, so short and long steps have equal weight. No model is trained.\n\n"
+      "Example, with a file whose header is topology.nodes,step_seconds:\n"
       "  consim calibrate mine.toml --measured steps.csv --fit cluster.network.latency \\\n"
       "    --fit cluster.network.bandwidth -o fitted.toml");
   return {app, [options] { return calibrate(*options); }};

@@ -8,7 +8,7 @@
 
 namespace consim::apps {
 
-void refuse_option(const std::string& key, std::string what, std::string allowed,
+void reject_option(const std::string& key, std::string what, std::string allowed,
                    std::string suggestion) {
   throw base::InputError(base::Problem{.key = key,
                                        .what = std::move(what),
@@ -17,10 +17,9 @@ void refuse_option(const std::string& key, std::string what, std::string allowed
 }
 
 void add_device_option(CLI::App& app, std::string& device) {
-  app.add_option(
-         "--device", device,
-         "what trains networks: cpu, or a GPU such as cuda or cuda:1; auto: all GPUs, or cpu "
-         "if there is none")
+  app.add_option("--device", device,
+                 "device to train on: cpu, or a GPU such as cuda or cuda:1; auto uses all GPUs, or "
+                 "the CPU if there is none")
       ->capture_default_str();
 }
 

@@ -1,8 +1,7 @@
-// What a subcommand of the program is: its options, declared on a CLI11 app, and what runs when it
-// is chosen.
+// A subcommand of `consim`: its options, declared on a CLI11 app, and the function that runs it.
 //
-// A command prints its answer to stdout and returns the exit code; wrong input is thrown as
-// InputError, which the program prints to stderr, one problem a line, and answers with 2.
+// A subcommand prints its output to stdout and returns the exit code. It reports invalid input by
+// throwing InputError; run_program() prints one problem per line to stderr and exits with code 2.
 #pragma once
 
 #include <CLI/CLI.hpp>
@@ -11,23 +10,24 @@
 
 namespace consim::apps {
 
-/// Exit codes of the contract.
+/// The documented exit codes.
 enum ExitCode : int { kDone = 0, kInternalError = 1, kWrongInput = 2, kEndedEarly = 3 };
 
-/// The app that parses a command's options and the function that runs it share them (shared_ptr).
+/// `app` and `run` share the parsed options through a shared_ptr.
 struct Command {
   CLI::App* app = nullptr;
   std::function<int()> run;
 };
 
-/// What an option was given, and what it takes: throws InputError.
-[[noreturn]] void refuse_option(const std::string& option, std::string what, std::string allowed,
+/// Throws InputError for an option. `what` describes the invalid value, `allowed` the valid ones.
+[[noreturn]] void reject_option(const std::string& option, std::string what, std::string allowed,
                                 std::string suggestion = "");
 
-/// Where networks are trained.
+/// Adds --device, which selects the host CPU or GPU that trains the models.
 void add_device_option(CLI::App& app, std::string& device);
 
-/// For one of several processes that train side by side: with "auto", each begins with another GPU.
+/// Returns the device for process `number` of several that train concurrently. With "auto", each
+/// process starts on a different GPU.
 std::string device_of_process(const std::string& device, std::size_t number);
 
 Command run_command(CLI::App& program);
@@ -51,7 +51,7 @@ Command list_command(CLI::App& program);
 Command schema_command(CLI::App& program);
 Command init_command(CLI::App& program);
 Command completion_command(CLI::App& program);
-/// Hidden: answers the shells' questions.
+/// Hidden subcommand that prints completions for the shell scripts.
 Command complete_command(CLI::App& program);
 
 }  // namespace consim::apps

@@ -30,7 +30,7 @@ namespace fs = std::filesystem;
 
 constexpr const char* kTrials = "trials";  // the folder of a batch's trial runs
 
-// Everything that decides what a run does.
+// Returns a string of everything that determines a run's results.
 std::string identity(const ComparedRun& run) {
   scenarios::Scenario scenario = run.scenario;
   scenario.name = "run";
@@ -41,7 +41,7 @@ std::string identity(const ComparedRun& run) {
 
 bool has_ended(const ComparedRun& run) { return results::has_ended(run.file.summary.status); }
 
-bool gets_farther(const ComparedRun& a, const ComparedRun& b) {
+bool has_more_progress(const ComparedRun& a, const ComparedRun& b) {
   if (has_ended(a) != has_ended(b)) return has_ended(a);
   return a.file.summary.totals.steps_done > b.file.summary.totals.steps_done;
 }
@@ -55,12 +55,12 @@ bool same_results(const ComparedRun& a, const ComparedRun& b) {
 
 base::Problem contradiction(const ComparedRun& kept, const ComparedRun& other) {
   return {.file = other.file.summary.path.string(),
-          .what = fmt::format("the same run as {}, with other results (trajectory hash {:016x} in "
-                              "place of {:016x})",
+          .what = fmt::format("the same run as {}, but with different results (trajectory hash "
+                              "{:016x} instead of {:016x})",
                               kept.file.summary.path.string(),
                               other.file.summary.totals.trajectory_hash,
                               kept.file.summary.totals.trajectory_hash),
-          .allowed = "give only one of them; other builds and machines may round differently"};
+          .allowed = "pass only one of them; other builds and machines may round differently"};
 }
 
 std::string note(const ComparedRun& kept, const ComparedRun& other) {
@@ -84,10 +84,10 @@ bool is_among(const fs::path& file, const std::vector<fs::path>& paths) {
 
 struct ResultFiles {
   std::vector<fs::path> paths;
-  std::set<fs::path> in_folders = {};          ///< those that weren't named themselves
-  std::vector<fs::path> further_folders = {};  ///< with results, in those that were given
-  std::size_t pilots = 0;                      ///< in the folders, and not named themselves
-  std::vector<std::string> without_run;        ///< those of them whose run has no result
+  std::set<fs::path> in_folders = {};          ///< found in a folder, not named explicitly
+  std::vector<fs::path> further_folders = {};  ///< subfolders that contain results
+  std::size_t pilots = 0;                      ///< pilots skipped in folders
+  std::vector<std::string> without_run;        ///< skipped pilots whose main run has no result
 };
 
 bool has_results(const fs::path& folder) {
@@ -96,7 +96,7 @@ bool has_results(const fs::path& folder) {
                              [](const auto& entry) { return entry.path().extension() == ".h5"; });
 }
 
-// A folder stands for the result files in it, by name, but for pilots, which are of other runs.
+// Expands each folder into its result files, sorted by name. Pilot runs are excluded.
 ResultFiles result_files(const std::vector<std::string>& given) {
   ResultFiles files;
   std::vector<fs::path> pilots;
@@ -136,24 +136,24 @@ ResultFiles result_files(const std::vector<std::string>& given) {
 std::string note_of_pilots(const ResultFiles& files) {
   const std::size_t count = files.pilots, lost = files.without_run.size();
   std::string text =
-      fmt::format("{} (*.pilot-K.h5) {} left out; to count pilots, name their files",
-                  count == 1 ? "1 pilot's file" : fmt::format("{} pilots' files", count),
+      fmt::format("{} (*.pilot-K.h5) {} left out; to include pilots, name their files",
+                  count == 1 ? "1 pilot file" : fmt::format("{} pilot files", count),
                   count == 1 ? "is" : "are");
   if (lost > 0)
-    text += fmt::format("; {} without a result of {} run, such as {}",
-                        lost == 1 ? "one is" : fmt::format("{} are", lost),
+    text += fmt::format("; {} no result of {} main run, such as {}",
+                        lost == 1 ? "one has" : fmt::format("{} have", lost),
                         lost == 1 ? "its" : "their", files.without_run.front());
   return text;
 }
 
-// Keeps each run once. Returns what was left out and why, by the files' names. O(runs · log(runs)).
+// Removes duplicate runs. Returns a note for each dropped file. O(runs · log(runs)).
 std::vector<std::string> drop_copies(std::vector<ComparedRun>& runs) {
   std::map<std::string, std::vector<std::size_t>> copies;
   for (std::size_t i = 0; i < runs.size(); ++i) copies[identity(runs[i])].push_back(i);
   std::vector<std::size_t> kept_for(runs.size());
   for (auto& [text, group] : copies) {
     const std::size_t kept = *std::ranges::min_element(
-        group, [&](std::size_t a, std::size_t b) { return gets_farther(runs[a], runs[b]); });
+        group, [&](std::size_t a, std::size_t b) { return has_more_progress(runs[a], runs[b]); });
     for (const std::size_t i : group) kept_for[i] = kept;
   }
   std::vector<std::string> notes;
@@ -173,7 +173,7 @@ std::vector<std::string> drop_copies(std::vector<ComparedRun>& runs) {
   return notes;
 }
 
-// Names of a part of rows that none of the results has, such as a layer's.
+// Throws InputError if no result has the selected entry, such as a layer name.
 void require_part(const analysis::Quantity& quantity, const std::vector<ComparedRun>& runs) {
   constexpr std::size_t kListed = 20;
   if (std::ranges::any_of(runs, [&](const auto& run) { return has_part(run.file, quantity); }))
@@ -185,29 +185,29 @@ void require_part(const analysis::Quantity& quantity, const std::vector<Compared
   const std::string nearest = base::nearest(quantity.which, known);
   const std::size_t more = known.size() - std::min(known.size(), kListed);
   known.resize(known.size() - more);
-  refuse_option(
+  reject_option(
       "--value",
       fmt::format("no result has {}/{}[{}]", quantity.group, quantity.column, quantity.which),
       known.empty() ? fmt::format("none of these results has /{}", quantity.group)
-                    : fmt::format("there are {}{}, and min, max, mean, sum", fmt::join(known, ", "),
+                    : fmt::format("available: {}{}, or min, max, mean, sum", fmt::join(known, ", "),
                                   more > 0 ? fmt::format(" and {} more", more) : ""),
       nearest);
 }
 
-// Numbers of rows that none of the results has.
+// Throws InputError if no result has the selected row.
 void require_row(const analysis::Quantity& quantity, const std::vector<ComparedRun>& runs) {
   if (quantity.how != analysis::Reduction::kRow || quantity.group.empty()) return;
   std::size_t most = 0;
   for (const ComparedRun& run : runs) most = std::max(most, rows_of(run.file, quantity));
   if (quantity.row < most) return;
-  refuse_option(
+  reject_option(
       "--value",
       fmt::format("no result has row {} of {}/{}", quantity.row, quantity.group, quantity.column),
       most == 0 ? fmt::format("none of these results has rows of /{}", quantity.group)
-                : fmt::format("expected a row's number from 0 to {}", most - 1));
+                : fmt::format("expected a row index from 0 to {}", most - 1));
 }
 
-// A table can do without them.
+// An unreadable tuning record only causes a note, because the table doesn't depend on it.
 std::vector<std::string> tuned_values_at_border(const fs::path& folder) {
   try {
     return run::tuned_at_border(folder);
@@ -223,7 +223,7 @@ std::vector<fs::path> result_paths(const std::vector<std::string>& given) {
   return result_files(given).paths;
 }
 
-bool is_telling(const std::string& key) {
+bool is_config_key(const std::string& key) {
   return key != "seed" && key != "name" && !key.ends_with(".reference") &&
          !key.starts_with("output.");
 }
@@ -256,7 +256,7 @@ std::vector<ComparedRun> read_runs(const std::vector<std::string>& given,
   });
   if (!files.further_folders.empty())
     print_note(
-        fmt::format("consim: results in subfolders are left out, such as {}; to count them, name "
+        fmt::format("consim: results in subfolders are left out, such as {}; to include them, name "
                     "the folders",
                     files.further_folders.front().string()));
   if (files.pilots > 0) print_note("consim: " + note_of_pilots(files));
@@ -296,13 +296,13 @@ void require_key(const std::string& option, const std::string& key,
         if (std::ranges::find(known, one) == known.end()) known.push_back(one);
       }
   const std::string nearest = base::nearest(key, known);
-  refuse_option(option, fmt::format("none of the scenarios has the key \"{}\"", key),
+  reject_option(option, fmt::format("none of the scenarios has the key \"{}\"", key),
                 "docs/scenario.md lists all keys, such as topology.family",
                 !nearest.empty() ? nearest : scenarios::intended_key(key));
 }
 
-// What shares a cell should differ in its seed alone.
-void note_mixtures(const std::vector<ComparedRun>& runs, const std::string& key) {
+// Runs in the same cell should differ only in their seed.
+void note_mixed_configs(const std::vector<ComparedRun>& runs, const std::string& key) {
   std::map<std::string, const ComparedRun*> first;
   std::vector<std::string> keys;
   for (const ComparedRun& run : runs) {
@@ -310,27 +310,27 @@ void note_mixtures(const std::vector<ComparedRun>& runs, const std::string& key)
     const auto [known, added] = first.try_emplace(run.cell() + '\n' + value, &run);
     if (added) continue;
     for (const auto& difference : scenarios::differences(known->second->scenario, run.scenario))
-      if (is_telling(difference.key) && std::ranges::find(keys, difference.key) == keys.end())
+      if (is_config_key(difference.key) && std::ranges::find(keys, difference.key) == keys.end())
         keys.push_back(difference.key);
   }
   if (keys.empty()) return;
-  constexpr std::size_t kTold = 6;
-  const std::size_t more = keys.size() > kTold + 1 ? keys.size() - kTold : 0;
+  constexpr std::size_t kMaxListedKeys = 6;
+  const std::size_t more = keys.size() > kMaxListedKeys + 1 ? keys.size() - kMaxListedKeys : 0;
   keys.resize(keys.size() - more);
   print_note(fmt::format("consim: runs that are averaged also differ in {}{}",
                          fmt::join(keys, ", "),
                          more > 0 ? fmt::format(" and {} more keys", more) : ""));
 }
 
-void require_there(const std::vector<analysis::Quantity>& values,
-                   const std::vector<ComparedRun>& runs) {
+void require_values_exist(const std::vector<analysis::Quantity>& values,
+                          const std::vector<ComparedRun>& runs) {
   for (const analysis::Quantity& value : values) {
     require_part(value, runs);
     require_row(value, runs);
   }
 }
 
-std::string usual_value(const std::vector<ComparedRun>& runs) {
+std::string default_metric(const std::vector<ComparedRun>& runs) {
   for (const char* name : analysis::kScores)
     for (const ComparedRun& run : runs)
       if (quantity_of(run.file, analysis::parse_quantity(name))) return name;
@@ -346,7 +346,7 @@ std::string with_key(const std::string& key, const std::string& value) {
 
 namespace {
 
-// "cluster.jitter.kind" is about jitter.
+// Returns the noun for a key: "jitter" for "cluster.jitter.kind".
 std::string subject_of(std::string key) {
   if (key.ends_with(".kind")) key.resize(key.rfind('.'));
   return key.substr(key.rfind('.') + 1);
@@ -361,13 +361,13 @@ std::string phrase(const std::string& key, const std::string& value) {
 std::string column_title(const std::string& key, const std::string& value) {
   if (value == scenarios::kNotGiven) return "no " + key.substr(key.rfind('.') + 1);
   const auto number = base::split_number_and_unit(value);
-  if (number && !number->unit.empty()) return value;  // "1 Gbit/s" says enough
+  if (number && !number->unit.empty()) return value;  // "1 Gbit/s" needs no key
   return phrase(key, value);
 }
 
 namespace {
 
-// In which runs mostly differ on purpose.
+// Sections that experiments usually vary; labels list them first.
 constexpr std::array kFirstKeys = {"algorithm.", "topology.", "optimizer.", "workload."};
 
 std::size_t place_of(const std::string& key) {
@@ -375,38 +375,40 @@ std::size_t place_of(const std::string& key) {
   return static_cast<std::size_t>(std::ranges::find_if(kFirstKeys, starts) - kFirstKeys.begin());
 }
 
-// How a value of a key is written: with_key or phrase.
-using Say = std::string (*)(const std::string& key, const std::string& value);
+// Formats a key's value: with_key or phrase.
+using ValueFormatter = std::string (*)(const std::string& key, const std::string& value);
 
 using Texts = std::vector<std::string>;
 
-// What each run answers to some questions.
-using Answers = std::vector<Texts>;
+// One row per run, with one value per candidate feature (a name part, a key or the numerics).
+using FeatureTable = std::vector<Texts>;
 
-// As few questions as tell apart what all of them do; the later ones go first.
-std::vector<std::size_t> telling_questions(const Answers& answers, const Texts& known) {
-  std::vector<std::size_t> questions(answers.front().size());
-  std::iota(questions.begin(), questions.end(), std::size_t{0});
+// Returns a minimal subset of features that distinguishes the runs as well as all of them do. Later
+// features are dropped first.
+std::vector<std::size_t> distinguishing_features(const FeatureTable& table, const Texts& known) {
+  std::vector<std::size_t> features(table.front().size());
+  std::iota(features.begin(), features.end(), std::size_t{0});
   const auto kinds = [&](const std::vector<std::size_t>& some) {
     std::set<Texts> different;
-    for (std::size_t run = 0; run < answers.size(); ++run) {
-      Texts said = {known[run]};
-      for (const std::size_t question : some) said.push_back(answers[run][question]);
-      different.insert(std::move(said));
+    for (std::size_t run = 0; run < table.size(); ++run) {
+      Texts values = {known[run]};
+      for (const std::size_t feature : some) values.push_back(table[run][feature]);
+      different.insert(std::move(values));
     }
     return different.size();
   };
-  const std::size_t all = kinds(questions);
-  for (std::size_t question = questions.size(); question-- > 0;) {
-    std::vector<std::size_t> fewer = questions;
-    fewer.erase(fewer.begin() + static_cast<std::ptrdiff_t>(question));
-    if (kinds(fewer) == all) questions = std::move(fewer);
+  const std::size_t all = kinds(features);
+  for (std::size_t feature = features.size(); feature-- > 0;) {
+    std::vector<std::size_t> fewer = features;
+    fewer.erase(fewer.begin() + static_cast<std::ptrdiff_t>(feature));
+    if (kinds(fewer) == all) features = std::move(fewer);
   }
-  return questions;
+  return features;
 }
 
-// "dsgd,family=ring" answers "dsgd" to the question "" and "ring" to "family".
-std::map<std::string, std::string> parts_of_name(const std::string& name, Say say) {
+// Splits a name into features: "dsgd,family=ring" gives {"": "dsgd", "family": "ring"}.
+std::map<std::string, std::string> parts_of_name(const std::string& name,
+                                                 ValueFormatter format_value) {
   std::map<std::string, std::string> parts;
   std::size_t begin = 0;
   while (begin < name.size()) {
@@ -414,49 +416,52 @@ std::map<std::string, std::string> parts_of_name(const std::string& name, Say sa
     const std::string part = name.substr(begin, end - begin);
     const std::size_t equals = part.find('=');
     const std::string key = part.substr(0, equals == std::string::npos ? 0 : equals);
-    parts[key] = key.empty() ? part : say(key, part.substr(equals + 1));
+    parts[key] = key.empty() ? part : format_value(key, part.substr(equals + 1));
     begin = end + 1;
   }
   return parts;
 }
 
-Answers names_of(const std::vector<ComparedRun>& runs, Say say) {
-  Texts questions;
+FeatureTable names_of(const std::vector<ComparedRun>& runs, ValueFormatter format_value) {
+  Texts features;
   std::vector<std::map<std::string, std::string>> names;
   for (const ComparedRun& run : runs) {
-    names.push_back(parts_of_name(run.scenario.name, say));
+    names.push_back(parts_of_name(run.scenario.name, format_value));
     for (const auto& [key, text] : names.back())
-      if (std::ranges::find(questions, key) == questions.end()) questions.push_back(key);
+      if (std::ranges::find(features, key) == features.end()) features.push_back(key);
   }
-  Answers answers(runs.size());
+  FeatureTable table(runs.size());
   for (std::size_t i = 0; i < runs.size(); ++i)
-    for (const std::string& question : questions) answers[i].push_back(names[i][question]);
-  return answers;
+    for (const std::string& feature : features) table[i].push_back(names[i][feature]);
+  return table;
 }
 
-Answers values_of(const std::vector<ComparedRun>& runs, const Texts& keys, Say say) {
-  Answers answers(runs.size());
+FeatureTable values_of(const std::vector<ComparedRun>& runs, const Texts& keys,
+                       ValueFormatter format_value) {
+  FeatureTable table(runs.size());
   for (std::size_t i = 0; i < runs.size(); ++i)
     for (const std::string& key : keys)
-      answers[i].push_back(say(key, scenarios::heading_of(runs[i].scenario, key)));
-  return answers;
+      table[i].push_back(format_value(key, scenarios::heading_of(runs[i].scenario, key)));
+  return table;
 }
 
-// Beside names, seeds and the results that targets are read from, which have a seed too.
+// Returns the keys in which the runs differ, ignoring names, seeds and references (whose paths
+// contain a seed).
 Texts different_keys(const std::vector<ComparedRun>& runs) {
   Texts keys;
   for (const ComparedRun& run : runs)
     for (const auto& [key, a, b] : scenarios::differences(runs.front().scenario, run.scenario))
-      if (is_telling(key) && std::ranges::find(keys, key) == keys.end()) keys.push_back(key);
+      if (is_config_key(key) && std::ranges::find(keys, key) == keys.end()) keys.push_back(key);
   return keys;
 }
 
-// What tells the runs of each column and of each place on the axis apart.
-Answers telling_answers(const std::vector<ComparedRun>& runs, const LabelKeys& labels, Say say) {
-  Answers all = names_of(runs, say);
+// Returns the features that distinguish runs with the same column and x value.
+FeatureTable distinguishing_values(const std::vector<ComparedRun>& runs, const LabelKeys& labels,
+                                   ValueFormatter format_value) {
+  FeatureTable all = names_of(runs, format_value);
   Texts keys = different_keys(runs);
-  if (labels.in_picture) std::ranges::stable_sort(keys, {}, place_of);
-  const Answers values = values_of(runs, keys, say);
+  if (labels.for_figure) std::ranges::stable_sort(keys, {}, place_of);
+  const FeatureTable values = values_of(runs, keys, format_value);
   for (std::size_t run = 0; run < runs.size(); ++run) {
     all[run].insert(all[run].end(), values[run].begin(), values[run].end());
     all[run].push_back(run::calculations_of(runs[run].file.summary.attributes));
@@ -465,25 +470,26 @@ Answers telling_answers(const std::vector<ComparedRun>& runs, const LabelKeys& l
   for (const ComparedRun& run : runs)
     known.push_back(run.column + '\n' +
                     (labels.axis.empty() ? "" : scenarios::value_of(run.scenario, labels.axis)));
-  Answers answers(runs.size());
-  for (const std::size_t question : telling_questions(all, known))
-    for (std::size_t run = 0; run < runs.size(); ++run) answers[run].push_back(all[run][question]);
-  return answers;
+  FeatureTable table(runs.size());
+  for (const std::size_t feature : distinguishing_features(all, known))
+    for (std::size_t run = 0; run < runs.size(); ++run) table[run].push_back(all[run][feature]);
+  return table;
 }
 
-// Keys that only some runs have follow from others, such as a torus's rows from its family.
-bool is_untold(const std::vector<ComparedRun>& runs, const std::string& key) {
-  bool untold = false;
+// Returns whether some label omits the key's value. Keys that only some runs have are skipped,
+// since other keys imply them: only a torus has rows.
+bool is_unlabeled(const std::vector<ComparedRun>& runs, const std::string& key) {
+  bool unlabeled = false;
   for (const ComparedRun& run : runs) {
     const std::string value = scenarios::heading_of(run.scenario, key);
     if (value == scenarios::kNotGiven) return false;
-    untold |= run.row.find(value) == std::string::npos;
+    unlabeled |= run.row.find(value) == std::string::npos;
   }
-  return untold;
+  return unlabeled;
 }
 
-// Names a run that has none of the values by which the others are called: "no control".
-std::string what_it_lacks(const ComparedRun& run, const Texts& different_keys) {
+// Labels a run that sets none of the keys in the other runs' labels, such as "no control".
+std::string label_of_absence(const ComparedRun& run, const Texts& different_keys) {
   for (const std::string& key : different_keys)
     if (scenarios::heading_of(run.scenario, key) == scenarios::kNotGiven) {
       if (!key.starts_with("phase.")) return "no " + subject_of(key);
@@ -492,7 +498,7 @@ std::string what_it_lacks(const ComparedRun& run, const Texts& different_keys) {
   return run.scenario.name.substr(0, run.scenario.name.find(','));
 }
 
-// Both may have a "=": what stands before one of them must be the name of a row or column.
+// Splits OLD=NEW. Both sides may contain "=", so split where the prefix names a row or column.
 std::pair<std::string, std::string> split_label(const std::string& name,
                                                 const std::vector<ComparedRun>& runs) {
   std::vector<std::string> known;
@@ -500,9 +506,10 @@ std::pair<std::string, std::string> split_label(const std::string& name,
     for (const std::string& label : {run.row, run.column})
       if (!label.empty() && std::ranges::find(known, label) == known.end()) known.push_back(label);
   for (std::size_t at = name.find('='); at != std::string::npos; at = name.find('=', at + 1))
-    if (std::ranges::find(known, name.substr(0, at)) != known.end())
-      return {name.substr(0, at), name.substr(at + 1)};
-  refuse_option("--label", fmt::format("found \"{}\"", name),
+    if (const std::string label = scenarios::matching_label(name.substr(0, at), known);
+        std::ranges::find(known, label) != known.end())
+      return {label, name.substr(at + 1)};
+  reject_option("--label", fmt::format("found \"{}\"", name),
                 fmt::format("expected OLD=NEW, where OLD is {}", fmt::join(known, " or ")));
 }
 
@@ -523,47 +530,47 @@ void rename_runs(std::vector<ComparedRun>& runs, const std::vector<std::string>&
 
 void add_label_option(CLI::App& app, std::vector<std::string>& names) {
   app.add_option("--label", names,
-                 "another name for a row, curve or column: --label 'dsgd=D-SGD'; may be given "
-                 "again, and the first name comes first")
+                 "rename a row, curve or column: --label 'dsgd=D-SGD'; repeatable, and also sets "
+                 "their order")
       ->allow_extra_args(false)
       ->take_all();
 }
 
-void note_untold(const std::vector<ComparedRun>& runs) {
+void note_unlabeled_differences(const std::vector<ComparedRun>& runs) {
   const auto has_other_name = [&](const ComparedRun& run) {
     return run.scenario.name != runs.front().scenario.name;
   };
-  if (std::ranges::any_of(runs, has_other_name)) return;  // names say what the runs are
-  Texts untold;
+  if (std::ranges::any_of(runs, has_other_name)) return;  // the names already distinguish the runs
+  Texts unlabeled;
   for (const std::string& key : different_keys(runs))
-    if (is_untold(runs, key)) untold.push_back(key);
-  if (!untold.empty())
-    print_note(fmt::format("consim: the runs also differ in {}", fmt::join(untold, ", ")));
+    if (is_unlabeled(runs, key)) unlabeled.push_back(key);
+  if (!unlabeled.empty())
+    print_note(fmt::format("consim: the runs also differ in {}", fmt::join(unlabeled, ", ")));
 }
 
-std::vector<std::string> telling_keys(const std::vector<ComparedRun>& runs) {
+std::vector<std::string> distinguishing_keys(const std::vector<ComparedRun>& runs) {
   const Texts keys = different_keys(runs);
   Texts telling;
-  for (const std::size_t question :
-       telling_questions(values_of(runs, keys, with_key), Texts(runs.size())))
-    telling.push_back(keys[question]);
+  for (const std::size_t feature :
+       distinguishing_features(values_of(runs, keys, with_key), Texts(runs.size())))
+    telling.push_back(keys[feature]);
   return telling;
 }
 
 void label_runs(std::vector<ComparedRun>& runs, const LabelKeys& keys) {
-  const Say say = keys.in_picture ? phrase : with_key;
-  const Answers answers =
-      keys.by.empty() ? telling_answers(runs, keys, say) : values_of(runs, keys.by, say);
+  const ValueFormatter format_value = keys.for_figure ? phrase : with_key;
+  const FeatureTable table = keys.by.empty() ? distinguishing_values(runs, keys, format_value)
+                                             : values_of(runs, keys.by, format_value);
   for (std::size_t i = 0; i < runs.size(); ++i) {
-    Texts said = answers[i];
-    std::erase(said, "");
-    runs[i].row = fmt::format("{}", fmt::join(said, ", "));
+    Texts values = table[i];
+    std::erase(values, "");
+    runs[i].row = fmt::format("{}", fmt::join(values, ", "));
   }
   const auto has_none = [](const ComparedRun& run) { return run.row.empty(); };
   if (std::ranges::all_of(runs, has_none)) return;
   const Texts different = different_keys(runs);
   for (ComparedRun& run : runs)
-    if (has_none(run)) run.row = what_it_lacks(run, different);
+    if (has_none(run)) run.row = label_of_absence(run, different);
 }
 
 }  // namespace consim::apps

@@ -16,8 +16,8 @@ namespace {
 
 using Words = std::vector<std::string>;
 
-// The shell hands over all words up to the cursor. It completes names of files itself where there
-// is no answer. What stands before the last = or : is a word of its own to bash.
+// The shell passes all words up to the cursor, and falls back to file names if there are no
+// candidates. Bash treats the text before the last = or : as a separate word.
 constexpr const char* kBash = R"(_consim() {
   local line=${COMP_LINE:0:COMP_POINT} words answer prefix
   read -ra words <<< "$line"
@@ -69,7 +69,7 @@ Words keys(const std::string& after) {
   return names;
 }
 
-// `"ring", "star" or "torus"`: what stands between quotation marks.
+// Returns key=value for each quoted choice in the key's description, such as `"ring" or "torus"`.
 Words choices(const std::string& key) {
   Words values;
   for (const scenarios::ScenarioKey& known : scenarios::scenario_keys()) {
@@ -131,7 +131,8 @@ int complete(const CLI::App& program, const Words& words) {
 
 Command complete_command(CLI::App& program) {
   const auto words = std::make_shared<Words>();
-  CLI::App* app = program.add_subcommand("complete", "How the last word may go on, for shells");
+  CLI::App* app =
+      program.add_subcommand("complete", "Print completions of the last word, for shells");
   app->add_option("words", *words);
   return {app, [words, &program] { return complete(program, *words); }};
 }
@@ -141,11 +142,11 @@ Command completion_command(CLI::App& program) {
       {"bash", kBash}, {"zsh", kZsh}, {"fish", kFish}};
   const auto shell = std::make_shared<std::string>();
   CLI::App* app = program.add_subcommand(
-      "completion", "Print a script with which your shell completes subcommands, keys and names");
+      "completion", "Print a shell completion script for subcommands, keys and names");
   app->add_option("shell", *shell, "bash, zsh or fish")->required()->check(CLI::IsMember(kScripts));
   app->footer(
       "For bash, add this line to ~/.bashrc:\n  source <(consim completion bash)\n"
-      "zsh: the same with zsh, in ~/.zshrc. fish:\n"
+      "For zsh, add this line to ~/.zshrc:\n  source <(consim completion zsh)\nFor fish, run:\n"
       "  consim completion fish > ~/.config/fish/completions/consim.fish");
   return {app, [shell] {
             print_text(kScripts.at(*shell));

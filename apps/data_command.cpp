@@ -23,7 +23,7 @@ namespace fs = std::filesystem;
 using models::Published;
 using models::PublishedFile;
 
-/// A data set that others publish.
+/// A public dataset.
 struct Set {
   std::string name;
   models::DatasetConfig config;
@@ -55,7 +55,7 @@ Set find_set(const std::string& name) {
   std::vector<std::string> names;
   for (const Set& set : sets) names.push_back(set.name);
   throw base::InputError({.key = name,
-                          .what = "no such data set",
+                          .what = "no such dataset",
                           .allowed = fmt::format("expected {}", fmt::join(names, ", ")),
                           .suggestion = base::nearest(name, names)});
 }
@@ -70,7 +70,7 @@ std::int64_t size_of(const Published& set) {
   return bytes;
 }
 
-// The folder or archive that runs read; nothing if there is none.
+// Returns the folder or archive that runs would read, if it exists.
 std::optional<fs::path> place_of(const Set& set) {
   if (set.is_built_in()) return std::nullopt;
   fs::path place = *models::data_place(set.config);
@@ -88,11 +88,11 @@ void list_set(const Set& set) {
   if (set.is_built_in())
     size = "built in", where = "needs no files";
   else if (set.published.files.empty())
-    size = "by hand";
+    size = "manual";
   print_line(fmt::format("{:<14} {:>9}  {}", set.name, size, where));
 }
 
-// Whether all published files are there. Throws for one of the right size and another content.
+// Returns whether all published files exist. Throws if one has the right size but a wrong checksum.
 bool is_as_published(const Set& set, const fs::path& place) {
   const fs::path folder = models::is_file(place) ? place.parent_path() : place;
   base::AllProblems problems;
@@ -114,26 +114,26 @@ bool is_as_published(const Set& set, const fs::path& place) {
   return all;
 }
 
-void tell_samples(const Set& set, const std::string& where) {
+void print_sample_counts(const Set& set, const std::string& where) {
   const models::Dataset data = models::load(set.config);
   print_line(fmt::format("{:<14} {} training and {} test samples{}", set.name, data.train.size(),
                          data.test.size(), where));
 }
 
 void check_set(const Set& set) {
-  if (set.is_built_in()) return tell_samples(set, ", built in");
+  if (set.is_built_in()) return print_sample_counts(set, ", built in");
   const std::optional<fs::path> place = place_of(set);
   if (!place)
     throw base::InputError({.key = set.name,
-                            .what = "isn't there",
+                            .what = "not found",
                             .allowed = set.published.files.empty()
                                            ? set.published.by_hand + ": " + set.published.address
                                            : "consim data fetch " + set.name});
   const bool published = is_as_published(set, *place);
-  tell_samples(set,
-               " in " + place->string() +
-                   (published ? "; checksums are right"
-                              : "; unpacked or repacked files, which have no published checksums"));
+  print_sample_counts(
+      set, " in " + place->string() +
+               (published ? "; checksums match"
+                          : "; unpacked or repacked files, which have no published checksums"));
 }
 
 int check_sets(const std::vector<std::string>& names) {
@@ -146,7 +146,7 @@ int check_sets(const std::vector<std::string>& names) {
   for (const Set& set : sets) problems.of([&] { check_set(set); });
   problems.throw_if_any();
   if (sets.empty())
-    print_note("consim: no data set was found; consim data fetch NAME downloads one");
+    print_note("consim: no dataset was found; consim data fetch NAME downloads one");
   return kDone;
 }
 
@@ -158,12 +158,14 @@ fs::path folder_for(const FetchOptions& options) {
   if (!options.folder.empty()) return options.folder;
   if (const auto chosen = models::chosen_data_place()) return *chosen;
   if (const auto user = models::user_data_place()) return *user;
-  throw base::InputError({.key = "--output-dir",
-                          .what = "not given, and neither $CONSIM_DATA nor $HOME is set",
-                          .allowed = "say where the data go, and set $CONSIM_DATA to that folder"});
+  throw base::InputError(
+      {.key = "--output-dir",
+       .what = "not given, and neither $CONSIM_DATA nor $HOME is set",
+       .allowed = "choose a folder for the data, and set $CONSIM_DATA to that folder"});
 }
 
-// What the system has needn't be downloaded, unless the user names a place.
+// Returns the system-wide copy of a dataset, which makes a download unnecessary, unless the user
+// chose a folder.
 std::optional<fs::path> place_in_system(const Set& set, const FetchOptions& options) {
   if (!options.folder.empty() || models::chosen_data_place()) return std::nullopt;
   std::optional<fs::path> place = place_of(set);
@@ -180,10 +182,10 @@ int fetch_set(const FetchOptions& options) {
   }
   if (published.files.empty())
     throw base::InputError({.key = set.name,
-                            .what = "can't be downloaded by a program: " + published.by_hand,
+                            .what = "can't be downloaded automatically: " + published.by_hand,
                             .allowed = "see " + published.address});
   if (const auto place = place_in_system(set, options)) {
-    print_line(fmt::format("{} is there", place->string()));
+    print_line(fmt::format("{} is already present", place->string()));
     return kDone;
   }
   const fs::path folder = folder_for(options) / published.folder;
@@ -192,7 +194,7 @@ int fetch_set(const FetchOptions& options) {
   for (const PublishedFile& file : published.files) {
     const fs::path path = folder / file.name;
     if (models::is_file(path) && models::md5_of(path.string()) == file.md5) {
-      print_line(fmt::format("{} is there", path.string()));
+      print_line(fmt::format("{} is already present", path.string()));
       continue;
     }
     const auto progress = [&](std::int64_t bytes) {
@@ -214,21 +216,20 @@ int fetch_set(const FetchOptions& options) {
 }  // namespace
 
 Command data_command(CLI::App& program) {
-  CLI::App* app = program.add_subcommand("data", "List, check or download data sets");
+  CLI::App* app = program.add_subcommand("data", "List, check or download datasets");
   app->require_subcommand(1);
-  CLI::App* list = app->add_subcommand("list", "List the data sets, and where they were found");
-  CLI::App* check = app->add_subcommand("check", "Read data sets and compare their checksums");
-  CLI::App* fetch = app->add_subcommand("fetch", "Download a data set; continues where it stopped");
+  CLI::App* list = app->add_subcommand("list", "List the datasets and their locations");
+  CLI::App* check = app->add_subcommand("check", "Load datasets and verify their checksums");
+  CLI::App* fetch = app->add_subcommand("fetch", "Download a dataset, resuming a partial download");
   const auto names = std::make_shared<std::vector<std::string>>();
   const auto options = std::make_shared<FetchOptions>();
-  check->add_option("names", *names, "names of data sets; all that are there if none is given");
-  fetch->add_option("name", options->name, "name of the data set")->required();
+  check->add_option("names", *names, "dataset names (default: all that are present)");
+  fetch->add_option("name", options->name, "dataset name")->required();
   fetch->add_option("--output-dir", options->folder,
-                    "where the data go; default: $CONSIM_DATA, or else ~/.local/share/consim, "
-                    "where runs look too");
-  fetch->add_option(
-      "--address", options->address,
-      "download from another server: the folder of the files, whose names stay the same");
+                    "folder to download to (default: $CONSIM_DATA or ~/.local/share/consim, where "
+                    "runs look for data)");
+  fetch->add_option("--address", options->address,
+                    "base URL of a mirror that has the same file names");
   app->footer("Example:\n  consim data fetch cifar10");
   list->footer("Example:\n  consim data list");
   check->footer("Example:\n  consim data check cifar10");

@@ -15,7 +15,7 @@
 namespace consim::apps {
 namespace {
 
-/// What differs, and its two values.
+/// A name, followed by its value in each of the two runs.
 using Cells = std::vector<std::string>;
 
 void print_aligned(std::vector<Cells> lines) {
@@ -61,7 +61,7 @@ void compare_results(const std::string& first, const std::string& second) {
   if (all.empty()) {
     const bool same_hash = a.summary.totals.trajectory_hash == b.summary.totals.trajectory_hash;
     print_line(same_hash ? "The results are the same."
-                         : "All recorded rows are the same, but the trajectories' hashes differ.");
+                         : "All recorded rows are the same, but the trajectory hashes differ.");
     return;
   }
   for (const analysis::FirstDifference& found : all) print_difference(found);
@@ -75,7 +75,8 @@ Command diff_command(CLI::App& program) {
   };
   const auto options = std::make_shared<Options>();
   CLI::App* app = program.add_subcommand(
-      "diff", "Show in which keys two runs differ, and from which step on their results do");
+      "diff",
+      "Show the keys in which two runs differ, and the first step at which their results differ");
   app->add_option("first", options->first, "result file or scenario")->required();
   app->add_option("second", options->second, "result file or scenario")->required();
   app->footer("Example:\n  consim diff results/ring-1.h5 results/ring-2.h5");

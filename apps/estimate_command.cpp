@@ -29,7 +29,7 @@
 namespace consim::apps {
 namespace {
 
-// A signal handler reaches nothing but globals.
+// Global, because a signal handler can access nothing else.
 std::atomic<bool> g_stop = false;
 std::atomic<int> g_signal = 0;
 
@@ -50,8 +50,8 @@ struct Kind {
   std::string name;
   scenarios::Scenario scenario;
   std::int64_t runs = 1;
-  double part = 1;  ///< of its steps that a run makes, in the mean: halving ends most early
-  run::Forecast needs = {};  ///< of one run
+  double part = 1;           ///< mean fraction of steps run; halving stops most trials early
+  run::Forecast needs = {};  ///< per run
 };
 
 void add_kinds(std::vector<scenarios::SweepPoint> points, std::vector<Kind>& kinds) {
@@ -93,9 +93,9 @@ std::vector<Kind> kinds_of(const std::vector<std::string>& files) {
     std::vector<std::string> notes;
     run::Batch batch =
         run::plan_batch(scenarios::load_sweep(file, here, {}, &notes), {.replace = true});
-    check_points(batch);  // a mistake is told before anything is tried
+    check_points(batch);  // report errors before measuring anything
     add_kinds(std::move(batch.points), kinds);
-    tell_notes(notes);
+    print_notes(notes);
   }
   return kinds;
 }
@@ -112,7 +112,7 @@ void print_kind(const Kind& kind, std::size_t width) {
                          analysis::bytes_text(static_cast<double>(kind.needs.disk))));
 }
 
-/// Of all runs.
+/// Totals over all runs.
 struct Total {
   std::int64_t runs = 0;
   double seconds = 0;
@@ -157,7 +157,7 @@ int estimate(const EstimateOptions& options) {
   for (Kind& kind : kinds) {
     g_stop = g_signal != 0;
     if (isatty(STDERR_FILENO) == 1)
-      live.draw({fitted({{"trying " + kind.name, 0}}, room().columns)});
+      live.draw({fitted({{"measuring " + kind.name, 0}}, room().columns)});
     kind.needs = run::forecast(kind.scenario, options.threads, options.device, g_stop);
     kind.needs.seconds *= kind.part;
     live.clear();
@@ -184,16 +184,16 @@ int estimate(const EstimateOptions& options) {
 Command estimate_command(CLI::App& program) {
   const auto options = std::make_shared<EstimateOptions>();
   CLI::App* app = program.add_subcommand(
-      "estimate", "Predict time, memory and disk space of runs, from trying each for a moment");
+      "estimate", "Estimate the time, memory and disk space of runs by running each briefly");
   app->add_option("files", options->files, "scenario files and sweep files")->required();
   app->add_option("--threads", options->threads,
-                  "number of threads of a run (default: number of cores)")
+                  "number of threads per run (default: number of cores)")
       ->check(CLI::Range(1, 1024));
   add_device_option(*app, options->device);
   app->add_flag("--json", options->json, "print one JSON object");
   app->footer(
-      "It trains each run for two seconds or a few steps, in a temporary folder. Runs that\n"
-      "differ only in their seeds are tried once.\n\n"
+      "Each run is trained for two seconds or a few steps, in a temporary folder. Runs that\n"
+      "differ only in their seeds are measured once.\n\n"
       "Example:\n"
       "  consim estimate quickstart topology-study");
   return {app, [options] { return estimate(*options); }};

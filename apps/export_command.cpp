@@ -47,7 +47,7 @@ void write_script(const ExportOptions& options, const results::StoredModel& mode
   const auto* workload = std::get_if<scenarios::NetworkWorkload>(&scenario.workload);
   if (workload == nullptr)
     throw base::InputError({.file = result,
-                            .what = "has no network, but a point of a function",
+                            .what = "has no neural network, only a parameter vector",
                             .allowed = "export it as NAME.npz"});
   const auto sizes = input<std::vector<double>>(model, "input_shape");
   models::DataShape shape;
@@ -57,19 +57,19 @@ void write_script(const ExportOptions& options, const results::StoredModel& mode
   models::save_script(workload->model, shape, model.tensors, options.model);
 }
 
-// What a program that uses the network has to do with bytes first.
-void tell_inputs(const results::StoredModel& model) {
+// Prints the input normalization that users of the exported model must apply.
+void print_normalization(const results::StoredModel& model) {
   const auto mean = input<std::vector<double>>(model, "input_mean");
   if (mean.empty()) return;
   const auto deviation = input<std::vector<double>>(model, "input_deviation");
-  print_line("the network's inputs are (byte - mean) / deviation, by channel, with");
+  print_line("the model's inputs are (byte - mean) / deviation, per channel, with");
   print_line(fmt::format("  mean       {:.6g}", fmt::join(mean, ", ")));
   print_line(fmt::format("  deviation  {:.6g}", fmt::join(deviation, ", ")));
 }
 
 void export_model(const ExportOptions& options) {
   if (options.results.size() > 1)
-    refuse_option("--model", fmt::format("found {} results", options.results.size()),
+    reject_option("--model", fmt::format("found {} results", options.results.size()),
                   "expected one, as the option names one file");
   const std::string ending = std::filesystem::path(options.model).extension().string();
   if (ending != ".npz" && ending != ".pt")
@@ -77,7 +77,7 @@ void export_model(const ExportOptions& options) {
                             .what = fmt::format("found \"{}\"", options.model),
                             .allowed = "expected NAME.npz for arrays, or NAME.pt for TorchScript"});
   if (!options.overwrite && std::filesystem::exists(options.model))
-    base::refuse_file(options.model, "exists already; --overwrite replaces it");
+    base::refuse_file(options.model, "already exists; --overwrite replaces it");
   const results::StoredModel model = results::read_model(options.results.front(), options.node);
   if (ending == ".npz")
     models::write_npz(options.model, model.tensors, model.is_double);
@@ -86,7 +86,7 @@ void export_model(const ExportOptions& options) {
   print_line(fmt::format("{}  {}", options.model,
                          options.node ? fmt::format("model of node {}", *options.node)
                                       : fmt::format("averaged model of step {}", model.step)));
-  tell_inputs(model);
+  print_normalization(model);
 }
 
 /// A result, and the folder that it is written to.
@@ -94,7 +94,7 @@ struct Target {
   fs::path result, folder;
 };
 
-// A subfolder for each, with its name.
+// Assigns each result a subfolder named after it.
 std::vector<Target> targets_in(const std::string& place, const std::vector<std::string>& given) {
   std::vector<Target> targets;
   for (const fs::path& result : result_paths(given)) {
@@ -102,7 +102,7 @@ std::vector<Target> targets_in(const std::string& place, const std::vector<std::
     const auto same = std::ranges::find(targets, folder, &Target::folder);
     if (same != targets.end())
       throw base::InputError({.file = result.string(),
-                              .what = "has the name of " + same->result.string(),
+                              .what = "has the same name as " + same->result.string(),
                               .allowed = "export them one by one, into different folders"});
     targets.push_back({result, folder});
   }
@@ -113,11 +113,11 @@ void make_folder(const fs::path& folder) {
   std::error_code failure;
   fs::create_directories(folder, failure);
   if (failure)
-    base::refuse_file(folder.string(), "can't be made: " + failure.message(),
-                      "a folder that exists or can be made");
+    base::refuse_file(folder.string(), "can't be created: " + failure.message(),
+                      "a folder that exists or can be created");
 }
 
-// Calls write(target) for each. Of folders, results that can't be read are left out.
+// Calls write(target) for each result. Unreadable results found in folders are skipped.
 template <class Write>
 void export_each(const std::string& place, const std::vector<std::string>& given,
                  const Write& write) {
@@ -142,7 +142,7 @@ void export_each(const std::string& place, const std::vector<std::string>& given
     print_note("consim: left out: " + to_string(problem));
 }
 
-// The files get their names when all of them are whole.
+// The files get their final names only after all of them are written.
 void export_csv(const ExportOptions& options) {
   export_each(options.csv, options.results, [&](const Target& target) {
     std::vector<std::string> names;
@@ -164,17 +164,17 @@ void export_csv(const ExportOptions& options) {
   });
 }
 
-// With the keys in which the runs differ.
+// Writes all runs to one file, with the keys in which they differ.
 void export_hdf5(const ExportOptions& options) {
   if (!options.overwrite && fs::exists(options.hdf5))
-    base::refuse_file(options.hdf5, "exists already; --overwrite replaces it");
+    base::refuse_file(options.hdf5, "already exists; --overwrite replaces it");
   std::vector<ComparedRun> runs = read_runs(options.results, {"name", "seed"});
   std::error_code none;
   for (const ComparedRun& run : runs)
     if (fs::equivalent(run.file.summary.path, options.hdf5, none))
       base::refuse_file(options.hdf5, "is one of the results", "expected another file");
   record::JointRuns joint;
-  std::vector<std::string> keys = telling_keys(runs);
+  std::vector<std::string> keys = distinguishing_keys(runs);
   keys.insert(keys.begin(), {"name", "seed"});
   for (const std::string& key : keys) {
     record::JointKey& added = joint.keys.emplace_back(key);
@@ -191,14 +191,14 @@ void export_hdf5(const ExportOptions& options) {
       fmt::format("{}  {} runs: {}", options.hdf5, joint.files.size(), fmt::join(keys, ", ")));
 }
 
-// Another log in a folder would mix with the first one.
+// TensorBoard would merge a second log in the same folder with the first.
 void require_no_log(const fs::path& folder, bool overwrite) {
   std::vector<fs::path> logs;
   for (const fs::directory_entry& entry : fs::directory_iterator(folder))
     if (entry.path().filename().string().find("tfevents") != std::string::npos)
       logs.push_back(entry.path());
   if (!logs.empty() && !overwrite)
-    base::refuse_file(logs.front().string(), "exists already",
+    base::refuse_file(logs.front().string(), "already exists",
                       "another folder, or --overwrite, which removes it");
   for (const fs::path& log : logs) fs::remove(log);
 }
@@ -214,13 +214,13 @@ void export_tensorboard(const ExportOptions& options) {
     if (log.failed()) base::refuse_file(target.folder.string(), "can't be written to");
     print_line(target.folder.string());
   });
-  print_line("to see them: tensorboard --logdir " + options.tensorboard);
+  print_line("to view them: tensorboard --logdir " + options.tensorboard);
 }
 
 int export_results(const ExportOptions& options) {
   if (options.model.empty() && options.csv.empty() && options.hdf5.empty() &&
       options.tensorboard.empty())
-    refuse_option("export", "nothing to write", "--csv, --hdf5, --tensorboard or --model");
+    reject_option("export", "nothing to write", "--csv, --hdf5, --tensorboard or --model");
   if (!options.model.empty()) export_model(options);
   if (!options.csv.empty()) export_csv(options);
   if (!options.hdf5.empty()) export_hdf5(options);
@@ -233,18 +233,20 @@ int export_results(const ExportOptions& options) {
 Command export_command(CLI::App& program) {
   const auto options = std::make_shared<ExportOptions>();
   CLI::App* app = program.add_subcommand(
-      "export", "Write results for other tools: CSV, TensorBoard, trained models for Python");
+      "export", "Export results as CSV, HDF5 or TensorBoard logs, or export a trained model");
   app->add_option("results", options->results, "result files, or folders of them")->required();
   app->add_option("--csv", options->csv,
-                  "folder to write to: for each result a subfolder with steps.csv and others");
+                  "output folder; each result gets a subfolder with steps.csv and other tables");
   app->add_option("--hdf5", options->hdf5,
-                  "file for the curves of all results as one table, to read with xarray or h5py");
+                  "output file with the curves of all results in one table, for xarray or h5py");
   app->add_option("--tensorboard", options->tensorboard,
-                  "folder to write to: event files, which other tools import too");
-  app->add_option("--model", options->model,
-                  "file for the trained model of a run with output.models: NAME.npz for arrays, "
-                  "NAME.pt for TorchScript");
-  app->add_option("--node", options->node, "this node's own model, not the averaged one");
+                  "output folder for TensorBoard event files, which other tools can also import");
+  app->add_option(
+      "--model", options->model,
+      "output file for the trained model of a run with output.models: NAME.npz for arrays, "
+      "NAME.pt for TorchScript");
+  app->add_option("--node", options->node,
+                  "export this node's model instead of the averaged model");
   app->add_flag("--overwrite", options->overwrite, "replace existing files");
   app->footer(
       "Examples:\n"

@@ -27,7 +27,7 @@ using results::ResultFile;
 using scenarios::Scenario;
 using Phases = std::vector<run::PhaseSummary>;
 
-// Who waited for whom.
+// Summarizes how the nodes' time divides into compute, communication and idle time.
 std::string time_of_nodes(const std::vector<results::NodeRow>& nodes) {
   double compute = 0, communication = 0, idle = 0;
   for (const results::NodeRow& node : nodes) {
@@ -49,21 +49,22 @@ std::string time_of_nodes(const std::vector<results::NodeRow>& nodes) {
   return text + "\n";
 }
 
-// The nodes' totals are there when the run has ended or was stopped, maybe after the last row.
+// Prefers the per-node totals, written when a run ends or stops, which may be later than the last
+// step row.
 std::string traffic(const ResultFile& file, int nodes) {
   if (file.steps.empty()) return "";
   double sent = file.nodes.empty() ? static_cast<double>(file.steps.back().bytes_sent) : 0;
   for (const results::NodeRow& node : file.nodes) sent += static_cast<double>(node.bytes_sent);
-  return fmt::format("traffic            {}, {} a node\n", analysis::bytes_text(sent),
+  return fmt::format("traffic            {}, {} per node\n", analysis::bytes_text(sent),
                      analysis::bytes_text(sent / nodes));
 }
 
-std::string for_people(const ResultFile& file, const Scenario& scenario) {
+std::string summary_text(const ResultFile& file, const Scenario& scenario) {
   run::RunSummary summary = run::summary_of(file, scenario, steps_planned(file, scenario));
-  summary.nothing_to_do = false;  // nobody asked for more
+  summary.nothing_to_do = false;  // `info` doesn't run anything
   summary.killed = analysis::outcome_of(file.summary) == "killed";
   const std::string others = base::printable(file.summary.attributes.continued_by);
-  return fmt::format("run                {}\n", what_was_run(file, scenario)) + describe(summary) +
+  return fmt::format("run                {}\n", run_headline(file, scenario)) + describe(summary) +
          (others.empty() ? "" : fmt::format("continued by       {}\n", others)) +
          time_of_nodes(file.nodes) + traffic(file, summary.nodes);
 }
@@ -140,7 +141,7 @@ Json to_json(const ResultFile& file, const Phases& phases) {
   return object;
 }
 
-/// What the run was, by keys of its scenario.
+/// Summary fields, and the scenario keys they come from.
 constexpr std::pair<const char*, const char*> kHeadings[] = {{"name", "name"},
                                                              {"dataset", "workload.dataset"},
                                                              {"model", "workload.model"},
@@ -175,12 +176,12 @@ Command info_command(CLI::App& program) {
     bool json = false;
   };
   const auto options = std::make_shared<Options>();
-  CLI::App* app = program.add_subcommand("info", "Summarise a result file");
+  CLI::App* app = program.add_subcommand("info", "Summarize a result file");
   app->add_option("result", options->path,
-                  "result file (HDF5); the run may still be going, or have been killed")
+                  "result file (HDF5); the run may still be in progress, or have been killed")
       ->required();
-  app->add_flag("--all", options->all, "print all that is known, also about the topology");
-  app->add_flag("--json", options->json, "print all of it as one JSON object");
+  app->add_flag("--all", options->all, "print all fields, including topology properties");
+  app->add_flag("--json", options->json, "print all fields as one JSON object");
   app->footer("Example:\n  consim info results/ring-32.h5");
   return {app, [options] {
             if (std::filesystem::is_directory(options->path))
@@ -188,13 +189,10 @@ Command info_command(CLI::App& program) {
                                 fmt::format("consim table {} compares its results", options->path));
             const ResultFile file =
                 results::read_result(options->path, results::Contents::kWithoutEvents);
-            if (file.summary.killed() && !base::supports_locks(options->path))
-              print_note(
-                  "consim: this file system doesn't support locks, so a run that is shown as "
-                  "killed may still be running");
+            if (file.summary.killed() && !base::supports_locks(options->path)) note_missing_locks();
             const std::optional<Scenario> scenario = scenario_of(file);
             if (scenario && !options->all && !options->json) {
-              print_text(for_people(file, *scenario));
+              print_text(summary_text(file, *scenario));
               return int{kDone};
             }
             const Phases phases = scenario ? run::phase_summaries(*scenario, file) : Phases();

@@ -23,7 +23,7 @@ std::string template_text(const std::string& name) {
   for (const base::EmbeddedText& one : scenarios::embedded_examples())
     if (one.name == name) return std::string(one.text);
   const std::vector<std::string> names = scenarios::example_names();
-  refuse_option("--like", fmt::format("found \"{}\"", name),
+  reject_option("--like", fmt::format("found \"{}\"", name),
                 fmt::format("expected {}", fmt::join(names, ", ")), base::nearest(name, names));
 }
 
@@ -32,14 +32,14 @@ void replace_all(std::string& text, const std::string& from, const std::string& 
     text.replace(at, from.size(), to);
 }
 
-// The name that the line gives a value, with its table: "[run]" and "steps = 10" are "run.steps".
+// Returns the full key that a line assigns: "steps = 10" under "[run]" gives "run.steps".
 std::string key_in(const std::string& line, const std::string& table) {
   const std::size_t end = line.find(" = ");
   if (end == std::string::npos || line.find_first_of("#{[ ") < end) return "";
   return table.empty() ? line.substr(0, end) : table + "." + line.substr(0, end);
 }
 
-// Says above each key what it means.
+// Inserts each key's description as a comment above it.
 std::string explained(const std::string& text) {
   std::istringstream lines(text);
   std::string result, table;
@@ -47,13 +47,13 @@ std::string explained(const std::string& text) {
     if (line.starts_with('[')) table = line.substr(1, line.find(']') - 1);
     const auto& keys = scenarios::scenario_keys();
     const auto key = std::ranges::find(keys, key_in(line, table), &scenarios::ScenarioKey::path);
-    // Of a choice, the meaning alone: `consim list` has what can be chosen.
+    // Omit the list of choices, which `consim list` shows.
     if (key != keys.end()) result += "# " + key->doc.substr(0, key->doc.find("; `")) + '\n';
   }
   return result;
 }
 
-/// What a template is written to: itself, and for a sweep its base too.
+/// A file to write. A sweep template yields two: the sweep and its base scenario.
 struct NewFile {
   fs::path path;
   std::string text;
@@ -76,16 +76,15 @@ std::vector<NewFile> files_of(const std::string& name, const fs::path& path) {
   return files;
 }
 
-// That of the documentation.
 void require_new(const fs::path& file) {
   if (fs::exists(file))
-    base::refuse_file(file.string(), "exists already", "another name or folder");
+    base::refuse_file(file.string(), "already exists", "another name or folder");
 }
 
 int write_notebook(const fs::path& file) {
   require_new(file);
   write_file(file.string(), std::string(embedded_notebooks().front().text), false);
-  print_line(fmt::format("{}  a notebook, for consim in Python", file.string()));
+  print_line(fmt::format("{}  a notebook that introduces the Python package", file.string()));
   return kDone;
 }
 
@@ -97,7 +96,7 @@ int init(const std::string& path, const std::string& name) {
   for (const NewFile& one : files) write_file(one.path.string(), one.text, false);
   const bool is_sweep = files.size() > 1;
   print_line(fmt::format("{}  {}", file.string(),
-                         is_sweep ? "a sweep, with its base beside it" : "a scenario"));
+                         is_sweep ? "a sweep, with its base scenario next to it" : "a scenario"));
   print_line(is_sweep ? fmt::format("to run it: consim batch {} --output-dir results/{}",
                                     file.string(), file.stem().string())
                       : fmt::format("to run it: consim run {}", file.string()));
@@ -111,14 +110,15 @@ Command init_command(CLI::App& program) {
     std::string path, name = "quickstart";
   };
   const auto options = std::make_shared<Options>();
-  CLI::App* app = program.add_subcommand("init", "Write a scenario to start from, with comments");
-  app->add_option("file", options->path, "file to write (default: NAME.toml, as --like says)");
+  CLI::App* app = program.add_subcommand("init", "Write a commented starter scenario");
+  app->add_option("file", options->path,
+                  "file to write (default: NAME.toml, with NAME from --like)");
   app->add_option("--like", options->name,
-                  fmt::format("what it does: {}", fmt::join(scenarios::example_names(), ", ")))
+                  fmt::format("example to copy: {}", fmt::join(scenarios::example_names(), ", ")))
       ->capture_default_str();
   app->footer(
       "Examples:\n  consim init mine.toml\n  consim init --like topology-study    # a sweep\n"
-      "  consim init first-steps.ipynb        # a notebook, for consim in Python");
+      "  consim init first-steps.ipynb        # a notebook for the Python package");
   return {app, [options] { return init(options->path, options->name); }};
 }
 

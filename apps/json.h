@@ -1,4 +1,4 @@
-// JSON of values that may be absent or not finite (both null).
+// JSON helpers. Missing and non-finite values are written as null.
 #pragma once
 
 #include <cmath>

@@ -35,7 +35,7 @@ void print_columns(const Lines& lines) {
   for (const auto& [name, text] : lines) print_line(fmt::format("{:<{}}  {}", name, width, text));
 }
 
-/// What each alternative of the variant says of itself.
+/// Returns the name and description of each alternative of the variant.
 template <class Parts>
 Lines lines_of() {
   Lines lines;
@@ -81,10 +81,10 @@ void list_mixing() {
     print_line(fmt::format("{:<17}  {}", rule.name, rule.description));
   print_text(fmt::format("{:<17}  {}\n{:<17}  {}\n", "lazy_RULE",
                          "any rule, averaged with the identity: (I + W) / 2", "FILE.csv",
-                         "your own matrix: n lines of n numbers, or lines row,column,weight"));
+                         "a custom matrix: n lines of n numbers, or lines row,column,weight"));
 }
 
-// Each begins with a comment, whose first words say what it is.
+// Each example starts with a comment, whose first clause serves as its summary.
 void list_examples() {
   Lines lines;
   for (const base::EmbeddedText& one : scenarios::embedded_examples())
@@ -92,7 +92,7 @@ void list_examples() {
   print_columns(lines);
 }
 
-// "momentum  μ; a number in [0, 1); default `0.9`".
+// Prints a custom algorithm's keys, such as "momentum  μ; a number in [0, 1); default `0.9`".
 void list_keys(const std::string& library) {
   const auto algorithm = sim::rule_in(std::filesystem::absolute(library).string());
   print_line(algorithm->name() + ": " + algorithm->doc());
@@ -126,7 +126,7 @@ Command list_command(CLI::App& program) {
   };
   const auto what = std::make_shared<std::string>();
   CLI::App* app = program.add_subcommand(
-      "list", "List what a scenario can use: algorithms, models, data sets, ...; or examples");
+      "list", "List the available algorithms, models, datasets, examples and more");
   app->add_option("what", *what,
                   "algorithms|optimizers|models|datasets|partitions|topologies|mixing|devices|"
                   "links|fabrics|jitter|examples")
@@ -134,13 +134,13 @@ Command list_command(CLI::App& program) {
       ->transform(CLI::Validator(in_plural, ""))
       ->check(CLI::IsMember(kLists));
   const auto library = std::make_shared<std::string>();
-  app->add_option("library", *library, "shared library with an algorithm, whose keys are listed");
+  app->add_option("library", *library, "shared library with a custom algorithm, to list its keys");
   app->footer("Example:\n  consim list links");
   return {
       app, [what, library] {
         if (!library->empty()) {
           if (*what != "algorithms")
-            throw base::InputError(base::Problem{.what = "a library can only have algorithms",
+            throw base::InputError(base::Problem{.what = "a library can only contain algorithms",
                                                  .allowed = "consim list algorithms " + *library});
           list_keys(*library);
           return int{kDone};

@@ -19,21 +19,21 @@ namespace {
 
 using Field = base::TextTable::Field;
 
-constexpr std::size_t kLongestFile = std::size_t{256} << 20;
-constexpr int kMostTitles = 10;  // rows above the names of the columns
+constexpr std::size_t kMaxTableBytes = std::size_t{256} << 20;
+constexpr int kMaxTitleRows = 10;  // title rows above the header
 constexpr std::string_view kSeconds = "step_seconds";
 
-std::string in_small_letters(std::string_view text) {
+std::string to_lowercase(std::string_view text) {
   std::string small(text);
   for (char& letter : small)
     if ('A' <= letter && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
   return small;
 }
 
-// "Step time (ms)" has step, time and ms. The µ of µs is no letter of ASCII.
+// Splits "Step time (ms)" into step, time and ms. Non-ASCII bytes count as letters, for "µs".
 std::vector<std::string> words_of(std::string_view name) {
   std::vector<std::string> words = {""};
-  for (const char letter : in_small_letters(name))
+  for (const char letter : to_lowercase(name))
     if (('a' <= letter && letter <= 'z') || static_cast<unsigned char>(letter) >= 0x80)
       words.back() += letter;
     else if (!words.back().empty())
@@ -59,29 +59,31 @@ constexpr auto kUnits = std::to_array<Unit>({{"s", 1},
                                              {"µs", 1e-6},  // the micro sign
                                              {"μs", 1e-6},  // a Greek letter
                                              {"microseconds", 1e-6}});
-constexpr auto kOfTimes = std::to_array<std::string_view>(
+constexpr auto kTimeWords = std::to_array<std::string_view>(
     {"step", "steps", "time", "per", "iteration", "iter", "it", "mean", "measured"});
 
-// Of a column with the times of steps: a unit of a time, and otherwise only words that go with it.
+// Returns the column's unit in seconds if its name consists of a time unit and words from
+// kTimeWords.
 std::optional<double> unit_of(std::string_view name) {
   std::optional<double> unit;
   for (const std::string& word : words_of(name)) {
     const auto known = std::ranges::find(kUnits, word, &Unit::name);
     if (known != kUnits.end())
       unit = known->seconds;
-    else if (std::ranges::find(kOfTimes, word) == kOfTimes.end())
+    else if (std::ranges::find(kTimeWords, word) == kTimeWords.end())
       return std::nullopt;
   }
   return unit;
 }
 
-// "" if the column isn't one. What has a point was meant as a key, whether there is one or not.
+// Returns the scenario key that a column names, or "". A name with a dot is treated as a key even
+// if it is invalid.
 std::string key_of(std::string_view name) {
   const auto is_key = [](const std::string& path) {
     const auto& keys = scenarios::scenario_keys();
     return std::ranges::find(keys, path, &scenarios::ScenarioKey::path) != keys.end();
   };
-  for (const std::string& key : {std::string(name), in_small_letters(name)})
+  for (const std::string& key : {std::string(name), to_lowercase(name)})
     if (is_key(key)) return key;
   if (name.find('.') != std::string_view::npos) return std::string(name);
   return scenarios::intended_key(fmt::format("{}", fmt::join(words_of(name), "_")));
@@ -90,15 +92,16 @@ std::string key_of(std::string_view name) {
 class Reader {
  public:
   explicit Reader(const std::string& path)
-      : path_(path), text_(base::read_table_file(path, kLongestFile)), table_(text_) {}
+      : path_(path), text_(base::read_table_file(path, kMaxTableBytes)), table_(text_) {}
 
   MeasuredSteps read() {
     read_names();
     MeasuredSteps steps;
     while (table_.next()) steps.rows.push_back(measurement(table_.row()));
-    if (steps.rows.empty()) refuse(0, "no measurements", "a line of names and lines of values");
+    if (steps.rows.empty())
+      refuse(0, "no measurements", "a header line followed by lines of values");
     if (!left_out_.empty())
-      steps.note = fmt::format("{}: no keys of a scenario, and left out: {}", path_,
+      steps.note = fmt::format("{}: ignored columns that aren't scenario keys: {}", path_,
                                fmt::join(left_out_, ", "));
     return steps;
   }
@@ -106,7 +109,7 @@ class Reader {
  private:
   struct Column {
     std::string key;
-    double seconds = 0;  ///< of its unit, if it has the times
+    double seconds = 0;  ///< unit of the time column; 0 for other columns
   };
 
   [[noreturn]] void refuse(std::size_t offset, std::string what, const std::string& allowed) const {
@@ -118,11 +121,11 @@ class Reader {
                                          .allowed = "expected " + allowed});
   }
 
-  // The place of the times in the row; nothing if it has none.
+  // Returns the index of the time column if the row is a header that has one.
   std::optional<std::size_t> place_of_times(std::span<const Field> row) const {
     std::optional<std::size_t> place;
     for (std::size_t k = 0; k < row.size(); ++k) {
-      if (in_small_letters(row[k].text) == kSeconds) return k;
+      if (to_lowercase(row[k].text) == kSeconds) return k;
       if (!unit_of(row[k].text)) continue;
       if (place)
         refuse(row[k].offset,
@@ -135,7 +138,7 @@ class Reader {
 
   void read_names() {
     std::string first;
-    for (int titles = 0; titles <= kMostTitles && table_.next(); ++titles) {
+    for (int titles = 0; titles <= kMaxTitleRows && table_.next(); ++titles) {
       const std::span<const Field> row = table_.row();
       if (const auto times = place_of_times(row)) return take_names(row, *times);
       if (titles > 0) continue;
@@ -143,8 +146,8 @@ class Reader {
         first += fmt::format("{}{}", first.empty() ? "" : ", ", field.text.substr(0, 40));
     }
     if (!first.empty())
-      refuse(0, fmt::format("no column called {}, but {}", kSeconds, first),
-             "one with measured times, such as \"step time (ms)\"");
+      refuse(0, fmt::format("no column called {}; found {}", kSeconds, first),
+             "a column of measured times, such as \"step time (ms)\"");
   }
 
   void take_names(std::span<const Field> row, std::size_t times) {
@@ -163,13 +166,13 @@ class Reader {
   // pandas writes 2.0 for 2 in a column that had gaps.
   std::string value(const Field& field) const {
     if (field.text.starts_with('"') && !field.is_quoted)
-      refuse(field.offset, "a quotation mark without its second", "both");
+      refuse(field.offset, "unmatched quotation mark", "a closing one");
     std::string text = table_.with_point(field.text);
     if (table_.number(text) && text.ends_with(".0")) text.resize(text.size() - 2);
     return text;
   }
 
-  // Fields come in the order of the text, so that each of its lines is counted once.
+  // Fields arrive in text order, so lines are counted incrementally.
   int line_of(const Field& field) {
     const std::string_view passed =
         std::string_view(text_).substr(0, field.offset).substr(counted_);
@@ -181,7 +184,7 @@ class Reader {
   MeasuredStep measurement(std::span<const Field> row) {
     if (row.size() != columns_.size())
       refuse(row.back().offset, fmt::format("{} values", row.size()),
-             fmt::format("{}, as the line of names has", columns_.size()));
+             fmt::format("{}, as in the header", columns_.size()));
     MeasuredStep result{.line = line_of(row[0]), .overrides = {}};
     for (std::size_t k = 0; k < columns_.size(); ++k) {
       if (!columns_[k].key.empty())
@@ -189,7 +192,7 @@ class Reader {
       if (columns_[k].seconds == 0) continue;
       const std::optional<double> time = table_.number(row[k].text);
       if (!time || !(*time > 0))
-        refuse(row[k].offset, fmt::format("found \"{}\"", row[k].text), "a time above 0");
+        refuse(row[k].offset, fmt::format("found \"{}\"", row[k].text), "a positive time");
       result.seconds = *time * columns_[k].seconds;
     }
     return result;
@@ -199,7 +202,7 @@ class Reader {
   base::TextTable table_;
   std::vector<Column> columns_;
   std::vector<std::string> left_out_;
-  std::size_t counted_ = 0;  // bytes of the text, in which line_ begins
+  std::size_t counted_ = 0;  // offset up to which line_ has been counted
   int line_ = 1;
 };
 

@@ -1,4 +1,4 @@
-// Measured times of training steps, from a table as people keep it.
+// Reads measured training step times from a CSV file or spreadsheet export.
 //
 //   topology.nodes,cluster.message_size,step_seconds
 //   2,1 MB,0.0021
@@ -6,13 +6,13 @@
 //   Nodes;Step time (ms);Comment
 //   2;2,1;cold start
 //
-// The names of the columns say what they are:
+// Columns are recognized by name:
 //
-//   a key of the scenario      in which the measurements differ; its last part may be enough
-//   step_seconds               the measured times, or "Step time (ms)", "ms per iteration", …
-//   anything else              left out, which a note says
+//   a scenario key      a setting that varies between measurements; its last part may suffice
+//   step_seconds        the measured times; also "Step time (ms)", "ms per iteration", …
+//   anything else       ignored, with a note
 //
-// Titles may stand above the names. Fields are apart as in any table (base/text_table.h).
+// Title rows may precede the header. base/text_table.h describes the field separators.
 //
 //   const MeasuredSteps steps = read_measured_steps("steps.csv");
 //   steps.rows.front().overrides;         // {"topology.nodes=2", "cluster.message_size=1 MB"}
@@ -28,12 +28,12 @@ namespace consim::apps {
 struct MeasuredStep {
   int line = 0;
   std::vector<std::string> overrides;  ///< key=value
-  double seconds = 0;                  ///< above 0
+  double seconds = 0;                  ///< positive
 };
 
 struct MeasuredSteps {
   std::vector<MeasuredStep> rows;  ///< at least one
-  std::string note;                ///< on the columns; empty: none
+  std::string note;                ///< lists ignored columns; empty if there are none
 };
 
 MeasuredSteps read_measured_steps(const std::string& path);

@@ -13,8 +13,8 @@
 namespace consim::apps {
 namespace {
 
-// The options --model and --device set these keys.
-[[noreturn]] void rethrow_of_options(const base::InputError& error) {
+// Rethrows errors in keys under the names of the options that set them, --model and --device.
+[[noreturn]] void rethrow_for_options(const base::InputError& error) {
   constexpr std::pair<const char*, const char*> kOptions[] = {{"workload.model", "--model"},
                                                               {"cluster.device", "--device"}};
   std::vector<base::Problem> problems = error.problems();
@@ -28,14 +28,14 @@ namespace {
   throw base::InputError(std::move(problems));
 }
 
-// With three channels, of ImageNet's or CIFAR-10's size.
-struct Pictures {
+// Size and class count of three-channel images. The defaults are CIFAR-10's.
+struct ImageShape {
   int pixels = 32;  // height and width
   int classes = 10;
 };
 
-// ImageNet's for ResNets of 18, 34, 50, 101 and 152 layers, whatever surrounds their names.
-Pictures usual_pictures(std::string_view model) {
+// Returns ImageNet's shape if the name contains resnet18, 34, 50, 101 or 152, otherwise CIFAR-10's.
+ImageShape default_image_shape(std::string_view model) {
   constexpr std::string_view kForImageNet[] = {"resnet18", "resnet34", "resnet50", "resnet101",
                                                "resnet152"};
   const auto is_in_name = [&](std::string_view name) {
@@ -44,44 +44,44 @@ Pictures usual_pictures(std::string_view model) {
     const std::string_view rest = model.substr(at + name.size());
     return rest.empty() || rest.front() < '0' || rest.front() > '9';
   };
-  return std::ranges::any_of(kForImageNet, is_in_name) ? Pictures{.pixels = 224, .classes = 1000}
-                                                       : Pictures();
+  return std::ranges::any_of(kForImageNet, is_in_name) ? ImageShape{.pixels = 224, .classes = 1000}
+                                                       : ImageShape();
 }
 
-Pictures pictures_of(const OneNetwork& network) {
-  const Pictures usual = usual_pictures(network.model);
+ImageShape image_shape_of(const SingleModel& network) {
+  const ImageShape usual = default_image_shape(network.model);
   return {.pixels = network.pixels > 0 ? network.pixels : usual.pixels,
           .classes = network.classes > 0 ? network.classes : usual.classes};
 }
 
 }  // namespace
 
-void tell_pictures(const OneNetwork& network) {
-  const Pictures pictures = pictures_of(network);
+void note_image_shape(const SingleModel& network) {
+  const ImageShape images = image_shape_of(network);
   if (network.pixels == 0 || network.classes == 0)
     print_note(
-        fmt::format("consim: {} for pictures of {} × {} pixels with {} classes; --pixels "
-                    "and --classes change that",
-                    network.model, pictures.pixels, pictures.pixels, pictures.classes));
+        fmt::format("consim: {} for images of {} × {} pixels with {} classes; change this with "
+                    "--pixels and --classes",
+                    network.model, images.pixels, images.pixels, images.classes));
 }
 
-scenarios::Scenario scenario_for(const OneNetwork& network) {
-  const Pictures pictures = pictures_of(network);
+scenarios::Scenario scenario_for(const SingleModel& network) {
+  const ImageShape images = image_shape_of(network);
   const std::string text = fmt::format(
       "[topology]\nfamily = \"ring\"\nnodes = 1\n[workload]\ndataset = \"synthetic_images\"\n"
       "train_samples = {0}\ntest_samples = 1\nchannels = 3\nheight = {1}\nwidth = {1}\n"
       "classes = {2}\nbatch_size = {0}\n[run]\nsteps = 1\n",
-      network.batch_size, pictures.pixels, pictures.classes);
+      network.batch_size, images.pixels, images.classes);
   std::vector<std::string> overrides = network.overrides;
   overrides.push_back("workload.model=" + network.model);
   overrides.push_back("cluster.device=" + network.device);
   try {
     std::vector<std::string> notes;
     scenarios::Scenario scenario = scenarios::parse_scenario(text, {}, overrides, &notes);
-    tell_notes(notes);
+    print_notes(notes);
     return scenario;
   } catch (const base::InputError& error) {
-    rethrow_of_options(error);
+    rethrow_for_options(error);
   }
 }
 
@@ -89,7 +89,7 @@ run::Machine machine_for(const scenarios::Scenario& scenario) {
   try {
     return run::make_machine(scenario, run::make_task(scenario));
   } catch (const base::InputError& error) {
-    rethrow_of_options(error);
+    rethrow_for_options(error);
   }
 }
 

@@ -1,4 +1,4 @@
-// The work and the step time of a single network, for the options --model, --device and --batch.
+// Computes the work and step time of a single model, for the options --model, --device and --batch.
 //
 //   const auto scenario = scenario_for({.model = "resnet50", .batch_size = 32});
 //   const run::Machine machine = machine_for(scenario);
@@ -12,23 +12,23 @@
 
 namespace consim::apps {
 
-inline constexpr const char* kUsualDevice = "v100-sxm2-16gb";
+inline constexpr const char* kDefaultDevice = "v100-sxm2-16gb";
 
-/// Trained by one node on random pictures: of ImageNet's size for ImageNet's ResNets, otherwise of
-/// CIFAR-10's.
-struct OneNetwork {
-  std::string model;                  ///< as for workload.model
-  std::string device = kUsualDevice;  ///< as for cluster.device
+/// A model trained by one node on random images: ImageNet-sized for the ImageNet ResNets, otherwise
+/// CIFAR-10-sized.
+struct SingleModel {
+  std::string model;                    ///< as for workload.model
+  std::string device = kDefaultDevice;  ///< as for cluster.device
   int batch_size = 32;
-  int pixels = 0, classes = 0;              ///< 0: as usual for it
-  std::vector<std::string> overrides = {};  ///< of further keys
+  int pixels = 0, classes = 0;              ///< 0: the model's default
+  std::vector<std::string> overrides = {};  ///< further key=value pairs
 };
 
 /// Throws InputError. Messages name the option, not the scenario's key.
-scenarios::Scenario scenario_for(const OneNetwork& network);
-/// Says which pictures were taken, if the options don't.
-void tell_pictures(const OneNetwork& network);
-/// Of such a scenario. Loads LibTorch.
+scenarios::Scenario scenario_for(const SingleModel& network);
+/// Prints the image size and class count, unless the options set both.
+void note_image_shape(const SingleModel& network);
+/// Builds the machine for a scenario from scenario_for(). Loads LibTorch.
 run::Machine machine_for(const scenarios::Scenario& scenario);
 
 }  // namespace consim::apps

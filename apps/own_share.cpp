@@ -6,7 +6,7 @@
 namespace consim::apps {
 namespace {
 
-// 0 if the variable isn't there.
+// Returns 0 if the environment variable isn't set.
 int number_of(const char* variable) {
   const char* text = std::getenv(variable);
   return text == nullptr ? 0 : std::atoi(text);

@@ -1,6 +1,6 @@
-// The rank of this process, if mpirun or Slurm has started it. base/cores.h has its share of cores.
+// The rank of this process under mpirun or Slurm. See base/cores.h for its share of the cores.
 //
-//   const Rank rank = own_rank();      // of `mpirun -n 4 consim …`: 0, 1, 2 or 3 of 4
+//   const Rank rank = own_rank();      // with `mpirun -n 4 consim …`: 0, 1, 2 or 3 of 4
 //   if (rank.number == 0) print(…);
 #pragma once
 
@@ -8,8 +8,8 @@
 
 namespace consim::apps {
 
-/// Of the processes that were started together, by mpirun or srun; 0 of 1 if it was started alone.
-/// Only for programs that needn't talk to each other: those that srun starts may not be able to.
+/// Returns the rank among the processes launched together by mpirun or srun, or 0 of 1 for a single
+/// process. Use it only where the processes needn't communicate: under srun they may be unable to.
 Rank own_rank();
 
 }  // namespace consim::apps

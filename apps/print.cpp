@@ -19,8 +19,14 @@ void print_json(const Json& object) {
 
 void print_note(std::string_view line) { print_text(base::printable(line) + '\n', stderr); }
 
-void tell_notes(const std::vector<std::string>& notes) {
+void print_notes(const std::vector<std::string>& notes) {
   for (const std::string& note : notes) print_note("consim: " + note);
+}
+
+void note_missing_locks() {
+  print_note(
+      "consim: this file system doesn't support locks, so a run that is shown as killed may still "
+      "be running");
 }
 
 }  // namespace consim::apps

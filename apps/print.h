@@ -1,5 +1,5 @@
-// All that the program prints goes through here, so that no text of a file commands the terminal
-// (base/printable.h).
+// All output goes through these functions, which escape control characters so that text from a file
+// cannot control the terminal (base/printable.h).
 //
 //   print_text(describe(summary));            // for people
 //   print_json(to_json(summary));             // for scripts
@@ -15,19 +15,22 @@
 
 namespace consim::apps {
 
-/// Whole lines. Names in them that may hold a line end have to be printable already.
+/// Prints whole lines. The caller must escape any embedded names that could contain a newline.
 void print_text(std::string_view lines, std::FILE* to = stdout);
 
-/// One line on stdout.
+/// Prints one line to stdout.
 void print_line(std::string_view line);
 
-/// One object on stdout, in ASCII: other characters as \u039e, bytes that aren't UTF-8 as \ufffd.
+/// Prints an object to stdout in ASCII: other characters as \u039e, invalid UTF-8 as \ufffd.
 void print_json(const Json& object);
 
-/// One line on stderr; that nobody can read it is no error.
+/// Prints one line to stderr. Write errors are ignored.
 void print_note(std::string_view line);
 
-/// Each on a line of stderr, after "consim: ".
-void tell_notes(const std::vector<std::string>& notes);
+/// Prints each note to stderr on its own line, prefixed with "consim: ".
+void print_notes(const std::vector<std::string>& notes);
+
+/// Warns that a live run may look killed, because the file system doesn't support locks.
+void note_missing_locks();
 
 }  // namespace consim::apps

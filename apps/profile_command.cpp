@@ -66,7 +66,7 @@ void print_profile(const run::NamedDevice& device, const sim::StepWork& work) {
   print_line(
       fmt::format("host    {:.2f} ms  to call {} operators", 1e3 * parts.host, all.work.calls));
   print_line(
-      fmt::format("step    {:.2f} ms  {:.0f} samples/s in batches of {}; the {} sets the pace",
+      fmt::format("step    {:.2f} ms  {:.0f} samples/s in batches of {}; the {} is the bottleneck",
                   1e3 * seconds, seconds > 0 ? static_cast<double>(work.samples) / seconds : 0,
                   work.samples, parts.host > parts.device ? "host" : "device"));
 }
@@ -74,29 +74,29 @@ void print_profile(const run::NamedDevice& device, const sim::StepWork& work) {
 struct ProfileOptions {
   std::string scenario, model, device;
   int batch_size = 0;           ///< 0: the scenario's, or 32
-  int pixels = 0, classes = 0;  ///< of a model's pictures; 0: the usual ones
+  int pixels = 0, classes = 0;  ///< image size and class count; 0: the model's default
   std::vector<std::string> overrides;
 };
 
 scenarios::Scenario profiled(const ProfileOptions& options) {
   if (options.scenario.empty() == options.model.empty())
-    refuse_option("scenario", options.model.empty() ? "not given" : "given beside --model",
+    reject_option("scenario", options.model.empty() ? "not given" : "given together with --model",
                   "expected a scenario file or --model");
   if (!options.model.empty()) {
-    const OneNetwork network{.model = options.model,
-                             .device = options.device.empty() ? kUsualDevice : options.device,
-                             .batch_size = options.batch_size > 0 ? options.batch_size : 32,
-                             .pixels = options.pixels,
-                             .classes = options.classes,
-                             .overrides = options.overrides};
+    const SingleModel network{.model = options.model,
+                              .device = options.device.empty() ? kDefaultDevice : options.device,
+                              .batch_size = options.batch_size > 0 ? options.batch_size : 32,
+                              .pixels = options.pixels,
+                              .classes = options.classes,
+                              .overrides = options.overrides};
     scenarios::Scenario scenario = scenario_for(network);
-    tell_pictures(network);
+    note_image_shape(network);
     return scenario;
   }
   for (const auto& [name, value] :
        {std::pair{"--pixels", options.pixels}, std::pair{"--classes", options.classes}})
     if (value > 0)
-      refuse_option(name, "given for a scenario", "expected --model, or a scenario's own keys");
+      reject_option(name, "given for a scenario", "expected --model, or a scenario's own keys");
   std::vector<std::string> overrides = options.overrides;
   if (!options.device.empty()) {
     sim::load_device(options.device);  // else a wrong name would be reported as that of a --set
@@ -123,7 +123,7 @@ int profile(const ProfileOptions& options) {
   const run::Machine machine = machine_of(options, scenario);
   print_profile(run::device_of(scenario.cluster), machine.work);
   if (scenario.cluster.device.size() > 1)
-    print_note("consim: the nodes have different devices; this is the one of node 0");
+    print_note("consim: the nodes have different devices; showing that of node 0");
   if (scenario.cluster.step_time)
     print_note("consim: runs of this scenario use cluster.step_time, not this time");
   return kDone;
@@ -134,14 +134,15 @@ int profile(const ProfileOptions& options) {
 Command profile_command(CLI::App& program) {
   const auto options = std::make_shared<ProfileOptions>();
   CLI::App* app = program.add_subcommand(
-      "profile", "Show the work of a training step by layer, its time, and what limits it");
+      "profile", "Show the per-layer work, time and bottleneck of a training step");
   app->add_option("scenario", options->scenario, "scenario file, or result file");
-  app->add_option("--model", options->model, "a network by itself, on pictures of three channels");
+  app->add_option("--model", options->model,
+                  "profile this model on RGB images, without a scenario");
   app->add_option("--device", options->device, "device profile");
-  app->add_option("--batch", options->batch_size, "batch size of a node")
+  app->add_option("--batch", options->batch_size, "per-node batch size")
       ->check(CLI::Range(1, 1'000'000));
   app->add_option("--pixels", options->pixels,
-                  "with --model: height and width of the pictures (default: 224 for resnet18 to "
+                  "with --model: height and width of the images (default: 224 for resnet18 to "
                   "resnet152, else 32)")
       ->check(CLI::Range(4, 512));
   app->add_option("--classes", options->classes,
@@ -151,9 +152,9 @@ Command profile_command(CLI::App& program) {
       ->allow_extra_args(false)
       ->take_all();
   app->footer(
-      "The last column says what a layer's time on the device comes from: its floating-point\n"
-      "operations, the bytes that it moves, or the shortest time of its kernels. The host calls\n"
-      "the operators meanwhile. The slower of host and device sets the pace.\n\n"
+      "The last column shows what bounds a layer's time on the device: floating-point operations,\n"
+      "memory traffic or the minimum kernel duration. The host dispatches operators concurrently,\n"
+      "and the slower of host and device determines the step time.\n\n"
       "Examples:\n"
       "  consim profile quickstart\n"
       "  consim profile --model resnet50 --batch 64 --device v100-sxm2-16gb");

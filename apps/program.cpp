@@ -28,15 +28,15 @@ namespace {
 constexpr const char* kDescription =
     "Simulates decentralized deep learning: real training on a simulated cluster.";
 constexpr const char* kFooter =
-    "To start:\n"
+    "To get started:\n"
     "  consim init mine.toml\n"
     "  consim run mine.toml -o mine.h5\n"
     "  consim plot mine.h5 -o accuracy.pdf\n\n"
-    "consim SUBCOMMAND --help has more, with examples.\n\n"
-    "Exit codes: 0 success; 1 internal error; 2 wrong usage, scenario or input file; 3 the run\n"
+    "See consim SUBCOMMAND --help for options and examples.\n\n"
+    "Exit codes: 0 success; 1 internal error; 2 invalid usage, scenario or input file; 3 the run\n"
     "ended early, and its result file says why; 128 + signal: stopped by a signal.";
 
-// What isn't given has a default, which "" would be taken for.
+// Rejects empty arguments, which would otherwise be mistaken for omitted options.
 void require_words(const CLI::App& app) {
   std::vector<base::Problem> problems;
   for (const CLI::Option* option : app.get_options())
@@ -51,8 +51,7 @@ void require_words(const CLI::App& app) {
 int dispatch(const std::vector<Command>& commands) {
   for (const Command& command : commands)
     if (command.app->parsed()) {
-      const bool is_hidden =
-          command.app->get_group().empty();  // shells may ask about an empty word
+      const bool is_hidden = command.app->get_group().empty();  // shells may complete an empty word
       if (!is_hidden) require_words(*command.app);
       return command.run();
     }
@@ -78,14 +77,14 @@ std::vector<std::string> option_names(const CLI::App& app) {
   return names;
 }
 
-// What somebody wants who gives a file alone: a scenario is run, a result is shown. Empty: unclear.
+// Suggests a subcommand for a bare file argument: run for a scenario, info for a result, else "".
 std::string command_for(const std::string& file) {
   const std::vector<std::string> examples = scenarios::example_names();
   if (file.ends_with(".toml") || std::ranges::find(examples, file) != examples.end()) return "run";
   return file.ends_with(".h5") ? "info" : "";
 }
 
-// CLI11 alone would say that a subcommand is required.
+// Rejects an unknown subcommand by name; CLI11 would only say that a subcommand is required.
 void require_known(const CLI::App& program, const std::string& word) {
   std::vector<std::string> names;
   for (const CLI::App* command : program.get_subcommands({})) names.push_back(command->get_name());
@@ -98,7 +97,7 @@ void require_known(const CLI::App& program, const std::string& word) {
   require_one_of(names, word, "no such subcommand");
 }
 
-// CLI11 alone would list everything that it can't place, the last first.
+// Rejects an unknown option by name; CLI11 would list all unparsed arguments in reverse order.
 void require_known_options(const CLI::App& program, std::span<char*> words) {
   const auto commands = program.get_subcommands();
   if (commands.empty()) return;
@@ -117,14 +116,14 @@ void require_known_options(const CLI::App& program, std::span<char*> words) {
   }
 }
 
-// Words may be names of files, which shells put in place of "*".
-std::string complaint(const CLI::App* program, const CLI::Error& error) {
+// Escapes the message, because it may quote file names that the shell expanded from "*".
+std::string error_text(const CLI::App* program, const CLI::Error& error) {
   const auto commands = program->get_subcommands();
   const std::string command = commands.empty() ? "" : commands.front()->get_name() + " ";
-  return fmt::format("{}; consim {}--help has more\n", base::printable(error.what()), command);
+  return fmt::format("{}; see consim {}--help\n", base::printable(error.what()), command);
 }
 
-/// Subcommands in the order of the help, under a title.
+/// A titled group of subcommands, in the order of the help text.
 struct Group {
   const char* title;
   std::vector<Command> commands;
@@ -135,11 +134,11 @@ std::vector<Command> all_commands(CLI::App& program) {
       {"Run",
        {init_command(program), run_command(program), batch_command(program), watch_command(program),
         validate_command(program), estimate_command(program)}},
-      {"See results",
+      {"Analyze results",
        {info_command(program), plot_command(program), report_command(program),
         table_command(program), diff_command(program), trace_command(program),
         export_command(program)}},
-      {"Look up",
+      {"Inspect and calibrate",
        {topology_command(program), profile_command(program), calibrate_command(program),
         list_command(program), data_command(program)}},
       {"Set up and repair",
@@ -154,7 +153,7 @@ std::vector<Command> all_commands(CLI::App& program) {
   return commands;
 }
 
-// Newer versions of CLI11 would break the lines of examples anew.
+// Stops newer versions of CLI11 from rewrapping the examples.
 void keep_lines(auto& formatter) {
   if constexpr (requires { formatter.enable_footer_formatting(false); })
     formatter.enable_footer_formatting(false);
@@ -177,7 +176,7 @@ int run_command_line(int argc, char** argv) {
   keep_lines(*program.get_formatter());
   program.set_version_flag("--version", std::string("consim ") + CONSIM_VERSION);
   program.require_subcommand(1);
-  program.failure_message(complaint);
+  program.failure_message(error_text);
   const std::vector<Command> commands = all_commands(program);
   try {
     if (words.size() > 1) require_known(program, words[1]);
@@ -194,12 +193,12 @@ int run_command_line(int argc, char** argv) {
 }  // namespace
 
 int run_program(int argc, char** argv) {
-  // Where a file may not grow, writing to it fails instead of ending the program.
+  // At the file size limit, make writes fail instead of killing the process.
   std::signal(SIGXFSZ, SIG_IGN);
   try {
     const int code = run_command_line(argc, argv);
     if (std::fflush(stdout) == 0 && std::ferror(stdout) == 0) return code;
-    print_note(fmt::format("consim: the answer couldn't be written: {}", std::strerror(errno)));
+    print_note(fmt::format("consim: the output couldn't be written: {}", std::strerror(errno)));
     return kInternalError;
   } catch (const base::InputError& error) {
     for (const auto& problem : error.problems()) print_note(to_string(problem));

@@ -1,10 +1,9 @@
-// The program consim as a function: apps/main.cpp is a file of its own, and Python's package has it
-// inside.
+// The `consim` command as a function, called by both apps/main.cpp and the Python package.
 //
 //   char* words[] = {name, run, scenario};     // "consim", "run", "ring.toml"
-//   return run_program(3, words);              // prints; the exit code
+//   return run_program(3, words);              // returns the exit code
 //
-// Errors: none are thrown. All are printed, and told by the exit code.
+// Never throws: errors are printed and reflected in the exit code.
 #pragma once
 
 #include <string>
@@ -14,14 +13,14 @@ namespace consim::apps {
 
 int run_program(int argc, char** argv);
 
-/// What starts this program again.
+/// The command line that starts another `consim` process.
 struct OwnProgram {
   std::string file = "/proc/self/exe";
-  std::vector<std::string> words = {"consim"};  ///< before those of a subcommand
+  std::vector<std::string> words = {"consim"};  ///< arguments before the subcommand
 };
 
-/// Batches start their runs with it. Set it before run_program() where the program isn't a file of
-/// its own.
+/// Returns the command with which a batch starts its runs. Set it before run_program() if `consim`
+/// isn't a standalone executable.
 OwnProgram& own_program();
 
 }  // namespace consim::apps

@@ -1,8 +1,8 @@
-// How far a run is, on stderr. On a terminal this is one line, drawn over again:
+// Shows a run's progress on stderr. On a terminal it is one line, redrawn in place:
 //
 //   [=========>      ]  45 %  epoch 4.5  simulated 12.3 s  loss 0.412  distance 0.052  0:42 left
 //
-// Elsewhere, as in the log of a batch system, it is a new line now and then (LogPace).
+// Otherwise, as in a job scheduler's log, a new line is printed periodically (LogPace).
 #pragma once
 
 #include <chrono>
@@ -15,11 +15,12 @@
 
 namespace consim::apps {
 
-/// When a log gets its next line: after ten seconds and another percent of the work, so that long
-/// runs don't fill it.
+/// Rate limit for progress lines in logs: a line is due once ten seconds have passed and another
+/// percent of the work is done.
 class LogPace {
  public:
-  /// `fraction` of the work that is done, in [0, 1]. True at most once for each line.
+  /// Returns whether to print a line now, and if so resets the limit. `fraction` is the progress in
+  /// [0, 1].
   bool is_due(double fraction);
 
  private:
@@ -48,14 +49,14 @@ class Progress final : public record::RowSink {
   LogPace log_;
   Clock::time_point begin_ = Clock::now();
   Clock::time_point last_draw_{};
-  std::optional<std::int64_t> first_step_;  ///< where this process began, for the time left
+  std::optional<std::int64_t> first_step_;  ///< this process's first step, for the time estimate
   std::optional<double> accuracy_;
 };
 
-/// "[=========>          ]" of a fraction in [0, 1].
+/// Formats a fraction in [0, 1] as "[=========>          ]".
 std::string progress_bar(double fraction);
 
-/// "1:02:03" or "2:03".
+/// Formats a duration as "1:02:03" or "2:03".
 std::string clock_text(double seconds);
 
 }  // namespace consim::apps

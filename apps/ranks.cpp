@@ -41,9 +41,9 @@ class Ranks::RankLink final : public sim::Link {
 
 namespace {
 
-/// That a rank is ready, or why not.
+/// A rank's reply to a scenario: ready, or failed.
 struct Answer {
-  int threads = 0;  ///< 0: a text follows that says why
+  int threads = 0;  ///< 0: failed, and an error message follows
   std::uint64_t data = 0;
 };
 
@@ -117,9 +117,9 @@ void Ranks::serve(int threads, const std::string& device) {
     }
     leader.send_value(Answer{threads, learner->fingerprint()});
     leader.send_text(machine());
-    std::vector<std::jthread> crew;
+    std::vector<std::jthread> workers;
     for (int thread = 1; thread <= threads; ++thread)
-      crew.emplace_back([&, thread] {
+      workers.emplace_back([&, thread] {
         RankLink link(mpi_, {0, thread});
         sim::serve(*learner->make_worker(), learner->layout(), link);
       });

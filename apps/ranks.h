@@ -1,13 +1,14 @@
-// One run on several machines: `mpirun -n 4 consim run …` starts four processes. Rank 0 simulates
-// and records. The others compute gradients and evaluations for it, each on all of its threads.
+// Distributes one run over several machines: `mpirun -n 4 consim run …` starts four processes. Rank
+// 0 simulates and records. The other ranks compute its gradients and evaluations on all their
+// threads.
 //
 //   if (const auto ranks = Ranks::join()) {
 //     if (!ranks->leads()) return ranks->serve(threads), kDone;
 //     options.others = ranks.get();
 //   }
 //
-// Rank 0 tells the others the scenario of each run, so they need no command line, but must see the
-// same files.
+// Rank 0 sends each run's scenario to the other ranks, so they need no command line, but they must
+// see the same files.
 #pragma once
 
 #include <memory>
@@ -20,15 +21,15 @@ namespace consim::apps {
 
 class Ranks final : public run::OtherProcesses {
  public:
-  /// None if this process was started alone. Throws InputError if it wasn't, and MPI isn't there.
+  /// Returns null unless launched by MPI. Throws InputError if it was, but MPI support is missing.
   static std::unique_ptr<Ranks> join();
-  /// At rank 0: lets the others end.
+  /// On rank 0, shuts down the other ranks.
   ~Ranks() override;
   Ranks(const Ranks&) = delete;
   Ranks& operator=(const Ranks&) = delete;
 
   bool leads() const { return rank_.number == 0; }
-  /// At all other ranks: computes for rank 0 until that ends.
+  /// On every other rank, computes for rank 0 until it exits.
   void serve(int threads, const std::string& device);
   Workers begin(const scenarios::Scenario& scenario, const sim::Learner& learner) override;
 

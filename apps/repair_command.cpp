@@ -10,7 +10,7 @@ namespace consim::apps {
 Command repair_command(CLI::App& program) {
   const auto path = std::make_shared<std::string>();
   CLI::App* app = program.add_subcommand(
-      "repair", "Close the result file of a killed run, with its complete rows");
+      "repair", "Close the result file of a killed run, keeping its complete rows");
   app->add_option("result", *path, "result file (HDF5)")->required();
   app->footer("Example:\n  consim repair results/ring-32.h5");
   return {app, [path] {

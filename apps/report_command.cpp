@@ -14,10 +14,10 @@
 namespace consim::apps {
 namespace {
 
-constexpr std::size_t kMostTopologies = 4;
-constexpr int kMostNodes = 256;  ///< whose eigenvalues take no time
+constexpr std::size_t kMaxTopologies = 4;
+constexpr int kMaxNodes = 256;  ///< keeps the eigendecomposition fast
 
-// Those of runs and of their phases, each once; none that would take long.
+// Draws each distinct topology of the runs and their phases, skipping large ones.
 std::vector<std::string> topologies_of(const std::vector<ComparedRun>& runs) {
   std::vector<topologies::TopologySpec> specs;
   const auto add = [&](const topologies::TopologySpec& spec) {
@@ -30,10 +30,10 @@ std::vector<std::string> topologies_of(const std::vector<ComparedRun>& runs) {
   }
   std::vector<std::string> drawings;
   for (const topologies::TopologySpec& spec : specs) {
-    if (drawings.size() == kMostTopologies) break;
-    if (topologies::nodes(spec) > kMostNodes) continue;
+    if (drawings.size() == kMaxTopologies) break;
+    if (topologies::nodes(spec) > kMaxNodes) continue;
     const topologies::Topology topology = topologies::make_topology(spec);
-    if (topology.graph.edges() > analysis::kMostDrawnEdges) continue;
+    if (topology.graph.edges() > analysis::kMaxDrawnEdges) continue;
     topologies::AnalyzeOptions options;
     options.eigenvalues = topology.mixing.fixed();
     drawings.push_back(analysis::draw({topology, topologies::analyze(topology, options), {}}));
@@ -48,7 +48,7 @@ std::string title_of(const std::vector<ComparedRun>& runs) {
 
 analysis::Report report_of(const std::vector<ComparedRun>& runs) {
   analysis::Report report{.title = title_of(runs), .series = {}};
-  report.keys = telling_keys(runs);
+  report.keys = distinguishing_keys(runs);
   for (const ComparedRun& run : runs) {
     const auto same = [&](const auto& series) { return series.label == run.row; };
     auto found = std::ranges::find_if(report.series, same);
@@ -76,20 +76,20 @@ Command report_command(CLI::App& program) {
     bool overwrite = false;
   };
   const auto options = std::make_shared<Options>();
-  CLI::App* app = program.add_subcommand(
-      "report", "Make a page of results for the browser, with figures to explore");
+  CLI::App* app =
+      program.add_subcommand("report", "Create an HTML report with interactive figures");
   app->add_option("results", options->results, "result files, or folders of them")->required();
-  app->add_option("-o,--output", options->output, "file to write (HTML); it needs no network")
+  app->add_option("-o,--output", options->output, "HTML file to write; it works offline")
       ->required();
   add_label_option(*app, options->labels);
   app->add_flag("--overwrite", options->overwrite, "replace the file if it exists");
   app->footer("Example:\n  consim report results/ -o report.html");
   return {app, [options] {
             if (!options->output.ends_with(".html"))
-              refuse_option("--output", fmt::format("found \"{}\"", options->output),
+              reject_option("--output", fmt::format("found \"{}\"", options->output),
                             "a name that ends in .html");
             std::vector<ComparedRun> runs = read_runs(options->results, {"seed", ""});
-            label_runs(runs, {.in_picture = true});
+            label_runs(runs, {.for_figure = true});
             rename_runs(runs, options->labels);
             write_file(options->output, report_page(report_of(runs)), options->overwrite);
             return int{kDone};

@@ -28,13 +28,13 @@
 namespace consim::apps {
 namespace {
 
-// A signal handler reaches nothing but globals.
+// Global, because a signal handler can access nothing else.
 std::atomic<bool> g_stop = false;
 std::atomic<int> g_signal = 0;
 std::atomic<std::int64_t> g_signal_time = 0;
 
-// A second request ends the program at once. A signal that comes while data are read stops the run
-// at its first event.
+// A second request terminates the process immediately. A signal that arrives while data is loading
+// stops the run at its first event.
 void stop_on_signal(int signal) {
   const std::int64_t now = base::monotonic_nanoseconds();
   if (g_signal != 0 && base::is_second_request(g_signal_time, now)) {
@@ -60,14 +60,14 @@ struct RunCommandOptions {
   bool quiet = false;
   std::vector<std::size_t> keep_phases;
   std::string branch_from;
-  int batch_parent = 0;  ///< the process that runs a batch; 0: none
+  int batch_parent = 0;  ///< pid of the parent batch; 0: none
 };
 
 void declare(CLI::App& app, RunCommandOptions& options) {
-  constexpr const char* kRare = "Phases that runs share (docs/batch.md)";
+  constexpr const char* kRare = "Sharing phases between runs (docs/batch.md)";
   app.add_option("scenario", options.scenario,
-                 "scenario file (TOML) or example (consim list examples), or a result file, to run "
-                 "its scenario again")
+                 "scenario file (TOML), example name (consim list examples), or a result file "
+                 "whose scenario to run again")
       ->required();
   app.add_option("--set", options.overrides, "override a key: --set topology.nodes=8")
       ->allow_extra_args(false)
@@ -81,8 +81,8 @@ void declare(CLI::App& app, RunCommandOptions& options) {
   app.add_flag("--overwrite", options.overwrite, "replace an existing result file")
       ->excludes("--resume");
   app.add_option("--until", options.until,
-                 "pause with a checkpoint at the first evaluation after this part of the steps: "
-                 "--until 0.25. --resume goes on from there")
+                 "pause with a checkpoint at the first evaluation after this fraction of the "
+                 "steps, such as 0.25; continue with --resume")
       ->check(CLI::Range(0.0, 1.0));
   app.add_flag("--json", options.json, "print the summary as one JSON object");
   app.add_flag("--quiet", options.quiet, "don't print progress and summary");
@@ -93,12 +93,12 @@ void declare(CLI::App& app, RunCommandOptions& options) {
       ->take_all()
       ->group(kRare);
   app.add_option("--branch-from", options.branch_from,
-                 "result file of another run, to start from a checkpoint that it saved with "
-                 "--keep-phase. Both runs must be equal up to that phase")
+                 "start from a checkpoint that the run with this result file saved with "
+                 "--keep-phase; both runs must be identical up to that phase")
       ->group(kRare);
   app.add_option("--batch-parent", options.batch_parent)->group("");
   app.footer(
-      "docs/scenario.md has all keys. If you interrupt a run, give the same command with "
+      "docs/scenario.md lists all keys. To continue an interrupted run, repeat the command with\n"
       "--resume.\n\n"
       "Example:\n"
       "  consim run quickstart --set run.epochs=2 -o quick.h5");
@@ -108,7 +108,7 @@ void note(const RunCommandOptions& options, const std::string& text) {
   if (!options.quiet) print_note("consim: " + text);
 }
 
-// Data in the other places may be others than those that the user has in mind.
+// Warns if the data comes from a fallback location, where it may not be what the user expects.
 void note_data(const RunCommandOptions& options, const run::Assembly& parts) {
   const auto wanted = models::chosen_data_place();
   const std::string used = parts.machine.data_dir.value_or("");
@@ -125,15 +125,15 @@ void note_gpu(const RunCommandOptions& options, const run::Assembly& parts) {
                               parts.machine.learner->library().version));
 }
 
-// One that isn't there may be a slip of the hand.
+// Mentions a new output folder, since its name may be a typo.
 void note_folder(const RunCommandOptions& options, const std::filesystem::path& output) {
   const std::filesystem::path folder = output.parent_path();
-  std::error_code ignored;  // the run will tell
+  std::error_code ignored;  // the run reports any error
   if (!folder.empty() && !std::filesystem::exists(folder, ignored))
     note(options, "creating the folder " + folder.string());
 }
 
-// A scenario is read before the run begins, but it would be lost.
+// Prevents the result from overwriting the scenario file.
 void require_other_file(const std::string& scenario, const std::filesystem::path& output) {
   std::error_code ignored;
   if (!std::filesystem::equivalent(scenario, output, ignored) || is_result_file(scenario)) return;
@@ -152,7 +152,7 @@ run::RunSummary execute_one(const scenarios::Scenario& scenario, const run::RunO
   if (options.batch_parent != 0) {
     ProgressLines lines(steps, run.parts().plan.record_every);
     run::RunSummary summary = run.execute(&lines);
-    if (summary.branched_seconds) lines.tell_branched(*summary.branched_seconds);
+    if (summary.branched_seconds) lines.report_branched(*summary.branched_seconds);
     return summary;
   }
   if (options.resume && !scenarios::is_pilot_path(run_options.output) && run.resumes_from_nothing())
@@ -163,7 +163,7 @@ run::RunSummary execute_one(const scenarios::Scenario& scenario, const run::RunO
   return run.execute(&progress);
 }
 
-// The pilots that the scenario asks for, then the run; a batch makes pilots by themselves.
+// Executes the scenario's pilot runs, then the run itself. A batch schedules pilots separately.
 run::Outcome execute(const scenarios::Scenario& scenario, const run::RunOptions& run_options,
                      const RunCommandOptions& options) {
   const auto one = [&options](const scenarios::Scenario& its, const run::RunOptions& its_options) {
@@ -173,8 +173,8 @@ run::Outcome execute(const scenarios::Scenario& scenario, const run::RunOptions&
   return execute_with_pilots(scenario, run_options, {.execute = one});
 }
 
-// A run that ended early says so in its own file, and there is none where its pilot did.
-void tell_end_of_pilot(const run::Outcome& outcome) {
+// Reports a pilot that ended early, since the main run then has no result file to record why.
+void report_pilot_end(const run::Outcome& outcome) {
   print_note(fmt::format("consim: the pilot of phase {} is {}: {}", *outcome.pilot,
                          results::to_string(outcome.summary.status), outcome.summary.reason));
 }
@@ -182,24 +182,25 @@ void tell_end_of_pilot(const run::Outcome& outcome) {
 void require_pauses(const scenarios::Scenario& scenario, const RunCommandOptions& options) {
   const bool has_evaluations = !scenario.run.timing_only && scenario.run.evaluate_every_epochs > 0;
   if (options.until < 1 && !has_evaluations)
-    refuse_option("--until", "the run is evaluated only at its end, if at all",
+    reject_option("--until", "the run is evaluated only at its end, if at all",
                   "expected run.evaluate_every_epochs >= 1");
 }
 
-// Pilots go on in any case; of a run that has begun no part may be replaced.
-const char* advice_to_go_on(const run::Outcome& outcome, const RunCommandOptions& options) {
+// Pilots always resume, so they need no flag. A main run needs --resume, and must not be
+// overwritten.
+const char* resume_advice(const run::Outcome& outcome, const RunCommandOptions& options) {
   if (outcome.summary.reason == run::kPauseReason)
-    return "to continue, give the same command again, with --resume in place of --until";
-  if (outcome.pilot) return "to continue, give the same command again";
+    return "to continue, run the same command again, with --resume instead of --until";
+  if (outcome.pilot) return "to continue, run the same command again";
   return options.overwrite
-             ? "to continue, give the same command again, with --resume in place of --overwrite"
-             : "to continue, give the same command again, with --resume";
+             ? "to continue, run the same command again, with --resume instead of --overwrite"
+             : "to continue, run the same command again, with --resume";
 }
 
 int run(RunCommandOptions options) {
   const auto ranks = options.batch_parent == 0 ? Ranks::join() : nullptr;
   if (ranks && !ranks->leads()) {
-    for (const int signal : base::kStopSignals) std::signal(signal, SIG_IGN);  // rank 0 ends all
+    for (const int signal : base::kStopSignals) std::signal(signal, SIG_IGN);  // rank 0 stops us
     ranks->serve(options.threads, options.device);
     return kDone;
   }
@@ -221,7 +222,7 @@ int run(RunCommandOptions options) {
                               .keep_phases = options.keep_phases,
                               .note = [&options](const std::string& text) { note(options, text); }};
   if (!options.branch_from.empty()) run_options.begin_from = {options.branch_from};
-  // A batch's run can begin at step 0 too.
+  // In a batch, a run without the checkpoint may start from step 0 instead.
   run_options.needs_branch =
       !options.branch_from.empty() && !options.resume && options.batch_parent == 0;
   require_other_file(options.scenario, run_options.output);
@@ -239,11 +240,10 @@ int run(RunCommandOptions options) {
     print_text(describe(summary));
   else if (!outcome.pilot && !summary.reason.empty())
     print_note(fmt::format("consim: {}: {}", results::to_string(summary.status), summary.reason));
-  if (summary.lost_curves)
-    print_note("consim: the files for TensorBoard couldn't be written to the end");
-  if (outcome.pilot && summary.status != results::Status::kInterrupted) tell_end_of_pilot(outcome);
+  if (summary.lost_curves) print_note("consim: the TensorBoard log couldn't be written completely");
+  if (outcome.pilot && summary.status != results::Status::kInterrupted) report_pilot_end(outcome);
   if (std::filesystem::exists(record::checkpoint_path(summary.output)))
-    note(options, advice_to_go_on(outcome, options));
+    note(options, resume_advice(outcome, options));
   if (summary.reason == run::kPauseReason) return kDone;
   if (options.until < 1 && summary.status == results::Status::kComplete && !summary.nothing_to_do)
     note(options,

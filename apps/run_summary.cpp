@@ -27,7 +27,8 @@ namespace {
 
 using run::PhaseSummary;
 
-// Of a fraction; a target of its own, or 0, is in the control's name.
+// Formats the target of fraction-based control. An absolute target, or 0, is already in the
+// control's name.
 std::string target_text(const PhaseSummary& phase) {
   if (!phase.target || !phase.reference_distance) return "";
   return fmt::format(" (≤ {:.6g} of Xi_max {:.6g})", *phase.target, *phase.reference_distance);
@@ -49,9 +50,9 @@ std::string line_of(const PhaseSummary& phase) {
       row.max_consensus_distance_after_mixing != row.max_consensus_distance)
     add(fmt::format("{:.6g} after mixing", row.max_consensus_distance_after_mixing));
   if (std::isfinite(row.mean_rounds) && row.algorithm != "allreduce")
-    add(fmt::format("{:.4g} rounds a step", row.mean_rounds));
+    add(fmt::format("{:.4g} rounds per step", row.mean_rounds));
   if (row.distance_tests > 0)
-    add(fmt::format("{:.4g} tests a step",
+    add(fmt::format("{:.4g} tests per step",
                     static_cast<double>(row.distance_tests) / static_cast<double>(phase.steps())));
   if (row.bytes_sent >= 0) add(analysis::bytes_text(static_cast<double>(row.bytes_sent)) + " sent");
   if (std::isfinite(row.simulated_seconds)) add(fmt::format("{:.6g} s", row.simulated_seconds));
@@ -125,12 +126,12 @@ std::string percent(double fraction) {
   return std::isfinite(fraction) ? fmt::format("{:.2f} %", 100 * fraction) : "not available";
 }
 
-// Nothing below a minute: " (1:02:05)".
+// Returns a suffix such as " (1:02:05)", or "" below one minute.
 std::string in_minutes(double seconds) {
   return seconds < 60 ? "" : fmt::format(" ({})", clock_text(seconds));
 }
 
-// A sweep would be told as a scenario with all keys wrong.
+// Detects a sweep file, which would otherwise be reported as a scenario with only invalid keys.
 scenarios::Scenario load_text(const std::string& file, const std::vector<std::string>& overrides,
                               std::vector<std::string>& notes) {
   try {
@@ -167,7 +168,7 @@ std::int64_t steps_planned(const results::ResultFile& file, const scenarios::Sce
   return std::llround(static_cast<double>(*scenario.run.epochs * last.step) / last.epoch);
 }
 
-std::string what_was_run(const results::ResultFile& file, const scenarios::Scenario& scenario) {
+std::string run_headline(const results::ResultFile& file, const scenarios::Scenario& scenario) {
   const auto value = [&](const char* key) { return scenarios::heading_of(scenario, key); };
   std::string text = scenario.name + ": ";
   if (scenario.phase.empty()) text += value("algorithm.kind") + " on ";
@@ -190,7 +191,7 @@ std::string describe(const run::RunSummary& s) {
   text +=
       fmt::format("host               {:.1f} s{}\n", s.host_seconds, in_minutes(s.host_seconds));
   if (s.samples_per_second > 0)
-    text += fmt::format("throughput         {:.0f} samples/s of the host\n", s.samples_per_second);
+    text += fmt::format("throughput         {:.0f} samples/s on the host\n", s.samples_per_second);
   if (s.last_step && std::isfinite(s.last_step->consensus_distance))
     text += fmt::format("consensus distance {:.6g} (largest {:.6g})\n",
                         s.last_step->consensus_distance, largest_distance(s.phases));
@@ -279,7 +280,7 @@ scenarios::Scenario load_any(const std::string& file, const std::vector<std::str
           ? scenarios::parse_scenario(results::read_result(file).scenario,
                                       {.file = file, .directory = {}}, overrides, &notes)
           : load_text(file, overrides, notes);
-  if (!quiet) tell_notes(notes);
+  if (!quiet) print_notes(notes);
   return scenario;
 }
 

@@ -35,7 +35,7 @@ struct ToJson {
 
 Command schema_command(CLI::App& program) {
   CLI::App* app = program.add_subcommand(
-      "schema", "Print a JSON Schema, so that your editor completes and checks scenario files");
+      "schema", "Print a JSON Schema for completing and validating scenario files in an editor");
   app->footer(
       "Example:\n"
       "  consim schema > scenario.schema.json\n"

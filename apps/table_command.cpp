@@ -12,6 +12,7 @@
 #include "apps/print.h"
 #include "base/errors.h"
 #include "run/ending.h"
+#include "scenarios/load.h"
 
 namespace consim::apps {
 namespace {
@@ -37,19 +38,19 @@ bool has_captions(const TableOptions& options) {
   return options.format == "markdown" || options.format == "latex";
 }
 
-// Scripts get the names of quantities as they were given.
+// CSV output is for scripts, so it keeps the names exactly as given.
 std::vector<std::string> titles_of(const TableOptions& options,
                                    const std::vector<Quantity>& quantities) {
   return options.format == "csv" ? options.values : labels_of(quantities);
 }
 
-// Of trial runs that halving has left behind it says how far they came.
+// Also reports the step at which successive halving paused a trial run.
 std::string outcome_of(const results::ResultSummary& run) {
   if (!run::is_paused(run)) return analysis::outcome_of(run);
   return fmt::format("paused at step {}", run.totals.steps_done);
 }
 
-// With a key for the columns one quantity, without one each quantity is a column.
+// With --columns there is one quantity; without it, each quantity is a column.
 std::vector<TableEntry> entries_of(const std::vector<Run>& runs, const TableOptions& options,
                                    const std::vector<Quantity>& quantities) {
   const std::vector<std::string> titles = titles_of(options, quantities);
@@ -72,7 +73,7 @@ void print(const analysis::ResultTable& table, const std::vector<NumberStyle>& s
 
 std::string last_part(const std::string& key) { return key.substr(key.rfind('.') + 1); }
 
-// Readers of papers don't know keys.
+// Returns the top-left cell. Formats for papers shorten the key to its last part.
 std::string corner_of(const TableOptions& options) {
   const std::string rows = options.rows.empty() ? "run" : options.rows;
   if (has_captions(options)) return last_part(rows);
@@ -85,11 +86,12 @@ analysis::ResultTable table_of(const std::vector<TableEntry>& entries,
   if (options.baseline.empty()) return table;
   std::vector<std::string> labels;
   for (const auto& row : table.rows) labels.push_back(row.label);
-  if (std::ranges::find(labels, options.baseline) == labels.end())
-    refuse_option("--baseline", fmt::format("no row is \"{}\"", options.baseline),
+  const std::string baseline = scenarios::matching_label(options.baseline, labels);
+  if (std::ranges::find(labels, baseline) == labels.end())
+    reject_option("--baseline", fmt::format("no row is \"{}\"", options.baseline),
                   fmt::format("the rows are {}", fmt::join(labels, "; ")),
                   base::nearest(options.baseline, labels));
-  compare_rows(table, entries, options.baseline);
+  compare_rows(table, entries, baseline);
   return table;
 }
 
@@ -97,10 +99,10 @@ void check(const TableOptions& options, const std::vector<Quantity>& quantities)
   const std::vector<std::string> titles = titles_of(options, quantities);
   for (std::size_t i = 0; i < titles.size(); ++i)
     if (std::ranges::count(titles, titles[i]) > 1)
-      refuse_option("--value", fmt::format("{} given twice", options.values[i]),
+      reject_option("--value", fmt::format("{} given twice", options.values[i]),
                     "give each value once");
   if (!options.columns.empty() && options.values.size() > 1)
-    refuse_option("--value", "given several times, together with --columns",
+    reject_option("--value", "given several times, together with --columns",
                   "give one --value, or no --columns");
 }
 
@@ -113,23 +115,24 @@ int run(TableOptions options) {
     label_runs(runs, {});
     for (Run& one : runs)
       if (one.row.empty()) one.row = options.columns.empty() ? one.scenario.name : "all runs";
-    note_untold(runs);
+    note_unlabeled_differences(runs);
   } else {
     require_key("--rows", options.rows, runs);
   }
   if (!options.columns.empty()) require_key("--columns", options.columns, runs);
   if (quantities.empty()) {
-    options.values = {usual_value(runs)};
+    options.values = {default_metric(runs)};
     quantities = analysis::parse_quantities(options.values);
   }
-  require_there(quantities, runs);
+  require_values_exist(quantities, runs);
   if (!options.columns.empty() && has_captions(options))
     for (Run& one : runs) one.column = column_title(options.columns, one.column);
   rename_runs(runs, options.labels);
-  note_mixtures(runs);
+  note_mixed_configs(runs);
   if (mark_tuned_at_border(runs))
     print_note(
-        "consim: * a tuned value is the least or the greatest one tried; another may be better");
+        "consim: * a tuned value is at the edge of the search grid; a value beyond it may be "
+        "better");
   std::vector<NumberStyle> styles;
   for (const Quantity& quantity : quantities) styles.push_back(analysis::style_of(quantity));
   analysis::ResultTable table = table_of(entries_of(runs, options, quantities), options);
@@ -145,19 +148,15 @@ Command table_command(CLI::App& program) {
   CLI::App* app = program.add_subcommand(
       "table", "Compare runs: mean ± standard deviation over seeds, grouped by scenario keys");
   app->add_option("results", options->results, "result files, or folders of them")->required();
-  app->add_option(
-      "--rows", options->rows,
-      "scenario key with a row for each of its values (default: a row for all runs that "
-      "differ in their seeds alone)");
-  app->add_option("--columns", options->columns,
-                  "scenario key with a column for each of its values");
-  app->add_option(
-         "--value", options->values,
-         "number to show (default: the score on test samples, else the loss), such as "
-         "simulated_seconds, steps/consensus_distance:max, phases/mean_rounds:0, "
-         "layers/consensus_distance[NAME], "
-         "node_evaluations/distance[max], test_accuracy@60s. Without --columns you can give it "
-         "several times")
+  app->add_option("--rows", options->rows,
+                  "scenario key with one row per value (default: one row per group of runs that "
+                  "differ only in their seeds)");
+  app->add_option("--columns", options->columns, "scenario key with one column per value");
+  app->add_option("--value", options->values,
+                  "metric to show (default: the test metric, or else the loss), such as "
+                  "simulated_seconds, steps/consensus_distance:max, phases/mean_rounds:0, "
+                  "layers/consensus_distance[NAME], "
+                  "node_evaluations/distance[max], test_accuracy@60s; repeatable without --columns")
       ->allow_extra_args(false)
       ->take_all();
   app->add_option("--baseline", options->baseline,
@@ -171,14 +170,14 @@ Command table_command(CLI::App& program) {
       "Runs with the same row and column share a cell, for example runs with different seeds.\n"
       "A cell shows mean ± standard deviation (number of runs). Accuracies and\n"
       "generalization_gap are in percent, except in CSV.\n\n"
-      "Keys: * stands for the number of a phase. phase.*.algorithm.control.fraction is the\n"
-      "value of the phase that has one.\n\n"
+      "Keys: * matches any phase index, so phase.*.algorithm.control.fraction is the value from\n"
+      "the phase that sets it.\n\n"
       "Values: [GROUP/]COLUMN[:HOW][@BUDGET]. HOW is last (the default), first, min, max, mean,\n"
-      "sum or the number of a row. BUDGET is a simulated time, the bytes that all nodes have sent\n"
-      "or a goal, such as 60s, 2GB or test_accuracy>=80%: only what the run had by then counts,\n"
-      "and simulated_time@test_accuracy>=80% is the time to that accuracy. layers and\n"
-      "node_evaluations have several numbers in a row: choose with COLUMN[WHICH], where WHICH is\n"
-      "the name of a layer, the number of a layer or node, or min, max, mean or sum.\n\n"
+      "sum or a row index. BUDGET is a simulated time, the total bytes sent or a target, such as\n"
+      "60s, 2GB or test_accuracy>=80%. Only rows up to that point count, so\n"
+      "simulated_time@test_accuracy>=80% is the time to that accuracy. layers and\n"
+      "node_evaluations have several values per row: select with COLUMN[WHICH], where WHICH is a\n"
+      "layer name, a layer or node index, or min, max, mean or sum.\n\n"
       "Example:\n"
       "  consim table results/ --rows name --value test_accuracy --value simulated_seconds");
   return {app, [options] { return run(*options); }};

@@ -13,15 +13,15 @@
 namespace consim::apps {
 namespace {
 
-constexpr const char* kClear = "\033[J";  // from the cursor on
+constexpr const char* kClear = "\033[J";  // erases from the cursor to the end of the screen
 
 }  // namespace
 
 Room room() {
   winsize size{};
-  const bool told = ioctl(STDERR_FILENO, TIOCGWINSZ, &size) == 0;
-  const std::size_t columns = told && size.ws_col > 0 ? size.ws_col : 80;
-  const std::size_t rows = told && size.ws_row > 0 ? size.ws_row : 24;
+  const bool has_size = ioctl(STDERR_FILENO, TIOCGWINSZ, &size) == 0;
+  const std::size_t columns = has_size && size.ws_col > 0 ? size.ws_col : 80;
+  const std::size_t rows = has_size && size.ws_row > 0 ? size.ws_row : 24;
   return {columns - 1, rows - 1};
 }
 

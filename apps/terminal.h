@@ -4,9 +4,9 @@
 //   LiveText live;
 //   live.draw({fitted({{"[==>   ]", 2}, {" 45 %", 0}, {"  loss 0.4", 1}}, room().columns)});
 //
-// The window may be made smaller or larger at any time, so its size is asked at each drawing. Some
-// terminals then break lines anew, which moves the end of what is drawn, but not its beginning:
-// there the cursor waits.
+// The window can be resized at any time, so its size is queried for each redraw. Some terminals
+// rewrap lines on resize, which moves the end of the text but not its start, so the cursor stays at
+// the start.
 #pragma once
 
 #include <cstddef>
@@ -15,23 +15,23 @@
 
 namespace consim::apps {
 
-/// What may be written to: all but the last column and the last row.
+/// The usable terminal area, which excludes the last column and the last row.
 struct Room {
   std::size_t columns = 0, rows = 0;
 };
 
-/// Of stderr's terminal; of 80 columns and 24 rows where it doesn't tell.
+/// Returns the usable area of stderr's terminal. Assumes 80 × 24 if the size is unavailable.
 Room room();
 
 struct Part {
   std::string text;
-  int rank = 0;  ///< the highest is dropped first; 0 is never dropped, only cut
+  int rank = 0;  ///< the highest is dropped first; 0 is only ever truncated
 };
 
-/// The parts, made printable, one after another: as many as `columns` hold.
+/// Escapes and concatenates the parts, dropping parts by rank until they fit in `columns`.
 std::string fitted(std::vector<Part> parts, std::size_t columns);
 
-/// Lines below all that stays. Each is fitted, and there is room for all.
+/// Temporary lines below the permanent output. The caller must fit them to room().
 class LiveText {
  public:
   LiveText() = default;
@@ -39,9 +39,9 @@ class LiveText {
   LiveText(const LiveText&) = delete;
   LiveText& operator=(const LiveText&) = delete;
 
-  /// Requires a line.
+  /// Requires at least one line.
   void draw(const std::vector<std::string>& lines);
-  /// Before anything else is written to stderr.
+  /// Erases the lines. Call it before writing anything else to stderr.
   void clear();
 
  private:

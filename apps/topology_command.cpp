@@ -24,14 +24,14 @@ namespace consim::apps {
 
 namespace {
 
-// A topology report as the JSON of the contract.
+// Conversion of a topology report to the documented JSON format.
 
 Json value_of(double value) { return number(value); }
 Json value_of(bool value) { return value; }
 Json value_of(std::int64_t value) { return value; }
 Json value_of(const std::string& value) { return value; }
 
-// Real numbers of a symmetric W, [re, im] of another.
+// Writes real numbers for a symmetric W, otherwise [re, im] pairs.
 Json value_of(const topologies::Eigenvalues& eigenvalues) {
   Json list = Json::array();
   for (const auto& value : eigenvalues.values)
@@ -68,7 +68,7 @@ Json topology_json(const topologies::TopologyReport& report) {
   return object;
 }
 
-// What agreement to a fraction of the consensus distance costs.
+// Returns the cost of reducing the consensus distance to `fraction` of its initial value.
 Json topology_json(const topologies::TopologyReport& report, const analysis::GossipCost& cost,
                    double fraction) {
   Json object = Json::object();
@@ -87,7 +87,7 @@ Json topology_json(const topologies::TopologyReport& report, const analysis::Gos
   return object;
 }
 
-// The options of `consim topology` that say what a message and a step cost.
+// The options of `consim topology` that set the cost of a message and of a local step.
 //
 //   GossipOptions gossip;
 //   add_options(*app, gossip);
@@ -96,12 +96,12 @@ Json topology_json(const topologies::TopologyReport& report, const analysis::Gos
 struct GossipOptions {
   std::string link = "ethernet-10g";
   std::string sharing = "nic";
-  std::string message_size;  ///< empty: the model's parameters, else those of ResNet-20
-  std::string step_time;     ///< empty: the model's on the device, else none
+  std::string message_size;  ///< empty: the size of the model, or of ResNet-20
+  std::string step_time;     ///< empty: the model's time on the device, or 0
   std::string model;         ///< empty: none
-  std::string device = kUsualDevice;
+  std::string device = kDefaultDevice;
   int batch_size = 32;
-  int pixels = 0, classes = 0;  ///< 0: the usual ones
+  int pixels = 0, classes = 0;  ///< 0: the model's default
   int gossip_rounds = 1;
 };
 
@@ -123,7 +123,7 @@ void add_options(CLI::App& app, GossipOptions& options) {
       ->capture_default_str()
       ->group(group);
   app.add_option("--sharing", options.sharing,
-                 "nic: a node sends its messages one after another; none: at the same time")
+                 "nic: a node sends its messages sequentially; none: concurrently")
       ->capture_default_str()
       ->check(CLI::IsMember({"nic", "none"}))
       ->group(group);
@@ -136,14 +136,13 @@ void add_options(CLI::App& app, GossipOptions& options) {
   app.add_option("--device", options.device, "device profile for the model's local steps")
       ->capture_default_str()
       ->group(group);
-  app.add_option("--batch", options.batch_size, "batch size of a node")
+  app.add_option("--batch", options.batch_size, "per-node batch size")
       ->check(CLI::Range(1, 1'000'000))
       ->capture_default_str()
       ->group(group);
-  app.add_option(
-         "--pixels", options.pixels,
-         "height and width of the model's pictures (default: 224 for resnet18 to resnet152, "
-         "else 32)")
+  app.add_option("--pixels", options.pixels,
+                 "height and width of the input images (default: 224 for resnet18 to resnet152, "
+                 "else 32)")
       ->check(CLI::Range(4, 512))
       ->group(group);
   app.add_option("--classes", options.classes, "number of classes (default: 1000 or 10)")
@@ -161,20 +160,20 @@ void add_options(CLI::App& app, GossipOptions& options) {
 analysis::GossipCost gossip_cost(const GossipOptions& options) {
   analysis::GossipCost cost;
   const sim::LinkProfile link = sim::load_link(options.link);
-  sim::load_device(options.device);  // an unknown one is told, with --model or without
+  sim::load_device(options.device);  // validates the name, even without --model
   cost.link = {.latency = link.latency,
                .bandwidth = link.bandwidth,
                .sharing = options.sharing == "nic" ? sim::Sharing::kNic : sim::Sharing::kNone};
   cost.message = kResnet20;
   cost.rounds_per_step = options.gossip_rounds;
   if (!options.model.empty()) {
-    const OneNetwork network{.model = options.model,
-                             .device = options.device,
-                             .batch_size = options.batch_size,
-                             .pixels = options.pixels,
-                             .classes = options.classes};
+    const SingleModel network{.model = options.model,
+                              .device = options.device,
+                              .batch_size = options.batch_size,
+                              .pixels = options.pixels,
+                              .classes = options.classes};
     const run::Machine machine = machine_for(scenario_for(network));
-    tell_pictures(network);
+    note_image_shape(network);
     cost.message = machine.cluster.message_size;
     cost.local_step = machine.cluster.step_time.front();
   }
@@ -187,7 +186,7 @@ analysis::GossipCost gossip_cost(const GossipOptions& options) {
   return cost;
 }
 
-// A ring all-reduce of the same message over the same links.
+// Returns the cost of a ring all-reduce of the same message over the same links.
 analysis::AllReduceCost all_reduce_cost(const analysis::GossipCost& cost, std::int64_t nodes) {
   const sim::CollectiveCost found =
       sim::all_reduce_cost(sim::AllReduce::kRing, {static_cast<int>(nodes), cost.message},
@@ -197,8 +196,8 @@ analysis::AllReduceCost all_reduce_cost(const analysis::GossipCost& cost, std::i
           .bytes = static_cast<double>(found.bytes_sent.count)};
 }
 
-constexpr int kMostForPictureOfRounds = 512;  // nodes
-constexpr int kFewestRoundsDrawn = 16, kMostRoundsDrawn = 64;
+constexpr int kMaxNodesForContraction = 512;  // nodes
+constexpr int kMinRoundsDrawn = 16, kMaxRoundsDrawn = 64;
 
 struct TopologyOptions {
   std::vector<std::string> specs;
@@ -233,7 +232,7 @@ topologies::AnalyzeOptions analyze_options(const TopologyOptions& options) {
   topologies::AnalyzeOptions analyze = options.analyze;
   const auto method = topologies::parse_spectrum_method(options.method);
   if (!method)
-    refuse_option("--method", fmt::format("unknown method \"{}\"", options.method),
+    reject_option("--method", fmt::format("unknown method \"{}\"", options.method),
                   "allowed: auto, closed_form, dense, shift_invert, lanczos");
   analyze.method = *method;
   if (std::ranges::find(analyze.fractions, options.fraction) == analyze.fractions.end())
@@ -243,21 +242,20 @@ topologies::AnalyzeOptions analyze_options(const TopologyOptions& options) {
 
 void plot(const topologies::Topology& topology, const topologies::TopologyReport& report,
           const TopologyOptions& options) {
-  analysis::TopologyPicture picture{topology, report, {}};
+  analysis::TopologyFigure figure{topology, report, {}};
   const std::int64_t period = topology.mixing.period();
-  if (period > 1 && report.doubly_stochastic && report.nodes <= kMostForPictureOfRounds)
-    picture.contraction = topologies::contraction_by_round(
+  if (period > 1 && report.doubly_stochastic && report.nodes <= kMaxNodesForContraction)
+    figure.contraction = topologies::contraction_by_round(
         topology.mixing.rounds(),
-        static_cast<int>(std::min<std::int64_t>(std::max<std::int64_t>(period, kFewestRoundsDrawn),
-                                                kMostRoundsDrawn)));
-  write_picture(options.plot, analysis::draw(picture), options.overwrite);
+        static_cast<int>(std::min<std::int64_t>(std::max<std::int64_t>(period, kMinRoundsDrawn),
+                                                kMaxRoundsDrawn)));
+  write_figure(options.plot, analysis::draw(figure), options.overwrite);
 }
 
 topologies::GraphFormat export_format(const TopologyOptions& options) {
   const auto format = topologies::graph_format(options.graph_file);
   if (!format)
-    refuse_option("--export",
-                  fmt::format("the name \"{}\" doesn't end like a graph file", options.graph_file),
+    reject_option("--export", fmt::format("\"{}\" has no graph file extension", options.graph_file),
                   "allowed: " + topologies::graph_extensions());
   return *format;
 }
@@ -272,15 +270,16 @@ void export_graph(const topologies::Topology& topology, const TopologyOptions& o
                                     topologies::edge_list_separator(options.graph_file)),
              options.overwrite);
   if (topology.mixing.period() == 0)
-    print_note(options.graph_file + ": the first round of graphs that never repeat");
+    print_note(options.graph_file +
+               ": only the first round, because the sequence of graphs never repeats");
   else if (!topology.mixing.fixed())
-    print_note(fmt::format("{}: all edges of a period of {} rounds", options.graph_file,
-                           topology.mixing.period()));
+    print_note(fmt::format("{}: the union of all edges in a period of {} rounds",
+                           options.graph_file, topology.mixing.period()));
   if (weights.empty() && topology.mixing.fixed() && topology.graph.edges() > 0)
     print_note(fmt::format("{}: edges without weights: {}", options.graph_file,
                            format == topologies::GraphFormat::kMetis
-                               ? "METIS files hold whole numbers"
-                               : "W needs more than one number for an edge"));
+                               ? "METIS files hold only integers"
+                               : "W needs more than one weight per edge"));
 }
 
 void print_one(const topologies::TopologyReport& report, const TopologyOptions& options,
@@ -322,13 +321,13 @@ int run(const TopologyOptions& options) {
   topologies::AnalyzeOptions analyze = analyze_options(options);
   const analysis::GossipCost cost = gossip_cost(options.gossip);
   if (specs.size() > 1 && !options.plot.empty())
-    refuse_option("--plot", "one file for several topologies", "one SPEC");
+    reject_option("--plot", "one file for several topologies", "one SPEC");
   if (specs.size() > 1 && !options.graph_file.empty())
-    refuse_option("--export", "one file for several topologies", "one SPEC");
+    reject_option("--export", "one file for several topologies", "one SPEC");
   if (specs.size() > 1 && !options.json && (analyze.eigenvalues || analyze.fiedler))
-    refuse_option(analyze.eigenvalues ? "--eigenvalues" : "--fiedler", "a table doesn't hold them",
-                  "one SPEC, or --json");
-  if (!options.plot.empty()) require_picture_name("--plot", options.plot);
+    reject_option(analyze.eigenvalues ? "--eigenvalues" : "--fiedler",
+                  "can't be shown in a comparison table", "one SPEC, or --json");
+  if (!options.plot.empty()) require_figure_name("--plot", options.plot);
   if (!options.graph_file.empty()) export_format(options);
   std::vector<topologies::TopologyReport> reports;
   for (const topologies::TopologySpec& spec : specs) {
@@ -355,15 +354,14 @@ void add_options(CLI::App& app, TopologyOptions& options) {
   app.add_flag("--json", options.json, "print one JSON object");
   app.add_flag("--eigenvalues", options.analyze.eigenvalues, "print all eigenvalues of W");
   app.add_flag("--fiedler", options.analyze.fiedler,
-               "print the eigenvector of lambda_2, and the number of edges between the two halves "
-               "that it separates");
-  app.add_option(
-         "--gamma", options.analyze.gammas,
-         "decay for the effective number of neighbours, in [0, 1); can be given several times")
+               "print the Fiedler vector (the eigenvector of lambda_2) and the size of the cut "
+               "that it defines");
+  app.add_option("--gamma", options.analyze.gammas,
+                 "decay for the effective number of neighbors, in [0, 1); repeatable")
       ->allow_extra_args(false)
       ->capture_default_str();
   app.add_option("--fraction", options.fraction,
-                 "count the rounds until only this fraction of the disagreement is left")
+                 "count the rounds until the consensus distance falls to this fraction")
       ->capture_default_str();
   app.add_option("--method", options.method,
                  "how to compute the spectrum: auto, closed_form, dense, shift_invert, lanczos")
@@ -371,9 +369,9 @@ void add_options(CLI::App& app, TopologyOptions& options) {
   app.add_option("--tolerance", options.analyze.tolerance,
                  "relative error of the spectral gap at which iterative methods stop");
   app.add_option("--plot", options.plot,
-                 "write a picture of the graph and its spectrum: *.pdf, *.svg or *.png");
+                 "write a figure of the graph and its spectrum: *.pdf, *.svg or *.png");
   app.add_option("--export", options.graph_file,
-                 "write the graph to a file, with W's weights if the format has room for them (" +
+                 "write the graph to a file, with W's weights if the format supports them (" +
                      topologies::graph_extensions() + ")");
   app.add_flag("--overwrite", options.overwrite, "replace existing files");
   add_options(app, options.gossip);
@@ -384,7 +382,7 @@ void add_options(CLI::App& app, TopologyOptions& options) {
 Command topology_command(CLI::App& program) {
   const auto options = std::make_shared<TopologyOptions>();
   CLI::App* app = program.add_subcommand(
-      "topology", "Analyse and compare topologies: spectral gap, time to agree, traffic");
+      "topology", "Analyze and compare topologies: spectral gap, time to consensus, traffic");
   add_options(*app, *options);
   app->footer(
       "Examples:\n  consim topology ring:n=32\n"

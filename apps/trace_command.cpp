@@ -18,7 +18,7 @@ Command trace_command(CLI::App& program) {
   };
   const auto options = std::make_shared<Options>();
   CLI::App* app = program.add_subcommand(
-      "trace", "Write what each node did and when, for Perfetto and chrome://tracing");
+      "trace", "Export a timeline of node activity for Perfetto and chrome://tracing");
   app->add_option("result", options->result, "result file of a run with output.trace = true")
       ->required();
   app->add_option("-o,--output", options->output, "file to write (JSON)")->required();

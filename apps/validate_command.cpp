@@ -13,10 +13,10 @@
 namespace consim::apps {
 namespace {
 
-void tell_references(const scenarios::Scenario& scenario) {
+void note_references(const scenarios::Scenario& scenario) {
   for (const scenarios::ControlReference& reference : scenarios::control_references(scenario)) {
     if (reference.is_pilot())
-      print_note(fmt::format("consim: the pilot of phase {} comes first: OUTPUT.pilot-{}.h5",
+      print_note(fmt::format("consim: the pilot of phase {} runs first: OUTPUT.pilot-{}.h5",
                              reference.phase, reference.phase));
     if (reference.is_arm())
       print_note(fmt::format("consim: {}: \"{}\" works only in a sweep, with consim batch",
@@ -58,7 +58,7 @@ Command validate_command(CLI::App& program) {
     else
       print_line(options->scenario + ": valid");
     for (const std::string& note : found.notes) print_note("consim: " + note);
-    tell_references(scenario);
+    note_references(scenario);
     return int{kDone};
   };
   return {app, run};

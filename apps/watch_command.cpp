@@ -31,20 +31,20 @@ namespace fs = std::filesystem;
 using analysis::Quantity;
 using Lines = std::vector<std::string>;
 
-constexpr int kBetweenLooks = 1000;  // milliseconds
+constexpr int kPollInterval = 1000;  // milliseconds
 constexpr std::size_t kCurveColumns = 40;
 
-std::atomic<bool> g_watched_enough = false;
-void stop_watching(int) { g_watched_enough = true; }
+std::atomic<bool> g_stop_watching = false;
+void stop_watching(int) { g_stop_watching = true; }
 
-/// A result as it was when somebody last looked at it.
-struct Seen {
-  results::ResultFile file;  ///< only the summary, for runs in a folder that have ended
+/// A snapshot of a result file from the last poll.
+struct RunSnapshot {
+  results::ResultFile file;  ///< only the summary, for finished runs in a folder
   std::int64_t steps = 0;    ///< planned; 0: unknown
   fs::file_time_type written = fs::file_time_type::clock::now();
 
   const results::ResultSummary& summary() const { return file.summary; }
-  bool is_going() const {
+  bool is_running() const {
     return summary().status == results::Status::kRunning && summary().writer_alive;
   }
   double fraction() const {
@@ -60,23 +60,23 @@ struct Seen {
   }
 };
 
-Seen look_at(const fs::path& path, bool is_in_folder) {
-  Seen seen;
-  seen.file.summary = results::read_summary(path);
-  if (is_in_folder && !seen.is_going()) return seen;
-  seen.file = results::read_result(path, results::Contents::kWithoutEvents);
+RunSnapshot look_at(const fs::path& path, bool is_in_folder) {
+  RunSnapshot snapshot;
+  snapshot.file.summary = results::read_summary(path);
+  if (is_in_folder && !snapshot.is_running()) return snapshot;
+  snapshot.file = results::read_result(path, results::Contents::kWithoutEvents);
   std::error_code gone;
-  seen.written = fs::last_write_time(path, gone);
-  if (const auto scenario = scenario_of(seen.file))
-    seen.steps = steps_planned(seen.file, *scenario);
-  return seen;
+  snapshot.written = fs::last_write_time(path, gone);
+  if (const auto scenario = scenario_of(snapshot.file))
+    snapshot.steps = steps_planned(snapshot.file, *scenario);
+  return snapshot;
 }
 
 std::string shown(const Quantity& quantity, double value) {
   return is_fraction(quantity) ? fmt::format("{:.2f}", 100 * value) : fmt::format("{:.4g}", value);
 }
 
-// The score that the run has, and what else one wants to see of it.
+// Returns the run's main metric, its training loss and its consensus distance, where recorded.
 std::vector<Quantity> watched_quantities(const results::ResultFile& file) {
   std::vector<Quantity> all;
   for (const char* name : analysis::kScores)
@@ -85,34 +85,34 @@ std::vector<Quantity> watched_quantities(const results::ResultFile& file) {
   for (const char* name : {"steps/train_loss", "steps/consensus_distance"}) {
     const Quantity quantity = analysis::parse_quantity(name);
     if (!quantity_of(file, quantity)) continue;
-    if (!all.empty() && all.front().column == quantity.column) all.clear();  // the same, but finer
+    if (!all.empty() && all.front().column == quantity.column) all.clear();  // prefer per-step rows
     all.push_back(quantity);
   }
   return all;
 }
 
-std::vector<Part> progress_parts(const Seen& seen) {
+std::vector<Part> progress_parts(const RunSnapshot& snapshot) {
   std::vector<Part> parts;
-  if (seen.steps > 0)
-    parts = {{progress_bar(seen.fraction()) + ' ', 3},
-             {fmt::format("{:3.0f} %", 100 * seen.fraction()), 0}};
+  if (snapshot.steps > 0)
+    parts = {{progress_bar(snapshot.fraction()) + ' ', 3},
+             {fmt::format("{:3.0f} %", 100 * snapshot.fraction()), 0}};
   else
-    parts = {{fmt::format("step {}", seen.summary().totals.steps_done), 0}};
-  const std::string outcome = analysis::outcome_of(seen.summary());
-  if (!seen.is_going())
+    parts = {{fmt::format("step {}", snapshot.summary().totals.steps_done), 0}};
+  const std::string outcome = analysis::outcome_of(snapshot.summary());
+  if (!snapshot.is_running())
     parts.push_back({"  " + (outcome.empty() ? "complete" : outcome), 1});
-  else if (const auto left = seen.seconds_left())
+  else if (const auto left = snapshot.seconds_left())
     parts.push_back({"  " + clock_text(*left) + " left", 1});
   return parts;
 }
 
-// One run with all that is interesting of it.
-Lines lines_of_run(const Seen& seen, std::size_t columns) {
-  const results::ResultFile& file = seen.file;
+// Formats the detailed view of a single run.
+Lines lines_of_run(const RunSnapshot& snapshot, std::size_t columns) {
+  const results::ResultFile& file = snapshot.file;
   Lines lines;
   if (const auto scenario = scenario_of(file))
-    lines.push_back(fitted({{what_was_run(file, *scenario)}}, columns));
-  std::vector<Part> progress = progress_parts(seen);
+    lines.push_back(fitted({{run_headline(file, *scenario)}}, columns));
+  std::vector<Part> progress = progress_parts(snapshot);
   if (!file.steps.empty()) {
     const results::StepRow& row = file.steps.back();
     progress.push_back({fmt::format("  epoch {:.1f}", row.epoch), 4});
@@ -123,23 +123,24 @@ Lines lines_of_run(const Seen& seen, std::size_t columns) {
     const std::string value = shown(quantity, *quantity_of(file, quantity));
     lines.push_back(
         fitted({{fmt::format("{:<20}{:>8}  ", label_of(quantity), value), 0},
-                {analysis::small_curve(course_of(file, quantity).values, kCurveColumns), 1}},
+                {analysis::sparkline(course_of(file, quantity).values, kCurveColumns), 1}},
                columns));
   }
   return lines;
 }
 
-// One of several runs.
-std::string line_of_run(const std::string& name, const Seen& seen, std::size_t columns) {
-  std::vector<Part> parts = progress_parts(seen);
-  parts.insert(parts.begin() + (seen.steps > 0 ? 2 : 1), {"  " + name, 0});
-  const std::vector<Quantity> quantities = watched_quantities(seen.file);
+// Formats one run's line in the view of a folder.
+std::string line_of_run(const std::string& name, const RunSnapshot& snapshot, std::size_t columns) {
+  std::vector<Part> parts = progress_parts(snapshot);
+  parts.insert(parts.begin() + (snapshot.steps > 0 ? 2 : 1), {"  " + name, 0});
+  const std::vector<Quantity> quantities = watched_quantities(snapshot.file);
   if (!quantities.empty()) {
     const Quantity& score = quantities.front();
     parts.push_back(
-        {fmt::format("  {} {}", label_of(score), shown(score, *quantity_of(seen.file, score))), 2});
+        {fmt::format("  {} {}", label_of(score), shown(score, *quantity_of(snapshot.file, score))),
+         2});
     parts.push_back(
-        {"  " + analysis::small_curve(course_of(seen.file, score).values, kCurveColumns / 2), 4});
+        {"  " + analysis::sparkline(course_of(snapshot.file, score).values, kCurveColumns / 2), 4});
   }
   return fitted(std::move(parts), columns);
 }
@@ -148,7 +149,7 @@ class Watch {
  public:
   explicit Watch(fs::path place) : place_(std::move(place)) {
     if (!fs::exists(place_)) base::refuse_file(place_.string(), "no such file or folder");
-    if (!is_folder_) look_at(place_, false);  // throws if it is no result
+    if (!is_folder_) look_at(place_, false);  // throws if it isn't a result file
     look();
   }
 
@@ -159,20 +160,20 @@ class Watch {
     for (const fs::path& file : there) {
       const auto known = runs_.find(file);
       const bool has_died =
-          known != runs_.end() && known->second.is_going() && !results::writer_lives(file);
+          known != runs_.end() && known->second.is_running() && !results::writer_lives(file);
       if (!has_changed(file) && known != runs_.end() && !has_died) continue;
       unreadable_.erase(file);
       try {
         runs_[file] = look_at(file, is_folder_);
       } catch (const base::InputError&) {
-        unreadable_.insert(file);  // or it is being replaced, and is read when it has changed again
+        unreadable_.insert(file);  // may be mid-replacement; retried at the next change
       }
     }
   }
 
   bool is_over() const {
     return waiting_ == 0 &&
-           std::ranges::none_of(runs_, [](const auto& run) { return run.second.is_going(); });
+           std::ranges::none_of(runs_, [](const auto& run) { return run.second.is_running(); });
   }
 
   bool may_miss_writers() const {
@@ -185,7 +186,7 @@ class Watch {
     if (!is_folder_ && !runs_.empty()) return lines_of_run(runs_.begin()->second, room.columns);
     Lines lines;
     for (const auto& [path, run] : runs_)
-      if (run.is_going() && lines.size() + 1 < room.rows)
+      if (run.is_running() && lines.size() + 1 < room.rows)
         lines.push_back(line_of_run(name_of(path), run, room.columns));
     lines.push_back(fitted({{total()}}, room.columns));
     return lines;
@@ -197,7 +198,8 @@ class Watch {
     return name.replace_extension().string();
   }
 
-  // Also counts the scenarios of batches whose runs haven't begun. Folders may vanish meanwhile.
+  // Lists the result files, and counts the pending runs of live batches. Folders may vanish
+  // meanwhile.
   std::set<fs::path> files() {
     waiting_ = 0;
     if (!is_folder_) return {place_};
@@ -209,7 +211,7 @@ class Watch {
       fs::path result = entry->path();
       if (result.extension() == ".h5") found.insert(result);
       if (result.extension() == ".toml" && !fs::exists(result.replace_extension(".h5"), gone) &&
-          batch_lives(result.parent_path()))
+          is_batch_running(result.parent_path()))
         ++waiting_;
     }
     return found;
@@ -228,9 +230,9 @@ class Watch {
     std::map<std::string, int> counts;
     for (const auto& [path, run] : runs_) {
       const std::string outcome = analysis::outcome_of(run.summary());
-      ++counts[run.is_going() ? "running" : outcome.empty() ? "complete" : outcome];
+      ++counts[run.is_running() ? "running" : outcome.empty() ? "complete" : outcome];
     }
-    if (waiting_ > 0) counts["not begun"] = waiting_;
+    if (waiting_ > 0) counts["not started"] = waiting_;
     if (!unreadable_.empty()) counts["unreadable"] = static_cast<int>(unreadable_.size());
     int all = 0;
     for (const auto& [outcome, count] : counts) all += count;
@@ -243,8 +245,8 @@ class Watch {
 
   fs::path place_;
   bool is_folder_ = fs::is_directory(place_);
-  std::map<fs::path, Seen> runs_;
-  std::map<fs::path, fs::file_time_type> times_;  ///< when their files had changed
+  std::map<fs::path, RunSnapshot> runs_;
+  std::map<fs::path, fs::file_time_type> times_;  ///< last modification times
   std::set<fs::path> unreadable_;
   int waiting_ = 0;  ///< scenarios without a result
 };
@@ -255,10 +257,7 @@ void print(const Lines& lines) {
 
 int watch(const std::string& place) {
   Watch runs(place);
-  if (runs.may_miss_writers())
-    print_note(
-        "consim: this file system doesn't support locks, so a run that is shown as killed may "
-        "still be running");
+  if (runs.may_miss_writers()) note_missing_locks();
   constexpr Room kWide{200, 10'000};
   if (isatty(STDERR_FILENO) == 0) {
     print(runs.lines(kWide));
@@ -267,9 +266,9 @@ int watch(const std::string& place) {
   for (const int signal : base::kStopSignals) base::catch_unless_ignored(signal, stop_watching);
   {
     LiveText live;
-    while (!g_watched_enough && !runs.is_over()) {
+    while (!g_stop_watching && !runs.is_over()) {
       live.draw(runs.lines(room()));
-      poll(nullptr, 0, kBetweenLooks);
+      poll(nullptr, 0, kPollInterval);
       runs.look();
     }
   }
@@ -281,12 +280,12 @@ int watch(const std::string& place) {
 
 Command watch_command(CLI::App& program) {
   const auto place = std::make_shared<std::string>("results");
-  CLI::App* app = program.add_subcommand("watch", "Show how far runs are, while they go on");
+  CLI::App* app = program.add_subcommand("watch", "Show the live progress of runs");
   app->add_option("place", *place, "result file, or folder of them")->capture_default_str();
   app->footer(
-      "It ends with the last run, or with Ctrl-C, which doesn't stop the runs. Without a\n"
-      "terminal it prints once how far they are. On another machine than theirs, it may show\n"
-      "them late.\n\n"
+      "Exits when the last run ends, or on Ctrl-C, which doesn't stop the runs. Without a\n"
+      "terminal it prints the progress once. Updates from runs on other machines may be\n"
+      "delayed.\n\n"
       "Example:\n  consim watch results/control");
   return {app, [place] { return watch(*place); }};
 }

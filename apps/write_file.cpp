@@ -13,7 +13,7 @@ namespace {
 std::string free_name(std::string path, bool overwrite) {
   if (!overwrite && std::filesystem::exists(path))
     throw base::InputError(base::Problem{
-        .file = path, .what = "exists already", .allowed = "another name, or --overwrite"});
+        .file = path, .what = "already exists", .allowed = "another name, or --overwrite"});
   return path;
 }
 
@@ -51,7 +51,7 @@ std::string ending_of(const std::string& path) {
 
 }  // namespace
 
-void require_picture_name(const std::string& option, const std::string& path) {
+void require_figure_name(const std::string& option, const std::string& path) {
   const std::string ending = ending_of(path);
   if (ending == ".svg" || ending == ".pdf" || ending == ".png") return;
   throw base::InputError({.key = option,
@@ -59,7 +59,7 @@ void require_picture_name(const std::string& option, const std::string& path) {
                           .allowed = "a name that ends in .pdf, .svg or .png"});
 }
 
-void write_picture(const std::string& path, const std::string& svg, bool overwrite) {
+void write_figure(const std::string& path, const std::string& svg, bool overwrite) {
   const std::string ending = ending_of(path);
   if (ending == ".svg") {
     write_file(path, svg, overwrite);

@@ -1,4 +1,4 @@
-// Writing a file of text whole or not at all.
+// Atomic writing of text files and figures.
 #pragma once
 
 #include <fstream>
@@ -10,18 +10,18 @@
 
 namespace consim::apps {
 
-// A file that is written piece by piece: beside its name, which it takes at the end.
+// A file that is written incrementally under a temporary name and renamed by finish().
 //
 //   NewFile file("steps.csv", false);
 //   file.stream() << "step,epoch\n";
-//   file.finish();                         // without this call nothing is left
+//   file.finish();                         // otherwise the file is discarded
 
 class NewFile {
  public:
-  /// Throws InputError if the file exists (without `overwrite`) or can't be made.
+  /// Throws InputError if the file exists (without `overwrite`) or can't be created.
   NewFile(std::string path, bool overwrite);
   std::ostream& stream() { return stream_; }
-  /// Throws InputError if not all could be written.
+  /// Throws InputError if a write failed.
   void finish();
 
  private:
@@ -30,22 +30,23 @@ class NewFile {
   std::ofstream stream_;
 };
 
-/// Writes beside the file and renames. Throws InputError if the file exists (without `overwrite`)
-/// or can't be written.
+/// Writes a temporary file and renames it to `path`. Throws InputError if the file exists (without
+/// `overwrite`) or can't be written.
 void write_file(const std::string& path, const std::string& text, bool overwrite);
-/// The same for what is too long for one text.
+/// Streaming overload, for contents too large for one string.
 void write_file(const std::string& path, const std::function<void(std::ostream&)>& write,
                 bool overwrite);
 
-// Writing a drawing as the file's name says: .svg as it is, .pdf and .png converted by librsvg.
+// Figures are written in the format of the file extension: .svg directly, .pdf and .png via
+// librsvg.
 //
-//   require_picture_name("-o", "figure.pdf");
-//   write_picture("figure.pdf", draw(chart), false);
+//   require_figure_name("-o", "figure.pdf");
+//   write_figure("figure.pdf", draw(chart), false);
 
-/// Throws InputError for another ending.
-void require_picture_name(const std::string& option, const std::string& path);
+/// Throws InputError for any other extension.
+void require_figure_name(const std::string& option, const std::string& path);
 
 /// Throws InputError as write_file does.
-void write_picture(const std::string& path, const std::string& svg, bool overwrite);
+void write_figure(const std::string& path, const std::string& svg, bool overwrite);
 
 }  // namespace consim::apps

@@ -1,6 +1,6 @@
 # cmake -DOUTPUT=FILE.cpp -DPAGE=FOLDER -P embed.cmake
 #
-# Writes the page's files into a source file that defines what report_parts.h declares.
+# Embeds the page's files in a source file that defines report_parts().
 set(text "#include \"analysis/report/report_parts.h\"\n\nnamespace consim::analysis {\n\nReportParts report_parts() {\n  return {\n")
 foreach(file "${PAGE}/page.html" "${PAGE}/page.css" "${PAGE}/page.js" "${PAGE}/scales.js")
   file(READ "${file}" part)

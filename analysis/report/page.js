@@ -1,4 +1,4 @@
-// Draws the page from the data in it.
+// Renders the report from its embedded JSON data.
 "use strict";
 
 const data = JSON.parse(document.getElementById("data").textContent);
@@ -33,9 +33,9 @@ function bytes(value) {
   return `${+(value / 1000 ** place).toPrecision(4)} ${units[place]}`;
 }
 const number = value => value === null ? "–" : String(+value.toPrecision(6));
-const told = (name, value) => name === "bytes_sent" && value !== null ? bytes(value) : number(value);
+const format_value = (name, value) => name === "bytes_sent" && value !== null ? bytes(value) : number(value);
 
-// ---- Figures: curves with a shade from the least to the greatest seed, or points.
+// ---- Figures: scatter plots, or curves with a band from the minimum to the maximum over seeds.
 
 class Figure {
   constructor(parent, options) {
@@ -60,7 +60,7 @@ class Figure {
     figures.push(this);
   }
 
-  // Draws anew: the data, the window or what is shown has changed.
+  // Redraws after the data, the window size or the selection changes.
   draw() {
     const {options, svg} = this, lines = options.curves(state.axis).filter(line => shown[line.series]);
     const logarithmic = state.logarithmic && !options.percent;
@@ -73,7 +73,7 @@ class Figure {
     this.leave();
     if (this.lines.length === 0) {
       shape(svg, "text", {x: width / 2, y: height / 2, "text-anchor": "middle", fill: "currentColor", "font-size": 13},
-        "nothing to draw here");
+        "no data to plot");
       return;
     }
     const all = this.lines.flatMap(line => line.points);
@@ -91,7 +91,7 @@ class Figure {
       if (is_line)
         shape(panel, "path", {d: path(points.map(p => this.place(p))), fill: "none", stroke: ink, "stroke-width": 1.8,
           "stroke-dasharray": dashes(series) ?? "none"});
-      if (!is_line || points.length <= 15)  // few numbers are marked
+      if (!is_line || points.length <= 15)  // short curves get markers
         for (const [cx, cy] of points.map(p => this.place(p))) shape(panel, "circle", {cx, cy, r: is_line ? 2.5 : 4.5, fill: ink});
     }
     if (options.points) this.draw_front();
@@ -108,17 +108,17 @@ class Figure {
     for (const tick of y.ticks(6)) {
       const at = y.pixel_of(tick);
       rule(0, at, width, at);
-      words(-6, at + 4, told(options.name, tick), "end");
+      words(-6, at + 4, format_value(options.name, tick), "end");
     }
     for (const tick of x.ticks(Math.max(2, Math.floor(width / 70)))) {
       const at = x.pixel_of(tick);
       rule(at, bottom, at, bottom + 4);
-      words(at, bottom + 16, told(axis, tick), "middle");
+      words(at, bottom + 16, format_value(axis, tick), "middle");
     }
     words(width / 2, bottom + 31, AXES[axis], "middle");
   }
 
-  // Pareto: nothing else is better in both.
+  // Draws the Pareto front of score against cost.
   draw_front() {
     const sign = data.score.rises ? 1 : -1;
     const best = this.lines.map(line => line.points[0]).sort((a, b) => a.x - b.x)
@@ -129,7 +129,7 @@ class Figure {
       {d: path(steps), fill: "none", stroke: "currentColor", "stroke-opacity": 0.4, "stroke-dasharray": "3 3"});
   }
 
-  // Shows what the curves are nearest to a place on the axis.
+  // Shows a tooltip with each curve's value nearest to x.
   point_at(x) {
     if (!this.guide || !this.lines.length) return;
     const nearest = line => {
@@ -147,11 +147,11 @@ class Figure {
     const table = element(this.values, "table"), axis = this.options.x_name || state.axis;
     const head = element(table, "tr");
     element(head, "th", AXES[axis]);
-    element(head, "td", told(axis, at));
+    element(head, "td", format_value(axis, at));
     for (const p of there.sort((a, b) => b.y - a.y).slice(0, 12)) {
       const row = element(table, "tr");
       element(row, "th", data.series[p.series].label || this.options.title).style.color = colour(p.series);
-      element(row, "td", told(this.options.name, p.y), {"data-value": p.y, "data-x": p.x});
+      element(row, "td", format_value(this.options.name, p.y), {"data-value": p.y, "data-x": p.x});
     }
     this.values.hidden = false;
     const right = this.left + pixel > this.box.clientWidth / 2;
@@ -223,7 +223,7 @@ function table_of(parent, rows) {
 
 function controls(parent) {
   const bar = element(parent, "div", undefined, {class: "controls"});
-  const label = element(bar, "label", "against ");
+  const label = element(bar, "label", "x axis ");
   const select = element(label, "select", undefined, {id: "axis"});
   for (const [name, words] of Object.entries(AXES)) element(select, "option", words, {value: name});
   select.onchange = () => { state.axis = select.value; draw_all(); };
@@ -245,14 +245,14 @@ function controls(parent) {
   });
 }
 
-// What nodes did with their time, in parts of the whole.
+// Shows how the nodes' time divides into compute, communication and idle time.
 function times(parent) {
   const bars = data.series.length > 1 ? data.series.map(series => ({label: series.label, parts: series.time}))
                                       : data.series[0].nodes.map((parts, k) => ({label: data.series[0].node_names[k], parts}));
   if (!bars.some(bar => bar.parts)) return;
-  element(parent, "h2", "Time of the nodes");
-  element(parent, "p", "Parts of the simulated time. A node communicates while it waits for a message that is under way, and " +
-    "is idle while it waits for others to send.");
+  element(parent, "h2", "Time breakdown");
+  element(parent, "p", "Shares of simulated time. A node is communicating while it waits for a message in flight, and " +
+    "idle while it waits for others to send.");
   const kinds = ["computing", "communicating", "idle"], inks = ["#4d4d55", COLOURS[4], "#b9b9c0"];
   const rows = [["", ...kinds]];
   for (const {label, parts} of bars) if (parts) rows.push([label, ...parts.map(part => `${(100 * part).toFixed(1)} %`)]);
@@ -284,8 +284,8 @@ function build() {
   const grid = element(main, "div", undefined, {class: "figures"});
   for (const figure of data.figures) new Figure(grid, {...figure, curves: curves_of(figure.name)});
   if (data.series.length > 1 && data.score) {
-    element(main, "h2", "What it costs");
-    element(main, "p", "The end of each run. Along the dotted line, nothing else is both better and cheaper.");
+    element(main, "h2", "Quality versus cost");
+    element(main, "p", "Final values of each run. The dotted line is the Pareto front.");
     const costs = element(main, "div", undefined, {class: "figures"});
     for (const cost of ["simulated_time", "bytes_sent"])
       new Figure(costs, {...data.score, title: `${data.score.title} against ${AXES[cost]}`, x_name: cost, points: true,
@@ -293,7 +293,7 @@ function build() {
           [{series: k, points: [{x: series.end[cost], y: series.end.score}]}])});
   }
   times(main);
-  element(main, "h2", "What was run");
+  element(main, "h2", "Topologies and scenarios");
   for (const svg of data.topologies)
     element(main, "img", undefined, {class: "topology", alt: "the topology and its spectrum", src: "data:image/svg+xml," + encodeURIComponent(svg)});
   for (const series of data.series) {

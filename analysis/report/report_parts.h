@@ -1,4 +1,4 @@
-// The files that a report's page is made of (embed.cmake).
+// The HTML, CSS and JavaScript of the report page, embedded by embed.cmake.
 #pragma once
 
 #include <string_view>

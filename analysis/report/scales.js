@@ -1,13 +1,13 @@
-// Where values lie on an axis, and the round numbers that stand beside it.
+// Linear and logarithmic axis scales, with tick positions.
 "use strict";
 
-// Takes the values from low to high to the pixels from start to end.
+// Maps values in [low, high] to pixels in [start, end].
 class LinearScale {
   constructor([low, high], [start, end]) { Object.assign(this, {low, high, start, end}); }
   pixel_of(value) { return this.start + (value - this.low) / (this.high - this.low) * (this.end - this.start); }
   value_at(pixel) { return this.low + (pixel - this.start) / (this.end - this.start) * (this.high - this.low); }
 
-  // About as many as wanted. Their distance is 1, 2 or 5 times a power of ten.
+  // Returns about `wanted` ticks, spaced by 1, 2 or 5 times a power of ten.
   ticks(wanted) {
     const span = this.high - this.low, power = 10 ** Math.floor(Math.log10(span / wanted));
     const miss = step => Math.abs(span / step - wanted);
@@ -23,10 +23,10 @@ class LogarithmicScale {
   }
   pixel_of(value) { return this.exponents.pixel_of(Math.log10(value)); }
 
-  // Powers of ten, and those of their multiples that there is room for. Where there are none, the numbers of a linear axis.
+  // Returns powers of ten, and their multiples if they fit. Falls back to linear ticks for narrow ranges.
   ticks(most) {
     const powers = [];
-    // No number has a smaller or a greater exponent than these.
+    // Clamp to the exponent range of a double.
     const first = Math.max(-323, Math.floor(this.exponents.low)), last = Math.min(308, this.exponents.high);
     for (let k = first; k <= last; ++k) powers.push(10 ** k);
     const choices = [[1, 2, 3, 4, 5, 6, 7, 8, 9], [1, 2, 5], [1]].map(digits =>
@@ -37,7 +37,7 @@ class LogarithmicScale {
   }
 }
 
-// Has room for all values and a little more.
+// Returns a scale that covers all values, with a small margin.
 function scale_for(values, pixels, logarithmic = false) {
   const low = values.reduce((a, b) => Math.min(a, b)), high = values.reduce((a, b) => Math.max(a, b));
   if (logarithmic) {

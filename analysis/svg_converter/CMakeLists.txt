@@ -1,4 +1,4 @@
-# The module that programs open to write drawings as PDF and PNG (apps/write_file.h).
+# The module that converts SVG figures to PDF and PNG, loaded on demand (apps/write_file.h).
 consim_add_module(svg
   KIND MODULE
   SOURCES module.cpp

@@ -1,4 +1,4 @@
-// What libconsim_svg.so exports: librsvg draws on surfaces of cairo.
+// Implements svg_module.h as libconsim_svg.so, by rendering with librsvg onto cairo surfaces.
 #include <cairo-pdf.h>
 #include <librsvg/rsvg.h>
 
@@ -18,7 +18,7 @@ using Handle = std::unique_ptr<RsvgHandle, decltype(&g_object_unref)>;
 using Surface = std::unique_ptr<cairo_surface_t, decltype(&cairo_surface_destroy)>;
 using Context = std::unique_ptr<cairo_t, decltype(&cairo_destroy)>;
 
-constexpr double kPixelsAnInch = 300, kPointsAnInch = 72, kUnitsAnInch = 96;
+constexpr double kPixelsPerInch = 300, kPointsPerInch = 72, kUnitsPerInch = 96;
 
 std::string consim_version() { return CONSIM_VERSION; }
 
@@ -31,7 +31,7 @@ struct Size {
   double width = 0, height = 0;  ///< inches
 };
 
-// Packages bring a font for systems that have none.
+// Uses the font that packages bundle for systems without fonts.
 void find_fonts() {
   const std::filesystem::path file =
       base::own_file().parent_path() / "../../share/consim/fonts.conf";
@@ -45,7 +45,7 @@ Handle parse(const std::string& svg) {
       rsvg_handle_new_from_data(reinterpret_cast<const guint8*>(svg.data()), svg.size(), &error),
       g_object_unref);
   if (handle) {
-    rsvg_handle_set_dpi(handle.get(), kUnitsAnInch);
+    rsvg_handle_set_dpi(handle.get(), kUnitsPerInch);
     return handle;
   }
   const std::string what = error->message;
@@ -56,8 +56,8 @@ Handle parse(const std::string& svg) {
 Size size_of(RsvgHandle* handle) {
   Size size;
   if (rsvg_handle_get_intrinsic_size_in_pixels(handle, &size.width, &size.height) == FALSE)
-    throw std::runtime_error("librsvg: a drawing without a size");
-  return {size.width / kUnitsAnInch, size.height / kUnitsAnInch};
+    throw std::runtime_error("librsvg: the SVG has no size");
+  return {size.width / kUnitsPerInch, size.height / kUnitsPerInch};
 }
 
 void render(RsvgHandle* handle, cairo_surface_t* surface, const Size& size) {
@@ -70,11 +70,11 @@ void render(RsvgHandle* handle, cairo_surface_t* surface, const Size& size) {
   throw std::runtime_error("librsvg: " + what);
 }
 
-// Without the date, so that the same drawing is the same file.
+// Sets a fixed creation date, so that the output is reproducible.
 std::string to_pdf(const std::string& svg) {
   const Handle handle = parse(svg);
   const auto [width, height] = size_of(handle.get());
-  const Size points{width * kPointsAnInch, height * kPointsAnInch};
+  const Size points{width * kPointsPerInch, height * kPointsPerInch};
   std::string bytes;
   const Surface surface(
       cairo_pdf_surface_create_for_stream(append, &bytes, points.width, points.height),
@@ -89,7 +89,7 @@ std::string to_pdf(const std::string& svg) {
 std::string to_png(const std::string& svg) {
   const Handle handle = parse(svg);
   const auto [width, height] = size_of(handle.get());
-  const Size pixels{width * kPixelsAnInch, height * kPixelsAnInch};
+  const Size pixels{width * kPixelsPerInch, height * kPixelsPerInch};
   const Surface surface(
       cairo_image_surface_create(CAIRO_FORMAT_ARGB32, static_cast<int>(std::lround(pixels.width)),
                                  static_cast<int>(std::lround(pixels.height))),

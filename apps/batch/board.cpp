@@ -21,7 +21,7 @@ std::string accuracy_text(const RunProgress& progress) {
   return fmt::format("  accuracy {:.1f} %", 100 * progress.accuracy);
 }
 
-std::string running_line(const RunningOne& point, std::size_t columns) {
+std::string running_line(const ActiveRun& point, std::size_t columns) {
   const double fraction = fraction_done(point.progress);
   return fitted({{progress_bar(fraction) + ' ', 2},
                  {fmt::format("{:3.0f} %  {}", 100 * fraction, point.name), 0},
@@ -33,7 +33,7 @@ std::string running_line(const RunningOne& point, std::size_t columns) {
 
 std::string total_line(const Overview& overview) {
   std::string text = fmt::format("{} of {} complete", overview.complete, overview.points);
-  if (overview.failed > 0) text += fmt::format(", {} not", overview.failed);
+  if (overview.failed > 0) text += fmt::format(", {} incomplete", overview.failed);
   text += fmt::format(", {} running", overview.running.size());
   if (overview.elsewhere > 0) text += fmt::format(", {} in other batches", overview.elsewhere);
   if (overview.stopping) return text + ", stopping with checkpoints";
@@ -61,7 +61,7 @@ void Board::draw(const Overview& overview) {
   }
   const auto [columns, rows] = room();
   std::vector<std::string> lines;
-  for (const RunningOne& point : overview.running)
+  for (const ActiveRun& point : overview.running)
     if (lines.size() + 1 < rows) lines.push_back(running_line(point, columns));
   lines.push_back(fitted({{total_line(overview)}}, columns));
   text_.draw(lines);

@@ -64,25 +64,25 @@ void follow_parent(pid_t parent, int signal) {
 
 void ProgressLines::append(const results::EvaluationRow& row) {
   if (std::isfinite(row.test_accuracy)) progress_.accuracy = row.test_accuracy;
-  last_ = {};  // the run may end with it
-  tell_parent();
+  last_ = {};  // bypass the rate limit: this may be the last row
+  report_to_parent();
 }
 
 void ProgressLines::append(const results::StepRow& row) {
   if (progress_.step == 0) progress_.inherited = (row.step - 1) / record_every_ * record_every_;
   progress_.step = row.step;
   progress_.distance = row.consensus_distance;
-  tell_parent();
+  report_to_parent();
 }
 
-void ProgressLines::tell_branched(double seconds) {
+void ProgressLines::report_branched(double seconds) {
   progress_.branched_seconds = seconds;
   last_ = {};
-  tell_parent();
+  report_to_parent();
 }
 
-// The pipe doesn't block: a line for which it has no room is lost.
-void ProgressLines::tell_parent() {
+// The pipe is non-blocking: a line that doesn't fit is dropped.
+void ProgressLines::report_to_parent() {
   const auto now = std::chrono::steady_clock::now();
   if (now - last_ < kBetweenLines && progress_.step < progress_.steps) return;
   last_ = now;
@@ -92,7 +92,7 @@ void ProgressLines::tell_parent() {
 
 namespace {
 
-constexpr std::size_t kLongestComplaint = 4096;
+constexpr std::size_t kMaxErrorTextBytes = 4096;
 
 [[noreturn]] void refuse(const char* what, int error) {
   throw base::InputError(
@@ -103,14 +103,14 @@ struct Pipe {
   int read = -1, write = -1;
   Pipe() {
     std::array<int, 2> ends{};
-    if (pipe2(ends.data(), O_CLOEXEC) != 0) refuse("make a pipe", errno);
+    if (pipe2(ends.data(), O_CLOEXEC) != 0) refuse("create a pipe", errno);
     read = ends[0];
     write = ends[1];
     fcntl(read, F_SETFL, O_NONBLOCK);
   }
 };
 
-/// What posix_spawn is told, freed in the end.
+/// Owns the file actions and attributes for posix_spawn.
 struct Settings {
   posix_spawn_file_actions_t files{};
   posix_spawnattr_t attributes{};
@@ -125,12 +125,12 @@ struct Settings {
   Settings(const Settings&) = delete;
   Settings& operator=(const Settings&) = delete;
 
-  /// A group of its own, and the signal that stops a run, even if the batch ignores it.
+  /// Gives the child its own process group, and resets SIGTERM even if the batch ignores it.
   void own_signals() {
-    sigset_t heeded;
-    sigemptyset(&heeded);
-    sigaddset(&heeded, SIGTERM);
-    posix_spawnattr_setsigdefault(&attributes, &heeded);
+    sigset_t defaults;
+    sigemptyset(&defaults);
+    sigaddset(&defaults, SIGTERM);
+    posix_spawnattr_setsigdefault(&attributes, &defaults);
     posix_spawnattr_setpgroup(&attributes, 0);
     posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGDEF);
   }
@@ -158,7 +158,7 @@ std::vector<std::string> words_of(const Launch& launch) {
   return words;
 }
 
-// All that the pipe has now; at its end the descriptor becomes -1.
+// Appends all available data to `text`. At EOF, closes the descriptor and sets it to -1.
 void drain(int& descriptor, std::string& text) {
   std::array<char, 4096> buffer{};
   for (;;) {
@@ -191,8 +191,8 @@ Child::Child(const Launch& launch) : threads_(launch.threads) {
   std::vector<char*> arguments;
   for (std::string& word : words) arguments.push_back(word.data());
   arguments.push_back(nullptr);
-  // OpenBLAS's threads wait for work at full load. By default that is 30 % of a short run's time on
-  // the processors.
+  // Idle OpenBLAS threads busy-wait. With the default timeout that is 30 % of a short run's CPU
+  // time.
   setenv("OPENBLAS_THREAD_TIMEOUT", "4", 0);
   const int error = posix_spawn(&pid_, own_program().file.c_str(), &settings.files,
                                 &settings.attributes, arguments.data(), environ);
@@ -214,9 +214,9 @@ Child::~Child() {
 void Child::read() {
   if (output_ >= 0) drain(output_, pending_);
   take_lines();
-  if (errors_ >= 0) drain(errors_, complaint_);
-  if (complaint_.size() > kLongestComplaint)
-    complaint_.erase(0, complaint_.size() - kLongestComplaint);
+  if (errors_ >= 0) drain(errors_, error_text_);
+  if (error_text_.size() > kMaxErrorTextBytes)
+    error_text_.erase(0, error_text_.size() - kMaxErrorTextBytes);
 }
 
 void Child::take_lines() {

@@ -1,12 +1,11 @@
-// One run of a batch: a process of this program, what it says, and how it ended.
+// The child process for one run of a batch, with its output and exit status.
 //
 //   Child child({.scenario = "r/a.toml", .output = "r/a.h5", .threads = 1, .held_open = claim});
 //   poll({child.output(), child.errors(), signals});   child.read();
 //   if (auto end = child.ended()) …
 //
-// The process is in a group of its own, so that a signal from the terminal reaches the batch alone,
-// and stops cleanly when the batch dies. Its descriptors are those of its pipes and
-// `held_open`; its standard input is empty.
+// The child has its own process group, so terminal signals reach only the batch, and it stops
+// cleanly if the batch dies. It inherits only its pipes and `held_open`; its stdin is empty.
 #pragma once
 
 #include <sys/types.h>
@@ -23,10 +22,10 @@
 
 namespace consim::apps {
 
-// What ties a run to the batch that started it.
+// The protocol between a run and the batch that started it.
 //
-// The run stops cleanly, with a checkpoint, when the batch dies, and tells on its standard output,
-// a line at a time, how far it is:
+// The run saves a checkpoint and stops if the batch dies. It reports progress on stdout, one line
+// at a time:
 //
 //   follow_parent(pid, SIGTERM);        // in the run, before anything else, with signals caught
 //   ProgressLines lines(plan.steps, plan.record_every);            // a RowSink
@@ -34,22 +33,22 @@ namespace consim::apps {
 
 struct RunProgress {
   std::int64_t step = 0, steps = 0;
-  std::int64_t inherited = 0;  ///< steps that came from a checkpoint, rounded down to a record
+  std::int64_t inherited = 0;  ///< steps restored from a checkpoint, rounded down to a record
   double branched_seconds = 0;
   double distance = std::numeric_limits<double>::quiet_NaN();
   double accuracy = std::numeric_limits<double>::quiet_NaN();
 };
 
-/// In [0, 1]; 0 before the first line.
+/// Returns the progress in [0, 1]; 0 before the first line.
 double fraction_done(const RunProgress& progress);
-/// The part of the run's steps that came from a checkpoint.
+/// Returns the fraction of the run's steps that was restored from a checkpoint.
 double fraction_inherited(const RunProgress& progress);
 
 std::string to_line(const RunProgress& progress);
 std::optional<RunProgress> parse_progress(const std::string& line);
 
-/// This signal comes to this process when `parent` ends, also if it already has. What it can't tell
-/// its parent any more is no error.
+/// Arranges for this process to receive `signal` when `parent` exits, or now if it already has.
+/// Also ignores SIGPIPE, so that writing to a dead parent is harmless.
 void follow_parent(pid_t parent, int signal);
 
 class ProgressLines final : public record::RowSink {
@@ -60,11 +59,11 @@ class ProgressLines final : public record::RowSink {
 
   void append(const results::StepRow& row) override;
   void append(const results::EvaluationRow& row) override;
-  /// The run began at another one's checkpoint, which had taken so long.
-  void tell_branched(double seconds);
+  /// Reports that the run branched from another run's checkpoint, which took `seconds` to reach.
+  void report_branched(double seconds);
 
  private:
-  void tell_parent();
+  void report_to_parent();
 
   std::int64_t record_every_;
   RunProgress progress_;
@@ -75,16 +74,16 @@ struct Launch {
   std::filesystem::path scenario, output;
   int threads = 1;
   std::string device = "auto";
-  double until = 1;                           ///< part of its steps after which it pauses
-  bool overwrite = false;                     ///< start over, not go on
-  std::vector<std::size_t> keep_phases = {};  ///< before which it keeps a checkpoint
+  double until = 1;                           ///< fraction of the steps after which to pause
+  bool overwrite = false;                     ///< start over instead of resuming
+  std::vector<std::size_t> keep_phases = {};  ///< save a checkpoint before these phases
   std::filesystem::path branch_from = {};     ///< another run's output; empty: none
-  int held_open = -1;                         ///< a descriptor that the process keeps till it ends
+  int held_open = -1;                         ///< descriptor that the child holds until it exits
 };
 
 class Child {
  public:
-  /// Throws InputError where the system has no room for another process or pipe.
+  /// Throws InputError if the process or its pipes cannot be created.
   explicit Child(const Launch& launch);
   ~Child();
   Child(const Child&) = delete;
@@ -92,18 +91,18 @@ class Child {
 
   int output() const { return output_; }
   int errors() const { return errors_; }
-  /// What has come through the pipes; never waits.
+  /// Reads available data from the pipes without blocking.
   void read();
   const RunProgress& progress() const { return progress_; }
-  /// The last lines of its standard error.
-  const std::string& complaint() const { return complaint_; }
+  /// Returns the last lines of the child's stderr.
+  const std::string& error_text() const { return error_text_; }
 
-  /// Lets it save a checkpoint.
+  /// Asks the child to save a checkpoint and exit.
   void stop() const { signal(SIGTERM); }
   void kill() const { signal(SIGKILL); }
-  /// The status of waitpid(2), once it has ended; never waits.
+  /// Returns the waitpid(2) status if the child has exited. Never blocks.
   std::optional<int> ended();
-  double seconds() const;  ///< of wall time, till now or till it ended
+  double seconds() const;  ///< wall-clock time until now, or until exit
   int threads() const { return threads_; }
 
  private:
@@ -114,7 +113,7 @@ class Child {
   pid_t pid_ = -1;
   int threads_;
   int output_ = -1, errors_ = -1;
-  std::string pending_, complaint_;
+  std::string pending_, error_text_;
   RunProgress progress_;
   std::optional<int> status_;
   Clock::time_point begin_ = Clock::now(), end_{};

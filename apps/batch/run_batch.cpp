@@ -37,9 +37,9 @@ using run::RunStatus;
 using run::RunTimes;
 using Clock = std::chrono::steady_clock;
 constexpr int kRedrawMilliseconds = 200;
-constexpr std::chrono::milliseconds kBetweenLooks{500};  // at what other batches do
+constexpr std::chrono::milliseconds kPollInterval{500};  // for polling other batches
 
-// A signal handler reaches nothing but globals.
+// Global, because a signal handler can access nothing else.
 int g_signal_pipe = -1;
 
 void pass_on(int signal) {
@@ -49,17 +49,17 @@ void pass_on(int signal) {
   errno = kept;
 }
 
-/// Signals as something to wait for: whichever thread gets one (libraries have theirs), its number
-/// comes through a pipe.
+/// Makes signals pollable with a self-pipe. It works whichever thread receives the signal,
+/// including threads that libraries start.
 class Signals {
  public:
   Signals() {
     const int error = pipe2(ends_.data(), O_NONBLOCK | O_CLOEXEC);
     if (error != 0)
       throw base::InputError(
-          base::Problem{.what = fmt::format("cannot make a pipe: {}", std::strerror(errno))});
+          base::Problem{.what = fmt::format("cannot create a pipe: {}", std::strerror(errno))});
     g_signal_pipe = ends_[1];
-    std::signal(SIGCHLD, SIG_DFL);  // where it is ignored, runs end without a status
+    std::signal(SIGCHLD, SIG_DFL);  // if it is ignored, children's exit statuses are lost
     for (std::size_t i = 0; i < kCaught.size(); ++i)
       before_[i] = base::catch_unless_ignored(kCaught[i], pass_on);
   }
@@ -72,7 +72,7 @@ class Signals {
   Signals& operator=(const Signals&) = delete;
 
   int descriptor() const { return ends_[0]; }
-  /// The last one that has come but SIGCHLD; 0: none.
+  /// Returns the last signal received other than SIGCHLD, or 0.
   int take() const {
     int last = 0;
     unsigned char number = 0;
@@ -106,7 +106,7 @@ std::filesystem::path scenario_file(const PlannedRun& run) {
   return std::filesystem::path(run.output).replace_extension(".toml");
 }
 
-// Beside the result, it is what the process reads, and what anybody can run again.
+// Writes the scenario next to the result. The child reads it, and users can rerun it.
 void write_scenario(const PlannedRun& run) {
   const std::filesystem::path path = scenario_file(run);
   const std::string text = to_toml(run.scenario);
@@ -115,7 +115,7 @@ void write_scenario(const PlannedRun& run) {
     write_file(path.string(), text, true);
 }
 
-// Without the program's name in front.
+// Returns the last nonempty line, without the "consim: " prefix.
 std::string last_line(const std::string& text) {
   constexpr std::string_view kName = "consim: ";
   std::string last;
@@ -125,14 +125,14 @@ std::string last_line(const std::string& text) {
   return last.starts_with(kName) ? last.substr(kName.size()) : last;
 }
 
-std::string ending_text(int status, const std::string& complaint) {
+std::string ending_text(int status, const std::string& error_text) {
   if (WIFSIGNALED(status))
     return fmt::format("ended by signal {} ({})", WTERMSIG(status), strsignal(WTERMSIG(status)));
-  if (!complaint.empty()) return last_line(complaint);
+  if (!error_text.empty()) return last_line(error_text);
   return fmt::format("ended with exit code {}", WEXITSTATUS(status));
 }
 
-// Exit codes of runs whose files tell how they ended.
+// Returns whether a run with this exit code recorded its outcome in its result file.
 bool closes_file(int code) {
   return code == kDone || code == kEndedEarly ||
          std::ranges::find(base::kStopSignals, code - 128) != base::kStopSignals.end();
@@ -158,7 +158,7 @@ class Scheduler {
       start_ready();
     }
     const bool all = std::ranges::all_of(
-        runs_, [](const PlannedRun& run) { return run.is_pilot() || has_come_far(run); });
+        runs_, [](const PlannedRun& run) { return run.is_pilot() || has_reached_goal(run); });
     if (all) remove_branches(runs_);
     BatchReport report;
     report.jobs = options_.jobs;
@@ -180,10 +180,11 @@ class Scheduler {
            (signal_ != 0 || waiting == (options_.awaits_others ? 0 : elsewhere_));
   }
 
-  // After a run of this batch has ended, and now and then, since others' end unseen.
-  bool is_time_to_look() {
+  // True after a run of this batch ends, and periodically, since other batches send no
+  // notification.
+  bool is_poll_due() {
     const auto now = Clock::now();
-    if (!has_changed_ && now - looked_ < kBetweenLooks) return false;
+    if (!has_changed_ && now - looked_ < kPollInterval) return false;
     looked_ = now;
     has_changed_ = false;
     return true;
@@ -193,12 +194,12 @@ class Scheduler {
     return run.state.status == RunStatus::kComplete;
   }
 
-  // As far as it should.
-  static bool has_come_far(const PlannedRun& run) {
+  // Returns whether the run has reached its goal: it is complete, or paused as planned.
+  static bool has_reached_goal(const PlannedRun& run) {
     return is_complete(run) || run.state.status == RunStatus::kPaused;
   }
 
-  // The other run may still keep the checkpoint that this one begins at.
+  // Returns whether the run that this one branches from has yet to save the checkpoint.
   bool awaits_branch(const PlannedRun& run) const {
     if (!run.begins_at) return false;
     const std::size_t other = run.begins_at->run;
@@ -215,26 +216,27 @@ class Scheduler {
     return std::ranges::find(running_, i, &Running::run) != running_.end();
   }
 
-  // What waits for a run that won't be complete is given up, and so on.
-  void block_hopeless() {
+  // Blocks, transitively, all runs that depend on a run that will not complete.
+  void block_unsatisfiable() {
     for (bool changed = true; changed;) {
       changed = false;
       for (std::size_t i = 0; i < runs_.size(); ++i) {
         if (!waiting_[i]) continue;
-        const auto hopeless = std::ranges::find_if(runs_[i].needs, [&](std::size_t need) {
+        const auto unmet = std::ranges::find_if(runs_[i].needs, [&](std::size_t need) {
           return !is_complete(runs_[need]) && !waiting_[need] && !runs_now(need);
         });
-        if (hopeless == runs_[i].needs.end()) continue;
+        if (unmet == runs_[i].needs.end()) continue;
         waiting_[i] = false;
         changed = true;
-        block(runs_[i], runs_[*hopeless]);
+        block(runs_[i], runs_[*unmet]);
         remove_used_branch(runs_[i]);
         board_.ended(runs_[i], 0, {});
       }
     }
   }
 
-  // What a pilot has kept serves few runs and takes the room of a whole state.
+  // Deletes a pilot's checkpoint after its last use, since it is as large as the full training
+  // state.
   void remove_used_branch(const PlannedRun& last) const {
     const RunStatus status = last.state.status;
     if (!last.begins_at || !runs_[last.begins_at->run].is_pilot() ||
@@ -242,7 +244,7 @@ class Scheduler {
       return;
     for (std::size_t i = 0; i < runs_.size(); ++i)
       if (runs_[i].begins_at == last.begins_at && (waiting_[i] || runs_now(i))) return;
-    std::error_code ignored;  // a file too many does no harm
+    std::error_code ignored;  // a leftover file is harmless
     std::filesystem::remove(branch_of(runs_, last), ignored);
   }
 
@@ -250,9 +252,9 @@ class Scheduler {
     int cores = std::max(options_.cores, options_.jobs);
     for (const Running& one : running_) cores -= one.child->threads();
     const int slots = std::min(options_.jobs - static_cast<int>(running_.size()), cores);
-    if (signal_ != 0 || slots == 0 || !is_time_to_look()) return;
+    if (signal_ != 0 || slots == 0 || !is_poll_due()) return;
     elsewhere_ = 0;
-    block_hopeless();
+    block_unsatisfiable();
     std::vector<Claimed> next;
     for (std::size_t i = 0; i < runs_.size() && std::ssize(next) < slots; ++i)
       if (ready(i))
@@ -265,15 +267,15 @@ class Scheduler {
     }
   }
 
-  // Another batch may have the run go on already, beyond what this one waits for.
+  // Accepts a run that has passed its pause point, even if another batch has already resumed it.
   static void see_pause(PlannedRun& run) {
     PlannedRun found = run;
     look_again(found, false);
     if (found.state.status == RunStatus::kPaused) run = std::move(found);
   }
 
-  // None if another batch is at work on the run, or has ended it since it was planned, or if it is
-  // a copy.
+  // Returns nothing if another batch is executing the run or has finished it since planning, or if
+  // the run is just a copy of an identical pilot.
   std::optional<Claim> claim_run(std::size_t i) {
     PlannedRun& run = runs_[i];
     std::optional<Claim> claim = folder_.claim(run.output);
@@ -325,7 +327,7 @@ class Scheduler {
         if (descriptor >= 0) watched.push_back({descriptor, POLLIN, 0});
     const bool could_start =
         std::ssize(running_) < options_.jobs && std::ranges::find(waiting_, true) != waiting_.end();
-    const int longest = could_start ? static_cast<int>(kBetweenLooks.count()) : -1;
+    const int longest = could_start ? static_cast<int>(kPollInterval.count()) : -1;
     poll(watched.data(), watched.size(), board_.live() ? kRedrawMilliseconds : longest);
     for (const Running& one : running_) one.child->read();
   }
@@ -340,7 +342,7 @@ class Scheduler {
       signal_ = number;
       stopped_ = now;
     }
-    // A run got the first one a moment later, so to it a second one might be the same request.
+    // The child got the first signal slightly later, so it might ignore a second as a duplicate.
     for (const Running& one : running_) again ? one.child->kill() : one.child->stop();
   }
 
@@ -367,7 +369,7 @@ class Scheduler {
     done_ += 1;
     inherited_ += fraction_inherited(one.child->progress());
     run.state = {.status = RunStatus::kFailed,
-                 .reason = ending_text(status, one.child->complaint())};
+                 .reason = ending_text(status, one.child->error_text())};
     const int code = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
     if (closes_file(code))
       read_end(run, code);
@@ -381,7 +383,7 @@ class Scheduler {
   static void read_end(PlannedRun& run, int code) {
     PlannedRun found = run;
     look_again(found, false);
-    // Stopped before it began, it has no file, or an earlier run's still.
+    // A run that was stopped before it started has no file, or still has an earlier run's.
     if (code > 128 && found.state.status != RunStatus::kInterrupted)
       run.state = {.status = RunStatus::kInterrupted};
     else if (found.state.status != RunStatus::kNew)
@@ -405,7 +407,7 @@ class Scheduler {
       left += waiting_[i] ? 1 : 0;
       if (runs_[i].is_pilot()) continue;
       ++result.points;
-      if (has_come_far(runs_[i]))
+      if (has_reached_goal(runs_[i]))
         ++result.complete;
       else if (!waiting_[i] && !runs_now(i))
         ++result.failed;
@@ -426,15 +428,15 @@ class Scheduler {
   Board board_;
   std::vector<bool> waiting_;
   std::list<Running> running_;
-  std::vector<Claim> failed_;  ///< of runs that have failed, if they are kept from other batches
+  std::vector<Claim> failed_;  ///< claims of failed runs, held if keeps_failed is set
   Clock::time_point looked_{};
-  bool has_changed_ = true;    ///< since then
-  std::size_t started_ = 0;    ///< runs of this batch
-  std::size_t elsewhere_ = 0;  ///< runs that other batches made when this one could start more
+  bool has_changed_ = true;    ///< since looked_
+  std::size_t started_ = 0;    ///< runs started by this batch
+  std::size_t elsewhere_ = 0;  ///< ready runs found claimed by other batches
   double done_ = 0;            ///< runs that have ended
-  double inherited_ = 0;       ///< the parts of them that came from checkpoints, and took no time
+  double inherited_ = 0;       ///< their fractions restored from checkpoints
   int signal_ = 0;
-  std::int64_t stopped_ = 0;  ///< by monotonic_nanoseconds()
+  std::int64_t stopped_ = 0;  ///< time of the first signal, from monotonic_nanoseconds()
 };
 
 }  // namespace

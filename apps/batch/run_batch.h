@@ -1,23 +1,23 @@
-// Makes the runs of a batch, each in a process of its own, as many at a time as there are jobs.
+// Executes the runs of a batch, each in its own process, up to `jobs` at a time.
 //
 //   BatchReport report = run_batch(batch, folder, {.jobs = 2, .cores = 2});
 //   report.overhead()          // 1 - seconds of the runs / (jobs * seconds of the batch)
 //
-// A run is started when those that it reads are complete, and the run whose checkpoint it begins at
-// has kept it or has ended; else in the order of the plan (run/plan.h). If one that it reads isn't
-// complete and won't be made, it is blocked. The cores are divided among the runs that can start,
-// what is left over to the first of them. The batch sleeps till a run ends, says something, or a
-// signal comes.
+// Runs start in the order of the plan (run/plan.h) once they are ready: all runs that they read are
+// complete, and the run they branch from has saved its checkpoint or ended. A run is blocked if a
+// dependency is incomplete and will not run. Cores are divided among the runs that can start, and
+// the remainder goes to the first ones. The batch sleeps until a run exits or prints, or a signal
+// arrives.
 //
-// Other batches may be at work on the same runs (shared_folder.h). What they run is left to them.
-// While this batch could start more, it looks twice a second whether they have ended something that
-// another run needs, or have died. It ends when nothing is left for it to start, or, if
-// `awaits_others`, when all runs have ended. Another batch may try a run again that has failed
-// here, unless this one `keeps_failed`. Of batches that wait for each other, only one may do that:
-// each would wait for what the other keeps.
+// Other batches may work on the same runs (shared_folder.h); runs that they have claimed are left
+// to them. While this batch has free slots, it checks twice a second whether they have finished a
+// dependency or died. It ends when it has nothing left to start or, with `awaits_others`, when all
+// runs have ended. Another batch may retry a run that failed here, unless this one sets
+// `keeps_failed`. Among batches that wait for each other, only one may set it, or they would
+// deadlock on each other's claims.
 //
-// At SIGINT, SIGTERM, SIGHUP or SIGUSR1 the runs are asked to stop, which they do with a
-// checkpoint, and are waited for; at another one after a second they end at once.
+// On SIGINT, SIGTERM, SIGHUP or SIGUSR1 the batch asks its runs to save a checkpoint and stop, and
+// waits for them. Another signal at least a second later kills them.
 #pragma once
 
 #include "apps/batch/shared_folder.h"
@@ -28,7 +28,7 @@ namespace consim::apps {
 struct BatchOptions {
   int jobs = 1;
   int cores = 1;
-  std::string device = "auto";  ///< that trains the runs' networks
+  std::string device = "auto";  ///< device that trains the models
   bool retry_failed = false;
   bool awaits_others = false;
   bool keeps_failed = false;
@@ -36,16 +36,16 @@ struct BatchOptions {
 
 struct BatchReport {
   int jobs = 1;
-  double wall_seconds = 0;   ///< of the batch
-  double job_seconds = 0;    ///< jobs · wall_seconds: what the runs could have taken
-  double saved_seconds = 0;  ///< of training that points had from each other
-  double child_seconds = 0;  ///< wall time of the runs, added up
-  int signal = 0;            ///< that ended it; 0: none
+  double wall_seconds = 0;   ///< duration of the batch
+  double job_seconds = 0;    ///< jobs · wall_seconds: time available to the runs
+  double saved_seconds = 0;  ///< training time saved by sharing phases
+  double child_seconds = 0;  ///< sum of the runs' wall-clock times
+  int signal = 0;            ///< signal that stopped the batch; 0: none
 
   double overhead() const { return 1 - child_seconds / job_seconds; }
 };
 
-/// The runs' states become those after them, and their times are set.
+/// Executes the batch, and updates each run's state and times in it.
 BatchReport run_batch(run::Batch& batch, const SharedFolder& folder, const BatchOptions& options);
 
 }  // namespace consim::apps

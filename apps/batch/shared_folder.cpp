@@ -26,7 +26,7 @@ namespace fs = std::filesystem;
 constexpr off_t kPresence = 0;
 
 constexpr std::int64_t kFolderVersion = 1;
-constexpr std::size_t kMostDescribed = 1U << 16U;
+constexpr std::size_t kMaxBatchJsonBytes = 1U << 16U;
 
 fs::path lock_of(const fs::path& folder) { return folder / "batch.lock"; }
 
@@ -35,7 +35,7 @@ struct flock range(short type, off_t begin, off_t length) {
   range.l_type = type;
   range.l_whence = SEEK_SET;
   range.l_start = begin;
-  range.l_len = length;  // 0: all that follows
+  range.l_len = length;  // 0: to the end of the file
   return range;
 }
 
@@ -52,7 +52,7 @@ base::Locking lock(int descriptor, int command, struct flock range) {
   return base::Locking::kAcquired;
 }
 
-// A descriptor may take its own lock again.
+// Safe to repeat: a descriptor can reacquire its own lock.
 bool announce_presence(const Claim& file) {
   return lock(file.descriptor(), F_OFD_SETLKW, range(F_RDLCK, kPresence, 1)) ==
          base::Locking::kAcquired;
@@ -65,7 +65,7 @@ Claim open_lock(const fs::path& path) {
       base::refuse_file(path.parent_path().string(),
                         fmt::format("cannot write to this folder: {}", std::strerror(errno)));
     if (results::size_of(opened.descriptor()) > 0)
-      base::refuse_file(path.string(), "isn't a lock of consim",
+      base::refuse_file(path.string(), "isn't a consim lock file",
                         "move it away, or choose another --output-dir");
     announce_presence(opened);
     // The last batch may have removed the file just before.
@@ -78,7 +78,7 @@ fs::path description_of(const fs::path& folder) { return folder / "batch.json"; 
 void require_known_version(const fs::path& folder) {
   const fs::path file = description_of(folder);
   if (!fs::exists(file)) return;
-  const Json found = Json::parse(base::read_text_file(file, kMostDescribed), nullptr, false);
+  const Json found = Json::parse(base::read_text_file(file, kMaxBatchJsonBytes), nullptr, false);
   const bool is_own = found.is_object() && found.contains("batch_version") &&
                       found["batch_version"].is_number_integer();
   if (!is_own)
@@ -86,8 +86,9 @@ void require_known_version(const fs::path& folder) {
                       "move it away, or choose another --output-dir");
   if (found["batch_version"] > kFolderVersion)
     base::refuse_file(
-        file, fmt::format("the folder is of version {}", found["batch_version"].dump()),
-        fmt::format("this program knows {}: use the later one that made it", kFolderVersion));
+        file, fmt::format("the folder has format version {}", found["batch_version"].dump()),
+        fmt::format("this consim supports version {}: use the newer consim that created it",
+                    kFolderVersion));
 }
 
 Claim enter(const fs::path& folder) {
@@ -95,7 +96,7 @@ Claim enter(const fs::path& folder) {
   return open_lock(lock_of(folder));
 }
 
-// A byte of its own for each name, but for one chance in 2^62 or so.
+// Hashes the result's name to a byte offset. Two names collide with probability about 2^-62.
 off_t byte_of(const fs::path& result, const fs::path& folder) {
   const std::string name =
       fs::absolute(result).lexically_normal().lexically_relative(folder).string();
@@ -106,7 +107,7 @@ off_t byte_of(const fs::path& result, const fs::path& folder) {
 
 }  // namespace
 
-MadeFolder::MadeFolder(const fs::path& folder) {
+CreatedFolder::CreatedFolder(const fs::path& folder) {
   std::error_code error;
   if (fs::exists(folder, error) && !fs::is_directory(folder, error))
     throw base::InputError({.file = folder.string(),
@@ -120,7 +121,7 @@ MadeFolder::MadeFolder(const fs::path& folder) {
                             .what = fmt::format("cannot create this folder: {}", error.message())});
 }
 
-MadeFolder::~MadeFolder() {
+CreatedFolder::~CreatedFolder() {
   std::error_code not_empty;
   for (const fs::path& folder : made_) fs::remove(folder, not_empty);
 }
@@ -158,7 +159,7 @@ SharedFolder::~SharedFolder() {
 
 std::optional<Claim> SharedFolder::claim(const fs::path& result) const {
   if (!has_claims_) return Claim(-1);
-  // Each lock needs a file opened for itself, but must be on the same file, whatever its name.
+  // Each lock needs its own open file description of the same file, even if that was renamed.
   const std::string same = fmt::format("/proc/self/fd/{}", presence_.descriptor());
   Claim claim(open(same.c_str(), O_RDWR | O_CLOEXEC));
   if (claim.descriptor() < 0) refuse(lock_of(path_));
@@ -169,7 +170,7 @@ std::optional<Claim> SharedFolder::claim(const fs::path& result) const {
   return claim;
 }
 
-bool batch_lives(const fs::path& folder) {
+bool is_batch_running(const fs::path& folder) {
   const Claim file(open(lock_of(folder).c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK));
   struct flock found = range(F_WRLCK, kPresence, 1);
   return file.descriptor() >= 0 && fcntl(file.descriptor(), F_OFD_GETLK, &found) == 0 &&

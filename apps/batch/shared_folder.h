@@ -1,16 +1,16 @@
-// The folder of a batch. Several batches may share one, on this machine or on others that see the
-// same files: each point is run by the batch that claims it first.
+// A batch's output folder. Several batches may share one, on this machine or over a shared file
+// system: each sweep point is run by the batch that claims it first.
 //
-//   const SharedFolder folder("results");                        // makes it
+//   const SharedFolder folder("results");                        // creates it
 //   if (const auto claim = folder.claim("results/ring,seed=1.h5"))   // nobody else runs it now
 //     Child child({…, .held_open = claim->descriptor()});
 //
-// The file `batch.json` has the version of the folder: how its files are named, and what is in them
-// beside results. Folders of earlier programs have none, and are of version 1 too.
+// `batch.json` stores the folder's format version, which defines the file names and the files other
+// than results. A folder without it is version 1.
 //
-// A claim is a lock on one byte of the file `batch.lock` (fcntl with F_OFD_SETLK). The system drops
-// the locks of a process that dies. A run inherits the lock of its claim: if its batch is killed,
-// nobody else claims the point before the run has ended too. On a file system without locks, every
+// A claim is a lock on one byte of `batch.lock` (fcntl with F_OFD_SETLK), which the OS releases
+// when its process dies. A run inherits the lock of its claim, so even if its batch is killed, the
+// point cannot be claimed again until the run has exited. On a file system without locks, every
 // claim succeeds.
 #pragma once
 
@@ -22,14 +22,14 @@
 
 namespace consim::apps {
 
-/// A folder and those above it, made where they are missing; those that stay empty are removed in
-/// the end, so that a batch that is refused leaves none.
-class MadeFolder {
+/// Creates a folder and any missing parents. The destructor removes those that are still empty, so
+/// a rejected batch leaves nothing behind.
+class CreatedFolder {
  public:
-  explicit MadeFolder(const std::filesystem::path& folder);
-  ~MadeFolder();
-  MadeFolder(const MadeFolder&) = delete;
-  MadeFolder& operator=(const MadeFolder&) = delete;
+  explicit CreatedFolder(const std::filesystem::path& folder);
+  ~CreatedFolder();
+  CreatedFolder(const CreatedFolder&) = delete;
+  CreatedFolder& operator=(const CreatedFolder&) = delete;
 
   bool is_new() const { return !made_.empty(); }
 
@@ -37,7 +37,7 @@ class MadeFolder {
   std::vector<std::filesystem::path> made_;  ///< the innermost first
 };
 
-/// An open lock file, whose locks end with it.
+/// An open lock file. Destroying it releases its locks.
 class Claim {
  public:
   explicit Claim(int descriptor) : descriptor_(descriptor) {}
@@ -53,30 +53,30 @@ class Claim {
 
 class SharedFolder {
  public:
-  /// Throws InputError if the folder can't be made, or if a later version has made it.
+  /// Throws InputError if the folder can't be created, or was written by a newer version.
   explicit SharedFolder(const std::filesystem::path& folder);
   ~SharedFolder();
   SharedFolder(const SharedFolder&) = delete;
   SharedFolder& operator=(const SharedFolder&) = delete;
 
   bool is_new() const { return made_.is_new(); }
-  /// Whether its file system supports the locks that keep batches and runs apart.
+  /// Returns whether the file system supports the locks that keep batches and runs apart.
   bool has_locks() const;
-  /// Writes batch.json, which says of which version the folder is, if it isn't there. Call when the
-  /// batch is going to run.
+  /// Writes batch.json with the format version, if it is missing. Call it just before the batch
+  /// runs.
   void mark() const;
-  /// The right to run what makes this result, which is in the folder or below. None if somebody
-  /// else has it.
+  /// Claims the run that produces `result`, a path inside the folder. Returns nothing if another
+  /// process holds the claim.
   std::optional<Claim> claim(const std::filesystem::path& result) const;
 
  private:
   std::filesystem::path path_;
-  MadeFolder made_;
+  CreatedFolder made_;
   Claim presence_;
   bool has_claims_;
 };
 
-/// Whether a batch is at work there.
-bool batch_lives(const std::filesystem::path& folder);
+/// Returns whether a batch is currently running in the folder.
+bool is_batch_running(const std::filesystem::path& folder);
 
 }  // namespace consim::apps

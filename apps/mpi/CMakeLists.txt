@@ -1,4 +1,4 @@
-# The module that the program opens when mpirun has started it (mpi_module.h). Everything else works without MPI.
+# The module that consim loads when started by mpirun (mpi_module.h). Everything else works without MPI.
 consim_add_module(mpi
   KIND MODULE
   HEADERS mpi_module.h

@@ -1,4 +1,4 @@
-// What libconsim_mpi.so exports: MPI for mpi_module.h.
+// Implements mpi_module.h with MPI, as libconsim_mpi.so.
 #define OMPI_SKIP_MPICXX 1
 #define MPICH_SKIP_MPICXX 1
 #include <mpi.h>
@@ -15,7 +15,7 @@ namespace {
 
 std::string consim_version() { return CONSIM_VERSION; }
 
-// One thread at a time: not every MPI is built for more.
+// Serializes MPI calls, because not every MPI build supports concurrent threads.
 std::mutex g_mutex;
 
 Rank begin() {
@@ -33,8 +33,8 @@ Rank begin() {
 
 void end() { MPI_Finalize(); }
 
-// MPI would keep a core busy while it waits. This sleeps, each time for a fiftieth of the time that
-// it has waited so far.
+// Polls the request, sleeping for 1/50 of the time waited so far. A blocking MPI call would
+// busy-wait.
 template <class Start>
 void complete(const Start& start) {
   using Clock = std::chrono::steady_clock;
@@ -53,12 +53,12 @@ void complete(const Start& start) {
   }
 }
 
-// MPI counts in ints.
+// Splits a buffer into chunks, because MPI counts are ints.
 template <class Byte, class Move>
 void in_parts(std::span<Byte> bytes, const Move& move) {
-  constexpr std::size_t kMost = std::size_t{1} << 30;
-  for (; !bytes.empty(); bytes = bytes.subspan(std::min(kMost, bytes.size())))
-    move(bytes.first(std::min(kMost, bytes.size())));
+  constexpr std::size_t kMax = std::size_t{1} << 30;
+  for (; !bytes.empty(); bytes = bytes.subspan(std::min(kMax, bytes.size())))
+    move(bytes.first(std::min(kMax, bytes.size())));
 }
 
 void send(const Peer& to, std::span<const std::byte> bytes) {

@@ -1,5 +1,5 @@
-// What libconsim_mpi.so exports as `consim_mpi_module`: MPI, for a program that mostly runs
-// without.
+// The function table that libconsim_mpi.so exports as `consim_mpi_module`. It is loaded on demand,
+// because most runs don't need MPI.
 #pragma once
 
 #include <cstddef>
@@ -8,20 +8,20 @@
 
 namespace consim::apps {
 
-/// Of the processes that were started together.
+/// A process's position among the processes launched together.
 struct Rank {
   int number = 0;
   int count = 1;
-  int here = 0;  ///< number among those on the same machine
+  int here = 0;  ///< local rank on its machine
 };
 
-/// Where a message goes, or comes from.
+/// The destination or source of a message.
 struct Peer {
   int rank = 0;
   int thread = 0;
 };
 
-/// All functions may be called by several threads at a time. Errors end all processes.
+/// All functions are thread-safe. An error aborts all processes.
 struct MpiModule {
   std::string (*consim_version)();
   Rank (*begin)();

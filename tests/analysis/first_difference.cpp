@@ -60,11 +60,11 @@ BOOST_AUTO_TEST_CASE(rows_of_equal_steps_are_compared) {
   BOOST_TEST(first_differences(first, second).at(0).row == 2u);
 }
 
-BOOST_AUTO_TEST_CASE(a_small_curve_reaches_from_the_least_to_the_greatest) {
-  BOOST_TEST(small_curve({1, 2, 4, 8}, 40) == "▁▂▄█");
-  BOOST_TEST(small_curve({5, kNaN, 5}, 40) == "▁ ▁");
-  BOOST_TEST(small_curve({0, 2, 7, 7}, 2) == "▁█");  // means of 1 and 7
-  BOOST_TEST(small_curve({}, 40).empty());
+BOOST_AUTO_TEST_CASE(a_sparkline_spans_minimum_to_maximum) {
+  BOOST_TEST(sparkline({1, 2, 4, 8}, 40) == "▁▂▄█");
+  BOOST_TEST(sparkline({5, kNaN, 5}, 40) == "▁ ▁");
+  BOOST_TEST(sparkline({0, 2, 7, 7}, 2) == "▁█");  // means of 1 and 7
+  BOOST_TEST(sparkline({}, 40).empty());
 }
 
 }  // namespace

@@ -161,11 +161,11 @@ BOOST_AUTO_TEST_CASE(of_rows_with_several_numbers_a_part_is_chosen) {
 
 BOOST_AUTO_TEST_CASE(a_part_is_asked_for_where_there_are_several_and_only_there) {
   for (const char* wide : {"distance", "layers/consensus_distance", "distance[]:max"})
-    BOOST_TEST(problem(wide).find("several numbers in a row") != std::string::npos, wide);
-  BOOST_TEST(problem("test_accuracy[0]").find("one number in a row") != std::string::npos);
-  BOOST_TEST(problem("seed[0]").find("one number in a row") != std::string::npos);
+    BOOST_TEST(problem(wide).find("several values per row") != std::string::npos, wide);
+  BOOST_TEST(problem("test_accuracy[0]").find("one value per row") != std::string::npos);
+  BOOST_TEST(problem("seed[0]").find("one value per row") != std::string::npos);
   BOOST_TEST(problem("distance[0") != "");
-  BOOST_TEST(problem("distance[0]max").find("no way to choose") != std::string::npos);
+  BOOST_TEST(problem("distance[0]max").find("not a valid reduction") != std::string::npos);
 }
 
 BOOST_AUTO_TEST_CASE(totals_of_the_run_have_names_too) {
@@ -188,14 +188,15 @@ BOOST_AUTO_TEST_CASE(the_rows_are_those_of_the_quantitys_table) {
 BOOST_AUTO_TEST_CASE(names_that_no_result_has_are_told_with_the_nearest) {
   for (const char* wrong :
        {"", "/", ":", "steps/", "phases/algorithm", "steps/steps_done", "nodes"})
-    BOOST_TEST(problem(wrong).find("no result has such a number") != std::string::npos, wrong);
+    BOOST_TEST(problem(wrong).find("unknown metric") != std::string::npos, wrong);
   BOOST_TEST(problem("test_acuracy").ends_with("did you mean \"test_accuracy\"?"));
-  BOOST_TEST(problem("test_accuracy@soon").find("\"soon\" is no time") != std::string::npos);
+  BOOST_TEST(problem("test_accuracy@soon").find("\"soon\" is not a time") != std::string::npos);
   BOOST_TEST(problem("simulated_seconds@60s").find("whole run") != std::string::npos);
   BOOST_TEST(problem("nodes/steps:sum@60s").find("whole run") != std::string::npos);
-  BOOST_TEST(problem("test_accuracy:median").find("no way to choose") != std::string::npos);
-  BOOST_TEST(problem("test_accuracy:-1").starts_with("test_accuracy:-1: \":-1\" is no way"));
-  BOOST_TEST(problem("test_accuracy:-1").ends_with("or :N, a row's number from 0"));
+  BOOST_TEST(problem("test_accuracy:median").find("not a valid reduction") != std::string::npos);
+  BOOST_TEST(problem("test_accuracy:-1")
+                 .starts_with("test_accuracy:-1: \":-1\" is not a valid reduction"));
+  BOOST_TEST(problem("test_accuracy:-1").ends_with("or :N, a row index from 0"));
   BOOST_TEST(problem("test_accuracy:1:2") != "");
 }
 

@@ -16,7 +16,7 @@ BOOST_AUTO_TEST_SUITE(timelines)
 namespace {
 
 using results::EventRow;
-using enum Doing;
+using enum ActivityKind;
 
 EventRow own(const char* kind, std::int64_t node, std::int64_t begin, std::int64_t end) {
   return {.node = node, .kind = kind, .start_ns = begin, .end_ns = end};
