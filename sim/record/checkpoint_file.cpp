@@ -41,7 +41,7 @@ std::string system_error(const char* what) {
 
 }  // namespace
 
-// Hash64 takes whole words, but for the last bytes of a call: parts of words wait for the next
+// Hash64 pads the last partial word of each call, so partial words are buffered until the next
 // call.
 class WordHash {
  public:
@@ -149,7 +149,7 @@ std::uint32_t read_header(const std::filesystem::path& path, std::ifstream& file
   file.seekg(0);
   file.read(header.data(), std::ssize(header));
   const std::string_view start = std::string_view(header).substr(0, kMagic.size());
-  if (start != kMagic.substr(0, start.size())) refuse_at(path, 0, "is no checkpoint of consim");
+  if (start != kMagic.substr(0, start.size())) refuse_at(path, 0, "is not a consim checkpoint");
   if (size < kHeaderBytes + kChecksumBytes) refuse_at(path, size, "is cut off");
   std::uint32_t version = 0;
   std::memcpy(&version, header.data() + kMagic.size(), sizeof version);
@@ -161,7 +161,7 @@ std::uint32_t read_header(const std::filesystem::path& path, std::ifstream& file
   return version;
 }
 
-// One pass over all bytes but the header's, which is checked before.
+// Verifies the checksum in one pass. The header has been checked already.
 void require_unchanged(const std::filesystem::path& path, std::ifstream& file, std::uint64_t size) {
   WordHash hash;
   std::string buffer(kBufferBytes, '\0');
@@ -185,9 +185,9 @@ std::optional<Checkpoint> read_checkpoint(const std::filesystem::path& path) {
   std::error_code unknown;
   const auto status = std::filesystem::status(path, unknown);
   if (status.type() == std::filesystem::file_type::not_found) return std::nullopt;
-  // Opening a pipe would wait for its other end.
+  // Opening a pipe would block until its other end is opened.
   if (std::filesystem::exists(status) && !std::filesystem::is_regular_file(status))
-    base::refuse_file(path, "is no regular file");
+    base::refuse_file(path, "is not a regular file");
   Checkpoint found;
   found.path_ = path;
   found.file_ = std::make_shared<std::ifstream>(path, std::ios::binary);

@@ -1,5 +1,5 @@
-// A checkpoint on disk: a few texts by name, which say what it is of, and a state; whole or not
-// there.
+// The checkpoint file: a few named texts that identify the run, followed by its state. A checkpoint
+// is either complete or absent.
 //
 //   NewCheckpoint fresh("ring.h5.checkpoint", {{"program", version}, {"scenario", text}});
 //   fresh.state()(engine, recorder);
@@ -9,19 +9,18 @@
 //     checkpoint->state()(engine, recorder);
 //   }
 //
-// Whoever adds something to a state raises kCheckpointVersion, and saves and loads it with
-// `archive.since(version, …)` (base/archive.h). So checkpoints of older programs can still be read.
+// To add something to the state, raise kCheckpointVersion, and save and load the new value with
+// `archive.since(version, …)` (base/archive.h). That keeps older checkpoints readable.
 //
-// The state goes to the file as it is saved and comes from there as it is loaded, so neither takes
-// memory beyond a small buffer.
+// The state is streamed to and from the file, so saving and loading need only a small buffer.
 //
 // Layout, little-endian: 8 bytes "CONSIMCK"; 32 bits of format version and 32 bits 0; the texts and
 // the state as a base::Saver writes them; 64 bits of Hash64 over all bytes before it. A change of
 // up to 8 bytes within an aligned word never goes unnoticed.
 //
-// Guarantees: a new checkpoint takes the old one's place by a rename, after its bytes and then the
-// folder have been synchronised with the disk, so at every moment, a power failure included, the
-// old or the new one is there, whole.
+// Guarantees: a new checkpoint replaces the old one by a rename, after its bytes have been synced
+// to disk, and the folder is synced too. So a complete checkpoint exists at every moment, even
+// after a power failure.
 #pragma once
 
 #include <cstdint>
@@ -37,9 +36,9 @@
 
 namespace consim::record {
 
-/// Of the format that this program writes.
+/// The format version that this build writes.
 inline constexpr std::uint32_t kCheckpointVersion = 9;
-/// The oldest that it reads.
+/// The oldest format version that this build reads.
 inline constexpr std::uint32_t kOldestCheckpointVersion = 4;
 
 struct CheckpointText {
@@ -53,24 +52,24 @@ struct CheckpointText {
 };
 using CheckpointTexts = std::vector<CheckpointText>;
 
-/// `<output>.checkpoint`
+/// Returns `<output>.checkpoint`.
 std::filesystem::path checkpoint_path(const std::filesystem::path& output);
 
-/// One that is being written, beside an older one of the same path. All functions throw InputError
-/// where the file can't be written; the older one is then untouched.
+/// A checkpoint that is being written next to the existing one. All functions throw InputError if
+/// the file can't be written; the existing checkpoint is then untouched.
 class NewCheckpoint {
  public:
-  /// `version`: of the state's format; another one only for a state that is copied.
+  /// `version` is the format of the state. It differs from the default only for a copied state.
   NewCheckpoint(const std::filesystem::path& path, CheckpointTexts texts,
                 std::uint32_t version = kCheckpointVersion);
   NewCheckpoint(NewCheckpoint&&) noexcept;
   NewCheckpoint& operator=(NewCheckpoint&&) noexcept;
-  /// Without `commit` nothing is left of it.
+  /// Removes the file unless `commit` was called.
   ~NewCheckpoint();
 
-  /// Where the state goes.
+  /// The archive to save the state to.
   base::Saver& state() { return state_; }
-  /// Takes the place of an older one. Call once, at last.
+  /// Replaces the existing checkpoint. Call it once, as the last call.
   void commit();
 
  private:
@@ -79,39 +78,39 @@ class NewCheckpoint {
   base::Saver state_;
 };
 
-/// One that was found whole.
+/// A checkpoint whose checksum has been verified.
 class Checkpoint {
  public:
   const CheckpointTexts& texts() const { return texts_; }
-  /// Of its format: kOldestCheckpointVersion to kCheckpointVersion.
+  /// The format version, from kOldestCheckpointVersion to kCheckpointVersion.
   std::uint32_t version() const { return version_; }
-  /// Throws InputError where there is none of this name.
+  /// Returns the text of this name. Throws InputError if there is none.
   const std::string& text(std::string_view name) const;
-  /// The state from its beginning; the Loader knows the version. Requires that no other Loader of
-  /// it is read any more.
+  /// Returns a Loader at the start of the state, which knows the format version. Earlier Loaders of
+  /// this checkpoint must no longer be used.
   base::Loader state() const;
 
  private:
   friend std::optional<Checkpoint> read_checkpoint(const std::filesystem::path& path);
   std::filesystem::path path_;
-  std::shared_ptr<std::ifstream> file_;  ///< stays that file, whatever takes its name
+  std::shared_ptr<std::ifstream> file_;  ///< stays valid if the path is replaced
   std::uint32_t version_ = 0;
-  std::uint64_t begin_ = 0, end_ = 0;  ///< of the state
+  std::uint64_t begin_ = 0, end_ = 0;  ///< byte range of the state
   CheckpointTexts texts_;
 };
 
-/// Nothing if there is no such file. Throws InputError with the byte offset for a file that is cut
-/// off, too long, foreign, of a version that this program doesn't read, or changed. One pass over
-/// the file.
+/// Opens and verifies a checkpoint in one pass. Returns nothing if the file doesn't exist. Throws
+/// InputError with the byte offset if it is truncated, too long, corrupted, of an unsupported
+/// version, or not a checkpoint.
 std::optional<Checkpoint> read_checkpoint(const std::filesystem::path& path);
 
-/// The same checkpoint in another place, of the same version, written as a new one is.
+/// Copies a checkpoint to `path` atomically, keeping its format version.
 void copy_checkpoint(const Checkpoint& checkpoint, const std::filesystem::path& path);
 
-/// The format version of a checkpoint, whatever else is in it; nothing if there is no such file or
-/// it isn't a checkpoint.
+/// Returns the format version without verifying the rest, or nothing if the file doesn't exist or
+/// isn't a checkpoint.
 std::optional<std::uint32_t> checkpoint_version(const std::filesystem::path& path);
-/// Whether this program reads such a version.
+/// Whether this build reads the format version.
 constexpr bool is_readable(std::uint32_t version) {
   return kOldestCheckpointVersion <= version && version <= kCheckpointVersion;
 }

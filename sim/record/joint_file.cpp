@@ -32,7 +32,7 @@ const std::vector<Row>& rows_of(const ResultFile& file) {
     return file.evaluations;
 }
 
-// Of the run that has the most rows, if the others have the same as far as they go.
+// Returns the steps of the longest run, if those of all other runs are a prefix of them.
 template <class Row>
 std::optional<std::vector<std::int64_t>> common_steps(const std::vector<ResultFile>& files) {
   std::vector<std::int64_t> steps;
@@ -70,7 +70,7 @@ std::vector<std::int64_t> count_up(std::size_t size) {
   return numbers;
 }
 
-// None if one of them isn't a number of this type.
+// Parses the values. Returns nothing if one isn't a number of this type.
 template <class Value>
 std::optional<std::vector<Value>> numbers_in(const std::vector<std::string>& texts) {
   std::vector<Value> numbers(texts.size());
@@ -91,11 +91,11 @@ Handle write_key(const Handle& group, const JointKey& key) {
   return write_texts(group.id(), text, key.values);
 }
 
-/// Where all runs' tables are one.
+/// The merged table of all runs.
 struct JointTable {
   const std::vector<ResultFile>& files;
-  hsize_t longest = 0;                      ///< rows of a run
-  Handle group = {}, runs = {}, rows = {};  ///< with the scales of its dimensions
+  hsize_t longest = 0;                      ///< rows of the longest run
+  Handle group = {}, runs = {}, rows = {};  ///< the group and its two dimension scales
 };
 
 template <class Row, class Value>

@@ -51,7 +51,7 @@ Handle open_group(Hdf5Id file, std::string_view name) {
 
 namespace {
 
-// As HDF5 takes it: versions differ in which 64-bit type hsize_t is.
+// Converts the extent to hsize_t, whose underlying 64-bit type differs between HDF5 versions.
 std::vector<hsize_t> extent_of(const Shape& shape) {
   return {shape.extent.begin(), shape.extent.end()};
 }
@@ -72,18 +72,18 @@ Handle create_space(const Shape& shape) {
              H5Sclose, "create a dataspace");
 }
 
-// What is written once has HDF5's own checksum: a list that of its chunks, a single value that of
-// the header in which it lies, if there is room for it.
+// Data that is written once gets HDF5's own checksum: per chunk for a list, and that of the object
+// header for a scalar that fits into it.
 void protect(const Handle& properties, const Shape& shape) {
   constexpr std::size_t kMostInHeader = 60000;
-  constexpr hsize_t kMostRows = hsize_t{1} << 20;  // a chunk has less than 4 GiB
+  constexpr hsize_t kMaxRows = hsize_t{1} << 20;   // a chunk has less than 4 GiB
   if (H5Tis_variable_str(shape.type) > 0) return;  // see write_texts()
   const int rank = static_cast<int>(shape.extent.size());
   if (rank == 0 && H5Tget_size(shape.type) <= kMostInHeader)
     require(H5Pset_layout(properties.id(), H5D_COMPACT), "place a value in its header");
   if (rank == 0 || std::ranges::count(shape.extent, 0u) > 0) return;
   std::vector<hsize_t> chunk = extent_of(shape);
-  chunk.front() = shape.part > 0 ? shape.part : std::min(chunk.front(), kMostRows);
+  chunk.front() = shape.part > 0 ? shape.part : std::min(chunk.front(), kMaxRows);
   require(H5Pset_chunk(properties.id(), rank, chunk.data()), "choose the chunk");
   require(H5Pset_fletcher32(properties.id()), "ask for a checksum");
   if (shape.is_reserved)
@@ -232,7 +232,7 @@ bool is_present(Presence presence, const results::OptionalParts& parts) {
          (presence == Presence::kWithEstimates && parts.estimates);
 }
 
-/// `across`: extent of the second dimension, whose scale is in the group already.
+/// `across` is the extent of the second dimension, whose scale must already be in the group.
 template <class Row>
 void create_table(Hdf5Id file, const results::OptionalParts& parts, std::size_t across = 0) {
   const Table<Row> table = results::table_of<Row>();
@@ -327,7 +327,7 @@ void write_samples(Hdf5Id file, const results::SamplesRecord& samples) {
               H5T_NATIVE_INT64, samples.of_class.data());
 }
 
-// Groups that have no columns aren't there.
+// Groups without columns are omitted.
 void write_spread(Hdf5Id file, const ResultHeader& header) {
   if (!header.layers.empty()) {
     write_layers(file, header.layers);

@@ -1,5 +1,5 @@
-// The empty result file: all groups, datasets, scales and attributes, as SWMR wants them before it
-// starts.
+// Creates the empty result file. HDF5's single-writer, multiple-reader mode (SWMR) requires all
+// groups, datasets, scales and attributes to exist before it starts.
 #pragma once
 
 #include <cstddef>
@@ -15,35 +15,35 @@
 
 namespace consim::record {
 
-// Making the groups, datasets and scales of a result file.
+// Building blocks: groups, datasets and dimension scales.
 //
 //   const FixedGroup group(file, "work");                     // datasets that the schema describes
 //   group.write("flops", std::vector<double>{1e9, 3e7});
 
 struct Shape {
   results::Hdf5Id type = -1;
-  std::vector<std::uint64_t> extent = {};  ///< none: a single value
-  std::uint64_t chunk = 0;                 ///< rows of one that grows; 0: of fixed extent
-  std::uint64_t part = 0;                  ///< rows that are written together; 0: all
-  bool is_reserved = false;                ///< its room is taken at once, for later values
+  std::vector<std::uint64_t> extent = {};  ///< empty for a scalar
+  std::uint64_t chunk = 0;                 ///< rows per chunk; 0 for a fixed extent
+  std::uint64_t part = 0;                  ///< rows written at a time; 0: all
+  bool is_reserved = false;                ///< allocate the space now, for later values
 };
 
 struct Text {
   std::string_view name, units, description;
 };
 
-/// Properties with which equal contents give equal bytes.
+/// Returns creation properties that make the file's bytes reproducible.
 results::Handle creation_properties(results::Hdf5Id property_class);
 results::Handle create_group(results::Hdf5Id file, std::string_view name);
 results::Handle open_group(results::Hdf5Id file, std::string_view name);
 results::Handle create_dataset(results::Hdf5Id group, const Text& text, const Shape& shape);
 
-/// Of texts of any length each, as Python's own.
+/// Returns the variable-length UTF-8 string type, which h5py also uses.
 results::Handle any_text_type();
-/// A list of texts that is complete, with a checksum of its own.
+/// Writes a complete list of strings, with a checksum attribute.
 results::Handle write_texts(results::Hdf5Id group, const Text& text,
                             const std::vector<std::string>& values);
-/// A single one.
+/// Writes a single string.
 void write_text(results::Hdf5Id group, const Text& text, const std::string& value);
 
 void make_scale(results::Hdf5Id dataset, std::string_view name);
@@ -57,7 +57,7 @@ results::Hdf5Id memory_type(double);
 results::Hdf5Id memory_type(std::int64_t);
 results::Hdf5Id memory_type(std::int32_t);
 
-/// Datasets of fixed extent that are written once. Their scales are written before them.
+/// A group of fixed-size datasets that are written once. Write a scale before its datasets.
 class FixedGroup {
  public:
   FixedGroup(results::Hdf5Id file, std::string_view name);
@@ -70,7 +70,7 @@ class FixedGroup {
   }
   void write(std::string_view name, const std::vector<std::string>& texts) const;
   void write_single(std::string_view name, std::int64_t value) const;
-  /// 0, 1, …, size − 1.
+  /// Writes the index 0, 1, …, size − 1.
   void write_index(std::string_view name, std::size_t size) const;
   void write(std::string_view name, const Shape& shape, results::Hdf5Id type,
              const void* data) const;
@@ -82,14 +82,14 @@ class FixedGroup {
   results::Handle group_;
 };
 
-/// Bytes kept for the attribute `reason`.
+/// Bytes reserved for the attribute `reason`.
 inline constexpr std::size_t kReasonWidth = 256;
 
 /// Creates (or replaces) the file `path`, writes all of the header into it and closes it. Throws
 /// results::Hdf5Error.
 void create_layout(const std::filesystem::path& path, const ResultHeader& header);
 
-/// New values for attributes of the root.
+/// These update the attributes of the root group.
 void renew_totals(results::Hdf5Id file, const results::Totals& totals);
 void renew_unreached(results::Hdf5Id file, const results::Unreached& unreached);
 

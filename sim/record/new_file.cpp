@@ -28,7 +28,7 @@ namespace consim::record {
 namespace {
 
 void make_folder(const std::filesystem::path& path) {
-  if (path.filename().empty()) base::refuse_file(path, "is no file name");
+  if (path.filename().empty()) base::refuse_file(path, "is not a file name");
   if (!path.has_parent_path()) return;
   std::error_code error;
   std::filesystem::create_directories(path.parent_path(), error);
@@ -44,7 +44,7 @@ void require_writable(const std::filesystem::path& path, bool overwrite) {
   const bool resumable = std::filesystem::exists(checkpoint, error);
   if (resumable && !checkpoint_version(checkpoint))
     base::refuse_file(checkpoint,
-                      "is no checkpoint of consim; move it away, or choose another output");
+                      "is not a consim checkpoint; move it away, or choose another output");
   if (!std::filesystem::exists(status)) {
     if (resumable && !overwrite)
       base::refuse_file(checkpoint,
@@ -54,7 +54,7 @@ void require_writable(const std::filesystem::path& path, bool overwrite) {
   if (std::filesystem::is_symlink(status))
     base::refuse_file(path, "is a symbolic link; name the file itself");
   if (!std::filesystem::is_regular_file(status))
-    base::refuse_file(path, "exists and is no regular file");
+    base::refuse_file(path, "exists and is not a regular file");
   if (overwrite) return;
   base::refuse_file(path, resumable
                               ? "exists already; --resume continues it, --overwrite replaces it"
@@ -147,14 +147,14 @@ using results::require;
 
 namespace {
 
-// Dimensions of equal place and length share a scale, so that the dimensions of a dataset have
-// different names.
+// Dimensions with the same position and length share a scale. The position keeps the dimension
+// names of one dataset distinct.
 Handle scale_of_axis(Hdf5Id group, std::size_t axis, std::int64_t length) {
   const std::string name = fmt::format("axis{}_{}", axis, length);
   if (H5Lexists(group, name.c_str(), H5P_DEFAULT) > 0) return open_scale(group, name);
   std::vector<std::int32_t> index(static_cast<std::size_t>(length));
   std::iota(index.begin(), index.end(), 0);
-  Handle scale = create_dataset(group, {name, "1", "place along this dimension, from 0"},
+  Handle scale = create_dataset(group, {name, "1", "index along this dimension, from 0"},
                                 {file_type(std::int32_t{}), {index.size()}});
   if (!index.empty())
     require(H5Dwrite(scale.id(), H5T_NATIVE_INT32, H5S_ALL, H5S_ALL, H5P_DEFAULT, index.data()),
@@ -167,7 +167,7 @@ Hdf5Id number_type(const results::ModelRecord& models) {
   return models.is_double ? H5T_IEEE_F64LE : H5T_IEEE_F32LE;
 }
 
-// `nodes` 0: one model, else one for each node.
+// Creates the tensors of one model if `nodes` is 0, and otherwise those of each node.
 void create_tensors(Hdf5Id group, const results::ModelRecord& models, std::int64_t nodes) {
   for (const results::TensorRecord& tensor : models.tensors) {
     Shape shape{.type = number_type(models), .is_reserved = true};
@@ -176,7 +176,7 @@ void create_tensors(Hdf5Id group, const results::ModelRecord& models, std::int64
     for (const std::int64_t length : tensor.shape)
       shape.extent.push_back(static_cast<hsize_t>(length));
     const Handle dataset = create_dataset(
-        group, {tensor.name, "1", "parameter or buffer of the network, by its name there"}, shape);
+        group, {tensor.name, "1", "a parameter or buffer, under its name in the model"}, shape);
     std::size_t axis = 0;
     for (const hsize_t length : shape.extent) {
       attach_scale(dataset.id(), scale_of_axis(group, axis, static_cast<std::int64_t>(length)),
@@ -199,8 +199,9 @@ void create_models(Hdf5Id file, const results::ModelRecord& models) {
   create_tensors(group.id(), models, 0);
   if (models.nodes == 0) return;
   const Handle own_models = create_group(file, "node_models");
-  results::create_attribute(own_models.id(),
-                            {"description", std::string("each node's own model, likewise")});
+  results::create_attribute(
+      own_models.id(),
+      {"description", std::string("each node's local model when the run has ended")});
   create_tensors(own_models.id(), models, models.nodes);
 }
 
@@ -236,7 +237,7 @@ void renew_step_of_models(Hdf5Id file, std::int64_t step) {
 }
 
 std::int64_t space_of_models(const results::ModelRecord& models) {
-  constexpr std::int64_t kStructures = 2000;  // of a dataset and its scales
+  constexpr std::int64_t kStructures = 2000;  // bytes for a dataset and its scales
   std::int64_t scales = 0;
   for (const results::TensorRecord& tensor : models.tensors)
     for (const std::int64_t length : tensor.shape) scales += 4 * length;

@@ -1,5 +1,5 @@
-// What has to be right before a result file is written: its place, room on the disk, and room for
-// trained models in it.
+// Preparations for writing a result file: checking and locking its path, reserving disk space, and
+// allocating the datasets of trained models.
 #pragma once
 
 #include <cstdint>
@@ -16,57 +16,59 @@
 
 namespace consim::record {
 
-// The place of a result file: whether a run may write there.
+// Checks whether a run may write to a path.
 //
 //   results::LockFile lock = lock_output(output, overwrite);
 //
 // Errors: InputError with the path, and nothing is left behind.
 
-/// Refuses a result that exists, and a checkpoint whose result is gone, unless `overwrite`. Refuses
-/// what is no regular file in any case.
+/// Rejects an existing result, or a checkpoint whose result is gone, unless `overwrite` is set.
+/// Always rejects a path that isn't a regular file.
 void require_writable(const std::filesystem::path& path, bool overwrite);
 
-/// Refuses that too, and a path that another run writes. Makes missing folders.
+/// Checks the path like require_writable, creates missing folders and takes the lock. Rejects a
+/// path that another run is writing to.
 results::LockFile lock_output(const std::filesystem::path& path, bool overwrite);
 
-/// Refuses to continue a result that has fewer rows than its checkpoint counts.
+/// Rejects resuming a result that has fewer rows than its checkpoint has counted.
 void require_rows(const results::ResultFile& old, const ResumePoint& point);
 
-// Room on the disk, reserved behind the end of a growing file before it is needed: a full disk is
-// noticed while everything that is on its way can still be written.
+// Disk space is reserved past the end of a growing file, so that a full disk is detected while all
+// pending data can still be written.
 
-/// Reserves `bytes` behind the end of the open file. The reason if there is no room (or the process
-/// may not write such long files); nothing if there is, or if the file system can't reserve.
+/// Reserves `bytes` past the end of the open file. Returns the reason if the disk is full or the
+/// file size limit is reached. Returns nothing on success, or if the file system can't reserve
+/// space.
 std::optional<std::string> reserve_space(int descriptor, std::int64_t bytes);
 
-/// Gives back what is reserved behind the open file's end. Never fails: what stays reserved is only
-/// room.
+/// Releases the space reserved past the end of the open file. Errors are ignored, since they only
+/// waste space.
 void release_space(int descriptor);
 
-// How much room a result file needs, so that it can be reserved ahead.
+// Upper bounds on the space that a result file needs.
 
-/// Bytes that the empty file takes at most: the header's lists, and HDF5's own structures.
+/// Returns the maximum bytes of the empty file: the header's lists and HDF5's structures.
 std::int64_t space_of_header(const ResultHeader& header);
 
-/// Bytes that one flush and the closing can add at most.
+/// Returns the maximum bytes that one flush and closing the file can add.
 std::int64_t space_to_close(const ResultHeader& header);
 
 // The trained models in a result file: /model and /node_models, with a dataset for each parameter
 // and each buffer.
 //
-// HDF5 takes no new datasets while others may read the file, so they are made at the beginning,
-// with their room on the disk, and are 0 until the run ends. The attribute `step` of /model then
-// says after how many steps the models were stored; 0: they aren't yet.
+// SWMR allows no new datasets, so these are created and allocated at the start, and hold zeros
+// until the run ends. The attribute `step` of /model is the step at which the models were stored,
+// or 0 before that.
 
-/// Nothing if there are no tensors.
+/// Creates the datasets of the models, if they have any tensors.
 void create_models(results::Hdf5Id file, const results::ModelRecord& models);
 
-/// `node` −1: the averaged model. `numbers`: one tensor after another.
+/// Writes the concatenated tensors of a node's model, or of the averaged model if `node` is −1.
 void write_model(results::Hdf5Id file, const results::ModelRecord& models, std::int64_t node,
                  const std::vector<double>& numbers);
 void renew_step_of_models(results::Hdf5Id file, std::int64_t step);
 
-/// Bytes of all stored models.
+/// Returns the bytes of all stored models.
 std::int64_t space_of_models(const results::ModelRecord& models);
 
 }  // namespace consim::record

@@ -38,12 +38,12 @@ bool write_array(const fs::path& file, const std::vector<std::vector<double>>& r
 
 }  // namespace
 
-fs::path Overheard::folder_of(const topologies::Edge& edge) const {
+fs::path MessageLog::folder_of(const topologies::Edge& edge) const {
   return config_.folder / fmt::format("{}-{}", edge.from, edge.to);
 }
 
-void Overheard::start_over() {
-  std::error_code ignored;  // a file that stays is written over, or fails then
+void MessageLog::start_over() {
+  std::error_code ignored;  // a remaining file is overwritten, or fails then
   for (const topologies::Edge& edge : config_.edges) fs::remove_all(folder_of(edge), ignored);
   fs::create_directories(config_.folder, ignored);
   const fs::path file = config_.folder / "parameters.csv";
@@ -55,19 +55,19 @@ void Overheard::start_over() {
   if (out.flush().fail()) failure_ = file.string() + " can't be written";
 }
 
-void Overheard::receives(const sim::Event& message) {
+void MessageLog::receives(const sim::Event& message) {
   if (next_ != nullptr) next_->receives(message);
   const topologies::Edge edge{message.source, message.target};
   const bool is_heard = message.version != sim::kNoVersion && !failure_ &&
                         std::ranges::find(config_.edges, edge) != config_.edges.end();
   if (!is_heard) return;
   const auto [step, round] = message.tag;
-  const auto next = std::ranges::upper_bound(config_.pieces, step, {}, &Pieces::start);
+  const auto next = std::ranges::upper_bound(config_.pieces, step, {}, &Fragments::start);
   const std::uint16_t pieces = std::prev(next)->count;
   const std::vector<std::vector<double>> rows = swarm_.received(message.version);
   const sim::Slice slice{static_cast<std::uint16_t>(pieces == 1 ? 0 : round % pieces), pieces};
   const fs::path file = folder_of(edge) / fmt::format("{:06}-{}.npy", step, round);
-  std::error_code ignored;  // writing tells
+  std::error_code ignored;  // a failure shows when the file is written
   fs::create_directories(file.parent_path(), ignored);
   if (!write_array(file, rows, sim::columns_of(slice, std::ssize(rows.front()))))
     failure_ = file.string() + " can't be written";

@@ -1,15 +1,15 @@
-// What nodes on chosen edges receive, as files: the data of a study of what an honest but curious
-// neighbour can learn.
+// Logs the messages on chosen edges to files, for studies of what an honest-but-curious neighbor
+// can learn.
 //
-//   Overheard overheard({"ring.messages", {{.from = 3, .to = 4}}}, swarm, &tracer);
+//   MessageLog log({"ring.messages", {{.from = 3, .to = 4}}}, swarm, &tracer);
 //
 // Each message becomes a NumPy array of float64, ring.messages/3-4/000017-0.npy for round 0 of step
-// 17, with a row for each variable that it carried. Where algorithms send pieces, the round is the
-// piece's number, and the array has its numbers alone. All-reduces send no such messages. A run
-// that resumes writes the same files again.
+// 17, with one row for each variable that it carried. If the algorithm sends fragments, the round
+// is the fragment's index, and the array holds only that fragment. All-reduces send no such
+// messages. A resumed run writes the same files again.
 //
-// Errors: if an array can't be written, `failure` says so, and no more are written. Complexity:
-// each such message waits for its numbers.
+// Errors: if an array can't be written, `failure` gives the reason and logging stops. Complexity:
+// the simulation waits for the tensors of each logged message.
 #pragma once
 
 #include <cstdint>
@@ -24,25 +24,26 @@
 
 namespace consim::record {
 
-class Overheard final : public sim::ActivityObserver {
+class MessageLog final : public sim::ActivityObserver {
  public:
-  /// From a step on, the pieces that a model is sent in.
-  struct Pieces {
+  /// The number of fragments per model, from step `start` on.
+  struct Fragments {
     std::int64_t start = 0;
     std::uint16_t count = 1;
   };
+  using Pieces = Fragments;  // former name
   struct Config {
     std::filesystem::path folder;
     std::vector<topologies::Edge> edges;
-    std::vector<Pieces> pieces = {{}};                 ///< ascending, from step 0
-    std::vector<sim::ParameterBlock> parameters = {};  ///< that a row consists of
+    std::vector<Fragments> pieces = {{}};              ///< ascending, from step 0
+    std::vector<sim::ParameterBlock> parameters = {};  ///< the layout of a row
   };
 
-  /// `next`: who is told all that this one is; may be null.
-  Overheard(const Config& config, sim::Swarm& swarm, sim::ActivityObserver* next)
+  /// All events are passed on to `next`, which may be null.
+  MessageLog(const Config& config, sim::Swarm& swarm, sim::ActivityObserver* next)
       : config_(config), swarm_(swarm), next_(next) {}
 
-  /// Removes what an earlier run has left, and writes which columns are which parameter.
+  /// Removes the files of an earlier run and writes parameters.csv, which maps columns to names.
   void start_over();
   const std::optional<std::string>& failure() const { return failure_; }
 
@@ -65,5 +66,7 @@ class Overheard final : public sim::ActivityObserver {
   sim::ActivityObserver* next_;
   std::optional<std::string> failure_;
 };
+
+using Overheard = MessageLog;  // former name
 
 }  // namespace consim::record

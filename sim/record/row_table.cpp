@@ -27,7 +27,7 @@ void TextRows::append(results::Hdf5Id dataset, const std::vector<std::string>& t
   }
 }
 
-// HDF5 makes the reference when it writes the text to the next row.
+// HDF5 creates the reference when the string is written to the next row.
 TextRows::Reference TextRows::store(results::Hdf5Id dataset, const std::string& text) const {
   constexpr const char* kWhat = "store a text";
   const hsize_t start = start_of_chunk(), next = rows_, one = 1;

@@ -1,5 +1,5 @@
-// A growing table of an open result file: rows are kept until a flush appends them to all columns,
-// the scale last.
+// A growing table of an open result file. Rows are buffered until a flush appends them to all
+// columns, the dimension scale last.
 #pragma once
 
 #include <fmt/format.h>
@@ -20,26 +20,24 @@
 
 namespace consim::record {
 
-// The texts of a column that grows while others read the file.
+// A column of strings that grows while other processes read the file.
 //
-// HDF5 keeps texts of any length in a heap, apart from the rows, which refer to them. It orders its
-// writes so that others can read the rows at any moment, but not those of the heap. So each text is
-// stored once, on its first use, and is in the file before any row refers to it. Later rows with
-// the same text have the same reference.
+// HDF5 stores variable-length strings in a heap, and rows refer to them. SWMR orders the writes of
+// rows for concurrent readers, but not those of the heap. So each distinct string is stored and
+// flushed once, before any row refers to it, and later rows reuse its reference.
 //
 //   TextRows rows(16);                                  // rows of a chunk
 //   H5Dset_extent(dataset, …);                          // makes room for them first
 //   rows.append(dataset, {"dsgd", "dsgd", "allreduce"});
 //
-// Complexity: O(1) a row, and a flush of the file for each new text: made for a few different
-// texts.
+// Complexity: O(1) per row, plus a flush for each new string. Suitable for few distinct strings.
 
 class TextRows {
  public:
-  /// What HDF5 puts in the row of a text: its length, and its place in the heap.
+  /// HDF5's row entry for a string: its length and its heap address.
   using Reference = std::array<char, 16>;
 
-  /// For a column without rows.
+  /// Requires an empty column.
   explicit TextRows(std::size_t chunk_rows) : chunk_(chunk_rows) {}
 
   /// Throws Hdf5Error.
@@ -50,14 +48,14 @@ class TextRows {
   std::uint64_t start_of_chunk() const { return rows_ / chunk_.size() * chunk_.size(); }
 
   std::map<std::string, Reference> known_;
-  std::vector<Reference> chunk_;  // that has the next row
+  std::vector<Reference> chunk_;  // the chunk that holds the next row
   std::uint64_t rows_ = 0;
 };
 
 template <class Row>
 class RowTable {
  public:
-  /// Opens the columns that the file has. No file: a table that takes no rows.
+  /// The default table accepts no rows. Given a file, it opens the columns that the file has.
   RowTable() = default;
   explicit RowTable(results::Hdf5Id file) : table_(results::table_of<Row>()) {
     const results::Handle group =
@@ -80,8 +78,8 @@ class RowTable {
     checksums_.text.name = results::kChecksumColumn;
   }
 
-  /// Whether the row is the first of a chunk: flushed at once, it makes the file's layout
-  /// independent of later flushes.
+  /// Buffers a row. Returns whether it starts a chunk. Flushing such rows at once makes the file's
+  /// layout independent of when other flushes happen.
   bool push(const Row& row) {
     CONSIM_ASSERT(!columns_.empty());
     pending_.push_back(row);
@@ -89,7 +87,7 @@ class RowTable {
   }
   std::uint64_t rows() const { return written_ + pending_.size(); }
 
-  /// Appends the kept rows; throws Hdf5Error, and then keeps them.
+  /// Appends the buffered rows. If that throws Hdf5Error, they stay buffered.
   void write() {
     if (pending_.empty()) return;
     write_checksums();
@@ -100,7 +98,7 @@ class RowTable {
     pending_.clear();
   }
 
-  /// Nothing is written any more; rows() stays.
+  /// Closes the datasets; rows() stays valid.
   void close() {
     columns_.clear();
     checksums_.dataset = {};
@@ -115,7 +113,7 @@ class RowTable {
   struct OpenColumn {
     results::Column<Row> text;
     results::Handle dataset;
-    hsize_t across = 1;  // numbers a row
+    hsize_t across = 1;  // values per row
     TextRows texts{1};
   };
 
@@ -164,7 +162,7 @@ class RowTable {
     append(column, H5T_NATIVE_DOUBLE, values.data());
   }
 
-  // HDF5 takes as many dimensions of these as the dataset has.
+  // HDF5 reads only as many entries of these arrays as the dataset has dimensions.
   void append(const OpenColumn& column, results::Hdf5Id type, const void* values) {
     const std::string what = fmt::format("append to {}/{}", table_.group, column.text.name);
     const hsize_t start[2] = {written_, 0};
@@ -182,16 +180,16 @@ class RowTable {
   }
 
   results::Table<Row> table_;
-  std::vector<results::Column<Row>> present_;  // as in the schema
+  std::vector<results::Column<Row>> present_;  // in the order of the schema
   std::vector<OpenColumn> columns_;            // the scale last
   OpenColumn checksums_;
   std::vector<Row> pending_;
   std::uint64_t written_ = 0;
 };
 
-/// Bytes that so many rows of a table take on the disk at most; `across` numbers a row in columns
-/// with a second dimension. A column has whole chunks and an index of two parts; each begins a
-/// page.
+/// Returns the maximum bytes on disk of a table with `rows` rows, whose two-dimensional columns
+/// have `across` values per row. A column consists of whole chunks and a two-part index, each
+/// aligned to a page.
 template <class Row>
 std::int64_t stored_bytes(std::int64_t rows, std::int64_t across = 0) {
   constexpr auto kAcross = static_cast<std::int64_t>(results::kChunkAcross);

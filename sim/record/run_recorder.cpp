@@ -99,7 +99,7 @@ void RunRecorder::evaluate() {
   if (state_.steps_done > 0) use(end, *last_evaluation_);
 }
 
-// What an evaluation decides on.
+// Updates the phase's accuracy and checks for early stopping after an evaluation.
 void RunRecorder::use(const sim::StepEnd& end, const results::EvaluationRow& scores) {
   for (const double score :
        {scores.train_loss, scores.train_accuracy, scores.test_loss, scores.test_accuracy})

@@ -1,14 +1,14 @@
-// The Recorder of a run: turns ended logical steps into rows of the result.
+// Turns completed logical steps into rows of the result file.
 //
-// When logical step t ends, the measurements of the steps before it are waited for and written, so
-// issuing runs at most one logical step ahead of what is known, at the same place for any number of
-// threads. At a step that is evaluated, is the last one or ends with a checkpoint, step t is waited
-// for as well. The sink is told before anything that an evaluation needs is waited for, and before
-// the evaluation itself, so that no row waits in memory for its end. Divergence is decided on these
-// values only: the run pauses when a step's loss or consensus distance isn't finite.
+// When logical step t ends, the recorder waits for the measurements of the earlier steps and writes
+// them. So the simulation runs at most one step ahead of the measurements, for any number of
+// threads. If step t is evaluated, is the last one or ends with a checkpoint, the recorder waits
+// for it too. The sink is flushed before waiting for an evaluation, so that no row stays in memory
+// meanwhile. Divergence is decided on these values only: the run pauses when a step's loss or
+// consensus distance isn't finite.
 //
-// An evaluation ends early if the run is to end (sim/learning/executor.h). Then the run pauses, and
-// the evaluation is due: `begin` does it when the run resumes, before anything else happens.
+// A stop request interrupts an evaluation (sim/learning/executor.h). The run then pauses with the
+// evaluation still due, and `begin` performs it first when the run resumes.
 //
 //   step = logical steps done, so the first row of record_every_steps = 1 is step 1; the initial
 //          point is evaluated as step 0
@@ -37,19 +37,19 @@
 
 namespace consim::record {
 
-/// Where rows go, in order.
+/// Receives the rows of a run, in order.
 class RowSink {
  public:
   virtual ~RowSink() = default;
-  /// Rows may have to wait long for the next one: an evaluation begins.
+  /// Called before an evaluation, when the next row may be long in coming.
   virtual void flush() {}
   /// A logical step has ended, recorded or not.
   virtual void on_step_end() {}
   virtual void append(const results::StepRow& row) = 0;
   virtual void append(const results::EvaluationRow& row) = 0;
-  /// Of a run that is traced.
+  /// Called only if the run is traced.
   virtual void append(const results::EventRow&) {}
-  /// Layers and nodes one by one; before the evaluation of the same step.
+  /// Receives the per-layer and per-node rows, before the evaluation of the same step.
   virtual void append_spread(const results::LayerRow&, const results::NodeEvaluationRow&) {}
 };
 
@@ -57,52 +57,53 @@ inline constexpr std::int64_t kBranchWindow = 32;
 
 class RunRecorder final : public sim::Observer {
  public:
-  /// Logical steps from `start` up to the next phase's.
+  /// The logical steps from `start` to the start of the next phase.
   struct Phase {
     std::int64_t start = 0;
     std::string algorithm = {};
-    bool estimates = false;  ///< of noise, smoothness and critical distance, anew in each phase
-    double decay = 0.9;      ///< of the estimates' averages
-    double target = results::kNone;  ///< of steps in which nothing is decided on
+    bool estimates = false;  ///< estimate noise, smoothness and critical distance; reset per phase
+    double decay = 0.9;      ///< decay of the estimates' moving averages
+    double target = results::kNone;  ///< reported for steps without a control decision
   };
   struct Config {
     sim::Plan plan;
     std::int64_t steps_per_epoch = 1;
-    std::int64_t checkpoint_every = 0;         ///< logical steps; 0: none
-    std::vector<std::int64_t> branch_at = {};  ///< steps: the last kBranchWindow ends before pause
-    std::vector<Phase> phases = {{}};          ///< at least one, ascending from step 0
+    std::int64_t checkpoint_every = 0;  ///< logical steps; 0: none
+    std::vector<std::int64_t> branch_at =
+        {};                            ///< pause after each of the kBranchWindow steps before
+    std::vector<Phase> phases = {{}};  ///< at least one, ascending from step 0
     int nodes = 1;
     sim::StopWhen stop_when = {};
   };
 
-  /// `swarm` is null in a timing-only run, whose rows have no values of learning.
+  /// `swarm` is null in a timing-only run, whose rows have no training metrics.
   RunRecorder(const Config& config, sim::Swarm* swarm, RowSink& sink);
 
-  /// Evaluates the initial point, or what is due in a loaded state.
+  /// Evaluates the initial model, or performs the evaluation that is due in a loaded state.
   void begin();
   bool on_step_end(const sim::StepEnd& end) override;
-  /// Measures and writes what has ended and waits for the next step's end: the run ends here. The
-  /// state to go on from has to be saved before.
+  /// Ends the run by measuring and writing the steps that are still pending. Save the state for
+  /// resuming before this call.
   void finish();
 
-  /// The last evaluation ended early. The run can't go on before it is done.
+  /// Whether the last evaluation was interrupted. It must be repeated before the run continues.
   bool evaluation_due() const { return !due_.empty(); }
-  /// A logical step's loss or consensus distance wasn't finite.
+  /// Whether a step's loss or consensus distance wasn't finite.
   bool diverged() const { return state_.diverged; }
-  /// What ends the run after the step that just ended (stop_when); empty: nothing.
+  /// The reason for early stopping (stop_when) after the last step; empty to continue.
   const std::string& stop_reason() const { return stop_reason_; }
-  /// The step that just ended asks for a checkpoint.
+  /// Whether a checkpoint is due after the last step.
   bool checkpoint_due() const { return checkpoint_due_; }
-  /// The step that just ended is one of the last before a step of branch_at.
+  /// Whether the last step is within kBranchWindow steps before one of `branch_at`.
   bool branch_due() const { return branch_due_; }
   std::int64_t steps_done() const { return state_.steps_done; }
   std::int64_t step_rows() const { return state_.step_rows; }
   std::int64_t evaluation_rows() const { return state_.evaluation_rows; }
   const std::optional<results::StepRow>& last_step() const { return last_step_; }
   const std::optional<results::EvaluationRow>& last_evaluation() const { return last_evaluation_; }
-  /// Of the host, in this process.
+  /// The wall-clock seconds that this process has spent on evaluations.
   double evaluation_seconds() const { return evaluating_.count(); }
-  /// The phases that have begun, the first one in any case; the last ends with the steps done.
+  /// The phases that have begun, always including the first. The last ends at steps_done().
   std::vector<results::PhaseRow> phases() const;
   /// A hash of the measurements of all steps.
   base::Hash64 hash() const { return state_.hash; }
@@ -110,7 +111,7 @@ class RunRecorder final : public sim::Observer {
   template <class Archive>
   void persist(Archive& archive) {
     archive(state_, pending_, stop_reason_);
-    // Of a run that agrees with this one up to a phase that hasn't begun.
+    // The state may come from a run that differs from this one in phases that haven't begun.
     if constexpr (Archive::kLoading) state_.phases.resize(config_.phases.size());
     persist_row(archive, last_step_);
     persist_row(archive, last_evaluation_);
@@ -122,8 +123,8 @@ class RunRecorder final : public sim::Observer {
     double max_distance = results::kNone;
     double max_distance_after_mixing = results::kNone;
     std::int64_t rounds = 0, tests = 0;  ///< sums over steps
-    double end = 0;                      ///< s, when its last step so far had ended
-    std::int64_t bytes = 0;              ///< sent from the beginning of the run till then
+    double end = 0;                      ///< seconds at the end of its latest step
+    std::int64_t bytes = 0;              ///< bytes sent in the run until then
     double test_accuracy = results::kNone;
   };
   struct State {
@@ -154,7 +155,7 @@ class RunRecorder final : public sim::Observer {
   void evaluate();
   void write(const sim::StepEnd& end, results::EvaluationRow row);
   void use(const sim::StepEnd& end, const results::EvaluationRow& scores);
-  /// Whether it ended the last step done; before the first one, StepEnd{} does.
+  /// Whether `end` is the end of the latest step; StepEnd{} is before the first step.
   bool is_last(const sim::StepEnd& end) const;
   double epoch(std::int64_t steps) const;
   std::size_t phase_of(std::int64_t step) const;
@@ -173,20 +174,20 @@ class RunRecorder final : public sim::Observer {
   std::chrono::duration<double> evaluating_ = {};
 };
 
-// What each node did and when, as rows of /events.
+// Records what each node did and when, as rows of /events.
 //
 //   Tracer tracer(cluster, sink);
 //   Engine engine(cluster, {.algorithm = …, .observer = …, .activities = &tracer});
 //
-//   compute       a local step, from its begin to its end; of one that the node gives up for an
-//                 average with a quorum, to when it would have ended
-//   message       from the moment in which it is sent, even if the port is busy then, until its
-//                 last byte has arrived; `node` sends it, `to` receives it
-//   collective    from the moment in which the last node has joined to its end; a row for each node
+//   compute       a local step from start to end; if the node abandons it for a quorum average, up
+//                 to when it would have ended
+//   message       from when it is sent, even if the port is busy then, until its last byte has
+//                 arrived; `node` is the sender, `to` the receiver
+// collective    from when the last node has joined to its end; one row per node
 //   away          an outage, if it begins before the node's last step has ended. The row of a local
 //                 step that it interrupts also lasts through it
 //
-// A message gets its row when it arrives, so one that is under way when the run ends has none.
+// A message gets its row on arrival, so one that is in flight when the run ends has none.
 
 class Tracer final : public sim::ActivityObserver {
  public:
@@ -208,14 +209,14 @@ class Tracer final : public sim::ActivityObserver {
 
  private:
   struct Sent {
-    std::uint64_t sequence = 0;  ///< of the event; of 64 bits to have no padding
+    std::uint64_t sequence = 0;  ///< the event's number; 64 bits avoid padding
     base::Time begin = {};
   };
 
   RowSink& sink_;
   sim::Outages outages_;
   std::vector<base::Time> known_until_;  ///< by node: all earlier outages have rows
-  std::vector<std::vector<Sent>> sent_;  ///< by sender: what is under way
+  std::vector<std::vector<Sent>> sent_;  ///< by sender: the messages in flight
 };
 
 }  // namespace consim::record

@@ -26,7 +26,7 @@ std::string_view bytes_of(const Number& number) {
   return {reinterpret_cast<const char*>(&number), sizeof(number)};
 }
 
-/// A message in the format of protocol buffers: fields, each with its number and type.
+/// A protocol buffer message: a sequence of fields, each with its number and wire type.
 class Message {
  public:
   Message& whole(int field, std::uint64_t value) {
@@ -74,7 +74,7 @@ Message scalar(const std::string& tag, double value) {
   return Message().text(kTag, tag).number(kSimpleValue, static_cast<float>(value));
 }
 
-// A list of one text, which the plugin "text" shows as Markdown.
+// Returns a one-element string tensor, which the text plugin renders as Markdown.
 Message shown_text(std::string_view tag, const std::string& markdown) {
   constexpr std::uint64_t kString = 7;
   const Message shape = Message().part(2, Message().whole(1, 1));
@@ -90,7 +90,7 @@ std::uint32_t masked_crc(std::string_view bytes) {
   return std::rotr(static_cast<std::uint32_t>(crc.checksum()), 15) + 0xa282ead8;
 }
 
-// All numbers of a row that were measured.
+// Summarizes all measured values of a row.
 template <class Row>
 Message event_of(const Row& row) {
   const results::Table<Row> table = results::table_of<Row>();
@@ -113,7 +113,7 @@ Message event_of(const Row& row) {
 
 constexpr std::string_view kNameBegins = "events.out.tfevents.";
 
-// Of the logs of one result file. Results in folders of the same name may share a folder of logs.
+// Returns the suffix of one result's log files, since several results may share a log folder.
 std::string name_ends(const std::filesystem::path& result) {
   if (result.empty()) return ".consim";
   const std::string path = std::filesystem::absolute(result).lexically_normal().string();
@@ -130,8 +130,8 @@ void remove_logs(const std::filesystem::path& folder, const std::string& ending)
       std::filesystem::remove(entry.path(), ignored);
 }
 
-// Never one that is there, or was: TensorBoard doesn't read a name again. It reads a folder's files
-// in the order of their names.
+// Creates a file with a name that was never used, since TensorBoard doesn't reread a name. It reads
+// a folder's files in the order of their names.
 std::ofstream new_file(const std::filesystem::path& folder, const std::string& ending) {
   const auto now = std::chrono::duration_cast<std::chrono::milliseconds>(
       std::chrono::system_clock::now().time_since_epoch());

@@ -1,4 +1,4 @@
-// A run's numbers for TensorBoard, as an event file that other tools import too.
+// Writes a run's metrics as a TensorBoard event file, which other tools can also import.
 //
 //   TensorBoardLog log("boards/ring", {.scenario = toml});
 //   log.append(file.steps, file.evaluations);        // tensorboard --logdir boards
@@ -7,15 +7,15 @@
 // weren't measured are left out. TensorBoard's axis "step" shows logical steps, and its axis
 // "relative" simulated time: the wall time of an event is its simulated time.
 //
-// Each log is a file of its own, with a new name. It begins with the first step that it has, and
-// TensorBoard drops what earlier files have from there on: so a resumed run goes on. A new run
-// removes the files of earlier ones with the same result file.
+// Each log is a new file that begins with its first step. TensorBoard discards the data of earlier
+// files from that step on, so a resumed run continues its curves. A new run removes the logs of
+// earlier runs with the same result file.
 //
 // Format: TFRecord, each record an Event of tensorflow/core/util/event.proto:
 //   length (8 bytes), crc(length), event, crc(event)      little-endian, masked CRC-32C
 //
-// Errors: InputError if the file can't be made. If it can't be written later, failed() is true and
-// what follows is lost.
+// Errors: InputError if the file can't be created. If a later write fails, failed() is true and
+// further rows are lost.
 #pragma once
 
 #include <chrono>
@@ -35,17 +35,17 @@ class TensorBoardLog final : public RowSink {
  public:
   struct Begin {
     std::string scenario = {};          ///< TOML, shown as text; empty: none
-    std::int64_t steps_done = 0;        ///< by an earlier part of the run
-    std::filesystem::path result = {};  ///< the run's file; empty: the log is of no run
+    std::int64_t steps_done = 0;        ///< steps before the run was resumed
+    std::filesystem::path result = {};  ///< the result file; may be empty
   };
-  /// Makes missing folders.
+  /// Creates the log, and any missing folders.
   TensorBoardLog(const std::filesystem::path& folder, const Begin& begin);
 
   using RowSink::append;
   void append(const results::StepRow& row) override;
-  /// Also flushes.
+  /// Appends an evaluation and flushes the file.
   void append(const results::EvaluationRow& row) override;
-  /// All rows of a result, in the order in which a run has them.
+  /// Appends all rows of a result, in the order in which a run produces them.
   void append(const std::vector<results::StepRow>& steps,
               const std::vector<results::EvaluationRow>& evaluations);
   void flush() override;

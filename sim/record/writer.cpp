@@ -35,14 +35,14 @@ namespace {
 
 constexpr const char* kLost = "the result file was removed or replaced while it was written";
 
-// Rows that are taken after a failure, until the run can pause. No table has smaller chunks.
+// Rows accepted after a failure, until the run can pause. No table has smaller chunks.
 constexpr std::int64_t kLateRows = 16;
 
-// Each as large as what close() needs at most: for the next flush, for close(), and for a small
-// checkpoint on a disk that is full by then.
+// Space is reserved in units of what close() needs at most: one for the next flush, one for
+// close(), and one for a small checkpoint if the disk is full by then.
 constexpr std::int64_t kRooms = 3;
 
-// Afterwards every program can read what was written.
+// Flushes the file so that any program can read what was written.
 void flush_for_readers(const Handle& file) {
   require(H5Fflush(file.id(), H5F_SCOPE_GLOBAL), "flush the file");
   results::clear_mark(descriptor_of(file.id()));
@@ -87,13 +87,13 @@ ResultWriter::ResultWriter(const ResultHeader& header, std::optional<results::Lo
                            const ResumePoint* point)
     : path_(header.output),
       closing_space_(space_to_close(header)),
-      most_phases_(header.phases),
-      most_nodes_(header.nodes),
+      max_phases_(header.phases),
+      max_nodes_(header.nodes),
       models_(header.models),
       flush_interval_(std::chrono::duration_cast<Clock::duration>(
           std::chrono::duration<double>(header.flush_seconds))),
       // With a trace, a collective adds a row for each node before the run can pause.
-      most_late_rows_(kLateRows + (header.parts.trace ? header.nodes : 0)),
+      max_late_rows_(kLateRows + (header.parts.trace ? header.nodes : 0)),
       lock_(lock ? std::move(*lock) : lock_output(header.output, header.overwrite)) {
   const results::QuietErrors quiet;
   try {
@@ -110,7 +110,7 @@ ResultWriter::~ResultWriter() {
   try {
     close({.status = Status::kInterrupted, .totals = totals_});
   } catch (...) {
-    // The file stays as a killed run's: nothing is told from a destructor.
+    // A destructor can't report errors. The file is left like that of a killed run.
   }
 }
 
@@ -122,7 +122,7 @@ void ResultWriter::create(const ResultHeader& header, const results::ResultFile*
   const Handle access = results::file_access_properties(part.path());
   file_ = results::own(H5Fopen(part.path().c_str(), H5F_ACC_RDWR | H5F_ACC_SWMR_WRITE, access.id()),
                        H5Fclose, "open the file for SWMR");
-  // It keeps other writers out (results/superblock.h), if the file system has locks.
+  // The lock keeps other writers out (results/superblock.h), if the file system has locks.
   ::flock(descriptor_of(file_.id()), LOCK_SH | LOCK_NB);
   tables_ = std::make_unique<Tables>(file_.id(), header);
   if (const auto reason = reserve_space(descriptor_of(file_.id()), kRooms * closing_space_)) {
@@ -130,8 +130,8 @@ void ResultWriter::create(const ResultHeader& header, const results::ResultFile*
   }
   if (old != nullptr) copy(*old, *point);
   if (!flush()) throw Hdf5Error(*failure_);
-  // Whoever is killed in between leaves the old result without its checkpoint, never a new result
-  // beside an old checkpoint.
+  // A kill in between leaves the old result without its checkpoint, but never a new result next to
+  // an old checkpoint.
   std::error_code absent;
   if (old == nullptr) std::filesystem::remove(checkpoint_path(path_), absent);
   part.take_name();
@@ -155,7 +155,7 @@ void ResultWriter::copy(const results::ResultFile& old, const ResumePoint& point
 
 bool ResultWriter::takes_row() {
   CONSIM_ASSERT(!closed_);
-  return !failure_ || (++late_rows_ <= most_late_rows_ && file_);
+  return !failure_ || (++late_rows_ <= max_late_rows_ && file_);
 }
 
 template <class Row>
@@ -196,13 +196,13 @@ bool ResultWriter::is_lost() const {
   return appeared_ && file_ && !results::is_named(descriptor_of(file_.id()), path_);
 }
 
-// Nobody else writes to the file, and later writes would hide that it was cut off.
+// Checks for truncation now, because later writes would hide it.
 void ResultWriter::require_uncut() const {
   if (results::size_of(descriptor_of(file_.id())) < flushed_bytes_)
     throw Hdf5Error("the result file was cut off while it was written");
 }
 
-// The averaged model comes last: its step says that all are there.
+// The averaged model is stored last, since its step marks all models as complete.
 bool ResultWriter::store_model(std::int64_t node, const std::vector<double>& numbers) {
   if (!file_) return false;
   const results::QuietErrors quiet;
@@ -218,7 +218,7 @@ bool ResultWriter::store_model(std::int64_t node, const std::vector<double>& num
 
 bool ResultWriter::store() {
   flush();
-  if (!file_ || late_rows_ > most_late_rows_) return false;
+  if (!file_ || late_rows_ > max_late_rows_) return false;
   if (::fsync(descriptor_of(file_.id())) == 0) return true;
   if (!failure_) failure_ = std::strerror(errno);
   return false;
@@ -227,11 +227,11 @@ bool ResultWriter::store() {
 void ResultWriter::spare_room() {
   if (!file_) return;
   release_space(descriptor_of(file_.id()));
-  // If another run is faster, close() may fail, and the file stays as a killed run's.
+  // If another run takes the space first, close() may fail, and the file looks like a killed run's.
   reserve_space(descriptor_of(file_.id()), closing_space_);
 }
 
-// The file stays as a killed run's. HDF5 1.10 can't close a file that it couldn't write.
+// Leaves the file like that of a killed run. HDF5 1.10 can't close a file after a failed write.
 void ResultWriter::fail(const Hdf5Error& error) {
   if (!failure_) failure_ = error.what();
   tables_->for_each([](auto& table) { table.leak(); });
@@ -260,7 +260,7 @@ bool ResultWriter::close(const Closing& closing) {
   return is_readable();
 }
 
-// HDF5 notices here if somebody has cut the file off meanwhile.
+// Reopens the file, at which point HDF5 detects truncation.
 bool ResultWriter::is_readable() {
   try {
     results::read_summary(path_);
@@ -283,8 +283,8 @@ bool ResultWriter::put_back(const KeptFile& kept) {
 }
 
 void ResultWriter::write_closing(const Closing& closing) {
-  CONSIM_ASSERT(std::ssize(closing.phases) <= most_phases_, closing.phases.size(), most_phases_);
-  CONSIM_ASSERT(std::ssize(closing.nodes) <= most_nodes_, closing.nodes.size(), most_nodes_);
+  CONSIM_ASSERT(std::ssize(closing.phases) <= max_phases_, closing.phases.size(), max_phases_);
+  CONSIM_ASSERT(std::ssize(closing.nodes) <= max_nodes_, closing.nodes.size(), max_nodes_);
   const bool failed = failure_ && closing.status == Status::kComplete;
   require_uncut();
   totals_ = closing.totals;
@@ -295,7 +295,7 @@ void ResultWriter::write_closing(const Closing& closing) {
   tables_->nodes.write();
   renew_totals(file_.id(), totals_);
   renew_unreached(file_.id(), closing.unreached);
-  // The status comes last: a run that is killed in between hasn't ended.
+  // The status is written last, so a run that is killed in between doesn't count as ended.
   flush_for_readers(file_);
   results::renew_text(file_.id(), "status", to_string(failed ? Status::kFailed : closing.status));
   results::renew_text(file_.id(), "reason", failed ? *failure_ : closing.reason);

@@ -1,4 +1,4 @@
-// Writes a result file while a run goes on, so that others can read it at any time
+// Writes a result file during a run, such that other processes can read it at any time
 // (docs/result-file.md).
 //
 //   ResultWriter writer({.output = "results/ring-32.h5", .attributes = …, .scenario = toml,
@@ -7,35 +7,32 @@
 //   writer.close({.status = Status::kComplete, .totals = …, .phases = …, .nodes = …});
 //
 // Guarantees
-// * The output appears under its name when it is complete in form (all groups, datasets and
-//   attributes); until then an older file of that name stays as it is. The older file's checkpoint
-//   is removed just before.
-// * Every program can read the output at any time, with the rows flushed so far. One that opens or
-//   reads it in the instant of a flush may fail, and has to open it again.
-// * The output is locked (results/file_access.h) while the writer lives, also after close(). Until
-//   close(), HDF5 refuses other writers of the file, where the file system has locks.
-// * Rows are flushed at every evaluation, at a row or a call of flush_if_due() when `flush_seconds`
-//   of host time have passed, and at the start of each chunk of a table. What has been flushed
-//   survives the death of the process. A flush doesn't wait for the disk.
-// * The file's bytes follow from the header, the rows in their order and what close() is given.
-//   When rows happened to be flushed makes no difference, and without events also not whether the
-//   run was resumed.
-// * A file that somebody removes or replaces meanwhile is noticed at the next flush, and close()
-//   puts the file back under its name, or under `<output>.rescued` if another file has that by now.
-//   One that somebody cuts off is noticed too; its rows are lost.
-// * Room on the disk is reserved ahead of each flush. When it runs out failure() says so; there is
-//   still room for the rows that come before the run can pause, and for close().
-// * Where room can't be reserved, or a write fails for another reason, the file stays as a killed
-//   run's, with all that was flushed before; this process then has it open until it exits and can't
-//   read it.
-// * close() waits for the disk, and looks whether the file can be opened again.
+// * The output appears under its name once it has all groups, datasets and attributes. Until then,
+//   an existing file of that name is untouched. Its checkpoint is removed just before.
+// * Any program can read the rows flushed so far. A read during a flush may fail, and the reader
+//   must then open the file again.
+// * The output is locked (results/file_access.h) for the writer's lifetime, also after close().
+//   Until close(), HDF5 rejects other writers, if the file system has locks.
+// * Rows are flushed at every evaluation, at the start of each chunk of a table, and at a row or a
+//   call of flush_if_due() once `flush_seconds` of wall-clock time have passed. Flushed rows survive
+//   the death of the process. A flush doesn't wait for the disk.
+// * The file's bytes depend only on the header, the rows and the argument of close(). They don't
+//   depend on when rows were flushed, nor, without events, on whether the run was resumed.
+// * If the file is removed or replaced during the run, the next flush notices, and close() restores
+//   it under its name, or as `<output>.rescued` if that name is taken. Truncation is noticed too,
+//   but the rows are lost.
+// * Disk space is reserved before each flush. When it runs out, failure() reports that, and enough
+//   remains for the rows that arrive before the run can pause, and for close().
+// * If space can't be reserved or a write fails for another reason, the file is left like that of a
+//   killed run, with all flushed rows. This process then keeps it open and can't read it.
+// * close() waits for the disk and verifies that the file can be opened.
 //
-// Errors: an output that exists (without `overwrite`), is being written by another run or can't be
-// created throws InputError and leaves the folder as it was. Trouble later is an outcome: see
-// failure(). (A program should ignore SIGXFSZ, which else ends it where files may not grow.)
+// Errors: throws InputError, leaving the folder unchanged, if the output exists (without
+// `overwrite`), is being written by another run or can't be created. Later problems are reported by
+// failure(). Programs should ignore SIGXFSZ, which would otherwise kill them at a file size limit.
 //
-// Complexity: O(columns) a row; a flush costs about 1 ms. Not for several threads at once, and
-// while one thread writes or reads a result file no other one does.
+// Complexity: O(columns) per row; a flush costs about 1 ms. Not thread-safe: only one thread at a
+// time may read or write any result file.
 #pragma once
 
 #include <chrono>
@@ -69,7 +66,7 @@ template <class Row>
 class RowTable;
 
 struct ResultHeader {
-  std::filesystem::path output = {};  ///< missing folders are made
+  std::filesystem::path output = {};  ///< missing folders are created
   bool overwrite = false;             ///< replace an existing result
   results::RootAttributes attributes = {};
   std::string scenario = {};  ///< TOML, fully resolved
@@ -78,14 +75,14 @@ struct ResultHeader {
   results::OptionalParts parts = {};
   std::vector<results::LayerRecord> layers = {};  ///< columns of /layers; none: no such group
   std::int64_t evaluated_nodes = 0;     ///< columns of /node_evaluations; 0: no such group
-  results::SamplesRecord samples = {};  ///< what each node was dealt; none: no such group
+  results::SamplesRecord samples = {};  ///< each node's shard; empty: no such group
   results::ModelRecord models = {};
-  std::int64_t phases = 0;    ///< most rows of /phases that close() will be given
-  std::int64_t nodes = 0;     ///< most rows of /nodes
-  double flush_seconds = 10;  ///< host time; 0: at every row
+  std::int64_t phases = 0;    ///< maximum rows of /phases for close()
+  std::int64_t nodes = 0;     ///< maximum rows of /nodes
+  double flush_seconds = 10;  ///< wall-clock time; 0: at every row
 };
 
-/// How a run ended. `reason` says why it did early; of more than 256 bytes the start is kept.
+/// How a run ended. `reason` explains an early end, and is truncated to 256 bytes.
 struct Closing {
   Status status = Status::kComplete;  ///< not kRunning
   std::string reason = {};
@@ -95,9 +92,9 @@ struct Closing {
   std::vector<NodeRow> nodes = {};
 };
 
-/// The state of the output when a checkpoint was written: what stands behind it is dropped.
+/// The state of the output when a checkpoint was written. Resuming drops all later rows.
 struct ResumePoint {
-  // Rows of the tables:
+  // Row counts of the tables:
   std::int64_t steps = 0, evaluations = 0, events = 0;
   std::int64_t layers = 0, node_evaluations = 0;
   Totals totals = {};
@@ -105,14 +102,13 @@ struct ResumePoint {
 
 class ResultWriter {
  public:
-  /// `lock`: of header.output, if the caller holds it already.
+  /// `lock` is the lock on header.output, if the caller already holds it.
   explicit ResultWriter(const ResultHeader& header,
                         std::optional<results::LockFile> lock = std::nullopt)
       : ResultWriter(header, std::move(lock), nullptr) {}
-  /// Continues header.output, which may be a killed run's: its rows up to the point are copied to a
-  /// new file, which then takes its name. The old file isn't changed. It may lack columns that were
-  /// added since: their old rows are NaN, or kNotCounted. Throws InputError also where it has fewer
-  /// rows than the point.
+  /// Continues header.output, which may come from a killed run. Its rows up to `point` are copied
+  /// to a new file, which then replaces it. Columns that the old file lacks are filled with NaN or
+  /// kNotCounted. Also throws InputError if the file has fewer rows than `point`.
   static ResultWriter resume(const ResultHeader& header, const ResumePoint& point,
                              std::optional<results::LockFile> lock = std::nullopt);
 
@@ -120,42 +116,42 @@ class ResultWriter {
   /// Without close() the file ends as `interrupted`.
   ~ResultWriter();
 
-  /// Rows in ascending order of steps; an evaluation after the row of its step. False: the run has
-  /// to pause, see failure(). An EventRow requires parts.trace.
+  /// Appends a row. Steps must ascend, and an evaluation follows the row of its step. Returns false
+  /// if the run must pause; see failure(). An EventRow requires parts.trace.
   bool append(const StepRow& row);
   bool append(const EvaluationRow& row);
   bool append(const EventRow& row);
-  /// Before the EvaluationRow of the same step, with which they are flushed. One number for each of
-  /// header.layers, of header.evaluated_nodes; requires that there are any.
+  /// These precede the EvaluationRow of the same step and are flushed with it. They hold one value
+  /// for each of header.layers or header.evaluated_nodes, which must not be empty.
   bool append(const LayerRow& row);
   bool append(const NodeEvaluationRow& row);
 
-  /// Stored at the next flush.
+  /// Sets the totals, which the next flush stores.
   void set_totals(const Totals& totals) { totals_ = totals; }
   bool flush();
-  /// Flushes, and waits for the disk. True: the file has all rows appended so far, and a checkpoint
-  /// that counts them may be written.
+  /// Flushes and waits for the disk. If it returns true, all appended rows are stored, and a
+  /// checkpoint that counts them may be written.
   bool store();
-  /// Keeps only the room that close() needs: on a disk that is full there is then some for a
-  /// checkpoint.
+  /// Releases all reserved space that close() doesn't need, so that a checkpoint still fits on a
+  /// full disk.
   void spare_room();
-  /// A flush, when `flush_seconds` have passed since the last one.
+  /// Flushes if `flush_seconds` have passed since the last flush.
   bool flush_if_due() { return flush_is_due() ? flush() : !failure_; }
-  /// Rows appended so far, and the totals: what a checkpoint keeps to resume from here.
+  /// Returns the row counts and totals, which a checkpoint stores in order to resume from here.
   ResumePoint position() const;
 
-  /// The output, or where the file was put back.
+  /// The path of the output, or the one under which it was restored.
   const std::filesystem::path& path() const { return path_; }
-  /// Why the run has to end: "no space left on device". Nothing while it may go on.
+  /// The reason why the run must end, such as "no space left on device"; nothing otherwise.
   const std::optional<std::string>& failure() const { return failure_; }
 
-  /// Stores a trained model: all numbers of header.models.tensors, one tensor after another. `node`
-  /// −1: the averaged one. Its room was reserved when the file was made. Requires header.models.
+  /// Stores the concatenated tensors of a node's model, or of the averaged model if `node` is −1.
+  /// Requires header.models, whose space was reserved when the file was created.
   bool store_model(std::int64_t node, const std::vector<double>& numbers);
 
-  /// Writes the last rows and closes the file. After a failure kComplete is stored as kFailed with
-  /// that reason. False where not even that could be written, or where the file can't be read.
-  /// Requires that it is the last call but failure().
+  /// Writes the last rows and closes the file. After a failure, kComplete is stored as kFailed with
+  /// that reason. Returns false if even that couldn't be written, or if the file is unreadable.
+  /// Only failure() may be called afterwards.
   bool close(const Closing& closing);
 
  private:
@@ -168,7 +164,7 @@ class ResultWriter {
   void copy(const results::ResultFile& old, const ResumePoint& point);
   template <class Row>
   bool append(RowTable<Row>& table, const Row& row, bool flush_now);
-  /// Leaves the flush to a row that follows.
+  /// Buffers a row without flushing; a later row triggers the flush.
   template <class Row>
   bool keep(RowTable<Row>& table, const Row& row);
   bool takes_row();
@@ -182,17 +178,17 @@ class ResultWriter {
 
   std::filesystem::path path_;
   std::int64_t closing_space_ = 0;
-  std::int64_t most_phases_ = 0, most_nodes_ = 0;
+  std::int64_t max_phases_ = 0, max_nodes_ = 0;
   results::ModelRecord models_;
   Clock::duration flush_interval_{};
   Clock::time_point flushed_ = Clock::now();
-  std::uintmax_t flushed_bytes_ = 0;  ///< length of the file then
-  std::int64_t late_rows_ = 0, most_late_rows_;
-  bool appeared_ = false;  ///< under its name
+  std::uintmax_t flushed_bytes_ = 0;  ///< file size at the last flush
+  std::int64_t late_rows_ = 0, max_late_rows_;
+  bool appeared_ = false;  ///< the file has its final name
   bool closed_ = false;
   Totals totals_;
   std::optional<std::string> failure_;
-  // In this order: the tables are closed first, the lock is dropped last.
+  // Declared in this order so that the tables are closed first and the lock is released last.
   results::LockFile lock_;
   results::Handle file_;
   std::unique_ptr<Tables> tables_;

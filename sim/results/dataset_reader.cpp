@@ -17,7 +17,7 @@ namespace consim::results {
 
 namespace {
 
-constexpr std::size_t kHead = 16;  // of the collection and of each text
+constexpr std::size_t kHead = 16;  // header bytes of a collection and of each string
 
 template <class Number>
 Number number_in(std::string_view bytes, std::size_t place) {
@@ -71,12 +71,12 @@ HeapTexts::Collection HeapTexts::read(std::uint64_t address) const {
 
 namespace {
 
-// The best ratio of deflate; a file that claims more is garbled.
+// The maximum compression ratio of deflate; a file that claims more is corrupt.
 constexpr std::uint64_t kLargestCompression = 1100;
 
 [[noreturn]] void refuse(const std::string& what) { throw UnexpectedForm(what); }
 
-// H5Fget_filesize answers with what the file should be if that is more.
+// H5Fget_filesize would return the expected size if that exceeds the actual one.
 std::uint64_t file_bytes(Hdf5Id file) { return size_of(descriptor_of(file)); }
 
 }  // namespace
@@ -132,7 +132,7 @@ void DatasetReader::read_from_heap(std::vector<std::string>& values, Rows rows) 
 
 std::vector<TextReference> DatasetReader::references(Rows rows) const {
   std::vector<TextReference> references(rows.count);
-  // Rows from `begin` on, which lie together.
+  // Reads `count` contiguous rows, starting at `begin`.
   const auto take = [&](std::uint64_t begin, std::uint64_t count, std::uint64_t address) {
     const std::uint64_t size = count * sizeof(TextReference);
     std::memcpy(&references[begin - rows.first],
@@ -153,7 +153,7 @@ std::vector<TextReference> DatasetReader::references(Rows rows) const {
   require(H5Pget_chunk(properties.id(), 1, &chunk), "read how it is stored");
   const std::uint64_t end = rows.first + rows.count;
   for (std::uint64_t row = rows.first, next = 0; row < end; row = next) {
-    const std::uint64_t before = row % chunk;  // in its chunk
+    const std::uint64_t before = row % chunk;  // offset in its chunk
     next = std::min<std::uint64_t>(end, row - before + chunk);
     const std::optional<Chunk> stored = chunk_at({row - before});
     if (!stored) throw Hdf5Error("is cut off: the file doesn't hold all of its values");
@@ -277,10 +277,9 @@ std::uint64_t DatasetReader::held_rows() const {
   return stored_rows(properties.id(), shape_.front());
 }
 
-// How many of the first rows the file holds. A file that was cut off lacks the last chunks. Only a
-// few are looked for, since HDF5 goes through all before one to find it; rows tell by their
-// checksums if others are missing. A second dimension may have several chunks a row, others have
-// one.
+// Returns the number of leading rows that the file holds; a truncated file lacks the last chunks.
+// Only a few chunks are looked up, since each lookup makes HDF5 scan all earlier ones. Row
+// checksums reveal other missing chunks. Only the second dimension may have several chunks per row.
 std::uint64_t DatasetReader::stored_rows(Hdf5Id properties, std::uint64_t rows) const {
   const std::size_t rank = shape_.size();
   if (rank == 0) refuse("has no dimensions");
@@ -309,7 +308,7 @@ std::uint64_t DatasetReader::stored_rows(Hdf5Id properties, std::uint64_t rows) 
   return stored * chunk[0];
 }
 
-// The chunk that begins there, if the file holds it.
+// Looks up the chunk that starts at this offset, if the file holds it.
 std::optional<DatasetReader::Chunk> DatasetReader::chunk_at(
     const std::vector<std::uint64_t>& place) const {
   const std::uint64_t end = file_bytes(file_);

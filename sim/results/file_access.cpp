@@ -26,7 +26,7 @@ namespace consim::results {
 
 namespace {
 
-// writer_lives() holds a shared lock for an instant, which isn't a writer.
+// Retries briefly, since writer_lives() may hold a shared lock for an instant.
 base::Locking lock_for_writing(int descriptor) {
   for (int attempt = 0; attempt < 20; ++attempt) {
     const base::Locking found = base::try_lock(descriptor, LOCK_EX);
@@ -37,7 +37,7 @@ base::Locking lock_for_writing(int descriptor) {
 }
 
 int open_lock(const std::filesystem::path& path) {
-  // Without O_NONBLOCK a pipe of that name would wait for its other end.
+  // Without O_NONBLOCK, opening a pipe of that name would block.
   const int descriptor =
       ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0644);
   if (descriptor < 0)
@@ -45,13 +45,13 @@ int open_lock(const std::filesystem::path& path) {
   return descriptor;
 }
 
-// The mark that the last owner has written, if it died; nothing if the file isn't a lock.
+// Returns the tag that a dead owner has left, or nothing if the file isn't a consim lock.
 std::optional<std::string> read_mark(int descriptor) {
   std::string text(base::part_mark().size() + 1, '\0');
   const ::ssize_t size = ::pread(descriptor, text.data(), text.size(), 0);
   if (size < 0) return std::nullopt;
   text.resize(static_cast<std::size_t>(size));
-  // What a power failure may leave of a mark that wasn't on the disk.
+  // A power failure may leave these bytes in place of a tag that hadn't reached the disk.
   if (text.find_first_not_of('\0') == std::string::npos) return "";
   if (!text.empty() && !base::is_part_mark(text)) return std::nullopt;
   return text;
@@ -61,11 +61,11 @@ void take_over(const std::filesystem::path& output, int descriptor) {
   const std::optional<std::string> mark = read_mark(descriptor);
   if (!mark) {
     ::close(descriptor);
-    base::refuse_file(lock_path(output), "isn't a lock of consim",
+    base::refuse_file(lock_path(output), "is not a consim lock file",
                       "move it away, or choose another output");
   }
   if (!mark->empty()) base::remove_parts(output, *mark);
-  // On a full disk the mark isn't stored: then a kill may leave a file too many.
+  // On a full disk the tag isn't stored, so a kill may leave a temporary file behind.
   const std::string& own = base::part_mark();
   [[maybe_unused]] const ::ssize_t stored = ::pwrite(descriptor, own.data(), own.size(), 0);
 }
@@ -144,7 +144,7 @@ KeptFile::~KeptFile() {
 
 std::filesystem::path KeptFile::put_back(const std::filesystem::path& path) const {
   if (path.has_parent_path()) std::filesystem::create_directories(path.parent_path());
-  // A file without a name can't be linked again, but read through its descriptor.
+  // An unlinked file can't be linked again, but it can be read through its descriptor.
   const std::string kept = fmt::format("/proc/self/fd/{}", descriptor_);
   std::filesystem::path name = path;
   for (int attempt = 1;; ++attempt) {
@@ -168,26 +168,26 @@ bool has_signature(std::istream& stream) {
          kHdf5Signature;
 }
 
-// Whether a writer may be in the middle of a flush, or was killed in one: the file then says that
-// its run is at work. In SWMR mode HDF5 looks again at what is half written, and finds rows behind
-// the end that the file tells. Copies that other programs make may have a format without that mode.
+// Whether a writer may be in the middle of a flush or was killed in one, in which case the status
+// is "running". In SWMR mode, HDF5 retries partly written data and finds rows past the recorded end
+// of the file. Copies made by other programs may have a format that lacks this mode.
 bool is_growing(Hdf5Id file) {
   H5F_info2_t info{};
   if (H5Fget_info2(file, &info) < 0 || info.super.version < 3) return false;
   try {
     return read_text(file, "status") == to_string(Status::kRunning);
   } catch (const Hdf5Error&) {
-    return true;  // half written, or damaged, which its reader will tell
+    return true;  // partly written or damaged; the reader reports that
   }
 }
 
-// A reader beside a writer may meet a half-written piece, and then looks again, waiting twice as
-// long each time from 1 ns on. HDF5's 100 looks would last for ever where the piece is damaged.
-// These last 17 ms beside a writer; where none is known there is little to wait for.
+// A concurrent reader may meet partly written metadata. HDF5 then retries with exponential backoff
+// from 1 ns, so its default of 100 attempts would never end on a damaged file. These limits wait 17
+// ms if there is a writer, and much less if none is known.
 constexpr unsigned kLooksBesideWriter = 24;
 constexpr unsigned kLooks = 3;
 
-// Negative where it can't be opened, for the reason.
+// Returns a negative identifier and sets `reason` if the file can't be opened.
 Hdf5Id try_open(const std::filesystem::path& path, unsigned flags, std::string& reason) {
   const Handle properties = file_access_properties(path);
   if ((flags & H5F_ACC_SWMR_READ) != 0) {
@@ -195,7 +195,7 @@ Hdf5Id try_open(const std::filesystem::path& path, unsigned flags, std::string& 
     require(H5Pset_metadata_read_attempts(properties.id(), looks), "choose how often to look");
   }
   const Hdf5Id id = H5Fopen(path.c_str(), flags, properties.id());
-  // Closing the properties would clear it.
+  // Closing the properties would clear the error stack.
   if (id < 0) reason = last_hdf5_error();
   return id;
 }
@@ -204,7 +204,7 @@ Hdf5Id try_open(const std::filesystem::path& path, unsigned flags, std::string& 
 
 bool is_hdf5(const std::filesystem::path& path) {
   std::error_code absent;
-  // What is read of a pipe is lost to its reader.
+  // Reading from a pipe would consume its data.
   if (!std::filesystem::is_regular_file(path, absent)) return false;
   std::ifstream stream(path, std::ios::binary);
   return stream && has_signature(stream);
@@ -220,7 +220,7 @@ void require_hdf5(const std::filesystem::path& path) {
   if (status.type() == std::filesystem::file_type::not_found)
     base::refuse_file(path, "no such file");
   if (error) base::refuse_file(path, fmt::format("can't be read: {}", error.message()));
-  if (!std::filesystem::is_regular_file(status)) base::refuse_file(path, "is no regular file");
+  if (!std::filesystem::is_regular_file(status)) base::refuse_file(path, "is not a regular file");
   std::ifstream stream(path, std::ios::binary);
   if (!stream) base::refuse_file(path, fmt::format("can't be read: {}", std::strerror(errno)));
   if (!has_signature(stream)) base::refuse_file(path, "isn't an HDF5 file");
@@ -236,11 +236,11 @@ Handle locking_properties(const std::filesystem::path& path) {
 
 Handle file_access_properties(const std::filesystem::path& path) {
   Handle properties = locking_properties(path);
-  // Not the latest one: files of a program with a newer HDF5 have to open in this one too.
+  // Not the latest format, so that files from a build with a newer HDF5 also open in this one.
   require(H5Pset_libver_bounds(properties.id(), H5F_LIBVER_V110, H5F_LIBVER_V110),
           "choose the file format");
-  // A kill may tear a write where two pages meet. Metadata with a checksum that lies on both is
-  // then wrong for good, and other readers wait for it: so everything begins a page.
+  // A kill may tear a write at a page boundary. Checksummed metadata that spans it would stay
+  // invalid and make readers wait, so every object is aligned to a page.
   require(H5Pset_alignment(properties.id(), 1, kPage), "choose the alignment");
   require(H5Pset_meta_block_size(properties.id(), 0), "place metadata one by one");
   return properties;
@@ -249,7 +249,7 @@ Handle file_access_properties(const std::filesystem::path& path) {
 OpenFile open_for_reading(const std::filesystem::path& path) {
   require_hdf5(path);
   std::string reason;
-  // A writer may close the file between two looks at it; a third time doesn't happen.
+  // A writer may close the file between two attempts, but that can't happen twice.
   for (int attempt = 0; attempt < 3; ++attempt) {
     if (Handle file(try_open(path, H5F_ACC_RDONLY, reason), H5Fclose); file) {
       if (!is_growing(file.id())) return {std::move(file), Access::kPlain};

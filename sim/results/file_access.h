@@ -1,5 +1,5 @@
-// Opening an existing HDF5 file: plainly if it is closed, else in SWMR mode, which also reads what
-// a writer has half flushed.
+// Locks and opens result files. A closed file is opened normally, and any other in HDF5's
+// single-writer, multiple-reader mode (SWMR), which can also read a partly flushed file.
 #pragma once
 
 #include <cstdint>
@@ -11,22 +11,22 @@
 
 namespace consim::results {
 
-// Who writes a result file is told by a lock on the file beside it, `<output>.lock`.
+// The writer of a result file holds a lock on the file `<output>.lock`.
 //
-// A run holds the lock (flock) from before it looks at its output until it has closed it and
-// removed its checkpoint. The system drops the lock of a process that dies, so an old lock file
-// without a lock means nothing. It holds the mark of its owner's part files (base/files.h):
-// whoever takes over the lock of a dead process removes the parts that it has left.
+// A run takes the lock (flock) before it inspects its output, and holds it until it has closed the
+// output and removed its checkpoint. The system releases the lock of a dead process, so an unlocked
+// lock file means nothing. The file stores the tag of its owner's temporary files (base/files.h),
+// so the next owner can remove those that a dead process has left.
 //
-// Where the file system has no locks (base/locks.h), everybody acquires it, and no writer is known.
+// On a file system without locks (base/locks.h), `acquire` always succeeds and writers are unknown.
 //
 //   std::optional<LockFile> lock = LockFile::acquire("ring.h5");
 //   if (!lock) …            // another run is writing ring.h5
 
 class LockFile {
  public:
-  /// Nothing if somebody else holds the lock. Throws InputError where the lock file can't be made,
-  /// or where a file of that name is somebody else's.
+  /// Takes the lock, or returns nothing if another process holds it. Throws InputError if the lock
+  /// file can't be created, or if a file of that name isn't a consim lock.
   static std::optional<LockFile> acquire(const std::filesystem::path& output);
 
   LockFile(LockFile&& other) noexcept;
@@ -45,25 +45,25 @@ class LockFile {
   bool is_enforced_;
 };
 
-/// `<output>.lock`
+/// Returns `<output>.lock`.
 std::filesystem::path lock_path(const std::filesystem::path& output);
 
 /// Whether some run is writing the file now.
 bool writer_lives(const std::filesystem::path& output);
 
-// Whether a file that is open still has its name, and a new name for one that lost it.
+// Detects that an open file has been removed or replaced, and restores it.
 //
 //   if (!is_named(descriptor, "ring.h5")) …        // somebody removed or replaced it
-//   KeptFile kept(descriptor);                     // its bytes live on when others close it
+//   KeptFile kept(descriptor);                     // keeps the contents after HDF5 closes it
 //   kept.put_back("ring.h5");                      // "ring.h5", or "ring.h5.rescued"
 
 /// Whether `path` names the file that is open as `descriptor`.
 bool is_named(int descriptor, const std::filesystem::path& path);
 
-/// Length in bytes of an open file.
+/// Returns the size of an open file in bytes.
 std::uintmax_t size_of(int descriptor);
 
-/// A second hold on an open file.
+/// A duplicate descriptor that keeps an open file's contents alive.
 class KeptFile {
  public:
   explicit KeptFile(int descriptor);
@@ -72,9 +72,8 @@ class KeptFile {
   KeptFile& operator=(const KeptFile&) = delete;
 
   int descriptor() const { return descriptor_; }
-  /// Copies it to `path`, or where another file has that name by now to `path`.rescued,
-  /// `path`.rescued-2, …; missing folders are made. Returns the name. Throws
-  /// std::filesystem::filesystem_error.
+  /// Copies the file to `path`, or if that name is taken to `path`.rescued, `path`.rescued-2, …,
+  /// creating missing folders. Returns the name used. Throws std::filesystem::filesystem_error.
   std::filesystem::path put_back(const std::filesystem::path& path) const;
 
  private:
@@ -89,26 +88,26 @@ struct OpenFile {
   Access access = Access::kPlain;
 };
 
-/// Whether a regular file begins as HDF5, whatever its name is.
+/// Whether the path is a regular file with the HDF5 signature.
 bool is_hdf5(const std::filesystem::path& path);
 
-/// What to do about a file whose contents can't be read: nothing beside a writer that is alive.
+/// Returns advice for an unreadable file, or nothing if a run is still writing to it.
 std::string advice_about(const std::filesystem::path& path);
 
-/// Throws InputError for what isn't there, can't be read or doesn't begin as HDF5.
+/// Throws InputError if the file is missing, unreadable or lacks the HDF5 signature.
 void require_hdf5(const std::filesystem::path& path);
 
-/// Throws InputError for what isn't there, isn't HDF5 or is cut off.
+/// Opens a file. Throws InputError if it is missing, truncated or not HDF5.
 OpenFile open_for_reading(const std::filesystem::path& path);
 
-/// Bytes that a write has wholly or not at all. Everything in a result file begins at a multiple.
+/// The size of an atomic write in bytes. Every object in a result file is aligned to it.
 inline constexpr std::int64_t kPage = 4096;
 
 /// HDF5's default access properties, with file locking only if this existing file supports it.
 Handle locking_properties(const std::filesystem::path& path);
 
-/// How a result file is created and repaired: in the format of HDF5 1.10, the first with SWMR, and
-/// locked where locks work.
+/// Returns the properties for creating and repairing a result file: the format of HDF5 1.10, the
+/// first with SWMR, and file locking where it works.
 Handle file_access_properties(const std::filesystem::path& path = {});
 
 }  // namespace consim::results

@@ -14,9 +14,9 @@ static_assert(std::is_same_v<hid_t, Hdf5Id> && std::is_same_v<herr_t, int>);
 
 namespace {
 
-// HDF5 1.10 crashes at the program's exit when it closes a file that couldn't be written, and
-// prints what it can't free of a damaged one. Handles close all files anyway. To be told before
-// HDF5 is used for the first time.
+// At exit, HDF5 1.10 crashes when it closes a file that couldn't be written, and prints messages
+// about damaged ones. Handles close all files anyway, so its exit handler is disabled. This must
+// happen before the first use of HDF5.
 [[maybe_unused]] const herr_t kNothingAtExit = H5dont_atexit();
 
 herr_t keep_innermost(unsigned, const H5E_error2_t* error, void* text) {
@@ -87,7 +87,7 @@ void create(Hdf5Id object, const std::string& name, const Stored& stored) {
 
 Handle scalar() { return own(H5Screate(H5S_SCALAR), H5Sclose, "create a dataspace"); }
 
-// As h5py stores bool.
+// Returns the enum type with which h5py stores bool.
 Handle truth_type() {
   Handle type = own(H5Tenum_create(H5T_NATIVE_INT8), H5Tclose, "create the type of a truth value");
   for (const std::int8_t value : {0, 1}) {
@@ -171,7 +171,7 @@ std::vector<double> numbers_of(const Opened& opened) {
     opened.refuse("a list of numbers");
   }
   const hssize_t size = H5Sget_simple_extent_npoints(opened.space.id());
-  // What HDF5 has read of the attribute bounds its size; a garbled size isn't allocated.
+  // The stored size bounds the allocation, so a corrupt extent can't exhaust memory.
   if (static_cast<hsize_t>(size) * 8 > H5Aget_storage_size(opened.attribute.id())) {
     throw Hdf5Error(fmt::format("cannot {}: it is cut off", opened.what));
   }
@@ -262,7 +262,7 @@ AttributeValue read_attribute(Hdf5Id object, const std::string& name) {
 std::uint64_t read_unsigned(Hdf5Id object, const std::string& name) {
   const Opened opened(object, name);
   if (opened.type_class() != H5T_INTEGER || opened.space_class() != H5S_SCALAR) {
-    opened.refuse("a whole number");
+    opened.refuse("an integer");
   }
   return opened.value<std::uint64_t>(H5T_NATIVE_UINT64);
 }

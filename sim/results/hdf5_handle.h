@@ -1,10 +1,9 @@
-// Owned HDF5 identifiers and errors, without HDF5's own headers: for the sources of `results` and
-// `record`.
+// RAII handles, errors and attributes for HDF5, without including its headers. Used by the modules
+// `results` and `record`.
 //
-// Calls go through HDF5's C interface; an identifier is a Handle, and a call that fails throws
-// Hdf5Error with HDF5's description. Its printing of error stacks is switched off while a
-// QuietErrors lives. The library isn't used by two threads at once: one thread of a program reads
-// and writes result files.
+// Calls go through HDF5's C interface. A Handle owns an identifier, and a failed call throws
+// Hdf5Error with HDF5's description. QuietErrors suppresses HDF5's own printing of errors. The
+// library isn't thread-safe, so only one thread at a time may read or write result files.
 //
 //   QuietErrors quiet;
 //   Handle file = own(H5Fopen(name, H5F_ACC_RDONLY, H5P_DEFAULT), H5Fclose, "open the file");
@@ -25,8 +24,8 @@ namespace consim::results {
 /// HDF5's hid_t.
 using Hdf5Id = std::int64_t;
 
-/// "cannot open the file: unable to lock file". Turned into an InputError where a function of this
-/// project is left.
+/// A failed HDF5 call, such as "cannot open the file: unable to lock file". Public functions
+/// convert it to an InputError.
 struct Hdf5Error : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
@@ -52,7 +51,7 @@ class Handle {
 
   Hdf5Id id() const { return id_; }
   explicit operator bool() const { return id_ >= 0; }
-  /// Closes now; throws Hdf5Error where HDF5 can't. The handle is empty afterwards in both cases.
+  /// Closes the handle, which is empty afterwards in any case. Throws Hdf5Error on failure.
   void close(std::string_view what);
 
  private:
@@ -60,20 +59,19 @@ class Handle {
   Close close_ = nullptr;
 };
 
-/// The identifier that a call returned; throws Hdf5Error("cannot " + what + …) where it failed.
+/// Takes ownership of an identifier. Throws Hdf5Error("cannot " + what + …) if the call failed.
 Handle own(Hdf5Id id, Handle::Close closer, std::string_view what);
 
-/// Throws Hdf5Error where a call's status or count says that it failed.
+/// Throws Hdf5Error if the status or count that a call returned indicates failure.
 void require(std::int64_t status, std::string_view what);
 
-/// The descriptor that HDF5 reads or writes an open file with.
+/// Returns the file descriptor that HDF5 uses for an open file.
 int descriptor_of(Hdf5Id file);
 
-/// HDF5's description of the call that failed last, from the innermost function: "unable to open
-/// file".
+/// Returns the innermost description of the last failed call, such as "unable to open file".
 std::string last_hdf5_error();
 
-/// No printing of HDF5's errors from here to the end of the scope.
+/// Suppresses HDF5's printing of errors until the end of the scope.
 class QuietErrors {
  public:
   QuietErrors();
@@ -88,27 +86,25 @@ class QuietErrors {
 
 // Attributes of HDF5 objects as plain values: one type for each alternative of AttributeValue.
 //
-// Texts have a fixed length (UTF-8, padded with zero bytes), integers are signed and 64 bits long,
-// truth values are the enum that h5py reads as bool, and "not applicable" is an empty dataspace.
+// Strings have a fixed length (UTF-8, zero-padded), integers are signed 64-bit, Booleans are the
+// enum that h5py reads as bool, and "not applicable" is an empty dataspace.
 
-/// What was read is whole, but of another form than this program expects: another one wrote or
-/// changed it.
+/// The data is intact but has an unexpected form, because another program wrote or changed it.
 struct UnexpectedForm : Hdf5Error {
   using Hdf5Error::Hdf5Error;
 };
 
-/// A text type of that many bytes, at least 1.
+/// Returns a fixed-length string type of `width` bytes, at least 1.
 Handle text_type(std::size_t width);
 
-/// Creates the attribute. A text gets exactly its own length.
+/// Creates the attribute. A string gets exactly its own length.
 void create_attribute(Hdf5Id object, const Attribute& attribute);
-/// An integer attribute without a sign.
+/// Creates an unsigned integer attribute.
 void create_unsigned(Hdf5Id object, const std::string& name, std::uint64_t value);
-/// A text attribute that can be renewed with any text of up to `width` bytes.
+/// Creates a string attribute that can later be set to any string of up to `width` bytes.
 void create_text(Hdf5Id object, const Attribute& attribute, std::size_t width);
 
-/// New values for attributes that exist. A text longer than the attribute is cut at a character's
-/// start.
+/// These set existing attributes. A string that is too long is truncated at a character boundary.
 void renew_text(Hdf5Id object, const std::string& name, std::string_view text);
 void renew_integer(Hdf5Id object, const std::string& name, std::int64_t value);
 void renew_number(Hdf5Id object, const std::string& name, double value);

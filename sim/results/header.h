@@ -1,5 +1,4 @@
-// What a result file says once: who made it, of which scenario, over which topology, with how much
-// work. Plain values.
+// The metadata of a result file, as plain structs: its origin, topology, work per step and models.
 //
 //   ResultFile file = read_result("results/ring-32.h5");
 //   const Attribute* gap = find(file.topology.attributes, "spectral_gap");
@@ -25,16 +24,16 @@ struct RootAttributes {
   std::string created = {};  ///< UTC, "2025-01-31T12:00:00Z"
   std::string host = {};
   std::string data_dir = {};  ///< folder of the data files; empty without files
-  std::string device = {};    ///< that computed gradients: "cpu", or a GPU such as "cuda:0"
+  std::string device = {};    ///< computes gradients: "cpu", or a GPU such as "cuda:0"
   std::int64_t threads = 1;
   std::uint64_t seed = 0;
   std::int64_t numerics_version = base::kNumericsVersion;
-  std::int64_t program_numerics = base::kNumericsVersion;  ///< the newest that the program knows
-  std::string continued_by = {};  ///< other programs that resumed the run, separated by "; "
+  std::int64_t program_numerics = base::kNumericsVersion;  ///< the newest that the build knows
+  std::string continued_by = {};  ///< other builds that resumed the run, separated by "; "
   bool operator==(const RootAttributes&) const = default;
 };
 
-/// How far the run is: attributes of the root that are renewed at every flush.
+/// The run's progress: attributes of the root that are updated at every flush.
 struct Totals {
   std::int64_t steps_done = 0;
   double simulated_seconds = 0;
@@ -43,11 +42,11 @@ struct Totals {
   bool operator==(const Totals&) const = default;
 };
 
-/// The step of a controlled run whose target no allowed number of rounds reaches.
+/// The step at which consensus control missed its target within the allowed number of rounds.
 struct Unreached {
   std::int64_t step = 0;    ///< from 1; 0: none
-  std::int64_t rounds = 0;  ///< after which it was given up
-  double distance = 0;      ///< after them, as the estimator sees it
+  std::int64_t rounds = 0;  ///< gossip rounds before giving up
+  double distance = 0;      ///< the estimated distance after those rounds
   double target = 0;
   bool operator==(const Unreached&) const = default;
 };
@@ -62,7 +61,7 @@ struct Attribute {
   bool operator==(const Attribute&) const = default;
 };
 
-/// The attribute of that name, or nullptr. O(number of attributes).
+/// Returns the attribute of that name, or nullptr. O(number of attributes).
 inline const Attribute* find(const std::vector<Attribute>& attributes, std::string_view name) {
   for (const Attribute& attribute : attributes) {
     if (attribute.name == name) return &attribute;
@@ -72,11 +71,11 @@ inline const Attribute* find(const std::vector<Attribute>& attributes, std::stri
 
 /// /topology: the edges, and the mixing matrix as triplets (row, column, weight).
 ///
-/// Requires row, column and weight of equal length; `round` empty, or of that length for a topology
-/// that changes (entry k belongs to the mixing matrix of round `round[k]` of a period; of rounds
-/// that never repeat only round 0 is there);
-/// eigenvalues_imaginary empty, or as long as eigenvalues (the matrix isn't symmetric). Names of
-/// attributes are distinct and not empty.
+/// Requires that `row`, `column` and `weight` have equal length. For a time-varying topology,
+/// `round` has that length too, and entry k belongs to the matrix of round `round[k]` of the
+/// period; an aperiodic topology stores only round 0. `eigenvalues_imaginary` is empty for a
+/// symmetric matrix, and otherwise as long as `eigenvalues`. Attribute names are distinct and not
+/// empty.
 struct TopologyRecord {
   std::vector<std::array<std::int64_t, 2>> edges = {};
   std::vector<std::int64_t> row = {}, column = {};
@@ -85,7 +84,7 @@ struct TopologyRecord {
   std::vector<double> eigenvalues = {};  ///< descending; real parts
   std::vector<double> eigenvalues_imaginary = {};
   std::vector<Attribute> attributes =
-      {};  ///< of `consim topology --json`; read back sorted by name
+      {};  ///< as in `consim topology --json`; read back sorted by name
   bool operator==(const TopologyRecord&) const = default;
 };
 
@@ -113,10 +112,10 @@ struct LayerRecord {
 
 /// /samples: which training samples each node has.
 struct SamplesRecord {
-  std::vector<std::int32_t> node = {};  ///< of each sample; −1: none. Empty: there is no such group
-  std::vector<std::int64_t> of_node = {};   ///< how many each node has
-  std::int64_t classes = 0;                 ///< 0: the data have none
-  std::vector<std::int64_t> of_class = {};  ///< by node and class
+  std::vector<std::int32_t> node = {};      ///< per sample; −1: no node. Empty: no such group
+  std::vector<std::int64_t> of_node = {};   ///< number of samples per node
+  std::int64_t classes = 0;                 ///< 0 if the data have no classes
+  std::vector<std::int64_t> of_class = {};  ///< sample counts by node and class
 };
 
 /// A parameter or a buffer of a model.
@@ -132,9 +131,9 @@ struct TensorRecord {
 
 /// /model, the averaged model, and /node_models, each node's own.
 struct ModelRecord {
-  std::vector<TensorRecord> tensors = {};  ///< none: no models are stored
-  std::int64_t nodes = 0;                  ///< whose own models are stored
-  bool is_double = false;                  ///< numbers of 64 bits, not of 32
+  std::vector<TensorRecord> tensors = {};  ///< empty if no models are stored
+  std::int64_t nodes = 0;                  ///< number of local models that are stored
+  bool is_double = false;                  ///< float64 instead of float32
   std::vector<Attribute> inputs = {};      ///< attributes of /model
 
   std::int64_t size() const {

@@ -28,7 +28,7 @@ void take(Hdf5Id object, const std::string& name, Value& value) {
   }
 }
 
-// Anything else than a result file is told so in one sentence, not as a list of what it lacks.
+// Rejects other HDF5 files in one sentence, instead of listing everything that they lack.
 void require_format(Hdf5Id file, const std::string& path) {
   std::string format;
   std::int64_t version = 0;
@@ -39,7 +39,7 @@ void require_format(Hdf5Id file, const std::string& path) {
     format.clear();
   }
   if (format != kFormat) {
-    throw base::InputError({.file = path, .what = "is HDF5, but no result file of consim"});
+    throw base::InputError({.file = path, .what = "is an HDF5 file, but not a consim result"});
   }
   if (version != kFormatVersion) {
     throw base::InputError(
@@ -47,11 +47,11 @@ void require_format(Hdf5Id file, const std::string& path) {
          .key = "format_version",
          .what = fmt::format("is {}{}", version,
                              version > kFormatVersion ? ": a newer consim wrote the file" : ""),
-         .allowed = fmt::format("this one reads format {}", kFormatVersion)});
+         .allowed = fmt::format("this version reads format {}", kFormatVersion)});
   }
 }
 
-// Calls use() if the root has the attribute. Only those that the schema calls added may be absent.
+// Calls use() if the root has the attribute. Only those marked kAdded may be absent.
 template <class Use>
 void with_attribute(Inspection& inspection, const std::string& name, Use&& use) {
   inspection.attempt(name, [&] {
@@ -78,12 +78,12 @@ void read_hash(Inspection& inspection, Totals& totals) {
     const char* end = text.data() + text.size();
     const auto result = std::from_chars(text.data(), end, totals.trajectory_hash, 16);
     if (result.ec != std::errc() || result.ptr != end) {
-      throw Hdf5Error(fmt::format("\"{}\" is no hexadecimal number", text));
+      throw Hdf5Error(fmt::format("\"{}\" is not a hexadecimal number", text));
     }
   });
 }
 
-// Of a file that doesn't say it. The programs of version 1 stored no device either.
+// Infers the numerics version of a file that doesn't store it. Version 1 stored no device either.
 std::int64_t earlier_numerics_version(Hdf5Id file) { return H5Aexists(file, "device") > 0 ? 2 : 1; }
 
 void read_root(Inspection& inspection, ResultSummary& summary) {
@@ -119,7 +119,7 @@ void read_root(Inspection& inspection, ResultSummary& summary) {
   read("unreached_target", summary.unreached.target);
 }
 
-// What is missing is a problem unless the schema calls it optional.
+// A missing dataset is a problem unless the schema marks it optional.
 bool wanted(Inspection& inspection, const DatasetText& dataset, const std::string& name) {
   if (exists(inspection.file(), name)) return true;
   if (!dataset.optional) inspection.add(name, fmt::format("the dataset /{} is missing", name));
@@ -220,7 +220,7 @@ void read_layers(Inspection& inspection, std::vector<LayerRecord>& layers) {
   read_column("size", &LayerRecord::size);
 }
 
-// What a file has is told by the first column of each kind.
+// Detects each optional part by its first column.
 OptionalParts present_parts(Hdf5Id file) {
   return {.estimates = exists(file, "steps/critical_distance"), .trace = exists(file, "events")};
 }
@@ -250,7 +250,7 @@ void read_all(Inspection& inspection, ResultFile& result) {
   result.events = read_table<EventRow>(inspection);
 }
 
-// About a file that is whole, but not as this program expects it.
+// Returns advice for an undamaged file with an unexpected form.
 std::string advice_about_form(const RootAttributes& root) {
   const std::string writer =
       root.consim_version.empty()
@@ -260,13 +260,13 @@ std::string advice_about_form(const RootAttributes& root) {
                      writer);
 }
 
-// `read_parts` reads what stands beside the attributes of the root.
+// `read_parts` reads everything other than the attributes of the root.
 template <class ReadParts>
 ResultFile read(const std::filesystem::path& path, const ReadParts& read_parts) {
   const QuietErrors quiet;
   ResultFile result;
-  // Asked before opening: a writer that is alive now may close the file at any time, but no writer
-  // comes to life in it.
+  // This is checked before opening: a live writer may close the file at any time, but no new writer
+  // can appear in it.
   result.summary.path = path;
   result.summary.writer_alive = writer_lives(path);
   const std::string advice = advice_about(path);
@@ -346,7 +346,7 @@ void read(Hdf5Id file, const std::optional<std::int64_t>& node, StoredModel& mod
   for (Attribute& attribute : read_attributes(averaged.id())) {
     const auto* whole = std::get_if<std::int64_t>(&attribute.value);
     if (attribute.name == "step") {
-      if (whole == nullptr) throw Hdf5Error("its step isn't a whole number");
+      if (whole == nullptr) throw Hdf5Error("its step isn't an integer");
       model.step = *whole;
     }
     if (attribute.name != "step" && attribute.name != "description")
@@ -379,7 +379,7 @@ StoredModel read_model(const std::filesystem::path& path, const std::optional<st
     throw base::InputError({.file = path.string(), .key = "model", .what = error.what()});
   }
   if (model.step == 0)
-    refuse("has no trained model", "its run must be complete; consim info says what became of it");
+    refuse("has no trained model", "its run must be complete; consim info shows its status");
   return model;
 }
 

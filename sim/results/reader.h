@@ -1,14 +1,16 @@
-// Reads a result file: finished, killed, or still growing under a living writer.
+// Reads a result file, whether its run has finished, was killed, or is still writing to it.
 //
 //   ResultFile file = read_result("results/ring-32.h5");
 //   for (const StepRow& row : file.steps) fmt::print("{} {}\n", row.step, row.consensus_distance);
 //
-// Guarantees: every row that is returned is complete (columns of unequal length, as a growing file
-// may show, are cut to the shortest); no value comes from beyond the end of a file that was cut
-// off. A file that isn't HDF5, is cut off, isn't consim's, is of a newer format, or lacks a group,
-// column or attribute gives one InputError with all problems. Complexity: one pass over the file;
-// read_summary reads the root's attributes alone,
-// read_description the scenario too.
+// Guarantees: every returned row is complete, since the columns of a growing file are cut to the
+// shortest one. No value comes from past the end of a truncated file.
+//
+// Errors: one InputError that lists all problems, if the file is truncated, isn't a consim result,
+// has a newer format, or lacks a group, column or attribute.
+//
+// Complexity: one pass over the file. read_summary reads only the attributes of the root, and
+// read_description also the scenario.
 #pragma once
 
 #include <cstdint>
@@ -29,13 +31,13 @@ struct ResultSummary {
   std::filesystem::path path;
   Access access = Access::kPlain;
   bool writer_alive = false;         ///< when the file was opened
-  Status status = Status::kRunning;  ///< as the file says: a killed run still says running
+  Status status = Status::kRunning;  ///< as stored: a killed run's file says running
   std::string reason;
   RootAttributes attributes;
   Totals totals;
   Unreached unreached;  ///< none if the run didn't record them
 
-  /// The run was killed: `repair` closes the file.
+  /// Whether the run was killed. `repair` then closes the file.
   bool killed() const { return access == Access::kSwmr && !writer_alive; }
 };
 
@@ -49,7 +51,7 @@ struct ResultFile {
   std::vector<EvaluationRow> evaluations;
   std::vector<LayerRecord> layers;                  ///< none if the run didn't record them
   std::vector<LayerRow> layer_rows;                 ///< one for each evaluation, or none
-  std::vector<NodeEvaluationRow> node_evaluations;  ///< likewise
+  std::vector<NodeEvaluationRow> node_evaluations;  ///< one for each evaluation, or none
   std::vector<EventRow> events;
   std::vector<PhaseRow> phases;  ///< empty until the run has ended
   std::vector<NodeRow> nodes;    ///< empty until the run has ended
@@ -67,16 +69,16 @@ void for_each_table(const Visit& visit) {
   visit(&ResultFile::node_evaluations);
 }
 
-/// A trace may be much longer than all else.
+/// Selects whether to read the trace, which may be much larger than the rest.
 enum class Contents : std::uint8_t { kAll, kWithoutEvents };
 
-/// Throws InputError.
+/// Reads a whole file. Throws InputError.
 ResultFile read_result(const std::filesystem::path& path, Contents contents = Contents::kAll);
-/// The same without holding all rows: calls visit() with some rows of one table at a time, and with
-/// all that isn't in a table. What is wrong in a later row is thrown after visits of earlier ones.
+/// Reads a file without holding all rows in memory. Calls visit() with a chunk of one table at a
+/// time, together with the metadata. An error in a later row is thrown after the earlier visits.
 void read_in_pieces(const std::filesystem::path& path,
                     const std::function<void(const ResultFile&)>& visit);
-/// The summary and the scenario alone.
+/// Reads only the summary and the scenario.
 ResultFile read_description(const std::filesystem::path& path);
 ResultSummary read_summary(const std::filesystem::path& path);
 
@@ -85,17 +87,17 @@ ResultSummary read_summary(const std::filesystem::path& path);
 //   const StoredModel model = read_model("ring.h5");           // the averaged one
 //   for (const base::NamedArray& tensor : model.tensors) …     // "conv1.weight", {16, 3, 3, 3}, …
 //
-// Errors: InputError with what to do, if the run stored no models, hasn't ended, or has no such
-// node; and for a damaged file.
+// Errors: InputError with advice if the run stored no models, hasn't ended or has no such node, or
+// if the file is damaged.
 
 struct StoredModel {
   std::vector<base::NamedArray> tensors;  ///< sorted by name
-  std::vector<Attribute> inputs;          ///< what the network's inputs are
-  std::int64_t step = 0;                  ///< steps after which it was stored
+  std::vector<Attribute> inputs;          ///< describes the model's inputs
+  std::int64_t step = 0;                  ///< the step at which it was stored
   bool is_double = false;
 };
 
-/// Of a node, or the averaged one.
+/// Reads a node's local model, or by default the averaged model.
 StoredModel read_model(const std::filesystem::path& path,
                        const std::optional<std::int64_t>& node = {});
 

@@ -22,7 +22,7 @@ namespace consim::results {
 
 namespace {
 
-// Texts and lists of varying length are allocated by HDF5.
+// HDF5 allocates the memory for variable-length strings and lists.
 void read_attribute_values(Hdf5Id attribute) {
   const Handle type = own(H5Aget_type(attribute), H5Tclose, "read its type");
   const Handle space = own(H5Aget_space(attribute), H5Sclose, "read its extent");
@@ -79,7 +79,7 @@ void read_everything(Hdf5Id file) {
 
 namespace {
 
-// The property that HDF5's own h5clear sets; 1.10 has no function for it.
+// Uses the property that HDF5's h5clear sets; version 1.10 has no function for it.
 Handle open_clearing_the_mark(const std::filesystem::path& path) {
   const Handle properties = file_access_properties(path);
   const hbool_t clear = true;
@@ -87,7 +87,7 @@ Handle open_clearing_the_mark(const std::filesystem::path& path) {
   return own(H5Fopen(path.c_str(), H5F_ACC_RDWR, properties.id()), H5Fclose, "open the copy");
 }
 
-// Also those that a later program has added.
+// Lists all columns of a group, including those that a later version has added.
 std::vector<std::string> columns_in(Hdf5Id file, const std::string& group) {
   std::vector<std::string> columns;
   if (!exists(file, group)) return columns;
@@ -98,7 +98,7 @@ std::vector<std::string> columns_in(Hdf5Id file, const std::string& group) {
   return columns;
 }
 
-// All columns, and the rows, to the shortest one. Returns how many were longer.
+// Truncates all columns to the shortest one. Returns the number of columns that were longer.
 template <class Row>
 std::int64_t cut(Hdf5Id file, std::vector<Row>& rows) {
   const std::vector<std::string> columns = columns_in(file, std::string(table_of<Row>().group));
@@ -118,7 +118,7 @@ std::int64_t cut(Hdf5Id file, std::vector<Row>& rows) {
   return longer;
 }
 
-// A run that was killed while it stored its models may have left half of one.
+// A run that was killed while storing its models may have left one incomplete.
 void drop_unfinished_models(Hdf5Id file) {
   if (!exists(file, "model")) return;
   Handle model = own(H5Gopen2(file, "model", H5P_DEFAULT), H5Gclose, "open /model");
@@ -130,7 +130,7 @@ void drop_unfinished_models(Hdf5Id file) {
 
 void mend(const std::filesystem::path& copy, ResultFile& killed, RepairReport& report) {
   Handle file = open_clearing_the_mark(copy);
-  // The end of the file that the superblock knows may lie before what was written later.
+  // The end of file that the superblock records may lie before data that was written later.
   require(H5Fincrement_filesize(file.id(), 0), "correct the file's length");
   report.cut_columns = cut(file.id(), killed.steps) + cut(file.id(), killed.evaluations) +
                        cut(file.id(), killed.layer_rows) + cut(file.id(), killed.node_evaluations) +
@@ -146,7 +146,7 @@ void mend(const std::filesystem::path& copy, ResultFile& killed, RepairReport& r
   file.close("close the copy");
 }
 
-// Throws Hdf5Error unless everything in it can be read plainly.
+// Throws Hdf5Error unless the whole file can be read without SWMR.
 void require_in_order(const std::filesystem::path& path) {
   const OpenFile open = open_for_reading(path);
   if (open.access != Access::kPlain) throw Hdf5Error("it can't be opened plainly");

@@ -1,5 +1,5 @@
-// The rows of a result file, as plain values. Names and units are the contract's
-// (docs/result-file.md): a member is a column of the group of the same name.
+// The rows of a result file, as plain structs. Each member is the column of the same name, with the
+// units that docs/result-file.md lists.
 #pragma once
 
 #include <cstdint>
@@ -16,17 +16,17 @@ namespace consim::results {
 
 inline constexpr double kNone = std::numeric_limits<double>::quiet_NaN();
 
-/// Of whole numbers that aren't recorded, such as in files of earlier programs.
+/// The value of an integer that wasn't recorded, such as a column that an older file lacks.
 inline constexpr std::int64_t kNotCounted = -1;
-/// What isn't sent to one node.
+/// The receiver of an event that isn't a message.
 inline constexpr std::int64_t kNoNode = -1;
 
-/// Bytes of a text column; a longer text is the caller's mistake.
+/// The maximum bytes of a value in a string column.
 inline constexpr std::size_t kTextWidth = 64;
 inline constexpr std::size_t kEventKindWidth = 16;
 
-/// Columns that only some runs have, or (kAdded) columns and attributes that all have but files of
-/// earlier programs. Where a column is absent a row keeps NaN, or kNotCounted.
+/// Whether a column is in every file, only in runs with estimates, or (kAdded) in all files except
+/// those of earlier versions. Where a column is absent, rows hold NaN or kNotCounted.
 enum class Presence : std::uint8_t { kAlways, kWithEstimates, kAdded };
 
 template <class Row>
@@ -37,7 +37,7 @@ struct Column {
   std::variant<double Row::*, std::int64_t Row::*, std::string Row::*, std::vector<double> Row::*>
       member;
   Presence presence = Presence::kAlways;
-  std::size_t width = kTextWidth;  ///< of text
+  std::size_t width = kTextWidth;  ///< maximum bytes of a string
 };
 
 /// The columns of a table, in order. One line here puts a member of the row into the result file,
@@ -45,8 +45,8 @@ struct Column {
 template <class Row>
 inline constexpr int kColumns = 0;
 
-/// Saves a row, or loads one that an earlier program has saved. That has only the first columns,
-/// since new ones are added at the end. `before`: how many it has in formats before 7.
+/// Saves or loads a row. New columns are added at the end, so a row from an earlier version has
+/// only the first ones. `before` is the number of columns in checkpoint formats before 7.
 template <class Row, class Archive>
 void persist_columns(Archive& archive, Row& row, std::uint64_t before) {
   std::uint64_t count = Archive::kLoading ? before : kColumns<Row>.size();
@@ -56,7 +56,7 @@ void persist_columns(Archive& archive, Row& row, std::uint64_t before) {
     std::visit([&](auto member) { archive(row.*member); }, column.member);
 }
 
-/// /steps: one logical step, when the last node has ended it.
+/// A row of /steps: one logical step, once the last node has finished it.
 struct StepRow {
   std::int64_t step = 0;
   double epoch = 0;
@@ -77,7 +77,7 @@ struct StepRow {
   double theta = kNone;
   double max_consensus_distance = kNone;
   double noise_variance = kNone, smoothness = kNone, critical_distance = kNone;  ///< with control
-  double gradient_variance = kNone;                                              ///< likewise
+  double gradient_variance = kNone;                                              ///< with control
   std::int64_t distance_tests = kNotCounted;
 
   template <class Archive>
@@ -103,13 +103,13 @@ inline constexpr auto kColumns<StepRow> = std::to_array<Column<StepRow>>({
     {"local_gradient_norm", "1", "root of the nodes' mean squared gradient norm",
      &StepRow::local_gradient_norm},
     {"update_norm", "1", "norm of the change of the averaged parameters", &StepRow::update_norm},
-    {"gossip_rounds", "1", "exchanges with neighbours in the step", &StepRow::gossip_rounds},
+    {"gossip_rounds", "1", "exchanges with neighbors in the step", &StepRow::gossip_rounds},
     {"bytes_sent", "B", "bytes sent by all nodes since the start", &StepRow::bytes_sent},
     {"target_distance", "1", "target of the consensus control; 0: exact averages; NaN: no target",
      &StepRow::target_distance},
     {"parameter_norm", "1", "norm of the averaged parameters", &StepRow::parameter_norm},
     {"phase", "1", "phase of training, a row of /phases", &StepRow::phase},
-    {"theta", "1", "disagreement between neighbours before the first exchange", &StepRow::theta},
+    {"theta", "1", "disagreement between neighbors before the first exchange", &StepRow::theta},
     {"max_consensus_distance", "1",
      "running maximum of the consensus distance over all steps of the phase, recorded or not",
      &StepRow::max_consensus_distance},
@@ -120,7 +120,7 @@ inline constexpr auto kColumns<StepRow> = std::to_array<Column<StepRow>>({
     {"critical_distance", "1", "estimated critical consensus distance", &StepRow::critical_distance,
      Presence::kWithEstimates},
     {"gradient_variance", "1",
-     "variance of the nodes' gradients: their noise and the differences of their data",
+     "variance of the nodes' gradients: sampling noise plus data heterogeneity",
      &StepRow::gradient_variance, Presence::kWithEstimates},
     {"distance_tests", "1", "tests of the consensus distance in the step (theta and sketch)",
      &StepRow::distance_tests, Presence::kAdded},
@@ -137,11 +137,11 @@ struct EvaluationRow {
          local_test_accuracy_max = kNone;
   double mean_model_gradient_norm = kNone;           ///< ‖∇f(x̄)‖ on the gradient sample
   double generalization_gap = kNone;                 ///< train_accuracy − test_accuracy
-  double test_bleu = kNone;                          ///< of translations
-  double test_perplexity = kNone;                    ///< of text
-  double test_top5_accuracy = kNone;                 ///< of more than 5 classes
+  double test_bleu = kNone;                          ///< translation only
+  double test_perplexity = kNone;                    ///< language models only
+  double test_top5_accuracy = kNone;                 ///< only with more than 5 classes
   double local_test_accuracy_before_mixing = kNone;  ///< mean over the nodes
-  double hessian_eigenvalue = kNone;                 ///< the largest, on the gradient sample
+  double hessian_eigenvalue = kNone;                 ///< largest, on the gradient sample
   double hessian_trace = kNone, hessian_trace_error = kNone;
   std::int64_t bytes_sent = kNotCounted;  ///< B, cumulative over all nodes
 
@@ -176,10 +176,10 @@ inline constexpr auto kColumns<EvaluationRow> = std::to_array<Column<EvaluationR
      &EvaluationRow::generalization_gap, Presence::kAdded},
     {"test_bleu", "1", "BLEU score of the translated test sentences, 0 to 100",
      &EvaluationRow::test_bleu, Presence::kAdded},
-    {"test_perplexity", "1", "e to the power of test_loss, for text",
+    {"test_perplexity", "1",
+     "perplexity of a language model: exp of the mean test cross-entropy per token",
      &EvaluationRow::test_perplexity, Presence::kAdded},
-    {"test_top5_accuracy", "1",
-     "fraction of test samples whose class is among the five most likely ones",
+    {"test_top5_accuracy", "1", "top-5 accuracy on the test samples",
      &EvaluationRow::test_top5_accuracy, Presence::kAdded},
     {"local_test_accuracy_before_mixing", "1",
      "mean test accuracy of the nodes' own models before the step's mixing",
@@ -189,13 +189,13 @@ inline constexpr auto kColumns<EvaluationRow> = std::to_array<Column<EvaluationR
      &EvaluationRow::hessian_eigenvalue, Presence::kAdded},
     {"hessian_trace", "1", "estimated trace of the same Hessian", &EvaluationRow::hessian_trace,
      Presence::kAdded},
-    {"hessian_trace_error", "1", "standard error of that estimate",
+    {"hessian_trace_error", "1", "standard error of hessian_trace",
      &EvaluationRow::hessian_trace_error, Presence::kAdded},
-    {"bytes_sent", "B", "sent so far by all nodes together", &EvaluationRow::bytes_sent,
+    {"bytes_sent", "B", "bytes sent by all nodes since the start", &EvaluationRow::bytes_sent,
      Presence::kAdded},
 });
 
-/// /layers: Ξ of each layer's parameters, in evaluated steps.
+/// A row of /layers: the consensus distance Ξ of each layer, at an evaluation.
 struct LayerRow {
   std::int64_t step = 0;
   std::vector<double> consensus_distance = {};
@@ -213,12 +213,12 @@ inline constexpr auto kColumns<LayerRow> = std::to_array<Column<LayerRow>>({
      &LayerRow::consensus_distance},
 });
 
-/// /node_evaluations: each node, in evaluated steps.
+/// A row of /node_evaluations: one value per node, at an evaluation.
 struct NodeEvaluationRow {
   std::int64_t step = 0;
   std::vector<double> theta = {};                ///< ‖Σ_j w_ij x_j − x_i‖ before the first exchange
   std::vector<double> distance = {};             ///< ‖x_i − x̄‖ at the step's end
-  std::vector<double> local_test_accuracy = {};  ///< of its own model
+  std::vector<double> local_test_accuracy = {};  ///< accuracy of the local model
   std::vector<double> local_test_accuracy_before_mixing = {};
 
   template <class Archive>
@@ -234,21 +234,22 @@ inline constexpr auto kColumns<NodeEvaluationRow> = std::to_array<Column<NodeEva
     {"distance", "1", "norm(x_i - mean) at the end of the step", &NodeEvaluationRow::distance},
     {"local_test_accuracy", "1", "test accuracy of the node's own model",
      &NodeEvaluationRow::local_test_accuracy},
-    {"local_test_accuracy_before_mixing", "1", "the same before the step's mixing",
+    {"local_test_accuracy_before_mixing", "1",
+     "test accuracy of the node's own model before the step's mixing",
      &NodeEvaluationRow::local_test_accuracy_before_mixing, Presence::kAdded},
 });
 
-/// /phases: start and end are logical steps, end exclusive.
+/// A row of /phases. `start` and `end` are logical steps, and `end` is exclusive.
 struct PhaseRow {
   std::int64_t phase = 0;
   std::int64_t start = 0, end = 0;
   std::string algorithm = {};
   double max_consensus_distance = kNone;
   double mean_rounds = kNone;
-  double simulated_seconds = kNone;           ///< s, from the end of the phase before it
-  std::int64_t bytes_sent = kNotCounted;      ///< B, by all nodes, since then
+  double simulated_seconds = kNone;           ///< s, since the end of the previous phase
+  std::int64_t bytes_sent = kNotCounted;      ///< B, by all nodes during the phase
   std::int64_t distance_tests = kNotCounted;  ///< sum over steps
-  double test_accuracy = kNone;               ///< of the phase's last evaluation
+  double test_accuracy = kNone;               ///< at the phase's last evaluation
   double max_consensus_distance_after_mixing = kNone;
 };
 template <>
@@ -261,11 +262,12 @@ inline constexpr auto kColumns<PhaseRow> = std::to_array<Column<PhaseRow>>({
      &PhaseRow::max_consensus_distance},
     {"mean_rounds", "1", "gossip rounds per step, on average", &PhaseRow::mean_rounds},
     {"max_consensus_distance_after_mixing", "1",
-     "the same after the mixing: Xi_max, which fraction_of_max refers to",
+     "maximum consensus distance after mixing: Xi_max, which fraction_of_max refers to",
      &PhaseRow::max_consensus_distance_after_mixing, Presence::kAdded},
-    {"simulated_seconds", "s", "from the end of the phase before to the end of its last step",
+    {"simulated_seconds", "s",
+     "simulated time from the end of the previous phase to the end of this one",
      &PhaseRow::simulated_seconds, Presence::kAdded},
-    {"bytes_sent", "B", "bytes sent by all nodes in that time", &PhaseRow::bytes_sent,
+    {"bytes_sent", "B", "bytes sent by all nodes during the phase", &PhaseRow::bytes_sent,
      Presence::kAdded},
     {"distance_tests", "1", "tests of the consensus distance in the phase",
      &PhaseRow::distance_tests, Presence::kAdded},
@@ -273,9 +275,9 @@ inline constexpr auto kColumns<PhaseRow> = std::to_array<Column<PhaseRow>>({
      &PhaseRow::test_accuracy, Presence::kAdded},
 });
 
-/// /nodes: totals of a node; compute + communication + idle = the run's simulated seconds.
-/// Communication is the time in which the node doesn't compute while a message to or from it is
-/// under way (or a collective it has joined runs).
+/// A row of /nodes: a node's totals; compute + communication + idle = the run's simulated seconds.
+/// Communication is the time in which the node isn't computing while a message to or from it is in
+/// flight, or a collective that it has joined is running.
 struct NodeRow {
   std::int64_t node = 0;
   double compute_seconds = 0, communication_seconds = 0, idle_seconds = 0;
@@ -288,19 +290,19 @@ inline constexpr auto kColumns<NodeRow> = std::to_array<Column<NodeRow>>({
     {"communication_seconds", "s", "simulated time spent communicating without computing",
      &NodeRow::communication_seconds},
     {"idle_seconds", "s", "simulated time spent waiting", &NodeRow::idle_seconds},
-    {"bytes_sent", "B", "sent by the node", &NodeRow::bytes_sent},
-    {"bytes_received", "B", "received by the node", &NodeRow::bytes_received},
+    {"bytes_sent", "B", "bytes sent by the node", &NodeRow::bytes_sent},
+    {"bytes_received", "B", "bytes received by the node", &NodeRow::bytes_received},
     {"steps", "1", "local steps that the node finished", &NodeRow::steps},
 });
 
-/// /events: what one node did from start to end; recorded when a trace is asked for.
+/// A row of /events: one activity of one node. Recorded only if the run is traced.
 struct EventRow {
   std::int64_t node = 0;
   std::string kind = {};  ///< compute, message, collective or away
   std::int64_t start_ns = 0, end_ns = 0;
-  std::int64_t bytes = 0;  ///< that the node sent
+  std::int64_t bytes = 0;  ///< sent by the node
   std::int64_t to = kNoNode;
-  std::int64_t step = 0;  ///< local step that it belongs to
+  std::int64_t step = 0;  ///< the local step that it belongs to
 
   template <class Archive>
   void persist(Archive& archive) {
@@ -309,20 +311,20 @@ struct EventRow {
 };
 template <>
 inline constexpr auto kColumns<EventRow> = std::to_array<Column<EventRow>>({
-    // The order of the trace is its only index: the scale is the start of each event.
-    {"start_ns", "ns", "simulated time at which it began", &EventRow::start_ns},
-    {"node", "1", "node that did it; of a message, the sender", &EventRow::node},
-    {"kind", "1", "compute, message, collective, or away", &EventRow::kind, Presence::kAlways,
-     kEventKindWidth},
-    {"end_ns", "ns", "simulated time at which it ended", &EventRow::end_ns},
+    // A trace has no index of its own, so the start time is the dimension scale.
+    {"start_ns", "ns", "simulated time at which the event began", &EventRow::start_ns},
+    {"node", "1", "the active node; for a message, its sender", &EventRow::node},
+    {"kind", "1", "compute, message, collective, or away (an outage)", &EventRow::kind,
+     Presence::kAlways, kEventKindWidth},
+    {"end_ns", "ns", "simulated time at which the event ended", &EventRow::end_ns},
     {"bytes", "B", "bytes that the node sent", &EventRow::bytes},
-    {"to", "1", "node that receives the message; -1 for others", &EventRow::to},
-    {"step", "1", "local step that it belongs to, from 0", &EventRow::step},
+    {"to", "1", "node that receives the message; -1 for other events", &EventRow::to},
+    {"step", "1", "local step that the event belongs to, from 0", &EventRow::step},
 });
 
 enum class Status { kRunning, kComplete, kInterrupted, kDiverged, kFailed };
 
-/// Complete or diverged: there is nothing to resume.
+/// Whether the run is complete or has diverged, so that there is nothing to resume.
 constexpr bool has_ended(Status status) {
   return status == Status::kComplete || status == Status::kDiverged;
 }

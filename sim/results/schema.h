@@ -1,15 +1,14 @@
-// The names, units and descriptions of everything in a result file, in one place: the writer
-// creates what stands here, the reader asks for it, and docs/result-file.md is compared with it by
-// a test.
+// The schema of a result file: the names, units and descriptions of all its contents. The writer
+// and the reader both follow it, and a test compares docs/result-file.md with it.
 //
 //   for (const Column<StepRow>& column : table_of<StepRow>().columns) {
 //     fmt::print("{} [{}]: {}\n", column.name, column.units, column.description);
 //   }
 //
-// A table is a group of datasets of equal length. Its first column is the group's dimension scale:
-// it is written last, so while a file grows its length, or the least of all columns' lengths,
-// counts complete rows. A column whose member is a vector has a second dimension, of fixed extent,
-// whose scale `across` is a dataset of the same group.
+// A table is a group of datasets of equal length. Its first column is the group's dimension scale.
+// That column is written last, so in a growing file its length (the minimum over all columns) is
+// the number of complete rows. A column whose member is a vector has a second dimension of fixed
+// extent, whose scale `across` is a dataset in the same group.
 #pragma once
 
 #include <bit>
@@ -35,13 +34,13 @@ template <class Row>
 struct Table {
   std::string_view group;
   std::string_view description;
-  std::size_t chunk_rows = 0;  ///< rows that are stored together
+  std::size_t chunk_rows = 0;  ///< rows per HDF5 chunk
   bool optional = false;       ///< the whole group may be absent
   std::span<const Column<Row>> columns;
   std::string_view across = {};  ///< scale of the second dimension, where there is one
 };
 
-/// Numbers of a row of a second dimension that are stored together, at most.
+/// The maximum extent of a chunk in the second dimension.
 inline constexpr std::size_t kChunkAcross = 1024;
 
 template <class Row>
@@ -61,8 +60,8 @@ Table<PhaseRow> table_of<PhaseRow>();
 template <>
 Table<NodeRow> table_of<NodeRow>();
 
-/// A dataset that is written once. Its dimensions are named by `scales`, blank-separated ("" for a
-/// single value).
+/// A dataset that is written once. `scales` names its dimensions, separated by spaces; it is empty
+/// for a scalar.
 struct DatasetText {
   std::string_view group;
   std::string_view name;
@@ -72,10 +71,10 @@ struct DatasetText {
   bool optional = false;
 };
 
-/// Datasets that are written once, in the order in which they are: the scenario, and those of
+/// Returns the datasets that are written once, in their order: the scenario, and those of
 /// /topology, /work, /layers and /node_evaluations.
 std::span<const DatasetText> fixed_datasets();
-/// Requires that there is one.
+/// Returns the description of a dataset, which must exist.
 const DatasetText& fixed_dataset(std::string_view group, std::string_view name);
 
 struct AttributeText {
@@ -85,29 +84,28 @@ struct AttributeText {
   Presence presence = Presence::kAlways;  ///< or kAdded
 };
 
-/// Attributes of the root.
+/// Returns the attributes of the root group.
 std::span<const AttributeText> root_attributes();
-/// Requires that there is one.
+/// Returns the description of an attribute, which must exist.
 const AttributeText& root_attribute(std::string_view name);
 
 /// "running", "complete", "interrupted", "diverged", "failed".
 std::string_view to_string(Status status);
 std::optional<Status> parse_status(std::string_view text);
 
-// What tells a damaged row: each table has a column `checksum`, a hash of the row's other numbers.
+// To detect damaged rows, each table has a column `checksum` with a hash of the row's other values.
 //
-// HDF5's own checksums are of whole chunks. A chunk that still grows is written again with each
-// flush, so a run that is killed there would lose the rows that were flushed before. A row is
-// written once. Who changes numbers of a file on purpose deletes the column: without it a table
-// isn't checked.
+// HDF5's own checksums cover whole chunks. A growing chunk is rewritten at each flush, so a kill at
+// that moment would lose rows that had been flushed before. A row, in contrast, is written once. To
+// edit a file on purpose, delete the column: a table without it isn't checked.
 //
-//   row_checksum(row, columns) == stored   // columns: those that the file has, in their order
+//   row_checksum(row, columns) == stored   // the file's columns, in order
 
 inline constexpr std::string_view kChecksumColumn = "checksum";
 inline constexpr std::string_view kChecksumDescription =
-    "hash of the row's other numbers, by which damage is noticed";
+    "hash of the row's other values, to detect damage";
 
-/// Attribute of a dataset of texts that is written once: HDF5 has no checksums for these.
+/// The checksum attribute of a string dataset that is written once; HDF5 has none for these.
 inline constexpr const char* kTextChecksum = "checksum";
 
 inline void add_value(base::Hash64& hash, double value) { hash.add(value); }
@@ -135,8 +133,8 @@ std::int64_t row_checksum(const Row& row, std::span<const Column<Row>> columns) 
   return std::bit_cast<std::int64_t>(hash.value());
 }
 
-// The rows of a result in the order in which the run had them: an evaluation after the row of its
-// step, and before it its rows of layers and nodes.
+// Visits the rows of a result in the order in which the run produced them: the row of a step, then
+// its rows of layers and nodes, then its evaluation.
 //
 //   in_run_order({file.steps, file.evaluations, file.layer_rows, file.node_evaluations},
 //                [&](const auto& row) { writer.append(row); });
@@ -146,8 +144,8 @@ std::int64_t row_checksum(const Row& row, std::span<const Column<Row>> columns) 
 struct RowsOfRun {
   std::span<const StepRow> steps;
   std::span<const EvaluationRow> evaluations;
-  std::span<const LayerRow> layers;          ///< of the evaluations, or none
-  std::span<const NodeEvaluationRow> nodes;  ///< likewise, or none
+  std::span<const LayerRow> layers;          ///< one per evaluation, or none
+  std::span<const NodeEvaluationRow> nodes;  ///< one per evaluation, or none
 };
 
 /// `append` is called with each row.

@@ -15,7 +15,7 @@ namespace {
 struct Superblock {
   std::array<char, 8> signature;
   std::uint8_t version, bytes_of_offsets, bytes_of_lengths, flags;
-  std::array<std::uint32_t, 8> addresses;  // four, of 8 bytes each
+  std::array<std::uint32_t, 8> addresses;  // four addresses of 8 bytes each
   std::uint32_t checksum;
 };
 static_assert(sizeof(Superblock) == 48 && std::endian::native == std::endian::little);
@@ -27,8 +27,7 @@ bool read(int descriptor, Superblock& block) {
   return ::pread(descriptor, &block, sizeof block, 0) == sizeof block && block.version == 3;
 }
 
-// lookup3 mixes in three words at a time. Each line of its source takes the three variables in the
-// next order.
+// lookup3 mixes in three words at a time, rotating the roles of its three variables in each round.
 std::uint32_t checksum_of(const Superblock& block) {
   std::array<std::uint32_t, 11> words;
   std::memcpy(words.data(), &block, sizeof words);

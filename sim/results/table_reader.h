@@ -1,4 +1,4 @@
-// Reads a table of the schema from an open file, and collects what is wrong with it.
+// Reads a table of the schema from an open file, and collects all problems with it.
 #pragma once
 
 #include <fmt/format.h>
@@ -27,9 +27,9 @@ class Inspection {
       : file_(file), path_(std::move(path)), access_(access) {}
 
   Hdf5Id file() const { return file_; }
-  /// The file was closed, so all that it names must be in it.
+  /// Whether the file was closed properly, in which case all that it refers to must be in it.
   bool is_closed() const { return access_ == Access::kPlain; }
-  /// A problem of a file that is whole: something is missing, or of another form than expected.
+  /// Adds a problem of an undamaged file: a part is missing or has an unexpected form.
   void add(std::string key, std::string what) {
     problems_.push_back({.file = path_, .key = std::move(key), .what = std::move(what)});
   }
@@ -51,7 +51,7 @@ class Inspection {
   struct Advice {
     std::string if_damaged, if_whole;
   };
-  /// Throws InputError if there are problems, the last one with what to do about the file.
+  /// Throws InputError if there are problems, with `advice` attached to the last one.
   void finish(const Advice& advice) const {
     if (problems_.empty()) return;
     std::vector<base::Problem> problems = problems_;
@@ -67,7 +67,7 @@ class Inspection {
   bool is_damaged_ = false;
 };
 
-/// The table's columns that the file has; those it must have and doesn't are problems.
+/// Returns the table's columns that the file has. Missing required columns are added as problems.
 template <class Row>
 std::vector<Column<Row>> columns_of(Inspection& inspection, const Table<Row>& table) {
   std::vector<Column<Row>> columns;
@@ -114,7 +114,7 @@ void read_column(const DatasetReader& reader, std::uint64_t first, std::vector<R
   for (std::size_t i = 0; i < rows.size(); ++i) rows[i].*member = std::move(values[i]);
 }
 
-/// Whether the table has columns that a later program has added.
+/// Whether the table has columns that a later version of consim has added.
 template <class Row>
 bool has_unknown_columns(Hdf5Id file, const Table<Row>& table) {
   const std::string group(table.group);
@@ -127,14 +127,14 @@ bool has_unknown_columns(Hdf5Id file, const Table<Row>& table) {
   });
 }
 
-// A table of an open file, read piece by piece.
+// Reads a table of an open file in chunks.
 //
 //   TableReader<StepRow> table(inspection);
 //   while (table.rows_left() > 0) use(table.next());
 //
-// Rows that aren't as they were written are a problem. Only the newest ones of a growing or killed
-// file may be on their way still: these are left out. Checksums that also count columns which this
-// program doesn't know aren't compared. After a problem no rows are left.
+// A row with a wrong checksum is a problem, except for the newest rows of a growing or killed file,
+// which may be partly written and are omitted. Checksums aren't compared if they cover columns that
+// this version doesn't know. After a problem, no rows are left.
 
 template <class Row>
 class TableReader {
@@ -151,7 +151,7 @@ class TableReader {
   std::uint64_t rows_left() const {
     return columns_.empty() || inspection_.problems() > problems_ ? 0 : end_ - next_;
   }
-  /// Some rows, with about a million numbers. Requires that some are left.
+  /// Returns the next rows, about a million values in all. Requires rows_left() > 0.
   std::vector<Row> next() {
     const std::uint64_t first = next_;
     next_ += std::min(rows_of_piece(), rows_left());
@@ -232,7 +232,7 @@ class TableReader {
     return whole;
   }
 
-  /// Columns of vectors that the file lacks get NaN of the width that they would have.
+  /// Fills the vector columns that the file lacks with NaN, at the width that they would have.
   void fill_absent(std::vector<Row>& rows) {
     if (table_.across.empty()) return;
     const std::string scale = std::string(table_.group) + '/' + std::string(table_.across);
@@ -247,16 +247,16 @@ class TableReader {
   }
 
   Inspection& inspection_;
-  std::size_t problems_;  ///< that there were before
+  std::size_t problems_;  ///< the count before this table was read
   Table<Row> table_ = table_of<Row>();
   std::vector<Column<Row>> columns_;
-  std::vector<DatasetReader> readers_;  ///< of the columns
+  std::vector<DatasetReader> readers_;  ///< one per column
   std::optional<DatasetReader> checksums_;
-  std::uint64_t numbers_ = 0;  ///< of a row
+  std::uint64_t numbers_ = 0;  ///< values per row
   std::uint64_t next_ = 0, end_ = std::numeric_limits<std::uint64_t>::max();
 };
 
-/// All of a table.
+/// Reads a whole table.
 template <class Row>
 std::vector<Row> read_table(Inspection& inspection) {
   TableReader<Row> table(inspection);

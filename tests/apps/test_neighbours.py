@@ -26,7 +26,7 @@ class Neighbours(program.ProgramTest):
     def test_a_lock_that_is_somebody_elses_is_refused(self):
         lock = self.folder / "a.h5.lock"
         lock.write_text("precious")
-        self.refused(*self.command, says=["a.h5.lock: isn't a lock of consim; move it away"])
+        self.refused(*self.command, says=["a.h5.lock: is not a consim lock file; move it away"])
         self.assertEqual(lock.read_text(), "precious")
 
     def test_a_checkpoint_without_its_result_is_replaced_only_when_asked(self):
@@ -45,7 +45,7 @@ class Neighbours(program.ProgramTest):
         checkpoint = self.folder / "a.h5.checkpoint"
         checkpoint.write_text("precious")
         for words in ([], ["--overwrite"], ["--resume"]):
-            self.refused(*self.command, *words, says=["a.h5.checkpoint: is no checkpoint of consim; move it away"])
+            self.refused(*self.command, *words, says=["a.h5.checkpoint: is not a consim checkpoint; move it away"])
         self.assertEqual(checkpoint.read_text(), "precious")
 
     def test_pipes_are_refused_at_once(self):

@@ -177,7 +177,7 @@ BOOST_AUTO_TEST_CASE(each_kind_of_damage_is_named) {
       return std::string(error.what()).find(text) != std::string::npos;
     });
   };
-  refused("\x89HDF\r\n\x1a\n", "is no checkpoint of consim");
+  refused("\x89HDF\r\n\x1a\n", "is not a consim checkpoint");
   std::string newer = whole;
   newer[8] = 77;
   refused(newer, "is of format version 77, from a newer consim; this program reads versions 4 to");

@@ -148,11 +148,11 @@ BOOST_AUTO_TEST_CASE(places_where_nothing_can_be_written_are_refused) {
     BOOST_CHECK_EXCEPTION(ResultWriter{header}, InputError, says(reason));
   };
   refused(folder.file("file") / "a.h5", "file");
-  refused(folder.path(), "is no regular file");
+  refused(folder.path(), "is not a regular file");
   refused(folder.path() / "", "is no");
-  refused("/dev/full", "is no regular file");
+  refused("/dev/full", "is not a regular file");
   refused("/proc/nobody/a.h5", "/proc/nobody/a.h5");
-  refused("", "is no file name");
+  refused("", "is not a file name");
 }
 
 BOOST_AUTO_TEST_CASE(a_start_without_room_to_go_on_is_refused) {

@@ -56,8 +56,8 @@ void remove_link(hid_t file, const char* name) { H5Ldelete(file, name, H5P_DEFAU
 BOOST_AUTO_TEST_CASE(what_is_no_hdf5_file_is_refused) {
   const base::TemporaryFolder folder;
   require_refusal(folder.file("none.h5"), "no such file");
-  require_refusal(folder.path(), "is no regular file");
-  require_refusal("/dev/zero", "is no regular file");
+  require_refusal(folder.path(), "is not a regular file");
+  require_refusal("/dev/zero", "is not a regular file");
   write_bytes(folder.file("empty.h5"), "");
   require_refusal(folder.file("empty.h5"), "isn't an HDF5 file");
   write_bytes(folder.file("text.h5"), std::string(5000, 'x'));
@@ -75,7 +75,7 @@ BOOST_AUTO_TEST_CASE(other_hdf5_files_are_refused_in_one_sentence) {
   }
   const std::string text = refusal(folder.file("foreign.h5"));
   BOOST_TEST(text ==
-             folder.file("foreign.h5").string() + ": is HDF5, but no result file of consim");
+             folder.file("foreign.h5").string() + ": is an HDF5 file, but not a consim result");
 }
 
 BOOST_AUTO_TEST_CASE(a_newer_format_is_refused) {
@@ -85,8 +85,9 @@ BOOST_AUTO_TEST_CASE(a_newer_format_is_refused) {
     const std::int64_t two = 2;
     H5Awrite(version.id(), H5T_NATIVE_INT64, &two);
   });
-  require_refusal(folder.file("a.h5"),
-                  "format_version: is 2: a newer consim wrote the file; this one reads format 1");
+  require_refusal(
+      folder.file("a.h5"),
+      "format_version: is 2: a newer consim wrote the file; this version reads format 1");
 }
 
 BOOST_DATA_TEST_CASE(a_missing_part_is_named,
