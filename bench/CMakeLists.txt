@@ -1,6 +1,6 @@
 # consim_add_bench(NAME SOURCES ... LINK ...)
 #
-# One Google Benchmark program `bench_NAME`. `./dev bench` builds and runs all of them.
+# Adds the Google Benchmark executable `bench_NAME`. `./dev bench` builds and runs all of them.
 find_package(benchmark REQUIRED)
 add_custom_target(benchmarks)
 
@@ -28,7 +28,7 @@ if(CONSIM_TORCH)
   consim_compile_settings(consim_timed_training)
   foreach(name training cifar study_systems)
     consim_add_bench(${name} SOURCES ${name}.cpp LINK consim_timed_training)
-    consim_optimise_less(bench_${name})  # it only calls what it measures
+    consim_optimise_less(bench_${name})  # the measured code is compiled elsewhere
   endforeach()
   consim_add_bench(recording SOURCES recording.cpp LINK consim::recorder consim::record consim::models)
   add_dependencies(bench_recording consim_models_torch)

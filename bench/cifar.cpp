@@ -1,16 +1,16 @@
-// Training of ResNet-20 on pictures of CIFAR-10's size, 32 nodes on a ring, mini-batches of 16, and
-// what control of the consensus distance costs, in one process and on one machine.
+// Training throughput of ResNet-20 on CIFAR-sized images, with 32 nodes on a ring and mini-batches
+// of 16, and the overhead of consensus-distance control. All cases run in one process.
 //
-//   bare_loops/T     T plain single-threaded loops side by side, one network each, no augmentation
-//   run/T            32 nodes, one round a step, engine and swarm with T threads, crops and flips
-//   recorded/T       the same with a row of /steps at every step
-//   eight_rounds/T   with 8 rounds a step
-//   controlled/T     with an oracle's control, which asks for 8 rounds in each step
-//   estimated/T      and with noise, smoothness and critical distance estimated
+//   bare_loops/T     T concurrent single-threaded loops, one model each, no augmentation
+//   run/T            32 nodes, one gossip round per step, T threads, random crops and flips
+//   recorded/T       run/T, with a row of /steps recorded at every step
+//   eight_rounds/T   with 8 gossip rounds per step
+//   controlled/T     with oracle control, which requests 8 rounds in each step
+//   estimated/T      controlled/T, and estimating noise, smoothness and critical distance
 //   tracking/T       gradient tracking, which sends two variables
-//   choco/T          CHOCO-SGD, which sends 1 % of each change
+//   choco/T          CHOCO-SGD, which sends 1 % of each difference
 //
-// `images_per_second` is what compares.
+// Compare the cases by `images_per_second`.
 #include <benchmark/benchmark.h>
 
 #include "bench/training_run.h"
@@ -65,7 +65,7 @@ void simulate(benchmark::State& state, bench::RunSetting setting) {
   report_images(state);
 }
 
-// A target that never binds: all of the rounds are asked for, and looked at.
+// An unreachable target, so that every round is requested and measured.
 const tests::Agreement kControlled{.by =
                                        sim::ConsensusControl{sim::TargetDistance{1e9}, {8, 1000}}};
 

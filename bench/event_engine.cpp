@@ -1,12 +1,10 @@
-// How fast time is simulated: messages a second of ring gossip D-SGD without learning, with
-// lognormal jitter (sigma 0.05) and shared ports, two messages a node and step.
+// Event engine throughput: messages per second of D-SGD on a ring without learning, with lognormal
+// jitter (sigma 0.05), shared ports, and two messages per node and step.
 //
-// Beside it, as a baseline of the same run, a bare std::priority_queue that does the same number of
-// events with the same times and nothing else: the ratio of both figures says what the engine costs
-// or saves, whatever the machine.
+// The baseline is a bare std::priority_queue that processes the same events at the same times. The
+// ratio of the two rates measures the engine's overhead independently of the machine.
 //
-// Counters: messages/s; B/node, the growth of the process's resident memory by one run, divided by
-// n.
+// Counters: messages/s, and B/node, the growth of resident memory during one run divided by n.
 #include <benchmark/benchmark.h>
 #include <unistd.h>
 
@@ -26,7 +24,7 @@ constexpr base::Duration kStepTime{12'000'000};
 constexpr base::Duration kLatency{30'000};
 constexpr double kSigma = 0.05;
 constexpr base::Bytes kMessage{1'090'000};
-constexpr std::int64_t kMessages = 4'000'000;  // a run, or those of 8 steps
+constexpr std::int64_t kMessages = 4'000'000;  // per run, but at least 8 steps
 
 class IgnoreSteps final : public Observer {
  public:
@@ -91,8 +89,8 @@ void engine(benchmark::State& state) {
 }
 BENCHMARK(engine)->Arg(1024)->Arg(1'000'000)->Unit(benchmark::kMillisecond)->Iterations(1);
 
-// The same events at the same times on a ring, by a loop around a standard heap that knows nothing
-// else: no total order, no accounts, no intents, no algorithm but this one. Step times come from a
+// Baseline: the same events at the same times on a ring, from a loop around a standard heap. It has
+// no total order, no time accounting, no intents and no other algorithms. Step times come from a
 // table.
 class BareLoop {
  public:

@@ -1,4 +1,4 @@
-// What is left of a training step when the gradient costs nothing: a learner whose gradient is a
+// Tools to time everything in a training step except the gradient: a learner whose gradient is a
 // copy of its parameters, and a gossip round on a ring.
 //
 //   const FreeGradient learner(32, Scalar::kFloat, 1'000'000);

@@ -31,7 +31,7 @@ CHECKS = [
 
 
 def measure(name: str, steps: int) -> dict[str, float]:
-    """The CPU seconds per step, of the whole step ("gradient") and of each check."""
+    """Return the CPU seconds per step for the whole step ("gradient") and for each check."""
     seconds: dict[str, float] = collections.defaultdict(float)
     open_calls: list[str] = []
 
@@ -65,7 +65,7 @@ def measure(name: str, steps: int) -> dict[str, float]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--steps", type=int, default=20, help="of each node")
+    parser.add_argument("--steps", type=int, default=20, help="number of steps per node")
     steps = parser.parse_args().steps
     for name in ("resnet20", "lenet", "mlp"):
         seconds = measure(name, steps)

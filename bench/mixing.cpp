@@ -1,12 +1,12 @@
-// How fast parameters are mixed: one gossip round of D-SGD on a ring of 32 nodes × 1 M floats,
-// through the Swarm, against std::memcpy of as many bytes by as many threads.
+// Mixing throughput: one gossip round of D-SGD through the Swarm, on a ring of 32 nodes × 1 M
+// floats, compared with std::memcpy of the same bytes on the same number of threads.
 //
-// Both count n·d·4 bytes read once and written once. Rounds and copies take turns and the best of
-// each is kept, so that other load on the machine hurts both alike. Counters: mixing and memcpy in
-// bytes/s; of_memcpy = their ratio.
+// Both count n·d·4 bytes read once and written once. Rounds and copies alternate, and the best time
+// of each is kept, so that background load affects both equally. Counters: mixing and memcpy in
+// bytes/s, and their ratio of_memcpy.
 //
-// training_step: one whole step of the swarm (gradient, update, two folds, mixing) on a ring of 32
-// nodes × 64 doubles, with a gradient that costs nothing; counter: seconds a node and step.
+// training_step times one full step of the swarm (gradient, update, two folds, mixing) on a ring of
+// 32 nodes × 64 doubles, with a trivial gradient. Counter: seconds per node and step.
 #include <benchmark/benchmark.h>
 
 #include <algorithm>

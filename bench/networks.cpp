@@ -1,9 +1,9 @@
-// How fast contention is simulated: messages a second of ring gossip between 1024 nodes around one
-// switch, with SimGrid beside it in the same run.
+// Throughput of the link contention models, compared with SimGrid: messages per second of ring
+// gossip among 1024 nodes connected to one switch.
 //
-// Each node computes for a random time, sends 1.09 MB to both neighbours, waits for theirs, and
-// goes on. consim does so with `sharing = nic` and `flows`; SimGrid with an actor for each node and
-// its fluid model, which is the one of `flows`.
+// In each step, a node computes for a random time, sends 1.09 MB to both neighbors, and waits for
+// their messages. consim simulates this with `sharing = nic` and `flows`. SimGrid uses one actor
+// per node and its fluid model, which is the same as `flows`.
 #include <benchmark/benchmark.h>
 
 #include <simgrid/s4u.hpp>
@@ -13,7 +13,7 @@
 #include "tests/support/dsgd_run.h"
 #include "tests/support/mixing_builders.h"
 
-// SimGrid 4 has new names. Debian 12's has only these.
+// SimGrid 4 deprecates these names, but Debian 12's version has no others.
 #pragma GCC diagnostic ignored "-Wdeprecated-declarations"
 
 namespace consim::sim {
@@ -73,7 +73,7 @@ s4u::Mailbox* mailbox(int from, int to) {
 void gossip(const Cluster& cluster, int node, std::uint32_t steps) {
   static char payload = 0;
   const int neighbours[] = {(node + 1) % kNodes, (node + kNodes - 1) % kNodes};
-  for (const int other : neighbours)  // messages don't wait until they are asked for
+  for (const int other : neighbours)  // start transfers before the receive is posted
     mailbox(other, node)->set_receiver(s4u::Actor::self());
   for (std::uint32_t step = 0; step < steps; ++step) {
     s4u::this_actor::sleep_for(base::seconds(compute_time(cluster, node, step)));
@@ -86,7 +86,7 @@ void gossip(const Cluster& cluster, int node, std::uint32_t steps) {
   }
 }
 
-// Version 4 has a root from the beginning. Before, it is the first zone that is made.
+// SimGrid 4 always has a root zone. In earlier versions, the first zone created becomes the root.
 template <class Zone>
 Zone* switch_zone(Zone* root) {
   if constexpr (requires { root->add_netzone_star("switch"); })
@@ -95,7 +95,7 @@ Zone* switch_zone(Zone* root) {
     return s4u::create_star_zone("switch");
 }
 
-// A process can have one SimGrid engine, and run it once.
+// A process can create only one SimGrid engine, and run it only once.
 void simgrid_gossip(benchmark::State& state, std::uint32_t steps) {
   static int arguments = 1;
   static char name[] = "bench";

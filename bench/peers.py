@@ -1,14 +1,14 @@
-"""Training speed of `consim run` beside plain loops of PyTorch, whose newest version can be installed for this:
+"""Training speed of `consim run`, compared with plain PyTorch loops. To compare with the latest PyTorch:
 
     python3 -m venv build/pytorch && build/pytorch/bin/pip install torch
     build/pytorch/bin/python bench/peers.py build/release/apps/consim [NETWORK...]
 
-consim trains 8 nodes on a ring with two threads. A plain loop trains one network: with two threads, or in two processes
-with a thread each. Both have the same network, batches, optimizer and precision; pictures have their channels side by
-side. For small networks there is a third loop, which trains all nodes at once, with batched matrix products.
+consim trains 8 nodes on a ring with two threads. The baselines train a single model, either with two threads or in two
+single-threaded processes. All use the same model, batch size, optimizer and precision, and channels-last images. For
+small models, a third baseline trains all nodes at once with batched matrix products.
 
-All that is compared runs in turn, several times; the table has medians and the ratio to the fastest loop. On processors
-with AVX512_BF16 consim also runs in bfloat16; the ratio ignores that run.
+The cases are run alternately, several times. The table shows medians and the ratio to the fastest baseline. On CPUs
+with AVX512_BF16, consim also runs in bfloat16; the ratio ignores that run.
 """
 
 from __future__ import annotations
@@ -40,12 +40,12 @@ SAMPLES = 2048
 
 @dataclass(frozen=True)
 class System:
-    """A network and its data: random pictures, or a text whose tokens are bytes."""
+    """A model and its data: random images, or a text with byte-level tokens."""
 
     name: str
     shape: tuple[int, ...]
     model: dict[str, Any]
-    steps: int  # that take a few seconds
+    steps: int  # chosen to take a few seconds
     nodes: int = 8
 
     def network(self) -> torch.nn.Module:
@@ -102,7 +102,7 @@ SYSTEMS = [
 
 
 def consim(program: str, system: System, precision: str = "float32") -> float:
-    """Samples per second."""
+    """Return the samples per second of `consim run`."""
     with tempfile.TemporaryDirectory() as folder:
         scenario = pathlib.Path(folder) / "scenario.toml"
         scenario.write_text(system.scenario(scenario.parent))
@@ -113,7 +113,7 @@ def consim(program: str, system: System, precision: str = "float32") -> float:
 
 
 def plain_loops(system: System, processes: int) -> float:
-    """Samples per second of so many loops side by side, which share two threads."""
+    """Return the total samples per second of `processes` concurrent loops that share two threads."""
     spawn = torch.multiprocessing.get_context("spawn")
     ready = spawn.Barrier(processes + 1, timeout=600)
     steps = system.steps * system.nodes // processes
@@ -134,7 +134,7 @@ def _loop(system: System, steps: int, threads: int, ready: Any) -> None:
         inputs = inputs.contiguous(memory_format=torch.channels_last)
     optimizer = torch.optim.SGD(network.parameters(), lr=RATE, momentum=MOMENTUM)
     for step in range(steps + 5):
-        if step == 5:  # libraries have chosen their functions
+        if step == 5:  # warm-up is over
             ready.wait()
         drawn = torch.randint(SAMPLES, (BATCH,))
         optimizer.zero_grad()
@@ -144,7 +144,7 @@ def _loop(system: System, steps: int, threads: int, ready: Any) -> None:
 
 
 def stacked(system: System) -> float:
-    """Samples per second of one loop for all nodes of an MLP with one hidden layer, without mixing."""
+    """Return the samples per second of one batched loop over all nodes, for a one-hidden-layer MLP without mixing."""
     torch.set_num_threads(2)
     nodes, hidden = system.nodes, system.model["hidden"][0]
     inputs, targets = system.data()
@@ -171,8 +171,8 @@ def stacked(system: System) -> float:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("program", help="consim")
-    parser.add_argument("networks", nargs="*", help="parts of names; all if there are none")
+    parser.add_argument("program", help="path of the consim executable")
+    parser.add_argument("networks", nargs="*", help="substrings that select the benchmarks (default: all)")
     parser.add_argument("--rounds", type=int, default=5)
     options = parser.parse_args()
     print(f"PyTorch {torch.__version__}; samples/s")

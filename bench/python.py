@@ -1,15 +1,15 @@
-"""Training speed of the Python package, beside plain PyTorch loops and beside rules in C++.
+"""Training speed of the Python package, compared with plain PyTorch loops and with rules in C++.
 
     PYTHONPATH=build/release/python /usr/bin/python3 bench/python.py [networks | rules] [--data-dir FOLDER]
 
-`networks`: ResNet-20 with mini-batches of 32 pictures, channels last, SGD with momentum. Two single-threaded loops run
-side by side, each in its own process with its own network. consim.run trains 8 nodes on a ring in two processes or
-threads.
+`networks`: ResNet-20 with mini-batches of 32 images, channels last, SGD with momentum. The baseline is two concurrent
+single-threaded loops, each in its own process with its own model. consim.run trains 8 nodes on a ring with two
+processes or two threads.
 
-`rules`: LeNet on 16 nodes on a ring. The same algorithm, written in Python and in C++, gives the same bits.
+`rules`: LeNet on a ring of 16 nodes. The Python and C++ versions of each algorithm give bitwise identical results.
 
-All that is compared runs in turn, several times; the table has medians. Starting doesn't count: a run's time is that of
-a long run less that of a short one.
+The cases are run alternately, several times, and the table shows medians. Startup time is excluded by subtracting the
+time of a short run from that of a long run.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ SETTINGS = {
 
 
 def seconds(scenario: Mapping[str, Any], steps: int, **options: Any) -> float:
-    """Of so many steps, by runs of `steps` + 3 and of 3."""
+    """Return the wall-clock time of `steps` steps, as the difference between runs of `steps` + 3 and 3 steps."""
 
     def run(count: int) -> float:
         begin = time.perf_counter()
@@ -56,8 +56,8 @@ Pairs = tuple[torch.Tensor, torch.Tensor]
 
 
 def loops(network: torch.nn.Module, data: Pairs, steps: int) -> float:
-    """The seconds that two loops side by side need for so many steps each."""
-    spawn = torch.multiprocessing.get_context("spawn")  # new processes, with the C library's own settings of memory
+    """Return the wall-clock time of two concurrent loops of `steps` steps each."""
+    spawn = torch.multiprocessing.get_context("spawn")  # fresh processes have the default allocator settings
     ready = spawn.Barrier(3, timeout=600)
     processes = [spawn.Process(target=_loop, args=(network, data, steps, ready)) for _ in range(2)]
     for process in processes:
@@ -99,17 +99,17 @@ def networks(options: argparse.Namespace) -> None:
     network = consim.network("resnet20", train)
     tensors = train.batch(torch.arange(len(train)))
     work = {"model": network, "loss": F.cross_entropy, "train": tensors, "test": test}
-    pictures = BATCH * NODES * options.steps
+    images = BATCH * NODES * options.steps
     found = medians(
         {
-            "two plain loops": lambda: pictures / loops(network, tensors, NODES * options.steps // 2),
-            "consim, two threads": lambda: pictures / seconds(SETTINGS, options.steps, threads=2, **work),
-            "consim, two processes": lambda: pictures / seconds(SETTINGS, options.steps, processes=2, **work),
+            "two plain loops": lambda: images / loops(network, tensors, NODES * options.steps // 2),
+            "consim, two threads": lambda: images / seconds(SETTINGS, options.steps, threads=2, **work),
+            "consim, two processes": lambda: images / seconds(SETTINGS, options.steps, processes=2, **work),
         },
         options.rounds,
     )
     for name, rate in found.items():
-        print(f"{name:24}{rate:8.0f} pictures/s {rate / found['two plain loops']:8.2f}")
+        print(f"{name:24}{rate:8.0f} images/s {rate / found['two plain loops']:8.2f}")
 
 
 def in_both_languages(options: argparse.Namespace) -> None:
@@ -138,7 +138,7 @@ def in_both_languages(options: argparse.Namespace) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("what", choices=["networks", "rules"], nargs="?")
-    parser.add_argument("--data-dir", help="of CIFAR-10; without it, random pictures of its size")
+    parser.add_argument("--data-dir", help="folder of CIFAR-10 (default: synthetic images of the same size)")
     parser.add_argument("--steps", type=int, default=40)
     parser.add_argument("--rounds", type=int, default=5)
     options = parser.parse_args()

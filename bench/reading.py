@@ -1,11 +1,11 @@
-"""How time and memory of reading grow with the size of a file.
+"""How the time and memory for reading input files scale with their size.
 
     /usr/bin/python3 bench/reading.py build/release/apps/consim [READER ...]
 
-Each reader gets a small file, one of 10^5 and one of 10^6 nodes, samples or rows; texts have 10 and 100 MB. What the
-small one costs is subtracted. An exponent of 1 says: ten times as much for ten times the size. The edges of graphs
-stand in the order of the nodes. In a random order, a million nodes take longer: they don't fit into the processor's
-cache. Of arrays and texts, the table shows what they need beyond the memory with which training begins.
+Each reader gets a tiny file and files with 10^5 and 10^6 nodes, samples or rows; texts have 10 and 100 MB. The cost of
+the tiny file is subtracted. An exponent of 1 means linear scaling. Graph edges are sorted by node. In random order, a
+million nodes take longer, because they don't fit into the CPU cache. For arrays and texts, the table shows the memory
+needed on top of what training needs at its start.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ import numpy
 
 SMALL, SIZES = 5, (10**5, 10**6)
 REPEATS = 3
-# A process of its own, since a program's memory counts from what the one that starts it has.
+# Measure from a fresh process, because a child's peak memory starts at its parent's.
 MEASURE = """
 import json, resource, subprocess, sys
 subprocess.run(sys.argv[1:], check=True, stdout=subprocess.DEVNULL)
 used = resource.getrusage(resource.RUSAGE_CHILDREN)
 print(json.dumps([used.ru_utime + used.ru_stime, used.ru_maxrss / 1024]))
 """
-# For each format what stands first, a node, an edge, and what stands last. Nodes count from 1.
+# Templates for each format: header, node, edge and footer. Nodes are numbered from 1.
 GRAPHS = {
     "graphml": ('<graphml><graph edgedefault="undirected">\n', '<node id="{0}"/>\n',
                 '<edge source="{0}" target="{1}"/>\n', "</graph></graphml>\n"),
@@ -49,7 +49,7 @@ STEPS = "[run]\nsteps = 2\nevaluate_every_epochs = 0\ntrain_samples_evaluated = 
 
 
 def edges(n: int) -> Iterator[tuple[int, int]]:
-    """A path whose nodes are also linked with the next but one."""
+    """Return the edges of a path in which each node is also linked to the node two steps ahead."""
     return ((i, i + step) for i in range(1, n + 1) for step in (1, 2) if i + step <= n)
 
 
@@ -97,7 +97,7 @@ def arrays(n: int) -> list[str]:
 def text(n: int) -> list[str]:
     random = numpy.random.default_rng(1)
     with open("a.txt", "w", encoding="ascii") as file:
-        for _ in range(100):  # a word and a blank have seven bytes
+        for _ in range(100):  # a word and a space take seven bytes
             file.write(" ".join(map(hex, random.integers(0x1000, 0xFFFF, n // 7 + 10))) + "\n")
     return trained('dataset = "text"\nfile = "a.txt"\ncontext = 32\nmodel = { name = "gpt", width = 8, layers = 1 }')
 
@@ -127,7 +127,7 @@ READERS: dict[str, Callable[[int], list[str]]] = {
 
 
 def cost(command: list[str]) -> tuple[float, float]:
-    """The least seconds of the processor, and the most memory in MiB."""
+    """Return the minimum CPU seconds and the maximum memory in MiB over all repeats."""
 
     def run() -> tuple[float, float]:
         done = subprocess.run([sys.executable, "-c", MEASURE, PROGRAM, *command], check=True, capture_output=True)

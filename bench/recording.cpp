@@ -1,12 +1,12 @@
-// What recording costs, as a share of training: 16 nodes on a ring, ResNet-8 of width W, every
-// tenth step a row, one thread.
+// Recording overhead relative to training time: 16 nodes on a ring, ResNet-8 of width W, one row
+// every ten steps, one thread.
 //
-// Steps whose gradient costs nothing are taken twice, by turns, the best of each kept: without any
-// observation, and with all of it (consensus distances of every step, the gradients' norms of
-// recorded steps, rows, the HDF5 file and its flushes). Counters, each a node and step:
+// Steps with a trivial gradient are timed alternately without and with recording (consensus
+// distances at every step, gradient norms at recorded steps, rows, and the HDF5 file with its
+// flushes). The best time of each is kept. Counters, per node and step:
 //
-//   recording    s, the difference
-//   training     s, gradient of a mini-batch of 32 pictures of 28 × 28, on one thread
+//   recording    seconds: the difference between the two
+//   training     seconds for the gradient of 32 images of 28 × 28, on one thread
 //   share        recording / training
 #include <benchmark/benchmark.h>
 #include <unistd.h>
@@ -93,7 +93,7 @@ models::NetworkLearnerConfig network(int width) {
   return result;
 }
 
-// Of one mini-batch, the median.
+// Returns the median time for the gradient of one mini-batch.
 double gradient_seconds(const sim::Learner& learner) {
   const auto dimension = static_cast<std::size_t>(learner.layout().dimension);
   const auto count = static_cast<std::size_t>(learner.layout().buffers);

@@ -1,9 +1,9 @@
-// Spectral gaps of large graphs, to 1e-4 relative: the whole of spectrum() on a matrix that is made
-// already, two threads; all eigenvalues of one that is dense. Counters: gap, iterations, peak
-// memory of the process so far.
+// Time of spectrum() on a prebuilt matrix with two threads: spectral gaps of large graphs to a
+// relative accuracy of 1e-4, and all eigenvalues of one dense matrix. Counters: gap, iterations,
+// and the process's peak memory so far.
 //
-// With CONSIM_EDGES=FOLDER each graph's edges are written there as pairs of 32-bit integers, for
-// bench/spectrum_peers.py, which lets scipy find the same gaps.
+// With CONSIM_EDGES=FOLDER, each graph's edges are written there as pairs of 32-bit integers, so
+// that bench/spectrum_peers.py can compute the same gaps with SciPy.
 #include <benchmark/benchmark.h>
 #include <sys/resource.h>
 

@@ -1,13 +1,13 @@
 // Training throughput on the three systems of the reference study, against plain LibTorch loops in
-// the same process: ResNet-20, ResNet-20 of three times the width, and the Transformer.
+// the same process: ResNet-20, ResNet-20 with three times the width, and the Transformer.
 //
-//   bare_loops/S   two plain single-threaded loops side by side, one network each
-//   run/S          8 nodes on a ring, engine and swarm with two threads
-//   batches/S      one thread makes the mini-batches of as many steps, with crops and flips
+//   bare_loops/S   two concurrent single-threaded loops, one model each
+//   run/S          8 nodes on a ring, simulated with two threads
+//   batches/S      one thread assembles the same mini-batches, with random crops and flips
 //
-// S: 0, 1, 2. `samples_per_second` is what compares. Pictures have CIFAR-10's size; sentences have
-// 8 to 24 tokens of 4000 different ones. `run/3` is ResNet-20 as TorchScript written in Python,
-// from the file that CONSIM_RESNET20 names; without it, this one is skipped:
+// S is 0, 1 or 2. Compare the cases by `samples_per_second`. Images are CIFAR-sized; sentences have
+// 8 to 24 tokens from a vocabulary of 4000. `run/3` is a TorchScript ResNet-20, read from the file
+// in CONSIM_RESNET20, and is skipped if that isn't set. To create the file:
 //
 //   import torch, networks                            # in python/consim
 //   network = networks.make("resnet20", (3, 32, 32), 10, width=16, norm="batch")

@@ -1,8 +1,8 @@
-// How long a graph of a million nodes takes: generating it, and everything `make_topology` and
-// `check_mixing` do with it (the graph in rows, W, its sums, symmetry and connectedness).
+// Time to generate a graph with a million nodes, and for `make_topology` and `check_mixing` to
+// process it (adjacency rows, W, its row and column sums, symmetry and connectedness).
 //
-// Counters: s/generate, s/topology (graph and W) and s/validate, each the best of the iterations;
-// edges.
+// Counters: s/generate, s/topology (graph and W) and s/validate, each the best of all iterations,
+// and the number of edges.
 #include <benchmark/benchmark.h>
 
 #include <algorithm>
@@ -14,7 +14,7 @@
 namespace consim::topologies {
 namespace {
 
-// The time of work, kept in `best` if it is less.
+// Runs `work`, and lowers `best` to its duration if that is shorter.
 auto timed(double& best, const auto& work) {
   const auto begin = std::chrono::steady_clock::now();
   auto result = work();
@@ -39,7 +39,7 @@ void million_nodes(benchmark::State& state, const char* text) {
   state.counters["edges"] = static_cast<double>(edges);
 }
 
-// BENCHMARK_CAPTURE of one spec.
+// Registers the benchmark for one topology spec.
 #define MILLION_NODES(name, spec) \
   BENCHMARK_CAPTURE(million_nodes, name, spec)->Unit(benchmark::kSecond)->Iterations(3)
 MILLION_NODES(ring, "ring:n=1000000");

@@ -1,14 +1,14 @@
 // Training throughput of a simulated run against plain LibTorch loops, in one process and on one
 // machine.
 //
-//   sequential/2/W      a plain loop over 16 nodes' networks and torch::optim::SGD, with two
-//                       intra-operator threads
-//   bare_loops/T/W      T plain single-threaded loops side by side, one network each
-//   run/T/W             16 nodes on a ring, jitter, engine and swarm with T threads
+//   sequential/2/W      a plain loop over 16 nodes' models with torch::optim::SGD and two
+//                       intra-op threads
+//   bare_loops/T/W      T concurrent single-threaded loops, one model each
+//   run/T/W             16 nodes on a ring with jitter, simulated with T threads
 //
-// ResNet-8 of width W, mini-batches of 32 pictures of 28 × 28. `images_per_second` is what
-// compares: of steps after a first one, without the making of networks and data. The plain loops
-// come first, since a worker's settings of the allocator hold for the whole process.
+// The model is ResNet-8 of width W, with mini-batches of 32 images of 28 × 28. Compare the cases by
+// `images_per_second`, which excludes setup and one warm-up step. The plain loops run first,
+// because a worker changes the allocator settings of the whole process.
 #include <benchmark/benchmark.h>
 
 #include <chrono>

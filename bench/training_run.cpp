@@ -18,7 +18,7 @@ double seconds_since(Clock::time_point start) {
   return std::chrono::duration<double>(Clock::now() - start).count();
 }
 
-/// Starts the clock when a first step has ended.
+/// Starts the timer after the warm-up step.
 class MeasureSteps final : public sim::Observer {
  public:
   explicit MeasureSteps(sim::Swarm& swarm) : swarm_(swarm) {}

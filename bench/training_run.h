@@ -1,5 +1,5 @@
-// What benchmarks of training have in common: simulated runs and plain loops, timed after a first
-// step, so without the making of networks and data.
+// Shared code of the training benchmarks: simulated runs and plain loops. Timing starts after one
+// warm-up step, so it excludes building models and data.
 #pragma once
 
 #include <optional>
@@ -15,22 +15,22 @@ namespace consim::bench {
 
 struct RunSetting {
   int threads = 1;
-  std::int64_t steps = 12;  ///< that are timed
+  std::int64_t steps = 12;  ///< number of timed steps
   tests::Agreement agreement = {};
   sim::Gradients gradients = sim::Gradients::kRecorded;
   std::int64_t record_every = 10;
-  std::optional<sim::RuleConfig> rule = {};  ///< none: D-SGD, as `agreement` says
+  std::optional<sim::RuleConfig> rule = {};  ///< default: D-SGD, configured by `agreement`
 };
 
-/// Seconds of these steps of the learner's nodes on a ring, with jitter and momentum.
+/// Returns the wall-clock seconds to train the learner's nodes on a ring, with jitter and momentum.
 double seconds_of_run(const sim::Learner& learner, const RunSetting& setting);
 
 struct LoopSetting {
-  int threads = 1;          ///< loops side by side, a network each
-  std::int64_t steps = 12;  ///< of each, timed
+  int threads = 1;          ///< concurrent loops, one model each
+  std::int64_t steps = 12;  ///< number of timed steps per loop
 };
 
-/// Seconds of plain single-threaded loops.
+/// Returns the wall-clock seconds of plain single-threaded training loops.
 double seconds_of_loops(const models::NetworkLearnerConfig& config, const models::Dataset& data,
                         const LoopSetting& setting);
 

@@ -15,7 +15,7 @@ consim_add_module(models
   PRIVATE LibArchive::LibArchive ZLIB::ZLIB Boost::headers ${CMAKE_DL_LIBS})
 target_compile_definitions(consim_models PRIVATE CONSIM_VERSION="${PROJECT_VERSION}")
 
-# Programs open them when they read text, and when they download data.
+# Modules that are loaded on demand, for subword tokenization and for downloads.
 if(TARGET consim_sentencepiece)
   add_subdirectory(subwords)
   add_dependencies(consim_models consim_subwords)

@@ -54,7 +54,7 @@ class Cutter {
   std::vector<float> copy_;
 };
 
-// Copies the rows of the chosen samples, each of `width` values.
+// Copies the selected samples to `out`.
 template <class T, class Out>
 void gather(const std::vector<T>& all, std::span<const std::int64_t> indices, std::span<Out> out) {
   const std::size_t width = out.size() / indices.size();
@@ -65,7 +65,7 @@ void gather(const std::vector<T>& all, std::span<const std::int64_t> indices, st
   }
 }
 
-// The tokens of the sample's text and, if it has one, of its source, each without padding.
+// Returns the sample's token sequences without padding: the source, if any, and then the target.
 std::vector<std::span<const Token>> parts_of(const Samples& samples, std::int64_t sample) {
   std::vector<std::span<const Token>> parts;
   const std::span<const Token> all = samples.input<Token>(sample);
@@ -152,7 +152,7 @@ TextBatch BatchAssembler::texts(std::span<const std::int64_t> indices) const {
 
 void BatchAssembler::augment(const Augmentation& augmentation, std::uint64_t seed,
                              sim::BatchPlace place, std::span<float> pixels) const {
-  ImageBatch images{pixels, DataShape{samples_.shape}.picture(), {}};
+  ImageBatch images{pixels, DataShape{samples_.shape}.image(), {}};
   for (const Scale scale : scales_) images.black.push_back(scale.offset);
   models::augment(augmentation, seed, place, images);
 }

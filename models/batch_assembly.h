@@ -1,13 +1,13 @@
-// From the data in memory to the numbers a network sees: selection, augmentation, normalisation.
+// Assembles mini-batches from in-memory data: selection, normalization and augmentation.
 //
-//   out[k, c, y, x] = (byte − mean_c) / deviation_c      of sample indices[k]; floats as they are
+//   out[k, c, y, x] = (byte − mean_c) / deviation_c      for sample indices[k]; floats are copied
 //
-// Augmentation (training only) is He's for CIFAR: the picture is framed by `padding` black pixels,
-// a window of its own size is cut out at random, and it is mirrored with probability ½; draws are a
-// function of (seed, node, step). Source: he2016deep.
+// Augmentation (training only) is the standard CIFAR recipe: pad the image with `padding` black
+// pixels, take a random crop of the original size, and flip horizontally with probability ½. The
+// draws depend only on (seed, node, step). Source: he2016deep.
 //
-// Guarantees: no state; the same numbers for any thread. Complexity: O(batch · numbers), about 0.3
-// ns a number without augmentation.
+// Guarantees: stateless, so every thread gets the same values. Complexity: linear in the batch's
+// elements, about 0.3 ns each without augmentation.
 #pragma once
 
 #include <cstdint>
@@ -20,18 +20,18 @@
 namespace consim::models {
 
 struct Augmentation {
-  int padding = 4;     ///< of the random crop; 0: none
+  int padding = 4;     ///< padding of the random crop; 0: no crop
   bool mirror = true;  ///< horizontal flips
 };
 
-/// Images of N × C × H × W numbers.
+/// A batch of images with shape N × C × H × W.
 struct ImageBatch {
   std::span<float> pixels;
   ImageShape shape;
   std::vector<float> black;  ///< the padding value of each channel
 };
 
-/// Crops and mirrors the images of a training step in place.
+/// Crops and flips the images of a training step in place.
 void augment(const Augmentation& augmentation, std::uint64_t seed, sim::BatchPlace place,
              const ImageBatch& images);
 
@@ -39,25 +39,25 @@ void augment(const Augmentation& augmentation, std::uint64_t seed, sim::BatchPla
 struct TextBatch {
   std::int64_t length = 0;            ///< T
   std::vector<std::int64_t> inputs;   ///< N × T tokens, or N × 2 × T
-  std::vector<std::int64_t> targets;  ///< one for each token of the texts that isn't padding
+  std::vector<std::int64_t> targets;  ///< one per non-padding position
 };
 
 class BatchAssembler {
  public:
-  /// `samples` must live longer. Bytes need the statistics of their channels.
+  /// `samples` must outlive the assembler. Byte inputs require channel statistics.
   BatchAssembler(const Samples& samples, std::span<const ChannelStatistics> statistics);
 
-  /// Requires as many numbers in `out` as the inputs have.
+  /// Writes the normalized inputs. `out` must have exactly their total number of elements.
   void inputs(std::span<const std::int64_t> indices, std::span<float> out) const;
-  /// Requires samples with classes.
+  /// Writes the class labels. Requires classification targets.
   void targets(std::span<const std::int64_t> indices, std::span<std::int64_t> out) const;
-  /// The samples' numbers. A class becomes a one-hot vector.
+  /// Writes the regression targets. Class labels become one-hot vectors.
   void targets(std::span<const std::int64_t> indices, std::span<float> out) const;
-  /// Of texts with the tokens t_0 … t_n: the inputs are t_0 … t_{n−1} and then padding, the
-  /// targets t_1 … t_n. A source comes before its text, as s_1 … s_n. Each has the length of the
-  /// longest.
+  /// Assembles a text batch. For a sequence t_0 … t_n, the inputs are t_0 … t_{n−1} and the targets
+  /// are t_1 … t_n. For translation, the source tokens s_1 … s_n precede the inputs. All inputs are
+  /// padded to the longest sequence in the batch.
   TextBatch texts(std::span<const std::int64_t> indices) const;
-  /// In place: changes the inputs of a training batch assembled before. Requires pictures.
+  /// Augments the output of `inputs` in place. Requires images.
   void augment(const Augmentation& augmentation, std::uint64_t seed, sim::BatchPlace place,
                std::span<float> pixels) const;
 
@@ -68,7 +68,7 @@ class BatchAssembler {
   };
 
   const Samples& samples_;
-  std::vector<Scale> scales_;  // of each channel; none for floats
+  std::vector<Scale> scales_;  // one per channel; empty for floats
 };
 
 }  // namespace consim::models

@@ -14,12 +14,12 @@ using sim::BatchPlace;
 using sim::ConstRow;
 using sim::Row;
 
-ClientTurns::ClientTurns(const Config& config, std::vector<Rounds> rounds)
+ClientSampler::ClientSampler(const Config& config, std::vector<Rounds> rounds)
     : config_(config), rounds_(std::move(rounds)) {
   CONSIM_ASSERT(!rounds_.empty() && rounds_.front().start == 0, rounds_.size());
 }
 
-sim::NodeId ClientTurns::client(BatchPlace place) const {
+sim::NodeId ClientSampler::client(BatchPlace place) const {
   const Rounds& rounds =
       *std::prev(std::ranges::upper_bound(rounds_, place.step, {}, &Rounds::start));
   const std::int64_t begin = place.step - (place.step - rounds.start) % rounds.steps;
@@ -33,8 +33,8 @@ namespace {
 
 class ClientWorker final : public sim::LearnerWorker {
  public:
-  ClientWorker(std::unique_ptr<sim::LearnerWorker> worker, const ClientTurns& turns)
-      : worker_(std::move(worker)), turns_(turns) {}
+  ClientWorker(std::unique_ptr<sim::LearnerWorker> worker, const ClientSampler& sampler)
+      : worker_(std::move(worker)), sampler_(sampler) {}
 
   void end_early_if(sim::IsStopped is_stopped) override {
     worker_->end_early_if(std::move(is_stopped));
@@ -68,20 +68,20 @@ class ClientWorker final : public sim::LearnerWorker {
   }
 
  private:
-  BatchPlace of_client(BatchPlace place) const { return {turns_.client(place), place.step}; }
+  BatchPlace of_client(BatchPlace place) const { return {sampler_.client(place), place.step}; }
 
   std::unique_ptr<sim::LearnerWorker> worker_;
-  const ClientTurns& turns_;
+  const ClientSampler& sampler_;
 };
 
-// Nothing is known of a node that would hold in all rounds: neither its samples nor its optimum.
+// A node runs a different client in each round, so it reports no fixed samples or optimum.
 class ClientLearner final : public sim::Learner, public EarlierReleases {
  public:
-  ClientLearner(std::unique_ptr<sim::Learner> learner, int nodes, const ClientTurns& turns)
+  ClientLearner(std::unique_ptr<sim::Learner> learner, int nodes, const ClientSampler& sampler)
       : learner_(std::move(learner)),
         earlier_(dynamic_cast<EarlierReleases*>(learner_.get())),
         nodes_(nodes),
-        turns_(turns) {
+        sampler_(sampler) {
     CONSIM_ASSERT(nodes >= 1 && nodes <= learner_->nodes(), nodes, learner_->nodes());
   }
 
@@ -111,21 +111,21 @@ class ClientLearner final : public sim::Learner, public EarlierReleases {
   sim::Library library() const override { return learner_->library(); }
   std::string device() const override { return learner_->device(); }
   std::unique_ptr<sim::LearnerWorker> make_worker() const override {
-    return std::make_unique<ClientWorker>(learner_->make_worker(), turns_);
+    return std::make_unique<ClientWorker>(learner_->make_worker(), sampler_);
   }
 
  private:
   std::unique_ptr<sim::Learner> learner_;
-  EarlierReleases* earlier_;  ///< the same learner, or null
+  EarlierReleases* earlier_;  ///< `learner_` as this interface, or null
   int nodes_;
-  ClientTurns turns_;
+  ClientSampler sampler_;
 };
 
 }  // namespace
 
 std::unique_ptr<sim::Learner> on_nodes(std::unique_ptr<sim::Learner> of_clients, int nodes,
-                                       const ClientTurns& turns) {
-  return std::make_unique<ClientLearner>(std::move(of_clients), nodes, turns);
+                                       const ClientSampler& sampler) {
+  return std::make_unique<ClientLearner>(std::move(of_clients), nodes, sampler);
 }
 
 }  // namespace consim::models

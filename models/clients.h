@@ -1,16 +1,15 @@
-// Clients that take turns on the nodes, as in federated learning: each has data of its own, and as
-// many of them take part at a time as there are nodes.
+// Client sampling, as in federated learning: each client has its own shard, and in each round one
+// client is sampled for each node.
 //
-// In each round they are drawn anew. Node i has client π_s(i) in the round that begins with step s,
-// where π_s is a pseudo-random permutation of all clients (models/draws.h): no client is drawn
-// twice in a round, and each as often as the others. The nodes' variables go on from client to
-// client; clients keep nothing but their data.
+// In the round that begins at step s, node i runs client π_s(i), where π_s is a pseudo-random
+// permutation of all clients (models/draws.h). Sampling is thus uniform and without replacement
+// within a round. Clients are stateless: model and optimizer state stay with the node.
 //
-//   const ClientTurns turns({.clients = 100, .seed = 1}, {{.start = 0, .steps = 20}});
-//   turns.client({.node = 3, .step = 45});       // of the round of steps 40 to 59
-//   auto learner = on_nodes(std::move(learner_of_100_nodes), 10, turns);
+//   const ClientSampler sampler({.clients = 100, .seed = 1}, {{.start = 0, .steps = 20}});
+//   sampler.client({.node = 3, .step = 45});       // the client in steps 40 to 59
+//   auto learner = on_nodes(std::move(learner_of_100_nodes), 10, sampler);
 //
-// Requires at least as many clients as nodes. Complexity: O(log phases) a mini-batch.
+// Requires at least as many clients as nodes. Complexity: O(log phases) per mini-batch.
 // Source: mcmahan2017communication.
 #pragma once
 
@@ -22,20 +21,20 @@
 
 namespace consim::models {
 
-class ClientTurns {
+class ClientSampler {
  public:
   struct Config {
     int clients = 1;
     std::uint64_t seed = 1;
   };
-  /// From a step on, until the next ones begin.
+  /// A phase of equally long rounds, which lasts from step `start` until the next phase.
   struct Rounds {
     std::int64_t start = 0;
-    std::int64_t steps = 1;  ///< of one round
+    std::int64_t steps = 1;  ///< steps per round
   };
 
-  /// Requires rounds in the order of their starts, the first from step 0 on.
-  ClientTurns(const Config& config, std::vector<Rounds> rounds);
+  /// Requires phases sorted by `start`, with the first starting at step 0.
+  ClientSampler(const Config& config, std::vector<Rounds> rounds);
 
   sim::NodeId client(sim::BatchPlace place) const;
 
@@ -43,10 +42,11 @@ class ClientTurns {
   Config config_;
   std::vector<Rounds> rounds_;
 };
+using ClientTurns = ClientSampler;  // former name
 
-/// A learner with `nodes` nodes, whose mini-batches are those of the clients. `of_clients` has each
-/// client as a node.
+/// Returns a learner with `nodes` nodes that train on the mini-batches of the sampled clients.
+/// `of_clients` is a learner with one node per client.
 std::unique_ptr<sim::Learner> on_nodes(std::unique_ptr<sim::Learner> of_clients, int nodes,
-                                       const ClientTurns& turns);
+                                       const ClientSampler& sampler);
 
 }  // namespace consim::models

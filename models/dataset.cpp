@@ -12,7 +12,7 @@
 namespace consim::models {
 namespace {
 
-// As the configuration says; nothing: all there are.
+// Returns the configured number of training samples; nullopt means all.
 template <class Set>
 std::optional<std::int64_t> wanted_samples(const Set& set) {
   if constexpr (requires { set.files; })
@@ -33,7 +33,7 @@ void keep_first(Samples& samples, std::int64_t count) {
   std::visit(keep, samples.targets);
 }
 
-// Moves the marked samples, each of the same number of values, to a vector of their own.
+// Removes the marked samples from `values` and returns them. All samples have the same size.
 template <class T>
 std::vector<T> marked_of(std::vector<T>& values, const std::vector<bool>& marked) {
   const std::size_t width = values.size() / marked.size();

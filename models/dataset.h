@@ -1,28 +1,29 @@
-// The list of all data sets.
+// The list of built-in datasets, and functions to load them.
 //
 //   const DatasetConfig config = Cifar{.classes = 10};      // in a scenario: dataset = "cifar10"
 //   const Dataset data = load(config, seed);                // 50,000 + 10,000 samples
 //
 // `Digits` and `SyntheticImages` need no files.
 //
-// A data set consists of a header and a source in models/datasets/. The header has a struct of its
-// settings, with
+// Each dataset has a header and a source file in models/datasets/. The header defines a struct of
+// options with these members:
 //
-//   static description::Part<Cifar> part();                 name, documentation and keys
-//   Dataset all_samples(std::uint64_t seed) const;          reads or generates them
-//   std::int64_t train_samples;                             how many are used; may be std::optional
-//   std::string place() const;                              the folder or file; not if generated
+//   static description::Part<Cifar> part();                 name, documentation and scenario keys
+//   Dataset all_samples(std::uint64_t seed) const;          reads or generates the samples
+//   std::int64_t train_samples;                             number used; may be std::optional
+//   std::string place() const;                              folder or file; omitted if generated
 //
-// A published data set has two members in place of `train_samples`:
+// A downloadable dataset has two members instead of `train_samples`:
 //
 //   DataFiles files;                                        the keys `data_dir` and `train_samples`
-//   static constexpr std::int64_t kTrainSamples;            how many the published files have
+//   static constexpr std::int64_t kTrainSamples;            size of the published training set
 //
-// To add a data set, write both files, include the header here and add the struct to DatasetConfig.
-// CMake finds the source by the include. Scenarios, their checks and the documentation follow.
+// To add a dataset, write both files, include the header here and add the struct to DatasetConfig.
+// CMake finds the source file from the include. Scenario parsing, validation and the reference
+// documentation pick it up automatically.
 //
-// Everything is checked when it is read. Errors: InputError with the file or the key, and with
-// several problems at once where they can be found together. Every label is below the number of
+// Data are validated on loading. Errors: InputError that names the file or the key, and lists
+// several problems at once where possible. Every label is less than the number of
 // classes.
 #pragma once
 
@@ -47,23 +48,24 @@ namespace consim::models {
 using DatasetConfig = std::variant<Digits, FashionMnist, Mnist, Cifar, Imagenet, Multi30k, Arrays,
                                    TextFile, SyntheticImages, GivenData>;
 
-/// The training samples that are used, and all test samples. The statistics are those of all
-/// training samples that were read, also of those that aren't used. Throws InputError if files or
-/// values are wrong.
+/// Loads the first `train_samples` training samples and all test samples. Normalization statistics
+/// cover all training samples that were read, including unused ones. Throws InputError for invalid
+/// files or options.
 Dataset load(const DatasetConfig& config, std::uint64_t seed = 1);
 
-/// Takes so many training samples as test samples, in place of those that there were. They are
-/// chosen by a fixed order, so they are the same in every run. Throws InputError unless training
-/// samples are left.
+/// Moves `samples` training samples into a validation set, which replaces the test set. The choice
+/// doesn't depend on the seed, so it is the same in every run. Throws InputError if no training
+/// samples would remain.
 void hold_out(Dataset& data, std::int64_t samples);
 
-/// Which of `all` training samples hold_out takes. Throws as it does.
+/// Returns a mask of the samples that hold_out takes from `all` training samples. Throws like
+/// hold_out.
 std::vector<bool> held_out(std::int64_t all, std::int64_t samples);
 
-/// How many training samples are used; nothing where only the files tell.
+/// Returns the number of training samples used, or nullopt if that requires reading the files.
 std::optional<std::int64_t> known_train_samples(const DatasetConfig& config);
 
-/// The folder or file that the data are read from; nothing for generated ones.
+/// Returns the folder or file that the data are read from, or nullopt for generated data.
 std::optional<std::string> data_place(const DatasetConfig& config);
 
 }  // namespace consim::models

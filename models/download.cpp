@@ -24,7 +24,7 @@ const DownloadModule& downloads() {
       {.name = "libconsim_download.so", .table = "consim_download_module", .what = "libcurl is"});
 }
 
-/// Held while a part is written, so that two programs don't write the same one.
+/// Locks a partial download, so that two processes don't write to the same file.
 class PartLock {
  public:
   explicit PartLock(const fs::path& part)
@@ -55,7 +55,7 @@ void download(const Download& what) {
   const fs::path file = what.file, part = what.file + ".part";
   std::error_code error;
   if (file.has_parent_path()) fs::create_directories(file.parent_path(), error);
-  if (error) base::refuse_file(file, "its folder can't be made: " + error.message());
+  if (error) base::refuse_file(file, "its folder can't be created: " + error.message());
   const PartLock lock(part);
   if (size_of(part) > what.bytes) fs::resize_file(part, 0, error);
   try {
@@ -68,13 +68,13 @@ void download(const Download& what) {
   const std::string found = size == what.bytes ? downloads().md5_of(part.string()) : "";
   if (found != what.md5) {
     fs::remove(part, error);
-    throw base::InputError(
-        {.file = what.address,
-         .what = size == what.bytes ? fmt::format("the file has the checksum {}", found)
-                                    : fmt::format("the file has {} bytes", size),
-         .allowed = fmt::format(
-             "expected {} bytes with the MD5 checksum {}; the same command starts afresh",
-             what.bytes, what.md5)});
+    throw base::InputError({.file = what.address,
+                            .what = size == what.bytes
+                                        ? fmt::format("the file has the checksum {}", found)
+                                        : fmt::format("the file has {} bytes", size),
+                            .allowed = fmt::format("expected {} bytes with the MD5 checksum {}; "
+                                                   "run the command again to restart the download",
+                                                   what.bytes, what.md5)});
   }
   fs::rename(part, file, error);
   if (error) base::refuse_file(file, error.message());

@@ -1,15 +1,15 @@
-// Downloading files, and telling whether they are what their authors published.
+// Downloads files and verifies their size and checksum.
 //
 //   download({.address = "https://…/train.en.gz", .file = "data/train.en.gz", .bytes = 568929,
 //             .md5 = "0065d13af80720a55ca8153d126e6627"});
 //
-// A download goes to FILE.part, which gets its name when size and checksum are right. If it breaks
-// off, or the program is stopped, the next call continues there; a server that can't do that sends
-// everything again. An existing file is replaced when the new one is complete.
+// Data are written to FILE.part, which is renamed once its size and checksum match. After an
+// interruption, the next call resumes the download, or restarts it if the server doesn't support
+// range requests. An existing file is replaced only when the new one is complete.
 //
-// Errors: InputError with the address, if the server can't be reached or doesn't have the file, and
-// if size or checksum differ (then the part is removed). A server that sends nothing for a minute
-// is given up.
+// Errors: InputError with the URL if the server is unreachable or doesn't have the file, or if the
+// size or checksum differs (the partial file is then removed). A transfer times out after a minute
+// without data.
 #pragma once
 
 #include <cstdint>
@@ -20,22 +20,22 @@ namespace consim::models {
 
 struct Download {
   std::string address;
-  std::string file;  ///< missing folders are made
+  std::string file;  ///< missing folders are created
   std::int64_t bytes = 0;
   std::string md5;
-  /// Called now and then with the bytes that are there.
+  /// Called periodically with the number of bytes downloaded so far.
   std::function<void(std::int64_t bytes)> progress = [](std::int64_t) {};
 };
 
 void download(const Download& what);
 
-/// 32 hexadecimal digits. Throws InputError if the file can't be read.
+/// Returns the file's MD5 checksum as 32 hexadecimal digits. Throws InputError if it can't be read.
 std::string md5_of(const std::string& file);
 
-/// What the module exports as `consim_download_module`; not for other callers.
+/// Function table that the module exports as `consim_download_module`. Internal.
 struct DownloadModule {
   std::string (*consim_version)();
-  void (*fetch)(const Download& what);  ///< to FILE.part
+  void (*fetch)(const Download& what);  ///< downloads to FILE.part
   std::string (*md5_of)(const std::string& file);
 };
 

@@ -12,9 +12,9 @@ namespace consim::models {
 
 namespace {
 
-// Words of a stream for some numbers. Each number takes at least two, so that many are drawn at
-// once. It takes more where the ziggurat rejects it: what is then missing at the end is drawn one
-// by one. So no word is drawn that isn't used.
+// Prefetches random words for a block of normal variates. Each variate needs at least two words, so
+// that many are fetched in bulk. The extra words needed after ziggurat rejections are drawn one at
+// a time, so the stream never advances past an unused word.
 class WordsAhead {
  public:
   using result_type = base::RandomStream::result_type;
@@ -53,7 +53,7 @@ void fill_normals(base::RandomStream& stream, std::span<double> values) {
 
 namespace {
 
-// In (0, 1), so that its logarithm is finite.
+// Returns a uniform variate in the open interval (0, 1), so that its logarithm is finite.
 double open_uniform(base::RandomStream& stream) {
   for (;;)
     if (const double u = stream.uniform(); u > 0) return u;
@@ -90,8 +90,8 @@ namespace {
 
 __extension__ using Wide = unsigned __int128;
 
-// SplitMix64's finaliser, then a uniform number below `range` by multiply and shift (bias below
-// range / 2^64).
+// Applies the SplitMix64 finalizer, then maps to an integer below `range` by multiply and shift
+// (bias below range / 2^64).
 std::uint64_t scatter(std::uint64_t value, std::uint64_t key, std::uint64_t range) {
   std::uint64_t z = value * 0x9e3779b97f4a7c15u + key;
   z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;

@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::size_t kTop = 5;
 
-std::size_t place_of_largest(std::span<const float> row) {
+std::size_t argmax(std::span<const float> row) {
   return static_cast<std::size_t>(std::max_element(row.begin(), row.end()) - row.begin());
 }
 
@@ -21,15 +21,16 @@ std::size_t place_of_largest(std::span<const float> row) {
 description::Part<CrossEntropy> CrossEntropy::part() {
   using namespace description;
   Fields<CrossEntropy> keys;
-  keys.add(&CrossEntropy::label_smoothing, number({.least = 0, .below = 1}),
-           {.name = "label_smoothing",
-            .doc = "label smoothing: the part of each training target that is spread evenly over "
-                   "all classes"});
-  return {"cross_entropy", "for classes and text", keys};
+  keys.add(
+      &CrossEntropy::label_smoothing, number({.least = 0, .below = 1}),
+      {.name = "label_smoothing",
+       .doc = "label smoothing: the fraction of each training target that is spread evenly over "
+              "all classes"});
+  return {"cross_entropy", "cross-entropy, for classification and text", keys};
 }
 
 description::Part<SquaredError> SquaredError::part() {
-  return {"squared_error", "mean over a network's outputs"};
+  return {"squared_error", "squared error, averaged over the model's outputs"};
 }
 
 sim::Score cross_entropy(std::span<const float> outputs, std::span<const std::int64_t> classes) {
@@ -42,7 +43,7 @@ sim::Score cross_entropy(std::span<const float> outputs, std::span<const std::in
     const auto row = outputs.subspan(i * width, width);
     const auto label = static_cast<std::size_t>(classes[i]);
     CONSIM_ASSERT(label < width, label, width);
-    const std::size_t answer = place_of_largest(row);
+    const std::size_t answer = argmax(row);
     const auto largest = static_cast<double>(row[answer]);
     double sum = 0;
     for (const float value : row) sum += std::exp(static_cast<double>(value) - largest);
@@ -68,7 +69,7 @@ sim::Score squared_error(std::span<const float> outputs, std::span<const float> 
     for (std::size_t j = 0; j < size; ++j)
       sum += std::pow(static_cast<double>(row[j]) - static_cast<double>(target[j]), 2);
     score.loss += sum / static_cast<double>(width);
-    const bool right = place_of_largest(row) == place_of_largest(target);
+    const bool right = argmax(row) == argmax(target);
     score.correct += right && std::isfinite(sum) ? 1 : 0;
   }
   return score;

@@ -1,10 +1,10 @@
-// The loss between a network's outputs o and a target.
+// Loss functions between a model's outputs o and a target.
 //
-//   cross_entropy    −log softmax(o)_c of the class c
+//   cross_entropy    −log softmax(o)_c for the class c
 //   squared_error    mean of (o_j − t_j)² over the outputs; a class is a one-hot vector
 //
 // With label smoothing s, the target is 1 − s for the class plus s/K for each of the K classes.
-// Gradients are those of the smoothed loss; evaluations report the plain one. Source:
+// Gradients are those of the smoothed loss; evaluations report the unsmoothed loss. Source:
 // szegedy2016rethinking.
 #pragma once
 
@@ -30,12 +30,13 @@ struct SquaredError {
 
 using Loss = std::variant<CrossEntropy, SquaredError>;
 
-/// Sums of cross-entropy (natural logarithm, computed in double), of right answers, and of samples
-/// whose class is among the five largest outputs; outputs are samples × classes.
+/// Returns the summed cross-entropy (in nats, computed in double precision) and the top-1 and top-5
+/// counts. `outputs` holds samples × classes logits.
 sim::Score cross_entropy(std::span<const float> outputs, std::span<const std::int64_t> classes);
 
-/// Sums of squared errors; outputs and targets are samples × `width`. An answer is right if the
-/// largest output is where the largest target is; that says nothing unless targets are classes.
+/// Returns the summed squared-error loss; outputs and targets are samples × `width`. A sample
+/// counts as correct if output and target have the same argmax, which is meaningful only for
+/// one-hot targets.
 sim::Score squared_error(std::span<const float> outputs, std::span<const float> targets,
                          std::int64_t width);
 

@@ -20,9 +20,9 @@ void hash_values(base::Hash64& hash, const Values& values) {
 }
 
 void hash_partition(base::Hash64& hash, const Partition& partition) {
-  if (const auto* dealt = std::get_if<DealtPartition>(&partition)) {
-    hash_values(hash, dealt->shards().samples);
-    hash_values(hash, dealt->shards().first);
+  if (const auto* assignment = std::get_if<AssignedPartition>(&partition)) {
+    hash_values(hash, assignment->shards().samples);
+    hash_values(hash, assignment->shards().first);
   }
 }
 
@@ -38,11 +38,12 @@ std::int64_t evaluation_batch(const NetworkLearnerConfig& config, std::int64_t t
   const std::array counts = {std::min(test, config.test_samples_evaluated),
                              std::min(test, config.local_samples),
                              std::min(train, config.train_samples_evaluated)};
-  const std::int64_t most = std::min(kEvaluatedBatches * config.batch_size, config.evaluation_part);
-  for (std::int64_t size = most; size >= 2; --size)
+  const std::int64_t limit =
+      std::min(kEvaluatedBatches * config.batch_size, config.evaluation_part);
+  for (std::int64_t size = limit; size >= 2; --size)
     if (std::ranges::none_of(counts, [&](std::int64_t n) { return n > 1 && n % size == 1; }))
       return size;
-  return most;
+  return limit;
 }
 
 }  // namespace
@@ -64,7 +65,7 @@ void ModelLearner::use_dataset(const Dataset& data, bool translates) {
   translations_ = translates ? std::min(config_.translations, data.test.size()) : 0;
   SamplePlan::Sizes sizes{.test = data.test.size()};
   if (inputs_.text) sizes.part = config_.batch_size;  // no more memory than a mini-batch
-  samples_.emplace(config_, deck_of(config_, data), sizes);
+  samples_.emplace(config_, partition_input(config_, data), sizes);
   base::Hash64 hash;
   add_to(hash, data.train);
   add_to(hash, data.test);
@@ -75,13 +76,14 @@ void ModelLearner::use_dataset(const Dataset& data, bool translates) {
 }
 
 void ModelLearner::use_custom_data(const CustomData& data) {
-  if (auto problems = check(config_, data.deck); !problems.empty())
+  if (auto problems = check(config_, data.partition_input); !problems.empty())
     throw base::InputError(std::move(problems));
   inputs_ = data.inputs;
-  const std::int64_t part = inputs_.text
-                                ? config_.batch_size
-                                : evaluation_batch(config_, data.deck.samples, data.test_samples);
-  samples_.emplace(config_, data.deck, SamplePlan::Sizes{.test = data.test_samples, .part = part});
+  const std::int64_t part =
+      inputs_.text ? config_.batch_size
+                   : evaluation_batch(config_, data.partition_input.samples, data.test_samples);
+  samples_.emplace(config_, data.partition_input,
+                   SamplePlan::Sizes{.test = data.test_samples, .part = part});
   base::Hash64 hash = hash_after(data.fingerprint);
   hash_partition(hash, samples_->partition());
   fingerprint_ = hash.value();
@@ -102,8 +104,8 @@ void ModelLearner::start_at(InitialModel model) {
   });
   start_with(start, state, initial_.buffers, problems);
   if (!problems.empty()) throw base::InputError(std::move(problems));
-  if (data_ !=
-      nullptr) {  // release 5e45d5a9 included new layers, which the builds draw differently
+  // Release 5e45d5a9 also hashed the new layers, which the two builds initialize differently.
+  if (data_ != nullptr) {
     base::Hash64 earlier = hash_after(fingerprint_);
     hash_values(earlier, initial_.parameters);
     hash_values(earlier, initial_.buffers);

@@ -1,8 +1,8 @@
-// The part of training a model that needs no autograd: the sample plan, the initial point with
-// `start_from`, the fingerprint, and BLEU's references. The native build (torch/torch_learner.h)
-// and the Python package (python/engine/python_learner.h) derive from it, and add workers and the
-// counted work. So a built-in model has the same fingerprint in both, and each resumes the other's
-// runs.
+// Base class for the parts of training that need no autograd: the sample plan, the initial model
+// (including `start_from`), the fingerprint, and BLEU references. The native build
+// (torch/torch_learner.h) and the Python package (python/engine/python_learner.h) derive from it
+// and add workers and FLOP counting. A built-in model therefore has the same fingerprint in both,
+// and each can resume the other's runs.
 //
 //   Mine::Mine(const NetworkLearnerConfig& config, Dataset data)
 //       : ModelLearner(config), data_(std::move(data)) {
@@ -23,12 +23,12 @@
 
 namespace consim::models {
 
-/// Implemented by learners that earlier releases gave other fingerprints.
+/// Interface for learners whose fingerprint was different in earlier releases.
 class EarlierReleases {
  public:
   /// Whether an earlier release gave the same data and model this fingerprint.
   virtual bool had_fingerprint(std::uint64_t fingerprint) const = 0;
-  /// Switches to the rows of a checkpoint with this fingerprint. Call it before any row is made.
+  /// Switches to the row layout of a checkpoint with this fingerprint. Call before allocating rows.
   virtual void use_layout_of(std::uint64_t /*fingerprint*/) {}
 
  protected:
@@ -41,10 +41,10 @@ class ModelLearner : public sim::Learner, public EarlierReleases {
   const SamplePlan& samples() const { return *samples_; }
   std::int64_t half_batch_size() const { return config_.batch_size / 2; }
 
-  /// How many samples of a part of the test split are translated: the first ones.
+  /// Returns how many samples at the start of a test batch are translated.
   std::int64_t translated(std::int64_t part) const;
-  /// Compares their translations with the references. `tokens`: translated(part) rows of any equal
-  /// length.
+  /// Compares the translations of a test batch with the references. `tokens` holds translated(part)
+  /// rows of equal length.
   base::BleuCounts compare_translations(std::int64_t part,
                                         std::span<const std::int64_t> tokens) const;
 
@@ -60,12 +60,14 @@ class ModelLearner : public sim::Learner, public EarlierReleases {
     return samples_->evaluation_parts(split);
   }
   std::int64_t gradient_parts() const override { return samples_->gradient_parts(); }
-  /// Part k of them is part k of the evaluated training samples.
+  /// Returns the number of batches for recomputing batch-norm statistics. Batch k is evaluation
+  /// batch k of the training split.
   std::int64_t statistics_parts() const override;
   bool predicts_text() const override { return data_ != nullptr && inputs_.text; }
   sim::SamplesOfNodes samples_of_nodes() const override { return samples_->samples_of_nodes(); }
   sim::ModelInputs inputs() const override { return inputs_; }
-  /// Covers the samples, their partition, a TorchScript file, and the model of `start_from`.
+  /// Returns a hash of the samples, their partition, any TorchScript file, and the `start_from`
+  /// model.
   std::uint64_t fingerprint() const override { return fingerprint_; }
   bool had_fingerprint(std::uint64_t fingerprint) const override {
     return fingerprint == earlier_fingerprint_;
@@ -76,9 +78,9 @@ class ModelLearner : public sim::Learner, public EarlierReleases {
     sim::ParameterLayout layout = {};
     std::vector<float> parameters = {}, buffers = {};
   };
-  /// Samples that only the workers can read.
+  /// Describes a custom dataset, whose samples only the workers can read.
   struct CustomData {
-    Deck deck;  ///< its labels must outlive the learner
+    PartitionInput partition_input;  ///< its labels must outlive the learner
     std::int64_t test_samples = 0;
     sim::ModelInputs inputs = {};
     std::uint64_t fingerprint = 0;
@@ -90,7 +92,7 @@ class ModelLearner : public sim::Learner, public EarlierReleases {
   /// Requires that check(config, data) finds nothing. `data` must outlive the learner.
   void use_dataset(const Dataset& data, bool translates);
   void use_custom_data(const CustomData& data);
-  /// `start_from` replaces the model's values.
+  /// Sets the initial model. Tensors from `start_from` override its values.
   void start_at(InitialModel model);
 
   InitialModel initial_;
@@ -98,14 +100,14 @@ class ModelLearner : public sim::Learner, public EarlierReleases {
 
  private:
   NetworkLearnerConfig config_;
-  const Dataset* data_ = nullptr;  ///< null: custom data
+  const Dataset* data_ = nullptr;  ///< null for custom data
   std::optional<SamplePlan> samples_;
   sim::ModelInputs inputs_;
   std::int64_t translations_ = 0;
   std::uint64_t earlier_fingerprint_ = 0;
 };
 
-/// What a model for these data takes and returns.
+/// Returns the input and output specification of a model for this dataset.
 sim::ModelInputs inputs_of(const Dataset& data);
 
 }  // namespace consim::models

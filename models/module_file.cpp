@@ -46,11 +46,12 @@ fs::path find(const ModuleFile& module) {
   if (const auto file = found(files)) return *file;
   std::vector<std::string> searched;
   for (const fs::path& file : files) searched.push_back(file.lexically_normal().string());
-  const std::string also =
-      module.variable != nullptr ? fmt::format("; ${} names another place", module.variable) : "";
+  const std::string also = module.variable != nullptr
+                               ? fmt::format("; ${} overrides the location", module.variable)
+                               : "";
   throw base::InputError(
       {.file = module.name,
-       .what = fmt::format("{} not there", module.what),
+       .what = fmt::format("{} not installed", module.what),
        .allowed = fmt::format("looked for {}{}", fmt::join(searched, ", "), also)});
 }
 
@@ -85,7 +86,7 @@ constexpr ModuleFile kModule = {.name = "libconsim_models_torch.so",
                                 .what = "the LibTorch models are",
                                 .variable = "CONSIM_TORCH_MODULE"};
 
-// Looked for only once: an update may remove the file while a run needs the module.
+// Looked up only once, because an upgrade may remove the file during a run.
 const TorchModule& module() {
   static const TorchModule& opened = open_module<TorchModule>(kModule);
   return opened;
@@ -105,7 +106,7 @@ std::unique_ptr<sim::Learner> make_network_learner(const NetworkLearnerConfig& c
 void save_script(const NetworkConfig& network, const DataShape& data,
                  const std::vector<base::NamedArray>& tensors, const std::string& file) {
   if (data.text && !std::holds_alternative<TorchScript>(network))
-    base::refuse_file(file, "networks of text can't be written as TorchScript",
+    base::refuse_file(file, "text models can't be exported as TorchScript",
                       "export the arrays, as NAME.npz");
   module().write_script(network, data, tensors, file);
 }

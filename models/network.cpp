@@ -15,7 +15,7 @@ std::string describe(const DataShape& data) {
 }  // namespace
 
 description::Format<NetworkConfig> network_format() {
-  return description::all_parts<NetworkConfig>("name", "the network")
+  return description::all_parts<NetworkConfig>("name", "the model")
       .format({.section = false, .default_tag = {}, .bare = true});
 }
 
@@ -23,7 +23,7 @@ std::vector<base::Problem> check(const NetworkConfig& config, const DataShape& d
   const std::string needs = std::visit([&](const auto& one) { return one.unfit(data); }, config);
   if (needs.empty()) return {};
   return {{.key = "model",
-           .what = fmt::format("this network {}, but the data are {}", needs, describe(data))}};
+           .what = fmt::format("this model {}, but the data are {}", needs, describe(data))}};
 }
 
 }  // namespace consim::models

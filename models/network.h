@@ -1,24 +1,25 @@
-// The list of all networks.
+// The list of built-in models.
 //
 //   const NetworkConfig network = Resnet{.depth = 20};      // in a scenario: model = "resnet20"
 //
-// A network consists of a header and a source in models/networks/. The header has a struct of its
-// settings, with
+// Each model has a header and a source file in models/networks/. The header defines a struct of
+// options with these members:
 //
-//   static description::Part<Resnet> part();      name, documentation and keys
-//   std::string unfit(const DataShape&) const;    "", or what other data it needs
+//   static description::Part<Resnet> part();      name, documentation and scenario keys
+//   std::string unfit(const DataShape&) const;    "" if the data fit, else the unmet requirement
 //
-// and declares
+// It also declares
 //
 //   Model make_model(const Resnet&, const DataShape&);
 //
-// which the source defines with an ordinary torch::nn::Module (models/torch/model.h). To add one,
-// write both, include the header here, from which the build takes the source too, and add the
-// struct to the list. Scenarios, their checks and the documentation follow.
+// which the source file defines with an ordinary torch::nn::Module (models/torch/model.h). To add a
+// model, write both files, include the header here (CMake finds the source file from the include),
+// and add the struct to NetworkConfig. Scenario parsing, validation and the reference documentation
+// pick it up automatically.
 //
-// All nodes begin with the same parameters, a function of the run's seed. Parameters and buffers
-// have the order of torch::nn::Module::named_parameters and named_buffers, and lie one after
-// another in a row.
+// All nodes start from the same parameters, which depend only on the run's seed. Parameters and
+// buffers are each flattened into one row, in the order of torch::nn::Module::named_parameters and
+// named_buffers.
 #pragma once
 
 #include <variant>
@@ -37,10 +38,11 @@ namespace consim::models {
 using NetworkConfig =
     std::variant<Mlp, Lenet, GnLenet, Vgg11, Resnet, Transformer, Gpt, TorchScript, GivenNetwork>;
 
-/// A network's name, "mlp" or "resnet20", or a table with `name` and the options.
+/// Returns the scenario format of a model: a name such as "resnet20", or a table with `name` and
+/// options.
 description::Format<NetworkConfig> network_format();
 
-/// What is wrong with the network for these data.
+/// Returns a problem if the model doesn't accept data of this shape.
 std::vector<base::Problem> check(const NetworkConfig& config, const DataShape& data);
 
 }  // namespace consim::models

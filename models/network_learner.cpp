@@ -18,20 +18,21 @@ description::Format<StartFrom> StartFrom::format() {
       .add(&StartFrom::file, path("the path of a file"),
            {.name = "file", .doc = "result file of a run with `output.models`", .required = true})
       .add(&StartFrom::new_layers, list_of(any_text()),
-           {.name = "new_layers", .doc = "names of layers that start at random"});
+           {.name = "new_layers",
+            .doc = "names of layers that are initialized randomly instead of loaded"});
   return table(fields, {.shorthand = "file"});
 }
 
 namespace {
 
-constexpr const char* kAllowed = "expected a run of the same network, or the layer in new_layers";
+constexpr const char* kAllowed = "expected a run of the same model, or the layer in new_layers";
 
 bool belongs_to(const std::string& name, const std::string& layer) {
   return name == layer || name.starts_with(layer + ".") || name.starts_with(layer + "@");
 }
 
-// What only one of the two runs may have: batch norm's counter, and a custom model's plain
-// attributes and loss (python/consim/state_dicts.py).
+// Whether a tensor may exist in only one of the two runs: batch norm's counter, and a custom
+// model's plain attributes and loss (python/consim/state_dicts.py).
 bool is_optional(const std::string& name) {
   return name.ends_with("num_batches_tracked") || name.starts_with("(loss)") ||
          name.find('@') != std::string::npos;
@@ -52,13 +53,13 @@ std::vector<base::Problem> unused(const Start& start, const sim::ParameterLayout
   for (const std::string& layer : start.from.new_layers)
     if (std::ranges::none_of(names, [&](const auto& name) { return belongs_to(name, layer); }))
       problems.push_back({.key = "start_from.new_layers",
-                          .what = fmt::format("the network has no {}", layer),
+                          .what = fmt::format("the model has no {}", layer),
                           .allowed = fmt::format("its parameters are {}", fmt::join(names, ", "))});
   for (const base::NamedArray& tensor : start.tensors)
     if (!start.from.is_new(tensor.name) && !is_optional(tensor.name) &&
         std::ranges::find(names, tensor.name) == names.end())
       problems.push_back({.key = "start_from",
-                          .what = fmt::format("{} has {}, which the network doesn't have",
+                          .what = fmt::format("{} has {}, which the model doesn't have",
                                               start.from.file, tensor.name),
                           .allowed = kAllowed});
   return problems;
@@ -66,7 +67,7 @@ std::vector<base::Problem> unused(const Start& start, const sim::ParameterLayout
 
 void start_with(const Start& start, const std::vector<sim::ParameterBlock>& blocks,
                 std::vector<float>& row, std::vector<base::Problem>& problems) {
-  const auto refuse = [&](const std::string& what) {
+  const auto reject = [&](const std::string& what) {
     problems.push_back({.key = "start_from", .what = what, .allowed = kAllowed});
   };
   for (const sim::ParameterBlock& block : blocks) {
@@ -74,10 +75,11 @@ void start_with(const Start& start, const std::vector<sim::ParameterBlock>& bloc
     const auto found = std::ranges::find(start.tensors, block.name, &base::NamedArray::name);
     if (found == start.tensors.end() && is_optional(block.name)) continue;
     if (found == start.tensors.end())
-      refuse(fmt::format("{} has no {}", start.from.file, block.name));
+      reject(fmt::format("{} has no {}", start.from.file, block.name));
     else if (found->shape != block.shape)
-      refuse(fmt::format("{} has {} with {} numbers, the network {}", start.from.file, block.name,
-                         fmt::join(found->shape, " × "), fmt::join(block.shape, " × ")));
+      reject(fmt::format("{} has {} with shape {}, but the model expects {}", start.from.file,
+                         block.name, fmt::join(found->shape, " × "),
+                         fmt::join(block.shape, " × ")));
     else
       std::ranges::transform(found->values, row.begin() + block.offset,
                              [](double value) { return static_cast<float>(value); });
@@ -93,15 +95,15 @@ PartitionConfig partition_config(const NetworkLearnerConfig& config, std::int64_
           .reshuffled = iid == nullptr || iid->reshuffled};
 }
 
-Deck deck_of(const NetworkLearnerConfig& config, const Dataset& data) {
-  Deck deck{.seed = config.seed,
-            .nodes = config.nodes,
-            .samples = data.train.size(),
-            .least = config.batch_size};
-  if (!data.has_classes()) return deck;
-  deck.labels = data.train.classes();
-  deck.classes = static_cast<int>(data.outputs);
-  return deck;
+PartitionInput partition_input(const NetworkLearnerConfig& config, const Dataset& data) {
+  PartitionInput input{.seed = config.seed,
+                       .nodes = config.nodes,
+                       .samples = data.train.size(),
+                       .least = config.batch_size};
+  if (!data.has_classes()) return input;
+  input.labels = data.train.classes();
+  input.classes = static_cast<int>(data.outputs);
+  return input;
 }
 
 Dataset load(const NetworkLearnerConfig& config) {
@@ -110,14 +112,14 @@ Dataset load(const NetworkLearnerConfig& config) {
   return data;
 }
 
-Partition make_partition(const NetworkLearnerConfig& config, const Deck& deck) {
-  const PartitionConfig partition = partition_config(config, deck.samples);
+Partition make_partition(const NetworkLearnerConfig& config, const PartitionInput& input) {
+  const PartitionConfig partition = partition_config(config, input.samples);
   return std::visit(
       [&]<class Kind>(const Kind& kind) -> Partition {
         if constexpr (std::is_same_v<Kind, Iid>)
           return IidPartition(partition);
         else
-          return DealtPartition(partition, deal(kind, deck));
+          return AssignedPartition(partition, assign_samples(kind, input));
       },
       config.partition);
 }
@@ -125,17 +127,17 @@ Partition make_partition(const NetworkLearnerConfig& config, const Deck& deck) {
 namespace {
 
 std::vector<base::Problem> partition_problems(const NetworkLearnerConfig& config,
-                                              const Deck& deck) {
-  std::vector<base::Problem> problems = check(partition_config(config, deck.samples));
+                                              const PartitionInput& input) {
+  std::vector<base::Problem> problems = check(partition_config(config, input.samples));
   const auto check_kind = [&]<class Kind>(const Kind& kind) -> std::vector<base::Problem> {
     if constexpr (std::is_same_v<Kind, Iid>) {
       return {};
     } else {
-      if (Kind::kNeedsClasses && deck.classes == 0)
+      if (Kind::kNeedsClasses && input.classes == 0)
         return {{.key = "partition.kind",
                  .what = "needs classes, which these data don't have",
                  .allowed = "expected \"iid\", \"unequal\" or \"file\""}};
-      return problems.empty() ? check(kind, deck) : std::vector<base::Problem>{};
+      return problems.empty() ? check(kind, input) : std::vector<base::Problem>{};
     }
   };
   for (auto& problem : std::visit(check_kind, config.partition))
@@ -145,31 +147,31 @@ std::vector<base::Problem> partition_problems(const NetworkLearnerConfig& config
 
 }  // namespace
 
-std::vector<base::Problem> check(const NetworkLearnerConfig& config, const Deck& deck) {
-  std::vector<base::Problem> problems = partition_problems(config, deck);
-  constexpr std::int64_t kMost = std::int64_t{1} << 31;
+std::vector<base::Problem> check(const NetworkLearnerConfig& config, const PartitionInput& input) {
+  std::vector<base::Problem> problems = partition_problems(config, input);
+  constexpr std::int64_t kMax = std::int64_t{1} << 31;
   base::require_between(problems, "train_samples_evaluated", config.train_samples_evaluated,
-                        {0, kMost});
-  base::require_between(problems, "local_samples", config.local_samples, {0, kMost});
-  base::require_between(problems, "translations", config.translations, {0, kMost});
-  base::require_between(problems, "gradient_samples", config.gradient_samples, {0, kMost});
-  base::require_between(problems, "evaluation_part", config.evaluation_part, {1, kMost});
+                        {0, kMax});
+  base::require_between(problems, "local_samples", config.local_samples, {0, kMax});
+  base::require_between(problems, "translations", config.translations, {0, kMax});
+  base::require_between(problems, "gradient_samples", config.gradient_samples, {0, kMax});
+  base::require_between(problems, "evaluation_part", config.evaluation_part, {1, kMax});
   if (config.recompute_statistics) {
     base::require_between(problems, "train_samples_evaluated", config.train_samples_evaluated,
-                          {2, kMost});
-    base::require_between(problems, "evaluation_part", config.evaluation_part, {2, kMost});
-    base::require_between(problems, "train_samples", deck.samples, {2, kMost});
+                          {2, kMax});
+    base::require_between(problems, "evaluation_part", config.evaluation_part, {2, kMax});
+    base::require_between(problems, "train_samples", input.samples, {2, kMax});
   }
   return problems;
 }
 
 std::vector<base::Problem> check(const NetworkLearnerConfig& config, const Dataset& data) {
-  std::vector<base::Problem> problems = check(config, deck_of(config, data));
+  std::vector<base::Problem> problems = check(config, partition_input(config, data));
   if (config.augmentation)
     base::require_between(problems, "padding", config.augmentation->padding, {0, 1024});
-  if (config.augmentation && !data.train.has_pictures())
+  if (config.augmentation && !data.train.has_images())
     problems.push_back({.key = "augment",
-                        .what = "needs pictures",
+                        .what = "needs images",
                         .allowed = "expected bytes (uint8) of channels × height × width"});
   const bool numbers = !data.has_classes() && !data.train.has_text();
   const bool entropy = std::holds_alternative<CrossEntropy>(loss_of(config, data));
@@ -181,7 +183,7 @@ std::vector<base::Problem> check(const NetworkLearnerConfig& config, const Datas
   }
   if (!config.flipped_labels.empty() && !(data.has_classes() && entropy))
     problems.push_back({.key = "loss",
-                        .what = "attackers that flip labels need classes",
+                        .what = "label-flipping attacks need class labels",
                         .allowed = "expected another kind of cluster.attackers"});
   if (data.train.has_text() && !entropy)
     problems.push_back({.key = "loss",

@@ -1,16 +1,16 @@
-// The configuration of a learner that trains a network: data, network, loss, mini-batches,
-// evaluation. The learner itself needs LibTorch and comes from models/module_file.h.
+// Configuration for training a neural network: dataset, model, loss, mini-batches and evaluation.
+// The learner itself needs LibTorch and is created through models/module_file.h.
 //
-// Which samples are trained on and evaluated: models/sample_plan.h. Of text, a part of an
-// evaluation has at most as many as a mini-batch. Networks that translate are scored by BLEU on the
-// first `translations` test samples.
+// models/sample_plan.h describes which samples are used for training and evaluation. For text,
+// evaluation batches are no larger than training batches. Translation models are scored by BLEU on
+// the first `translations` test samples.
 //
-// `recompute_statistics`: the averaged model is evaluated with batch-norm statistics of its own,
-// not with the mean of the nodes' running ones. They are the mean over K mini-batches of the
-// batch's means and (unbiased) variances, as torch.optim.swa_utils.update_bn computes them; the
-// batches are the whole parts of the evaluated training samples (the only part if there is but
-// one), as they are, without augmentation. Costs a forward pass over these samples, about as much
-// as evaluating them.
+// With `recompute_statistics`, the averaged model is evaluated with recomputed batch-norm
+// statistics instead of the mean of the nodes' running statistics. As in
+// torch.optim.swa_utils.update_bn, they are the averages of the batch means and unbiased batch
+// variances. The batches are the full evaluation batches of the evaluated training samples (or the
+// single partial one), without augmentation. This costs one forward pass over these samples, about
+// as much as evaluating them.
 #pragma once
 
 #include <cstdint>
@@ -32,15 +32,14 @@
 
 namespace consim::models {
 
-// The numbers that a network is trained in. Parameters, gradients and all that nodes exchange have
-// 32 bits in any case.
+// Mixed-precision modes. Parameters, gradients and everything that nodes exchange are float32 in
+// all modes.
 //
-//   float32     32 bits
-//   tf32        GPUs round the factors of matrix products and convolutions to 10 bits
-//   bfloat16    layers that gain by it compute in 16 bits, as torch.autocast does: products and
-//               convolutions do, losses don't
-//   float16     the same with numbers of at most 65,504 and more digits, for GPUs without bfloat16,
-//               such as the V100
+//   float32     full single precision
+//   tf32        GPUs round the operands of matrix products and convolutions to 10 mantissa bits
+//   bfloat16    as torch.autocast: matrix products and convolutions use 16 bits, losses don't
+//   float16     like bfloat16, with more mantissa bits but a maximum of 65,504; for GPUs without
+//               bfloat16, such as the V100
 
 enum class Precision : std::uint8_t { kFloat32, kTf32, kBfloat16, kFloat16 };
 
@@ -51,13 +50,13 @@ inline description::Format<Precision> precision_format() {
                                          {"float16", Precision::kFloat16}});
 }
 
-// Training that begins with the averaged model of an earlier run, in place of a random one.
+// Warm start: initializes the model from the averaged model of an earlier run.
 //
 //   start_from = "first.h5"                                             in a scenario
-//   start_from = { file = "first.h5", new_layers = ["linear"] }         for other classes
+//   start_from = { file = "first.h5", new_layers = ["linear"] }         with a new classifier
 //
-// The file must have the same parameters and buffers as the network. Only the layers in
-// `new_layers` may differ, and start at random: "hidden.1" stands for "hidden.1.weight" and
+// The file must have the same parameters and buffers as the model. Only the layers in `new_layers`
+// may differ; they are initialized randomly. "hidden.1" matches "hidden.1.weight" and
 // "hidden.1.bias".
 
 struct StartFrom {
@@ -72,70 +71,74 @@ struct StartFrom {
 
 struct Start {
   StartFrom from = {};
-  std::vector<base::NamedArray> tensors = {};  ///< none: all parameters are random
+  std::vector<base::NamedArray> tensors = {};  ///< empty: random initialization
 };
 
-/// Replaces the numbers of these blocks of a row. Adds a problem for each block that the file
-/// doesn't have so.
+/// Copies the tensors of `start` into the given blocks of `row`. Adds a problem for each block that
+/// is missing from the file or has another shape there.
 void start_with(const Start& start, const std::vector<sim::ParameterBlock>& blocks,
                 std::vector<float>& row, std::vector<base::Problem>& problems);
 
-/// Problems of what the network doesn't have: parameters of the file, and new layers.
+/// Returns a problem for each tensor of the file, and each new layer, that the model doesn't have.
 std::vector<base::Problem> unused(const Start& start, const sim::ParameterLayout& layout);
 
 inline constexpr std::int64_t kGradientPart = 64;
 
 struct NetworkLearnerConfig {
-  std::string device = "cpu";  ///< that computes: models/torch/compute_device.h
+  std::string device = "cpu";  ///< see models/torch/compute_device.h
   std::uint64_t seed = 1;
   int nodes = 1;
   DatasetConfig dataset = FashionMnist{};
   NetworkConfig network = Resnet{};
-  std::optional<Loss> loss = {};  ///< not given: squared error for numbers, else cross-entropy
+  std::optional<Loss> loss = {};  ///< default: squared error for regression, else cross-entropy
   Start start = {};
-  std::int64_t batch_size = 32;  ///< of one node
+  std::int64_t batch_size = 32;  ///< per node
   Precision precision = Precision::kFloat32;
-  Dealing partition = Iid{};
-  std::int64_t validation_samples = 0;  ///< training samples in place of the test samples; 0: none
+  PartitionKind partition = Iid{};
+  std::int64_t validation_samples = 0;  ///< held-out samples that replace the test set; 0: none
   std::optional<Augmentation> augmentation = {};
-  std::vector<sim::NodeId> flipped_labels = {};  ///< nodes that train on class C − 1 − c for c
-  std::int64_t train_samples_evaluated = 10000;  ///< at most; 0: the training split isn't evaluated
-  std::int64_t test_samples_evaluated = std::numeric_limits<std::int64_t>::max();  ///< at most
-  std::int64_t local_samples = 1000;      ///< at most; 0: no node's own model is evaluated
-  std::int64_t gradient_samples = 0;      ///< at most; 0: no gradient of the averaged model
-  std::int64_t translations = 0;          ///< test sentences for BLEU, at most
-  std::int64_t evaluation_part = 500;     ///< at most
-  bool recompute_statistics = false;      ///< batch norm's, for evaluations of the averaged model
-  bool is_evaluation_part_given = false;  ///< by the user: it then holds for text too
+  std::vector<sim::NodeId> flipped_labels = {};  ///< nodes that train with label C − 1 − c for c
+  std::int64_t train_samples_evaluated = 10000;  ///< maximum; 0: skip the training split
+  std::int64_t test_samples_evaluated = std::numeric_limits<std::int64_t>::max();  ///< maximum
+  std::int64_t local_samples = 1000;      ///< maximum; 0: local models aren't evaluated
+  std::int64_t gradient_samples = 0;      ///< maximum; 0: no gradient of the averaged model
+  std::int64_t translations = 0;          ///< maximum number of test sentences for BLEU
+  std::int64_t evaluation_part = 500;     ///< maximum evaluation batch size
+  bool recompute_statistics = false;      ///< recompute batch-norm statistics for evaluation
+  bool is_evaluation_part_given = false;  ///< set by the user, so it also applies to text
 };
 
-/// The partition that the configuration asks for, of so many training samples.
+/// Returns the partition settings for a training set of `samples` samples.
 PartitionConfig partition_config(const NetworkLearnerConfig& config, std::int64_t samples);
 
-/// What is dealt out to the nodes. Refers to the data.
-Deck deck_of(const NetworkLearnerConfig& config, const Dataset& data);
+/// Describes the training set for partitioning. The result refers to the labels of `data`.
+PartitionInput partition_input(const NetworkLearnerConfig& config, const Dataset& data);
+inline PartitionInput deck_of(const NetworkLearnerConfig& config,
+                              const Dataset& data) {  // former name
+  return partition_input(config, data);
+}
 
-/// What is trained and evaluated on. Throws InputError if it can't be read.
+/// Loads the dataset and holds out the validation samples. Throws InputError if it can't be read.
 Dataset load(const NetworkLearnerConfig& config);
 
-/// Requires that `check` finds nothing. Throws InputError for samples that can't be dealt out so.
-Partition make_partition(const NetworkLearnerConfig& config, const Deck& deck);
+/// Partitions the samples. Requires that `check` passes. Throws InputError if that is infeasible.
+Partition make_partition(const NetworkLearnerConfig& config, const PartitionInput& input);
 
-/// Everything that is wrong with how the samples are dealt out and evaluated; keys are the
-/// scenario's, without the table's name.
-std::vector<base::Problem> check(const NetworkLearnerConfig& config, const Deck& deck);
-/// Everything that is wrong with the values for this data; keys are the scenario's, without the
-/// table's name.
+/// Returns all problems of the partition and evaluation settings. Keys are scenario keys without
+/// the table name.
+std::vector<base::Problem> check(const NetworkLearnerConfig& config, const PartitionInput& input);
+/// Returns all problems of the configuration for this dataset. Keys are scenario keys without the
+/// table name.
 std::vector<base::Problem> check(const NetworkLearnerConfig& config, const Dataset& data);
 
-/// The training samples that are evaluated: the first of a fixed order of {0, …, samples − 1}.
+/// Returns the evaluated training samples: a prefix of a fixed permutation of {0, …, samples − 1}.
 std::vector<std::int64_t> evaluated_train_samples(std::int64_t samples, std::int64_t evaluated);
 
-/// The loss that the configuration or the data ask for.
+/// Returns the configured loss, or else the default for these targets.
 Loss loss_of(const NetworkLearnerConfig& config, const Dataset& data);
 
-/// What a person may have meant otherwise: targets that look like classes make a regression. Empty
-/// if there is nothing, or if the configuration gives the loss.
+/// Returns a warning if float targets that look like class labels make the task a regression.
+/// Returns "" otherwise, or if the loss is configured explicitly.
 std::string note_on(const NetworkLearnerConfig& config, const Dataset& data);
 
 }  // namespace consim::models

@@ -21,7 +21,7 @@ double size(const TensorShape& tensor, std::ptrdiff_t dimension) {
   return static_cast<double>(tensor.sizes[static_cast<std::size_t>(i)]);
 }
 
-// The fraction of its elements that a tensor stores: 1 unless it is sparse.
+// Returns the fraction of a tensor's elements that are stored: 1 unless it is sparse.
 double density(const TensorShape& tensor) {
   double all = 1;
   for (const std::int64_t one : tensor.sizes) all *= static_cast<double>(one);
@@ -34,7 +34,7 @@ double total_bytes(const std::vector<TensorShape>& tensors) {
   return sum;
 }
 
-// Everything read and written once, by one kernel.
+// Returns the cost of a single kernel that reads each input and writes each output once.
 sim::OperatorWork one_kernel(const OperatorCall& call, double flops) {
   return {.kind = call.name,
           .flops = flops,
@@ -68,25 +68,26 @@ sim::OperatorWork convolution(const OperatorCall& call) {
 }
 
 sim::OperatorWork convolution_backward(const OperatorCall& call) {
-  const TensorShape& slope = input(call, 0);
+  const TensorShape& grad_output = input(call, 0);
   const TensorShape& operand = input(call, 1);
   const TensorShape& weight = input(call, 2);
-  const double flops = convolution_flops(call.transposed ? operand : slope, weight);
+  const double flops = convolution_flops(call.transposed ? operand : grad_output, weight);
   sim::OperatorWork work{.kind = call.name, .calls = 1};
   const auto add = [&](double more_flops, double more_bytes) {
     work.flops += more_flops;
     work.bytes += more_bytes;
     work.kernels += 1;
   };
-  const double kernel_bytes = bytes(slope) + bytes(operand) + bytes(weight);
+  const double kernel_bytes = bytes(grad_output) + bytes(operand) + bytes(weight);
   if (call.output_mask[0]) add(flops, kernel_bytes);
   if (call.output_mask[1]) add(flops, kernel_bytes);
   if (call.output_mask[2])
-    add(elements(slope), bytes(slope) + size(slope, 1) * element_bytes(slope));
+    add(elements(grad_output),
+        bytes(grad_output) + size(grad_output, 1) * element_bytes(grad_output));
   return work;
 }
 
-// `left`: the place of the first factor among the inputs.
+// `left` is the index of the first factor among the inputs.
 double product_flops(const OperatorCall& call, std::size_t left) {
   const double stored = density(input(call, left)) * density(input(call, left + 1));
   return std::round(2 * elements(output(call)) * size(input(call, left), -1) * stored);
@@ -111,7 +112,7 @@ sim::OperatorWork grouped_mm(const OperatorCall& call) {
   return one_kernel(call, 2 * elements(left) * size(right, 1));
 }
 
-// The FLOP of the two products: query × key, and weights × value.
+// Returns the FLOP of the two products: query × key, and weights × value.
 std::pair<double, double> attention_flops(const OperatorCall& call) {
   const TensorShape& key = input(call, 1);
   const double queries = elements(output(call)) / std::max(size(output(call), -1), 1.0);
@@ -127,14 +128,14 @@ sim::OperatorWork attention_backward(const OperatorCall& call) {
   const auto [scores, mixing] = attention_flops(call);
   const auto [query, key, value] = call.output_mask;
   auto work = one_kernel(call, (query + key) * scores + ((query || key) + value) * mixing);
-  work.bytes += bytes(output(call));  // its gradient
+  work.bytes += bytes(output(call));  // gradient of the output
   for (std::size_t i = 0; i < 3; ++i)
     if (call.output_mask[i]) work.bytes += elements(input(call, i)) * element_bytes(output(call));
   return work;
 }
 
 // The inputs of a recurrent operator are the sequences, their batch sizes if they are packed, the
-// initial states, and the weights and biases of each cell: of one layer in one direction.
+// initial states, and the weights and biases of each cell (one layer in one direction).
 class RecurrentLayers {
  public:
   explicit RecurrentLayers(const OperatorCall& call)
@@ -196,9 +197,9 @@ class RecurrentLayers {
   }
 
   sim::OperatorWork work_;
-  double element_;  // bytes
+  double element_;  // bytes per element
   std::size_t cells_ = 0, directions_ = 0;
-  double batch_ = 0, rows_ = 0, steps_ = 0;  // rows: of all time steps together
+  double batch_ = 0, rows_ = 0, steps_ = 0;  // rows_ is summed over all time steps
   std::vector<TensorShape> matrices_;
 };
 

@@ -13,10 +13,12 @@ namespace consim::models {
 
 description::Part<Iid> Iid::part() {
   using namespace description;
-  return {"iid", "at random",
-          Fields<Iid>().add(&Iid::reshuffled, flag(),
-                            {.name = "reshuffled",
-                             .doc = "deal out the samples anew for each epoch; false: only once"})};
+  return {
+      "iid", "IID: random shards of equal size",
+      Fields<Iid>().add(
+          &Iid::reshuffled, flag(),
+          {.name = "reshuffled",
+           .doc = "repartition the samples in every epoch; if false, each node keeps its shard"})};
 }
 
 std::vector<base::Problem> check(const PartitionConfig& config) {
@@ -44,10 +46,10 @@ void check_call(const PartitionConfig& config, sim::BatchPlace place,
   CONSIM_ASSERT(static_cast<std::int64_t>(indices.size()) == config.batch_size, indices.size());
 }
 
-// Where a node's mini-batch begins.
+// Start of a node's mini-batch.
 struct EpochPlace {
   std::uint64_t epoch;
-  std::uint64_t position;  // in the order of the node's shard in that epoch
+  std::uint64_t position;  // index into the shuffled shard of that epoch
 };
 
 EpochPlace place_in_epoch(std::int64_t shard_size, std::int64_t batch_size, std::int64_t step) {
@@ -79,7 +81,7 @@ void IidPartition::batch(sim::BatchPlace place, std::span<std::int64_t> indices)
   }
 }
 
-Dealt IidPartition::shards(std::int64_t epoch) const {
+SampleAssignment IidPartition::shards(std::int64_t epoch) const {
   const auto order_epoch = static_cast<std::uint64_t>(config_.reshuffled ? epoch : 0);
   const auto samples = static_cast<std::uint64_t>(config_.samples);
   const KeyedPermutation order(samples,
@@ -89,7 +91,7 @@ Dealt IidPartition::shards(std::int64_t epoch) const {
   return in_equal_parts(std::move(all), config_.nodes);
 }
 
-DealtPartition::DealtPartition(const PartitionConfig& config, Dealt shards)
+AssignedPartition::AssignedPartition(const PartitionConfig& config, SampleAssignment shards)
     : config_(config), shards_(std::move(shards)) {
   if (auto problems = check(config); !problems.empty()) throw base::InputError(std::move(problems));
   CONSIM_ASSERT(shards_.nodes() == config.nodes, shards_.nodes(), config.nodes);
@@ -102,7 +104,7 @@ DealtPartition::DealtPartition(const PartitionConfig& config, Dealt shards)
          .allowed = fmt::format("expected at most {}", size(smallest))});
 }
 
-void DealtPartition::batch(sim::BatchPlace place, std::span<std::int64_t> indices) const {
+void AssignedPartition::batch(sim::BatchPlace place, std::span<std::int64_t> indices) const {
   check_call(config_, place, indices);
   const std::span<const std::int32_t> shard = shards_.of(place.node);
   auto [epoch, position] = place_in_epoch(std::ssize(shard), config_.batch_size, place.step);

@@ -1,23 +1,24 @@
-// Which samples a node's mini-batch holds: a function of (seed, node, step), with no state and no
-// lock.
+// Data partitioning: which samples are in a node's mini-batch. The answer is a pure function of
+// (seed, node, step), so it needs no state and no lock.
 //
-// Identically distributed ("iid") partition of N training samples over n nodes into disjoint shards
-// of ⌊N/n⌋ samples: a random order π_e of all samples is cut into n consecutive pieces, node i
-// having the i-th one.
-//   reshuffled   (default) a new order π_e for every epoch e: all samples shuffled over all nodes
-//   fixed        one order for the whole run; a node takes its own shard in a new order every epoch
-// An epoch has ⌊shard/batch⌋ local steps; the last partial batch is dropped, as are the N mod n
+// The IID partition splits N training samples over n nodes into disjoint shards of ⌊N/n⌋ samples: a
+// random permutation π_e of all samples is cut into n consecutive shards, and node i gets shard i.
+//
+//   reshuffled   (default) a new permutation π_e in every epoch e, so samples move between nodes
+//   fixed        one permutation for the whole run; each node reshuffles its shard every epoch
+//
+// An epoch has ⌊shard/batch⌋ local steps. The last partial batch is dropped, as are the N mod n
 // samples at the end of π_e.
 //
-// Requirements: n ≥ 1, 1 ≤ batch ≤ ⌊N/n⌋, node and epoch below 2^32. Guarantees: within an epoch no
-// sample comes twice, and if n·batch divides N every sample comes once; the same for any thread and
-// any order of calls. Complexity: O(batch) a call (about 60 ns a sample), nothing stored. Orders
-// are keyed permutations (draws.h).
+// Requires n ≥ 1, 1 ≤ batch ≤ ⌊N/n⌋, and node and epoch below 2^32. Guarantees: no sample appears
+// twice in an epoch, and every sample appears once if n·batch divides N. The result doesn't depend
+// on the thread or the order of calls. Complexity: O(batch) per call (about 60 ns per sample), and
+// O(1) memory, because the permutations are keyed (draws.h).
 //
-// A DealtPartition has the shards that a kind of models/partitions/ deals out, once for the run. A
-// node goes through its own in a new order each time, as the fixed iid one does; shards may differ
-// in size, and nodes with small ones go through them more often. An epoch of the run is still one
-// of the mean shard.
+// AssignedPartition serves the non-IID partitions of models/partitions/, which assign shards once
+// per run. Each node reshuffles its shard for every pass, as with the fixed IID partition. Shards
+// may differ in size, and nodes with small shards make more passes. The length of the run's epoch
+// is still based on the mean shard size.
 //
 //   IidPartition partition({.seed = 1, .nodes = 16, .samples = 60000, .batch_size = 32});
 //   std::vector<std::int64_t> batch(32);
@@ -39,29 +40,30 @@
 
 namespace consim::models {
 
-/// Equal random shards.
+/// IID partition: random shards of equal size.
 struct Iid {
-  bool reshuffled = true;  ///< drawn anew for each epoch over all data; else fixed
+  bool reshuffled = true;  ///< whether all data are repartitioned in every epoch
   bool operator==(const Iid&) const = default;
   static description::Part<Iid> part();
 };
 
-/// How samples are dealt out to the nodes.
-using Dealing =
+/// The method that partitions the training samples over the nodes.
+using PartitionKind =
     std::variant<Iid, Dirichlet, DirichletByClass, ByLabel, Shards, Unequal, PartitionFile>;
+using Dealing = PartitionKind;  // former name
 
 struct PartitionConfig {
   std::uint64_t seed = 1;
   int nodes = 1;
   std::int64_t samples = 0;     ///< N; the samples are 0, …, N − 1
-  std::int64_t batch_size = 1;  ///< of one node
+  std::int64_t batch_size = 1;  ///< per node
   bool reshuffled = true;
 
   std::int64_t shard_size() const { return samples / nodes; }
   std::int64_t steps_per_epoch() const { return shard_size() / batch_size; }
 };
 
-/// Everything that is wrong with the values; keys are the scenario's, without the table's name.
+/// Returns all problems of the configuration. Keys are scenario keys without the table name.
 std::vector<base::Problem> check(const PartitionConfig& config);
 
 class IidPartition {
@@ -72,32 +74,33 @@ class IidPartition {
   std::int64_t steps_per_epoch() const { return config_.steps_per_epoch(); }
   const PartitionConfig& config() const { return config_; }
 
-  /// Writes the `batch_size` samples of a node's mini-batch; requires indices.size() == batch_size.
+  /// Writes the sample indices of a node's mini-batch. Requires indices.size() == batch_size.
   void batch(sim::BatchPlace place, std::span<std::int64_t> indices) const;
-  /// Which node has which samples in an epoch; always the same unless `reshuffled`.
-  Dealt shards(std::int64_t epoch) const;
+  /// Returns each node's samples in an epoch. They depend on the epoch only if `reshuffled`.
+  SampleAssignment shards(std::int64_t epoch) const;
 
  private:
   PartitionConfig config_;
 };
 
-class DealtPartition {
+class AssignedPartition {
  public:
   /// Throws InputError with all problems of `check`, and if a shard is smaller than a mini-batch.
-  DealtPartition(const PartitionConfig& config, Dealt shards);
+  AssignedPartition(const PartitionConfig& config, SampleAssignment shards);
 
   std::int64_t steps_per_epoch() const { return config_.steps_per_epoch(); }
   const PartitionConfig& config() const { return config_; }
-  const Dealt& shards() const { return shards_; }
+  const SampleAssignment& shards() const { return shards_; }
 
-  /// As IidPartition's.
+  /// Writes the sample indices of a node's mini-batch. Requires indices.size() == batch_size.
   void batch(sim::BatchPlace place, std::span<std::int64_t> indices) const;
 
  private:
   PartitionConfig config_;
-  Dealt shards_;
+  SampleAssignment shards_;
 };
+using DealtPartition = AssignedPartition;  // former name
 
-using Partition = std::variant<IidPartition, DealtPartition>;
+using Partition = std::variant<IidPartition, AssignedPartition>;
 
 }  // namespace consim::models

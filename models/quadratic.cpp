@@ -12,7 +12,7 @@
 namespace consim::models {
 namespace {
 
-constexpr std::int64_t kMostNumbers = std::int64_t{1} << 32;
+constexpr std::int64_t kMaxNumbers = std::int64_t{1} << 32;
 
 void check_deviation(std::vector<base::Problem>& problems, const char* key, double value) {
   if (std::isfinite(value) && value >= 0) return;
@@ -59,7 +59,7 @@ class QuadraticWorker final : public sim::LearnerWorker {
     return 0.5 * twice_loss;
   }
 
-  // ξ + ζ and ξ − ζ have no correlation, variance 2s² and the mean ξ.
+  // ξ + ζ and ξ − ζ are uncorrelated, each has variance 2s², and their mean is ξ.
   void half_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
                      sim::Row gradient) override {
     loss_and_gradient(place, parameters, buffers, gradient);
@@ -116,16 +116,17 @@ description::Part<QuadraticConfig> QuadraticConfig::part() {
            {.name = "dimension", .doc = "number of parameters d"})
       .add(&QuadraticConfig::curvature,
            one_or_list(number({.least = -1e6, .most = 1e6}), "each coordinate"),
-           {.name = "curvature", .doc = "h"})
+           {.name = "curvature", .doc = "curvature h_j: the diagonal of the Hessian"})
       .add(&QuadraticConfig::noise, deviation,
-           {.name = "noise", .doc = "standard deviation of the gradient noise of a coordinate"})
+           {.name = "noise", .doc = "standard deviation of the gradient noise in each coordinate"})
       .add(&QuadraticConfig::heterogeneity, deviation,
            {.name = "heterogeneity",
-            .doc = "standard deviation of the nodes' optima b_ij, which are then centred"})
+            .doc = "standard deviation of the nodes' optima b_ij, which are then centered"})
       .add(&QuadraticConfig::initial, deviation,
            {.name = "initial",
-            .doc = "standard deviation of the initial parameters, independent for each node; 0: "
-                   "all begin at the minimum, and the gradients' noise lets the loss rise"})
+            .doc =
+                "standard deviation of the initial parameters, drawn independently for each node; "
+                "with 0, all nodes start at the minimum, and gradient noise increases the loss"})
       .add(&QuadraticConfig::steps_per_epoch,
            whole<std::int64_t>(1, std::numeric_limits<std::uint32_t>::max()),
            {.name = "steps_per_epoch", .doc = "number of steps that count as an epoch"});
@@ -141,7 +142,7 @@ std::vector<base::Problem> check(const QuadraticConfig& config) {
   check_deviation(problems, "noise", config.noise);
   check_deviation(problems, "heterogeneity", config.heterogeneity);
   check_deviation(problems, "initial", config.initial);
-  if (config.nodes >= 1 && config.dimension > kMostNumbers / config.nodes)
+  if (config.nodes >= 1 && config.dimension > kMaxNumbers / config.nodes)
     problems.push_back(
         {.key = "dimension",
          .what = fmt::format("{} numbers for each of {} nodes", config.dimension, config.nodes),
@@ -158,7 +159,7 @@ Quadratic::Quadratic(QuadraticConfig config) : config_(std::move(config)) {
   layout_ = {.scalar = sim::Scalar::kDouble,
              .dimension = d,
              .buffers = 0,
-             // A column, since a vector would count as a bias, on which weight decay may not act.
+             // Shaped as a column: a vector would count as a bias, which weight decay may skip.
              .blocks = {{.name = "x", .shape = {d, 1}, .offset = 0, .size = d}}};
   if (config_.heterogeneity > 0)
     draw_minima();
@@ -218,7 +219,8 @@ std::int64_t Quadratic::evaluation_parts(sim::Split split) const {
 
 sim::StepWork Quadratic::work() const {
   const auto d = static_cast<double>(config_.dimension);
-  // Offset 1, slope 1, loss 2; noise 2. Reads x, b, h (and the noise), writes the gradient.
+  // FLOP per coordinate: offset 1, gradient 1, loss 2, noise 2. Reads x, b, h (and the noise), and
+  // writes the gradient.
   const bool noisy = config_.noise > 0;
   return {.operators = {{.layer = "x",
                          .kind = "quadratic::gradient",

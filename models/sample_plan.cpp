@@ -22,24 +22,26 @@ std::int64_t parts_of(std::int64_t samples, std::int64_t size) {
 
 }  // namespace
 
-SamplePlan::SamplePlan(const NetworkLearnerConfig& config, const Deck& deck, const Sizes& sizes)
-    : deck_(deck),
-      partition_(make_partition(config, deck)),
+SamplePlan::SamplePlan(const NetworkLearnerConfig& config, const PartitionInput& input,
+                       const Sizes& sizes)
+    : input_(input),
+      partition_(make_partition(config, input)),
       test_samples_(std::min(sizes.test, config.test_samples_evaluated)),
       local_samples_(std::min(sizes.test, config.local_samples)),
       evaluation_part_(config.is_evaluation_part_given
                            ? config.evaluation_part
                            : std::min(config.evaluation_part, sizes.part)),
       gradient_part_(std::min(kGradientPart, sizes.part)),
-      evaluated_train_(evaluated_train_samples(deck.samples, config.train_samples_evaluated)),
-      gradient_train_(evaluated_train_samples(deck.samples, config.gradient_samples)) {}
+      evaluated_train_(evaluated_train_samples(input.samples, config.train_samples_evaluated)),
+      gradient_train_(evaluated_train_samples(input.samples, config.gradient_samples)) {}
 
 std::int64_t SamplePlan::steps_per_epoch() const {
-  return std::visit([](const auto& dealt) { return dealt.steps_per_epoch(); }, partition_);
+  return std::visit([](const auto& assignment) { return assignment.steps_per_epoch(); },
+                    partition_);
 }
 
 void SamplePlan::batch(sim::BatchPlace place, std::span<std::int64_t> indices) const {
-  std::visit([&](const auto& dealt) { dealt.batch(place, indices); }, partition_);
+  std::visit([&](const auto& assignment) { assignment.batch(place, indices); }, partition_);
 }
 
 std::int64_t SamplePlan::evaluated(sim::Split split) const {
@@ -77,15 +79,15 @@ std::vector<std::int64_t> SamplePlan::gradient_samples(std::int64_t part) const 
 sim::SamplesOfNodes SamplePlan::samples_of_nodes() const {
   const auto* iid = std::get_if<IidPartition>(&partition_);
   if (iid != nullptr && iid->config().reshuffled) return {};
-  const Dealt dealt =
-      iid != nullptr ? iid->shards(0) : std::get<DealtPartition>(partition_).shards();
+  const SampleAssignment assignment =
+      iid != nullptr ? iid->shards(0) : std::get<AssignedPartition>(partition_).shards();
   sim::SamplesOfNodes result;
-  result.node.assign(static_cast<std::size_t>(deck_.samples), -1);
-  for (sim::NodeId node = 0; node < dealt.nodes(); ++node)
-    for (const std::int32_t sample : dealt.of(node))
+  result.node.assign(static_cast<std::size_t>(input_.samples), -1);
+  for (sim::NodeId node = 0; node < assignment.nodes(); ++node)
+    for (const std::int32_t sample : assignment.of(node))
       result.node[static_cast<std::size_t>(sample)] = node;
-  result.labels.assign(deck_.labels.begin(), deck_.labels.end());
-  result.classes = deck_.classes;
+  result.labels.assign(input_.labels.begin(), input_.labels.end());
+  result.classes = input_.classes;
   return result;
 }
 

@@ -33,12 +33,12 @@ std::int64_t count_of(const Shape& shape) {
   return std::accumulate(shape.begin(), shape.end(), std::int64_t{1}, std::multiplies<>());
 }
 
-std::string needs_pictures(const DataShape& data, std::int64_t smallest_side) {
-  const auto fits = [&](const ImageShape& picture) {
-    return std::min(picture.height, picture.width) >= smallest_side;
+std::string needs_images(const DataShape& data, std::int64_t smallest_side) {
+  const auto fits = [&](const ImageShape& image) {
+    return std::min(image.height, image.width) >= smallest_side;
   };
-  if (data.is_picture() && fits(data.picture())) return "";
-  return fmt::format("needs pictures (channels × height × width) of at least {0} × {0}",
+  if (data.is_image() && fits(data.image())) return "";
+  return fmt::format("needs images (channels × height × width) of at least {0} × {0}",
                      smallest_side);
 }
 

@@ -21,7 +21,7 @@ namespace fs = std::filesystem;
 constexpr std::size_t kLargestModel = std::size_t{1} << 28;
 constexpr ModuleFile kSubwordsModule = {.name = "libconsim_subwords.so",
                                         .table = "consim_subwords_module",
-                                        .what = "the part with SentencePiece is",
+                                        .what = "the SentencePiece module is",
                                         .variable = "CONSIM_SUBWORDS_MODULE"};
 
 std::string environment(const char* name) {
@@ -35,8 +35,8 @@ std::uint64_t hash_of(const std::string& text) {
   return hash.value();
 }
 
-// Nothing if no folder is known.
-std::optional<fs::path> kept_model(const LinesToSplit& text, const std::string& method) {
+// Returns the path of the cached tokenizer, or nullopt if there is no cache folder.
+std::optional<fs::path> cache_file(const LinesToSplit& text, const std::string& method) {
   fs::path folder = environment("XDG_CACHE_HOME");
   if (folder.empty() && !environment("HOME").empty())
     folder = fs::path(environment("HOME")) / ".cache";
@@ -48,7 +48,7 @@ std::optional<fs::path> kept_model(const LinesToSplit& text, const std::string& 
   return folder / "consim" / fmt::format("subwords-{:016x}", hash.value());
 }
 
-// A kept model ends with its hash: a file that was damaged is learnt anew.
+// A cache file ends with the hash of its content. If it is corrupt, the tokenizer is retrained.
 std::optional<std::string> read_model(const fs::path& file) {
   try {
     std::string content = base::read_text_file(file, kLargestModel);
@@ -57,13 +57,13 @@ std::optional<std::string> read_model(const fs::path& file) {
     const std::string hash = content.substr(content.size() - kDigits);
     content.resize(content.size() - kDigits);
     if (hash == fmt::format("{:016x}", hash_of(content))) return content;
-  } catch (const base::InputError&) {  // There is none yet.
+  } catch (const base::InputError&) {  // Not cached yet.
   }
   return std::nullopt;
 }
 
-// SentencePiece crashes on very long words, and leaves out lines of more than 4192 bytes. So it
-// gets lines in parts that end between two words, and a longer word alone.
+// SentencePiece crashes on very long words and skips lines of more than 4192 bytes. Long lines are
+// therefore split at word boundaries, and an overlong word is passed separately.
 std::vector<std::string> texts_to_learn_from(const LinesToSplit& text) {
   constexpr std::size_t kLongest = 4000;
   std::vector<std::string> parts;
@@ -89,7 +89,7 @@ void keep_model(const fs::path& file, const std::string& model) {
     stream << model << fmt::format("{:016x}", hash_of(model));
     stream.close();
     if (stream) part.take_name();
-  } catch (const base::InputError&) {  // It only saves time.
+  } catch (const base::InputError&) {  // The cache is optional.
   }
 }
 
@@ -97,7 +97,7 @@ void keep_model(const fs::path& file, const std::string& model) {
 
 SubwordTexts split_into_subwords(const LinesToSplit& text) {
   const auto& module = open_module<SubwordsModule>(kSubwordsModule);
-  const std::optional<fs::path> kept = kept_model(text, module.method());
+  const std::optional<fs::path> kept = cache_file(text, module.method());
   std::optional<std::string> model = kept ? read_model(*kept) : std::nullopt;
   if (!model) {
     model = module.learn(texts_to_learn_from(text), text.size);

@@ -1,19 +1,19 @@
-// Subwords: frequent words are whole, others in pieces, as byte-pair encoding finds them.
+// Subword tokenization by byte-pair encoding (BPE).
 // Source: sennrich2016neural
 //
 //   SubwordTexts texts = split_into_subwords({.lines = all, .learnt_from = 29'000, .size = 8000});
 //   texts.lines[0]         // {1312, 7, 88}
-//   texts.pieces[1312]     // " mann": what the token stands for
+//   texts.pieces[1312]     // " mann": the text of the token
 //
-// The `size` subwords are learnt from the first `learnt_from` lines by SentencePiece. Any text can
-// be written in them, since each byte has a token too, and the pieces of a line are the line again,
-// with a space before it. The same lines give the same tokens.
+// SentencePiece learns a vocabulary of `size` subwords from the first `learnt_from` lines. Byte
+// fallback lets it encode any text. Concatenating a line's pieces restores the line, with a leading
+// space. Tokenization is deterministic.
 //
-// Learning takes 3 s for 58,000 sentences. What was learnt is kept in the folder `consim` of
-// $XDG_CACHE_HOME (else ~/.cache) and found there by a hash of all that it depends on. Where
-// nothing can be written, it is learnt each time.
+// Training the tokenizer takes 3 s for 58,000 sentences. The result is cached in the folder
+// `consim` of $XDG_CACHE_HOME (default: ~/.cache), keyed by a hash of all its inputs. If the cache
+// isn't writable, the tokenizer is retrained each time.
 //
-// Errors: InputError with the key `vocabulary` if the text doesn't have so many subwords, and if
+// Errors: InputError with the key `vocabulary` if the text has fewer than `size` subwords, or if
 // SentencePiece isn't installed.
 #pragma once
 
@@ -26,29 +26,30 @@
 namespace consim::models {
 
 struct LinesToSplit {
-  std::vector<std::string> lines;  ///< of UTF-8
-  std::size_t learnt_from = 0;     ///< the number of lines
-  int size = 0;                    ///< how many different tokens there are
+  std::vector<std::string> lines;  ///< UTF-8 text
+  std::size_t learnt_from = 0;     ///< number of leading lines that train the tokenizer
+  int size = 0;                    ///< vocabulary size
 };
 
 struct SubwordTexts {
   std::vector<Tokens> lines;
-  std::vector<std::string> pieces;  ///< of each token; empty for those that stand for no text
+  std::vector<std::string> pieces;  ///< text of each token; empty for special tokens
 };
 
 SubwordTexts split_into_subwords(const LinesToSplit& text);
 
-/// As keep_torch_module() does for LibTorch's, with $CONSIM_SUBWORDS_MODULE.
+/// Pins the SentencePiece module's current file through $CONSIM_SUBWORDS_MODULE (see keep_module).
 void keep_subwords_module();
 
-/// The text of these tokens up to the first kEnd.
+/// Decodes the tokens up to the first kEnd.
 std::string text_of(std::span<const Token> tokens, const std::vector<std::string>& pieces);
 
-/// What the module exports as `consim_subwords_module`; not for other callers.
+/// Function table that the module exports as `consim_subwords_module`. Internal.
 struct SubwordsModule {
   std::string (*consim_version)();
-  std::string (*method)();  ///< all that a model depends on besides the text
-  /// Of so many subwords from these texts, each of less than 4192 bytes. Returns it for `split`.
+  std::string (*method)();  ///< version and settings, for the cache key
+  /// Trains a tokenizer with `size` subwords on texts of less than 4192 bytes each. Returns the
+  /// serialized model for `split`.
   std::string (*learn)(const std::vector<std::string>& texts, int size);
   SubwordTexts (*split)(const std::string& model, const std::vector<std::string>& lines);
 };

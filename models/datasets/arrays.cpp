@@ -15,7 +15,7 @@
 namespace consim::models {
 namespace {
 
-constexpr std::int64_t kMostClasses = 1'000'000;
+constexpr std::int64_t kMaxClasses = 1'000'000;
 
 NpyArray open(const ZipArchive& archive, const std::string& name) {
   std::error_code ignored;
@@ -23,12 +23,12 @@ NpyArray open(const ZipArchive& archive, const std::string& name) {
   return {archive, name};
 }
 
-// Without the number of samples.
+// Returns the shape of one sample, without the leading dimension.
 Shape shape_of_one(const NpyArray& array) {
   const Shape& shape = array.shape();
   if (shape.empty() && array.has_texts())
     array.fail("is a single Python object",
-               "expected an array: of a sparse matrix, use .toarray()");
+               "expected an array: for a sparse matrix, use .toarray()");
   if (shape.empty() || count_of(shape) == 0)
     array.fail(fmt::format("has no samples: its shape is ({})", NpyArray::text(shape)));
   return {shape.begin() + 1, shape.end()};
@@ -45,7 +45,7 @@ void read_inputs(NpyArray array, Samples& samples) {
   const Shape& shape = samples.shape;
   constexpr std::int64_t kColours = 4;
   if (shape.size() == 3 && shape.back() <= kColours && shape.front() > kColours)
-    array.fail(fmt::format("has pictures of {}", NpyArray::text(shape)),
+    array.fail(fmt::format("has images of shape {}", NpyArray::text(shape)),
                "expected channels × height × width: use x.transpose(0, 3, 1, 2)");
   Bytes bytes;
   array.append_bytes(bytes);
@@ -53,18 +53,18 @@ void read_inputs(NpyArray array, Samples& samples) {
 }
 
 Classes classes_of(NpyArray& array) {
-  const std::vector<std::int64_t> labels = array.whole_numbers();
+  const std::vector<std::int64_t> labels = array.integers();
   const auto wrong = std::ranges::find_if(
-      labels, [](std::int64_t label) { return label < 0 || label >= kMostClasses; });
+      labels, [](std::int64_t label) { return label < 0 || label >= kMaxClasses; });
   if (wrong != labels.end())
     array.fail(fmt::format("value {} is {}", wrong - labels.begin(), *wrong),
-               fmt::format("expected classes from 0 to {}", kMostClasses - 1));
+               fmt::format("expected classes from 0 to {}", kMaxClasses - 1));
   return {labels.begin(), labels.end()};
 }
 
-// Where each row has its 1; nothing unless all else in it is 0.
+// Converts one-hot rows to class labels. Returns nullopt if any row isn't one-hot.
 template <class T>
-std::optional<Classes> places_of_ones(const std::vector<T>& rows, std::int64_t width) {
+std::optional<Classes> labels_of_one_hot(const std::vector<T>& rows, std::int64_t width) {
   Classes places;
   const auto size = static_cast<std::size_t>(width);
   for (std::size_t at = 0; at < rows.size(); at += size) {
@@ -77,11 +77,11 @@ std::optional<Classes> places_of_ones(const std::vector<T>& rows, std::int64_t w
   return places;
 }
 
-// Returns how many values a sample has.
+// Reads the targets and returns the number of values per sample.
 std::int64_t read_targets(NpyArray array, Samples& samples) {
   const std::int64_t width = count_of(shape_of_one(array));
   if (array.has_texts())
-    array.fail("has texts or other objects",
+    array.fail("has strings or other objects",
                "expected numbers; for classes, y_train, y_test = numpy.split(numpy.unique("
                "numpy.append(y_train, y_test), return_inverse=True)[1], [len(y_train)])");
   const std::int64_t inputs =
@@ -94,10 +94,10 @@ std::int64_t read_targets(NpyArray array, Samples& samples) {
   } else if (width == 1) {
     samples.targets = classes_of(array);
   } else {
-    auto classes = places_of_ones<std::int64_t>(array.whole_numbers(), width);
+    auto classes = labels_of_one_hot<std::int64_t>(array.integers(), width);
     if (!classes)
-      array.fail(fmt::format("has {} whole numbers a sample", width),
-                 "expected one class, a single 1 beside zeros, or floats: use .astype('float32')");
+      array.fail(fmt::format("has {} integers per sample", width),
+                 "expected a class label, a one-hot row, or floats: use .astype('float32')");
     samples.targets = *std::move(classes);
   }
   return width;
@@ -125,8 +125,8 @@ description::Part<Arrays> Arrays::part() {
                    "x_test and y_test",
             .required = true})
       .add(&Arrays::train_samples, optional(whole<std::int64_t>(1, 1'000'000'000), "all of them"),
-           {.name = "train_samples", .doc = "number of training samples; the first ones are used"});
-  return {"arrays", "NumPy arrays of your own", keys};
+           {.name = "train_samples", .doc = "use only this many training samples, from the start"});
+  return {"arrays", "a custom dataset from NumPy arrays", keys};
 }
 
 Dataset Arrays::all_samples(std::uint64_t /*seed*/) const {
@@ -144,9 +144,9 @@ Dataset Arrays::all_samples(std::uint64_t /*seed*/) const {
   problems.throw_if_any();
   std::string wrong = fitting(data);
   if (wrong.empty() && of_test != data.outputs)
-    wrong = "y_train and y_test have different numbers of values a sample";
+    wrong = "y_train and y_test have different numbers of values per sample";
   if (!wrong.empty()) throw base::InputError({.key = "file", .what = wrong});
-  // Classes that are in one of the sets.
+  // The largest label of either split determines the number of classes.
   if (data.has_classes() && data.outputs == 1)
     data.outputs =
         1 + std::max(std::ranges::max(data.train.classes()), std::ranges::max(data.test.classes()));
@@ -159,18 +159,17 @@ std::string floats_like_classes(const Samples& samples) {
   const std::int64_t width = std::ssize(*values) / samples.size();
   std::vector<bool> found;
   for (const float value : *values) {
-    constexpr float kMost = 100;
-    if (value < 0 || value >= kMost || value != std::floor(value)) return "";
+    constexpr float kMax = 100;
+    if (value < 0 || value >= kMax || value != std::floor(value)) return "";
     const auto number = static_cast<std::size_t>(value);
     if (number >= found.size()) found.resize(number + 1);
     found[number] = true;
   }
   if (found.size() < 2 || std::ranges::count(found, false) > 0 ||
-      (width > 1 && !places_of_ones(*values, width)))
+      (width > 1 && !labels_of_one_hot(*values, width)))
     return "";
-  return fmt::format(
-      "y_train has only the whole numbers 0 to {}, saved as floats; for classes use {}",
-      found.size() - 1, width == 1 ? ".astype(int)" : ".argmax(axis=1)");
+  return fmt::format("y_train has only the integers 0 to {}, saved as floats; for classes use {}",
+                     found.size() - 1, width == 1 ? ".astype(int)" : ".argmax(axis=1)");
 }
 
 }  // namespace consim::models

@@ -1,20 +1,20 @@
-// Data of one's own: NumPy arrays. docs/own-data.md shows all of it.
+// Custom datasets from NumPy arrays. See docs/own-data.md for examples.
 //
 //   numpy.savez("mine.npz", x_train=x, y_train=y, x_test=u, y_test=v)      in Python
 //   dataset = "arrays", file = "mine.npz"                                  in a scenario
 //
 // `file` is such an archive, compressed or not, or a folder with x_train.npy, y_train.npy,
-// x_test.npy and y_test.npy. The first size of each array is the number of samples.
+// x_test.npy and y_test.npy. The first dimension of each array indexes the samples.
 //
-//   inputs    bytes (uint8): pictures, of N × channels × height × width or N × height × width;
-//             they are normalised by channel. Other numbers become floats and are used as they are,
-//             in any shape.
-//   targets   whole numbers: classes 0, 1, 2, …; there are as many as the largest one says. Or
-//             N × classes of them, a single 1 in each row. Floats: numbers that the network is to
-//             return, N × outputs or N.
+//   inputs    uint8: images of shape N × channels × height × width or N × height × width, which
+//             are normalized per channel. Other dtypes, in any shape, are converted to float and
+//             not normalized.
+//   targets   integers: class labels 0, 1, 2, …, where the largest determines the number of
+//             classes, or one-hot rows of shape N × classes. Floats: regression targets of shape
+//             N × outputs or N.
 //
-// Errors: InputError if the arrays can't be used: another number of inputs than of targets, shapes
-// that differ between training and test, infinite numbers, negative classes.
+// Errors: InputError if the numbers of inputs and targets differ, training and test shapes differ,
+// values aren't finite, or labels are negative.
 #pragma once
 
 #include <cstdint>
@@ -28,7 +28,7 @@ namespace consim::models {
 
 struct Arrays {
   std::string file;
-  std::optional<std::int64_t> train_samples = {};  ///< use the first so many; not given: all
+  std::optional<std::int64_t> train_samples = {};  ///< use only the first n; default: all
   bool operator==(const Arrays&) const = default;
 
   static description::Part<Arrays> part();
@@ -36,8 +36,9 @@ struct Arrays {
   Dataset all_samples(std::uint64_t seed) const;
 };
 
-/// For targets that are floats, but look like classes: says so, and how to save them. Else "".
-/// That is 0, 1, … k with k < 100, and all of them occur; or rows with a single 1.
+/// Returns advice on saving the targets as integers if they are floats that look like class labels,
+/// and "" otherwise. That is the case for one-hot rows, and if the values are exactly 0, 1, …, k
+/// with k < 100.
 std::string floats_like_classes(const Samples& samples);
 
 }  // namespace consim::models

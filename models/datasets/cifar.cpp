@@ -16,14 +16,14 @@ namespace fs = std::filesystem;
 
 const Shape kShape = {3, 32, 32};
 constexpr std::size_t kPixels = 3 * 32 * 32;
-constexpr std::size_t kMostBytes = std::size_t{1} << 30;  // of a file
+constexpr std::size_t kMaxBytes = std::size_t{1} << 30;  // per file
 
-// What differs between the two sets.
+// File layout of CIFAR-10 or CIFAR-100.
 struct Version {
   std::string folder;
   std::string archive;
-  std::vector<std::string> names;  // of the files, the test set's last
-  std::size_t labels;              // of a record; the last one counts
+  std::vector<std::string> names;  // file names, with the test file last
+  std::size_t labels;              // label bytes per record; the last one is used
 
   std::size_t record() const { return labels + kPixels; }
 };
@@ -43,7 +43,7 @@ bool is_archive(const fs::path& path) {
   return name.ends_with(".tar") || name.ends_with(".tar.gz") || name.ends_with(".tgz");
 }
 
-// A folder with the first file in it, or an archive; the first place if there is none.
+// Returns a folder that has the first file, or an archive, or else the first search path.
 fs::path chosen_place(const std::vector<fs::path>& places, const Version& version) {
   for (const fs::path& place : places) {
     std::error_code ignored;
@@ -64,7 +64,7 @@ class CifarReader {
         searched_(config.files.places(version_.folder)),
         place_(chosen_place(searched_, version_)),
         packed_(is_file(place_)) {
-    if (packed_) members_ = read_archive(place_.string(), version_.names, kMostBytes);
+    if (packed_) members_ = read_archive(place_.string(), version_.names, kMaxBytes);
     const auto exists = [&](const std::string& name) { return is_file(place_ / name); };
     if (!packed_ && std::ranges::none_of(version_.names, exists))
       throw base::InputError(
@@ -89,20 +89,20 @@ class CifarReader {
     if (!bytes) return;
     const std::size_t size = version_.record();
     const std::size_t count = bytes->size() / size;
-    const std::string allowed = fmt::format("expected pictures of {} bytes", size);
+    const std::string allowed = fmt::format("expected images of {} bytes", size);
     if (bytes->size() % size != 0)
-      add(name, bytes->size(), fmt::format("ends within picture {}", count), allowed);
-    if (bytes->empty()) add(name, 0, "no pictures", allowed);
+      add(name, bytes->size(), fmt::format("ends within image {}", count), allowed);
+    if (bytes->empty()) add(name, 0, "no images", allowed);
     Bytes& pixels = std::get<Bytes>(set.inputs);
     for (std::size_t i = 0; i < count; ++i) {
       const std::uint8_t* record = bytes->data() + i * size;
-      const std::uint8_t* picture = record + version_.labels;
-      const int label = picture[-1];
+      const std::uint8_t* image = record + version_.labels;
+      const int label = image[-1];
       if (label >= config_.classes)
         return add(name, i * size + version_.labels - 1, fmt::format("label {}", label),
                    fmt::format("expected 0 to {}", config_.classes - 1));
       std::get<Classes>(set.targets).push_back(label);
-      pixels.insert(pixels.end(), picture, picture + kPixels);
+      pixels.insert(pixels.end(), image, image + kPixels);
     }
   }
 
@@ -120,17 +120,18 @@ class CifarReader {
       return std::nullopt;
     }
     std::optional<Bytes> bytes;
-    problems_.of([&] { bytes = read_file_unpacked((place_ / name).string(), kMostBytes); });
+    problems_.of([&] { bytes = read_file_unpacked((place_ / name).string(), kMaxBytes); });
     return bytes;
   }
 
   std::string looked_in() const {
-    return fmt::format("{}; {}.gz will do too",
-                       config_.files.told(searched_, fmt::format("cifar{}", config_.classes)),
-                       version_.archive);
+    return fmt::format(
+        "{}; {}.gz is also accepted",
+        config_.files.describe_search(searched_, fmt::format("cifar{}", config_.classes)),
+        version_.archive);
   }
 
-  // Offsets are those in the file, also where it lies in an archive.
+  // Records a problem. Offsets are relative to the file, even if it is inside an archive.
   void add(const std::string& name, std::size_t offset, std::string what,
            std::string allowed = {}) {
     problems_.add({.file = (place_ / name).string(),
@@ -156,7 +157,7 @@ description::Part<Cifar> Cifar::part() {
                                            : std::nullopt;
   };
   return {.name = "cifar",
-          .doc = "60,000 pictures in colours, 32 × 32, of 10 or 100 classes",
+          .doc = "60,000 color images, 32 × 32, in 10 or 100 classes",
           .keys = DataFiles::keys<Cifar>(
               "folder of the binary version's files, or its archive (.tar.gz)"),
           .numbered = {.usual = {10, 100}, .make = of_classes, .number = &Cifar::classes}};

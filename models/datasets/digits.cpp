@@ -9,7 +9,7 @@ namespace consim::models {
 namespace {
 
 constexpr std::size_t kDigits = 1797;
-constexpr std::size_t kDigitBytes = 1 + 8 * 8;  // its class and its pixels
+constexpr std::size_t kDigitBytes = 1 + 8 * 8;  // label and pixels
 
 Samples samples_of(std::span<const std::uint8_t> bytes) {
   Bytes pixels;
@@ -28,8 +28,8 @@ description::Part<Digits> Digits::part() {
   using namespace description;
   Fields<Digits> keys;
   keys.add(&Digits::train_samples, whole<std::int64_t>(1, kTrainSamples),
-           {.name = "train_samples", .doc = "number of training samples; the first ones"});
-  return {"digits", "1,797 grey pictures of digits, 8 × 8; needs no files", keys};
+           {.name = "train_samples", .doc = "use only this many training samples, from the start"});
+  return {"digits", "1,797 grayscale images of digits, 8 × 8; needs no files", keys};
 }
 
 Published Digits::published() const {

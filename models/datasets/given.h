@@ -1,10 +1,10 @@
-// Data that the caller of a run has in memory, such as the tensors of a Python program.
+// Placeholder for in-memory data that the caller provides, such as tensors passed from Python.
 //
 //   consim.run("ring.toml", model=net, train=(x, y), test=(u, v))     in Python
-//   dataset = "given"                                     in the scenario of its result
+//   dataset = "given"                                     in the scenario saved with the result
 //
-// A scenario only says how many samples there are. So its result opens everywhere, and only the
-// program that has the data can repeat the run. Errors: InputError if they are to be read.
+// The scenario records only the number of samples. The result can thus be opened anywhere, but only
+// the script that has the data can repeat the run. Errors: loading this dataset throws InputError.
 #pragma once
 
 #include <cstdint>
@@ -16,7 +16,7 @@
 namespace consim::models {
 
 struct GivenData {
-  std::optional<std::int64_t> train_samples = {};  ///< not given: the caller says it
+  std::optional<std::int64_t> train_samples = {};  ///< default: set by the caller
   bool operator==(const GivenData&) const = default;
 
   static description::Part<GivenData> part();

@@ -20,7 +20,7 @@ constexpr int kBatches = 10;
 
 std::string batch_name(int batch) { return fmt::format("train_data_batch_{}.npz", batch); }
 
-// The archive that the file is in.
+// Returns the name of the archive that contains a training file.
 std::string archive_name(int side, int batch) {
   const char* part = side == 32 ? "" : batch <= kBatches / 2 ? "_part1" : "_part2";
   return fmt::format("Imagenet{}_train{}_npz.zip", side, part);
@@ -28,7 +28,7 @@ std::string archive_name(int side, int batch) {
 
 std::string folder_name(int side) { return fmt::format("imagenet{}", side); }
 
-// The file by itself, or in a folder called as its archive, which unpackers make.
+// Finds the extracted file, either directly in `folder` or in a subfolder named after its archive.
 std::optional<fs::path> unpacked(const fs::path& folder, const std::string& archive,
                                  const std::string& name) {
   for (const fs::path& file : {folder / name, folder / fs::path(archive).stem() / name})
@@ -36,7 +36,7 @@ std::optional<fs::path> unpacked(const fs::path& folder, const std::string& arch
   return std::nullopt;
 }
 
-// The one with training pictures; the first if there is none.
+// Returns the first folder that has training images, or else the first folder.
 fs::path chosen_folder(const std::vector<fs::path>& places, int side) {
   const auto has_data = [&](const fs::path& place) {
     const std::string archive = archive_name(side, 1);
@@ -83,7 +83,7 @@ class ImagenetReader {
     }
   }
 
-  // The file, or its content where it lies in an archive.
+  // Returns the file's path, or its content if it is inside an archive.
   ZipArchive open(const std::string& outer, const std::string& name,
                   const char* advice = "") const {
     if (const auto file = unpacked(folder_, outer, name)) return {.name = file->string()};
@@ -91,7 +91,7 @@ class ImagenetReader {
     if (!is_file(archive.name))
       throw base::InputError({.file = (folder_ / name).string(),
                               .what = "no such file",
-                              .allowed = config_.files.told(searched_) + advice});
+                              .allowed = config_.files.describe_search(searched_) + advice});
     constexpr std::size_t kLargestFile = std::size_t{1} << 33;
     return {.name = archive.name + "/" + name,
             .content = ZipMember(archive, name).rest(kLargestFile)};
@@ -109,8 +109,8 @@ class ImagenetReader {
     NpyArray labels(archive, "labels");
     if (labels.has_floats() || labels.shape() != Shape{data.shape()[0]})
       labels.fail(fmt::format("has the shape ({})", NpyArray::text(labels.shape())),
-                  fmt::format("expected {} whole numbers", data.shape()[0]));
-    for (const std::int64_t label : labels.whole_numbers()) {
+                  fmt::format("expected {} integers", data.shape()[0]));
+    for (const std::int64_t label : labels.integers()) {
       if (label < 1 || label > kImagenetClasses)
         labels.fail(fmt::format("label {}", label),
                     fmt::format("expected 1 to {}", kImagenetClasses));
@@ -130,7 +130,7 @@ description::Part<Imagenet> Imagenet::part() {
     return side == 32 || side == 64 ? std::optional(Imagenet{.side = side}) : std::nullopt;
   };
   return {.name = "imagenet",
-          .doc = "1.3 million pictures in colours, 32 × 32 or 64 × 64, of 1000 classes",
+          .doc = "1.3 million color images, 32 × 32 or 64 × 64, in 1000 classes",
           .keys = DataFiles::keys<Imagenet>("folder of the .npz files, or of the archives (.zip)"),
           .numbered = {.usual = {32, 64}, .make = of_side, .number = &Imagenet::side}};
 }

@@ -17,7 +17,7 @@ namespace consim::models {
 
 namespace {
 
-constexpr std::int64_t kMostValues = std::int64_t{1} << 31;
+constexpr std::int64_t kMaxValues = std::int64_t{1} << 31;
 
 [[noreturn]] void fail(const std::string& file, std::size_t offset, std::string what,
                        std::string allowed = {}) {
@@ -48,7 +48,7 @@ std::int64_t big_endian(const std::vector<std::uint8_t>& bytes, std::size_t at) 
 
 IdxArray read_idx(const std::string& file, int rank) {
   const std::size_t header = 4 + 4 * static_cast<std::size_t>(rank);
-  auto bytes = read_file_unpacked(file, header + static_cast<std::size_t>(kMostValues));
+  auto bytes = read_file_unpacked(file, header + static_cast<std::size_t>(kMaxValues));
   check_magic(file, bytes, rank);
   if (bytes.size() < header) fail(file, bytes.size(), "ends within the header of an IDX file");
 
@@ -56,15 +56,15 @@ IdxArray read_idx(const std::string& file, int rank) {
   std::int64_t count = 1;
   for (std::size_t at = 4; at < header; at += 4) {
     const std::int64_t size = big_endian(bytes, at);
-    if (size == 0 || size > kMostValues / count)
+    if (size == 0 || size > kMaxValues / count)
       fail(file, at, fmt::format("impossible size {}", size),
-           fmt::format("sizes of at least 1 with a product of at most {}", kMostValues));
+           fmt::format("sizes of at least 1 with a product of at most {}", kMaxValues));
     count *= size;
     array.sizes.push_back(size);
   }
   const std::size_t expected = header + static_cast<std::size_t>(count);
   if (bytes.size() < expected)
-    fail(file, bytes.size(), fmt::format("truncated: the header promises {} bytes", expected));
+    fail(file, bytes.size(), fmt::format("truncated: the header declares {} bytes", expected));
   if (bytes.size() > expected) fail(file, expected, "data follows the end of the array");
   bytes.erase(bytes.begin(), bytes.begin() + static_cast<std::ptrdiff_t>(header));
   array.values = std::move(bytes);
@@ -82,7 +82,7 @@ constexpr std::int64_t kLabelHeader = 8;
 constexpr std::array kFiles = {"train-images-idx3-ubyte", "train-labels-idx1-ubyte",
                                "t10k-images-idx3-ubyte", "t10k-labels-idx1-ubyte"};
 
-// $CONSIM_DATA may also be the folder of Fashion-MNIST itself, as before there was MNIST.
+// For backward compatibility, $CONSIM_DATA may also be the Fashion-MNIST folder itself.
 std::vector<fs::path> fashion_places(const DataFiles& files) {
   std::vector<fs::path> places = files.places("fashion-mnist");
   if (files.data_dir) return places;
@@ -95,12 +95,12 @@ std::vector<fs::path> fashion_places(const DataFiles& files) {
 class IdxReader {
  public:
   IdxReader(const DataFiles& files, const std::vector<fs::path>& places, const std::string& name)
-      : told_(files.told(places, name)), place_{place_of(places, kFiles.front())} {
+      : searched_(files.describe_search(places, name)), place_{place_of(places, kFiles.front())} {
     const auto exists = [&](const char* file) { return find_file(place_, file).has_value(); };
     if (std::ranges::none_of(kFiles, exists))
-      base::refuse_file(place_.front().string(),
-                        fmt::format("no {} … {}, nor with .gz", kFiles.front(), kFiles.back()),
-                        told_);
+      base::refuse_file(
+          place_.front().string(),
+          fmt::format("no {} … {}, with or without .gz", kFiles.front(), kFiles.back()), searched_);
   }
 
   Dataset read() {
@@ -123,14 +123,14 @@ class IdxReader {
       set.targets = Classes(labels->data.values.begin(), labels->data.values.end());
     if (images && labels && images->data.sizes[0] != labels->data.sizes[0])
       add(labels->file, 4,
-          fmt::format("{} labels for {} pictures", labels->data.sizes[0], images->data.sizes[0]));
+          fmt::format("{} labels for {} images", labels->data.sizes[0], images->data.sizes[0]));
     return set;
   }
 
   void compare(const Shape& train, const Shape& test) {
     if (problems_.all().empty() && train != test)
       add(*find_file(place_, "t10k-images-idx3-ubyte"), 8,
-          fmt::format("pictures of {} × {} where those for training have {} × {}", test[1], test[2],
+          fmt::format("images of {} × {}, but the training images are {} × {}", test[1], test[2],
                       train[1], train[2]));
   }
 
@@ -143,8 +143,8 @@ class IdxReader {
     const auto file = find_file(place_, name);
     if (!file) {
       problems_.add({.file = (place_.front() / name).string(),
-                     .what = "no such file, nor with .gz",
-                     .allowed = told_});
+                     .what = "no such file, with or without .gz",
+                     .allowed = searched_});
       return std::nullopt;
     }
     std::optional<File> array;
@@ -180,7 +180,7 @@ class IdxReader {
         {.file = file, .offset = offset, .what = std::move(what), .allowed = std::move(allowed)});
   }
 
-  std::string told_;  ///< where the files were looked for
+  std::string searched_;  ///< searched folders, for error messages
   std::vector<fs::path> place_;
   base::AllProblems problems_;
 };
@@ -188,7 +188,7 @@ class IdxReader {
 }  // namespace
 
 description::Part<Mnist> Mnist::part() {
-  return {"mnist", "70,000 grey pictures of digits, 28 × 28",
+  return {"mnist", "70,000 grayscale images of digits, 28 × 28",
           DataFiles::keys<Mnist>("folder of the IDX files")};
 }
 
@@ -201,7 +201,7 @@ Dataset Mnist::all_samples(std::uint64_t /*seed*/) const {
 }
 
 description::Part<FashionMnist> FashionMnist::part() {
-  return {"fashion_mnist", "70,000 grey pictures of clothes, 28 × 28",
+  return {"fashion_mnist", "70,000 grayscale images of clothes, 28 × 28",
           DataFiles::keys<FashionMnist>("folder of the IDX files")};
 }
 

@@ -1,16 +1,16 @@
-// MNIST and Fashion-MNIST: 60,000 training and 10,000 test pictures of digits or clothes, 28 × 28
-// grey, 10 classes. Sources: lecun1998gradient, xiao2017fashion.
+// MNIST and Fashion-MNIST: 60,000 training and 10,000 test images of digits or clothes, 28 × 28
+// grayscale, in 10 classes. Sources: lecun1998gradient, xiao2017fashion.
 //
 // Four IDX files, each plain or gzipped (".gz"):
 //   train-images-idx3-ubyte, train-labels-idx1-ubyte,
 //   t10k-images-idx3-ubyte, t10k-labels-idx1-ubyte
-// `data_dir` is their folder, or has them in a folder "mnist" or "fashion-mnist". Not given: they
-// are in such a folder, in one of the places of models/files/data_files.h; the Debian package
-// dataset-fashion-mnist puts them there. Fashion-MNIST may also be in $CONSIM_DATA itself.
+// `data_dir` contains them directly or in a subfolder "mnist" or "fashion-mnist". By default, that
+// subfolder is looked for in the search paths of models/files/data_files.h, where the Debian
+// package dataset-fashion-mnist installs it. Fashion-MNIST may also be directly in $CONSIM_DATA.
 //
-// Any data set in this format with ten classes will do (KMNIST): sizes come from the files.
-// Errors: InputError with all problems of all four files, with file and byte offset. About 0.3 s
-// for the gzipped files.
+// Any ten-class dataset in this format works (KMNIST, for example), since sizes are taken from the
+// files. Errors: InputError that lists all problems of the four files, with file and byte offset.
+// Loading the gzipped files takes about 0.3 s.
 #pragma once
 
 #include <cstdint>
@@ -28,17 +28,16 @@ namespace consim::models {
 //   offset 0   bytes 0, 0, 8 (unsigned byte), rank
 //   offset 4   rank sizes, 32-bit big-endian, then the bytes
 //
-// Guarantees: the content of an IdxArray has exactly the size its header says; what comes short, is
-// left over or is no gzip is an InputError with the byte offset (for a gzipped file: of the packed
-// data where the packing is broken, of the unpacked data otherwise). Memory grows with data that is
-// there, never with what a header promises.
+// An IdxArray has exactly the size that its header declares. Missing or extra data and invalid gzip
+// raise InputError with the byte offset (in the compressed data for gzip errors, otherwise in the
+// decompressed data). Memory use follows the actual data, never the size that a header claims.
 
 struct IdxArray {
   std::vector<std::int64_t> sizes;
   std::vector<std::uint8_t> values;  ///< row-major
 };
 
-/// Reads an array with `rank` sizes; throws InputError.
+/// Reads an array with `rank` dimensions. Throws InputError if the file is invalid.
 IdxArray read_idx(const std::string& file, int rank);
 
 struct Mnist {

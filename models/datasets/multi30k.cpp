@@ -17,14 +17,15 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::size_t kMostSubwords = 1000;
+constexpr std::size_t kMaxSubwords = 1000;
 
 std::string file_name(const Multi30k& config, const std::string& split,
                       const std::string& language) {
   return split + (config.tokenised ? ".lc.norm.tok." : ".") + language;
 }
 
-// Each place, and in it the folder where a clone of the data's repository has the files.
+// Returns the search paths, each followed by the subfolder that a clone of the repository would
+// use.
 std::vector<fs::path> places_of(const Multi30k& config) {
   std::vector<fs::path> places;
   for (const fs::path& place : config.files.own_places("multi30k")) {
@@ -49,8 +50,8 @@ class Sentences {
       files_.push_back(find_file({folder}, name).value_or(""));
       if (files_.back().empty())
         problems.add({.file = (folder / name).string(),
-                      .what = "no such file, nor with .gz",
-                      .allowed = config.files.told(places_of(config), "multi30k")});
+                      .what = "no such file, with or without .gz",
+                      .allowed = config.files.describe_search(places_of(config), "multi30k")});
       else
         problems.of([&] { lines_.push_back(read_utf8_lines(files_.back())); });
     }
@@ -63,23 +64,23 @@ class Sentences {
 
   std::size_t size() const { return lines_.front().size(); }
 
-  /// Source sentences first.
+  /// Appends the source sentences, then the target sentences.
   void append_to(std::vector<std::string>& all) {
     for (auto& lines : lines_) std::ranges::move(lines, std::back_inserter(all));
   }
 
-  /// Checks the tokens of the lines that append_to has given, and puts each sentence beside its
+  /// Validates the tokenized lines, in the order of append_to, and pairs each sentence with its
   /// translation.
   Samples pair(std::span<const Tokens> lines, std::size_t length) const {
     Tokens all;
     for (std::size_t i = 0; i < size(); ++i)
       for (const std::size_t language : {0, 1}) {
         const Tokens& line = lines[language * size() + i];
-        if (line.size() > kMostSubwords)
+        if (line.size() > kMaxSubwords)
           throw base::InputError({.file = files_[language],
                                   .line = static_cast<int>(i) + 1,
                                   .what = fmt::format("a sentence of {} subwords", line.size()),
-                                  .allowed = fmt::format("expected at most {}", kMostSubwords)});
+                                  .allowed = fmt::format("expected at most {}", kMaxSubwords)});
         const std::size_t end = all.size() + length;
         all.push_back(kBegin);
         std::ranges::copy(line, std::back_inserter(all));
@@ -91,7 +92,7 @@ class Sentences {
 
  private:
   std::vector<std::string> files_;
-  std::vector<std::vector<std::string>> lines_;  // of each language
+  std::vector<std::vector<std::string>> lines_;  // one list per language
 };
 
 }  // namespace
@@ -105,12 +106,13 @@ description::Part<Multi30k> Multi30k::part() {
       .add(&Multi30k::target, language, {.name = "target", .doc = "language to translate to"})
       .add(&Multi30k::tokenised, flag(),
            {.name = "tokenised",
-            .doc = "read the files in lower case with punctuation apart, not the raw ones"})
-      .add(&Multi30k::vocabulary, whole<int>(300, 60'000),
-           {.name = "vocabulary", .doc = "number of subwords, for both languages together"})
+            .doc = "read the lowercased, pretokenized files instead of the raw ones"})
+      .add(
+          &Multi30k::vocabulary, whole<int>(300, 60'000),
+          {.name = "vocabulary", .doc = "size of the subword vocabulary that both languages share"})
       .check([](Multi30k& set, const Given& given) {
-        return set.source != set.target ||
-               given.refuse("target", "is also the language of the source", "expected another one");
+        return set.source != set.target || given.refuse("target", "is also the source language",
+                                                        "expected a different language");
       });
   return {"multi30k", "30,000 sentences with translations", keys};
 }
@@ -131,7 +133,7 @@ Dataset Multi30k::all_samples(std::uint64_t /*seed*/) const {
   const std::size_t longest =
       std::ranges::max(subwords.lines | std::views::transform(&Tokens::size));
   const std::span<const Tokens> lines = subwords.lines;
-  const std::size_t length = std::min(longest, kMostSubwords) + 2;
+  const std::size_t length = std::min(longest, kMaxSubwords) + 2;
   return {.outputs = vocabulary,
           .train = train.pair(lines.first(text.learnt_from), length),
           .test = test.pair(lines.subspan(text.learnt_from), length),

@@ -1,18 +1,18 @@
-// Multi30k: 29,000 English descriptions of pictures with translations, and 1,000 for tests
-// (those of 2016). Source: elliott2016multi30k
+// Multi30k: 29,000 English image captions with translations, and the 1,000 of the 2016 test set.
+// Source: elliott2016multi30k
 //
-// Files, each plain or gzipped (".gz"), with a sentence a line:
+// Files, each plain or gzipped (".gz"), with one sentence per line:
 //   tokenised   train.lc.norm.tok.LANGUAGE, test_2016_flickr.lc.norm.tok.LANGUAGE: lower case,
-//               punctuation apart
+//               with punctuation split off
 //   raw         train.LANGUAGE, test_2016_flickr.LANGUAGE
-// `data_dir` is their folder, or a clone of github.com/multi30k/dataset. Not given: the folder
-// "multi30k" in one of the places of models/files/data_files.h.
+// `data_dir` is their folder, or a clone of github.com/multi30k/dataset. The default is the folder
+// "multi30k" in the search paths of models/files/data_files.h.
 //
-// Both languages share one set of subwords (models/subwords.h), learnt from the training sentences.
-// A sample is a sentence and its translation, each between kBegin and kEnd.
+// Both languages share one subword vocabulary (models/subwords.h), learned from the training
+// sentences. A sample is a sentence and its translation, each between kBegin and kEnd.
 //
-// Errors: InputError with all problems of the four files: text that isn't UTF-8, different numbers
-// of lines, sentences of more than 1000 subwords.
+// Errors: InputError that lists all problems of the four files: invalid UTF-8, different numbers of
+// lines, or sentences of more than 1000 subwords.
 #pragma once
 
 #include <cstdint>
@@ -28,7 +28,7 @@ struct Multi30k {
   std::string source = "en";  ///< language: de, en, fr or cs
   std::string target = "de";
   bool tokenised = true;
-  int vocabulary = 8000;  ///< subwords of both languages together
+  int vocabulary = 8000;  ///< size of the shared subword vocabulary
   DataFiles files = {};
   bool operator==(const Multi30k&) const = default;
 

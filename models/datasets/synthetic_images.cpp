@@ -12,9 +12,9 @@ namespace consim::models {
 namespace {
 
 constexpr int kLargestNumberOfClasses = 1000;
-constexpr int kPatterns = 3;  // of each class
+constexpr int kPatterns = 3;  // per class
 constexpr int kGrid = 5;
-constexpr std::int64_t kMostSamples = 100'000'000;
+constexpr std::int64_t kMaxSamples = 100'000'000;
 
 enum Stream : std::uint64_t { kTrainStream = 0, kTestStream = 1, kPatternStream = 2 };
 
@@ -27,7 +27,8 @@ base::RandomStream stream(const Drawn& drawn, Stream which, std::uint64_t index)
   return {drawn.seed, base::Purpose::kSyntheticData, {index, which}};
 }
 
-// A smooth surface of values in [−1, 1] for each channel, between kGrid × kGrid drawn points.
+// A smooth surface with values in [−1, 1] per channel, interpolated from kGrid × kGrid random
+// points.
 using Pattern = std::vector<double>;
 
 double at(const double* grid, double row, double column) {
@@ -47,7 +48,7 @@ Pattern draw_pattern(const Drawn& drawn, std::uint64_t index) {
   return pattern;
 }
 
-// Where the pixels of a side lie on the grid.
+// Returns the grid coordinate of each pixel along one side.
 std::vector<double> places_on_grid(int side) {
   std::vector<double> places;
   for (int pixel = 0; pixel < side; ++pixel)
@@ -102,8 +103,8 @@ class Painter {
   }
 
   Drawn drawn_;
-  std::vector<double> rows_, columns_;  ///< places_on_grid
-  std::vector<Pattern> patterns_;       ///< those that no sample needs stay empty
+  std::vector<double> rows_, columns_;  ///< results of places_on_grid
+  std::vector<Pattern> patterns_;       ///< unused patterns stay empty
 };
 
 Samples paint_all(const Drawn& drawn, Stream which, std::int64_t count) {
@@ -123,37 +124,37 @@ Samples paint_all(const Drawn& drawn, Stream which, std::int64_t count) {
 
 description::Part<SyntheticImages> SyntheticImages::part() {
   using namespace description;
-  const auto samples = whole<std::int64_t>(1, kMostSamples);
+  const auto samples = whole<std::int64_t>(1, kMaxSamples);
   Fields<SyntheticImages> keys;
   keys.add(&SyntheticImages::train_samples, samples,
-           {.name = "train_samples", .doc = "training pictures"})
+           {.name = "train_samples", .doc = "number of training images"})
       .add(&SyntheticImages::test_samples, samples,
-           {.name = "test_samples", .doc = "test pictures"})
+           {.name = "test_samples", .doc = "number of test images"})
       .add(&SyntheticImages::channels, whole<int>(1, 16),
-           {.name = "channels", .doc = "channels of a picture"})
+           {.name = "channels", .doc = "number of channels"})
       .add(&SyntheticImages::height, whole<int>(4, 512),
            {.name = "height", .doc = "height in pixels"})
       .add(&SyntheticImages::width, whole<int>(4, 512), {.name = "width", .doc = "width in pixels"})
       .add(&SyntheticImages::classes, whole<int>(2, kLargestNumberOfClasses),
            {.name = "classes", .doc = "number of classes"});
-  return {"synthetic_images", "random pictures; needs no files", keys};
+  return {"synthetic_images", "synthetic images; needs no files", keys};
 }
 
 std::vector<base::Problem> check(const SyntheticImages& config) {
   std::vector<base::Problem> problems;
-  base::require_between(problems, "train_samples", config.train_samples, {1, kMostSamples});
-  base::require_between(problems, "test_samples", config.test_samples, {1, kMostSamples});
+  base::require_between(problems, "train_samples", config.train_samples, {1, kMaxSamples});
+  base::require_between(problems, "test_samples", config.test_samples, {1, kMaxSamples});
   base::require_between(problems, "channels", config.channels, {1, 16});
   base::require_between(problems, "height", config.height, {4, 512});
   base::require_between(problems, "width", config.width, {4, 512});
   base::require_between(problems, "classes", config.classes, {2, kLargestNumberOfClasses});
-  const std::int64_t pictures = config.train_samples + config.test_samples;
+  const std::int64_t images = config.train_samples + config.test_samples;
   const std::int64_t pixels = config.pixels();
-  if (problems.empty() && pictures > kMaxSyntheticBytes / pixels)
+  if (problems.empty() && images > kMaxSyntheticBytes / pixels)
     problems.push_back(
         {.key = "train_samples",
-         .what = fmt::format("{} pictures of {} bytes", pictures, pixels),
-         .allowed = fmt::format("expected at most {} bytes in all", kMaxSyntheticBytes)});
+         .what = fmt::format("{} images of {} bytes", images, pixels),
+         .allowed = fmt::format("expected at most {} bytes in total", kMaxSyntheticBytes)});
   return problems;
 }
 

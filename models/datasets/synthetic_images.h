@@ -1,16 +1,16 @@
-// A set of pictures that needs no file: a function of the seed, for tests, demonstrations and
-// timing.
+// Synthetic images generated from the seed, for tests, demos and benchmarks. They need no files.
 //
-// Each class has three smooth patterns (a grid of 5 × 5 random values, bilinearly enlarged, for
-// each channel). A sample is contrast · (pattern of its class, shifted by up to an eighth of a
-// side, cyclically) + a fainter pattern of a random class + noise of every pixel, rounded to a
-// byte. Labels go round: sample i has label i mod classes. Ten classes can be learnt but not at
-// once: nearest class mean gets about 60 % right, a small network more than 90 %.
+// Each class has three smooth patterns (for each channel, a 5 × 5 grid of random values, upsampled
+// bilinearly). A sample is contrast · (a pattern of its class, shifted cyclically by up to an
+// eighth of the side) + a fainter pattern of a random class + pixel noise, rounded to a byte.
+// Sample i has label i mod classes. With ten classes the task is learnable but not trivial: a
+// nearest-centroid classifier reaches about 60 % accuracy, and a small neural network more than 90
+// %.
 //
-// Requirements: both sets ≥ 1; 1 ≤ channels ≤ 16; 4 ≤ height, width ≤ 512; at most 2^31 bytes in
-// all. Guarantees: the same bytes wherever the compiler doesn't fuse multiply-adds (only sums and
-// products of IEEE doubles are used), whatever else is drawn; sample i doesn't depend on how
-// many there are. Complexity: about 10 ns a pixel.
+// Requires at least one training and one test sample, 1 ≤ channels ≤ 16, 4 ≤ height, width ≤ 512,
+// and at most 2^31 bytes in total. Guarantees: bitwise reproducible unless the compiler fuses
+// multiply-adds (only sums and products of IEEE doubles are used), and independent of other random
+// draws. Sample i doesn't depend on the dataset size. Complexity: about 10 ns per pixel.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +22,7 @@
 
 namespace consim::models {
 
-/// A byte for each number of all pictures.
+/// Maximum total size of all images.
 inline constexpr std::int64_t kMaxSyntheticBytes = std::int64_t{1} << 31;
 
 struct SyntheticImages {
@@ -37,11 +37,11 @@ struct SyntheticImages {
   static description::Part<SyntheticImages> part();
   Dataset all_samples(std::uint64_t seed) const;
 
-  /// Bytes of a picture.
+  /// Returns the number of bytes per image.
   std::int64_t pixels() const { return std::int64_t{channels} * height * width; }
 };
 
-/// Everything that is wrong with the values.
+/// Returns all problems of the configuration.
 std::vector<base::Problem> check(const SyntheticImages& config);
 
 }  // namespace consim::models

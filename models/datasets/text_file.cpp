@@ -54,20 +54,19 @@ description::Part<TextFile> TextFile::part() {
   using namespace description;
   Fields<TextFile> keys;
   keys.add(&TextFile::file, path("a path"),
-           {.name = "file", .doc = "the text, which may be gzipped", .required = true})
+           {.name = "file", .doc = "UTF-8 text file, which may be gzipped", .required = true})
       .add(&TextFile::context, whole<std::int64_t>(2, 65'536),
-           {.name = "context", .doc = "tokens of a sample"})
-      .add(&TextFile::vocabulary, optional(whole<int>(300, 60'000), "a token is a byte"),
-           {.name = "vocabulary", .doc = "number of subwords that the text is written in"})
+           {.name = "context", .doc = "context length in tokens"})
+      .add(&TextFile::vocabulary, optional(whole<int>(300, 60'000), "byte-level tokens"),
+           {.name = "vocabulary", .doc = "size of the subword (BPE) vocabulary"})
       .add(&TextFile::train_samples, optional(whole<std::int64_t>(1, 1'000'000'000), "all of them"),
-           {.name = "train_samples", .doc = "number of training samples; the first ones are used"});
-  return {"text", "a text of your own, for language models", keys};
+           {.name = "train_samples", .doc = "use only this many training samples, from the start"});
+  return {"text", "a custom text file, for language modeling", keys};
 }
 
 Dataset TextFile::all_samples(std::uint64_t /*seed*/) const {
   const Text text = vocabulary ? subwords_of(file, *vocabulary) : bytes_of(file);
-  // The last token of a sample is the first one of the next, so that each but the first is
-  // predicted.
+  // Consecutive samples overlap by one token, so that every token but the first is predicted.
   const std::int64_t samples = (std::ssize(text.tokens) - 1) / context;
   if (samples < 2)
     base::refuse_file(file, fmt::format("has {} tokens", text.tokens.size()),

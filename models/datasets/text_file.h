@@ -1,16 +1,16 @@
-// A text of one's own, for language models.
+// A custom text file, for language modeling.
 //
 //   dataset = "text", file = "shakespeare.txt", context = 128
 //
-// A sample is a part of the text with `context` tokens, each of which is predicted from those
-// before it in the sample. The last tenth of the samples is for tests; what is left at the end
-// isn't used.
+// The text is cut into samples of `context` tokens, and each token is predicted from the preceding
+// ones in its sample. The last tenth of the samples is the test set. An incomplete final sample is
+// dropped.
 //
-// A token is a byte (256 different ones), or one of `vocabulary` subwords, learnt from the whole
-// text (models/subwords.h); the end of a line is a token then.
+// Tokens are bytes (a vocabulary of 256), or `vocabulary` subwords learned from the whole text
+// (models/subwords.h). With subwords, a line break is a token of its own.
 //
-// The file may be gzipped. Errors: InputError if it isn't UTF-8, has too little text for two
-// samples or, without `vocabulary`, has a zero byte.
+// The file may be gzipped. Errors: InputError if it isn't UTF-8, is too short for two samples or,
+// without `vocabulary`, contains a zero byte.
 #pragma once
 
 #include <cstdint>
@@ -25,8 +25,8 @@ namespace consim::models {
 struct TextFile {
   std::string file;
   std::int64_t context = 128;
-  std::optional<int> vocabulary = {};              ///< not given: bytes
-  std::optional<std::int64_t> train_samples = {};  ///< use the first so many; not given: all
+  std::optional<int> vocabulary = {};              ///< default: byte-level tokens
+  std::optional<std::int64_t> train_samples = {};  ///< use only the first n; default: all
   bool operator==(const TextFile&) const = default;
 
   static description::Part<TextFile> part();

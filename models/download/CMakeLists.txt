@@ -1,4 +1,4 @@
-# The module that programs open to download data (models/download.h): libcurl loads some thirty other libraries.
+# Downloads (models/download.h) are a module loaded on demand, because libcurl loads about thirty other libraries.
 consim_add_module(download
   KIND MODULE
   SOURCES module.cpp

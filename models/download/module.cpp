@@ -1,4 +1,4 @@
-// What libconsim_download.so exports: libcurl for models/download.h.
+// The module libconsim_download.so, which implements models/download.h with libcurl.
 #include <curl/curl.h>
 #include <fmt/format.h>
 #include <openssl/evp.h>
@@ -28,7 +28,7 @@ File open_file(const std::string& path, const char* mode) {
   return file;
 }
 
-// Where distributions keep them: libcurl knows the place of that for which it was built.
+// Finds the system's CA bundle. libcurl knows only the path on the distribution it was built for.
 std::optional<std::string> certificates() {
   for (const char* file : {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
                            "/etc/ssl/ca-bundle.pem"})
@@ -52,7 +52,7 @@ class Transfer {
     if (const auto file = certificates()) set(CURLOPT_CAINFO, file->c_str());
   }
 
-  /// Appends what is missing.
+  /// Downloads the missing bytes and appends them to the partial file.
   CURLcode run() {
     const File part = open_file(what_.file + ".part", "ab");
     std::fseek(part.get(), 0, SEEK_END);
@@ -93,7 +93,7 @@ class Transfer {
 void fetch(const Download& what) {
   Transfer transfer(what);
   CURLcode code = transfer.run();
-  if (code == CURLE_RANGE_ERROR) {  // the server sends whole files only
+  if (code == CURLE_RANGE_ERROR) {  // the server doesn't support range requests
     open_file(what.file + ".part", "wb");
     code = transfer.run();
   }
@@ -102,7 +102,7 @@ void fetch(const Download& what) {
         {.file = what.address,
          .what = "can't be downloaded: " + transfer.reason(code),
          .allowed = code == CURLE_PARTIAL_FILE || code == CURLE_OPERATION_TIMEDOUT
-                        ? "the same command continues the download"
+                        ? "run the command again to resume the download"
                         : ""});
 }
 

@@ -1,5 +1,5 @@
-// Defines DataFiles::keys. It has a header of its own so that the headers of data sets needn't
-// include tagged.h.
+// Defines DataFiles::keys. It is in a separate header so that dataset headers needn't include
+// tagged.h.
 #pragma once
 
 #include <string>
@@ -16,11 +16,11 @@ description::Fields<Set> DataFiles::keys(const std::string& data_dir) {
   fields
       .add(&DataFiles::data_dir,
            optional(path("a path"),
-                    "the set's folder in $CONSIM_DATA, ~/.local/share/consim or "
+                    "the dataset's folder in $CONSIM_DATA, ~/.local/share/consim or "
                     "/usr/share/datasets"),
            {.name = "data_dir", .doc = data_dir, .incidental = true})
       .add(&DataFiles::train_samples, optional(whole<std::int64_t>(1, 100'000'000), "all of them"),
-           {.name = "train_samples", .doc = "number of training samples; the first ones are used"});
+           {.name = "train_samples", .doc = "use only this many training samples, from the start"});
   return fields.inside<Set>([](auto& set) -> auto& { return set.files; });
 }
 

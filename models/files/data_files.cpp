@@ -24,7 +24,7 @@ std::optional<fs::path> path_in(const char* variable) {
 std::optional<fs::path> chosen_data_place() { return path_in("CONSIM_DATA"); }
 
 std::optional<fs::path> user_data_place() {
-  // A relative one doesn't count, as the XDG Base Directory Specification says.
+  // The XDG Base Directory Specification says to ignore relative paths.
   if (const auto data = path_in("XDG_DATA_HOME"); data && data->is_absolute())
     return *data / "consim";
   if (const auto home = path_in("HOME")) return *home / ".local/share/consim";
@@ -39,8 +39,8 @@ std::vector<fs::path> DataFiles::places(const std::string& folder) const {
     if (const auto root = chosen_data_place()) {
       if (!fs::is_directory(*root))
         throw base::InputError({.file = "$CONSIM_DATA",
-                                .what = fmt::format("{} is no folder", root->string()),
-                                .allowed = "expected one with data sets, or not to be set"});
+                                .what = fmt::format("{} is not a folder", root->string()),
+                                .allowed = "set it to a folder with datasets, or unset it"});
       roots.push_back(*root);
     }
     if (const auto root = user_data_place()) roots.push_back(*root);
@@ -61,7 +61,8 @@ std::vector<fs::path> DataFiles::own_places(const std::string& folder) const {
   return all;
 }
 
-std::string DataFiles::told(const std::vector<fs::path>& places, const std::string& name) const {
+std::string DataFiles::describe_search(const std::vector<fs::path>& places,
+                                       const std::string& name) const {
   std::vector<std::string> names;
   for (const fs::path& place : places) names.push_back(place.string());
   std::string searched = fmt::format("looked in {}", fmt::join(names, ", "));

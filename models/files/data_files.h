@@ -1,11 +1,11 @@
-// Where the files of a data set are looked for, and how many of its training samples are used.
+// Search paths for dataset files, and the options that all file-based datasets share.
 //
-//   data_dir given   there alone
-//   else             in the folder $CONSIM_DATA, then in ~/.local/share/consim, where `consim data
-//                    fetch` puts them, then in /usr/share/datasets
+//   with data_dir    only that folder
+//   otherwise        $CONSIM_DATA, then ~/.local/share/consim (where `consim data fetch` saves
+//                    files), then /usr/share/datasets
 //
-// and in each of these places also in the data set's own folder. MNIST and Fashion-MNIST have files
-// of the same names, so without data_dir only their own folders count.
+// In each location, the dataset's own subfolder is searched too. MNIST and Fashion-MNIST use the
+// same file names, so without data_dir only their subfolders are searched.
 #pragma once
 
 #include <cstdint>
@@ -18,45 +18,52 @@
 
 namespace consim::models {
 
-/// $CONSIM_DATA; nothing if it isn't set.
+/// Returns $CONSIM_DATA, or nullopt if it isn't set.
 std::optional<std::filesystem::path> chosen_data_place();
-/// The folder consim in $XDG_DATA_HOME, or else in ~/.local/share; nothing without a home folder.
+/// Returns $XDG_DATA_HOME/consim, or else ~/.local/share/consim; nullopt without a home folder.
 std::optional<std::filesystem::path> user_data_place();
 
 struct DataFiles {
   static constexpr const char* kSystemPlace = "/usr/share/datasets";
 
-  std::optional<std::string> data_dir = {};        ///< not given: the default places
-  std::optional<std::int64_t> train_samples = {};  ///< use the first so many; not given: all
+  std::optional<std::string> data_dir = {};        ///< default: the standard search paths
+  std::optional<std::int64_t> train_samples = {};  ///< use only the first n; default: all
   bool operator==(const DataFiles&) const = default;
 
-  /// The keys `data_dir` and `train_samples` of a data set with a member `files`. The argument is
-  /// the documentation of `data_dir`.
+  /// Returns the keys `data_dir` and `train_samples` for a dataset with a member `files`. The
+  /// argument is the description of `data_dir`.
   template <class Set>
   static description::Fields<Set> keys(const std::string& data_dir);
 
-  /// `folder` is the data set's own. Throws InputError where $CONSIM_DATA is set and no folder.
+  /// Returns the folders to search, including the dataset's subfolder `folder`. Throws InputError
+  /// if $CONSIM_DATA is set but isn't a folder.
   std::vector<std::filesystem::path> places(const std::string& folder) const;
-  /// The same for files whose names other data sets have too: without data_dir only in `folder`.
+  /// Like `places`, for file names that other datasets use too: without data_dir, only the
+  /// subfolders are returned.
   std::vector<std::filesystem::path> own_places(const std::string& folder) const;
-  /// "looked in A, B". Where neither $CONSIM_DATA nor `data_dir` is given, also how to look
-  /// elsewhere, and how to get the data set if `consim data fetch` knows it by this name.
+  /// Returns "looked in A, B" for an error message. If neither $CONSIM_DATA nor `data_dir` is set,
+  /// it adds how to search elsewhere and, given a `name` for `consim data fetch`, how to download.
+  std::string describe_search(const std::vector<std::filesystem::path>& places,
+                              const std::string& name = {}) const;
   std::string told(const std::vector<std::filesystem::path>& places,
-                   const std::string& name = {}) const;
+                   const std::string& name = {}) const {  // former name
+    return describe_search(places, name);
+  }
 };
 
-/// The first place that has this file: there all files must be. Else the first place.
+/// Returns the first folder that contains this file, or else the first folder. All files of a
+/// dataset must be in the same folder.
 std::filesystem::path place_of(const std::vector<std::filesystem::path>& places,
                                const std::string& name);
 
-/// The first file of this name, or with ".gz" after it.
+/// Returns the first file with this name, with or without the suffix ".gz".
 std::optional<std::string> find_file(const std::vector<std::filesystem::path>& places,
                                      const std::string& name);
 
-/// Whether it is a regular file; not if that can't be seen.
+/// Whether the path is a regular file. Returns false if it can't be inspected.
 bool is_file(const std::filesystem::path& path);
 
-// The files of a data set as its authors publish them: for `consim data`.
+// Download information for a dataset's official files, used by `consim data`.
 //
 //   const Published set = Cifar{.classes = 10}.published();
 //   set.files[0].name == "cifar-10-binary.tar.gz";
@@ -68,11 +75,11 @@ struct PublishedFile {
 };
 
 struct Published {
-  std::string folder;                      ///< of these files, in a place for data; or none
-  std::string address;                     ///< the files' common beginning; or a page
-  std::vector<PublishedFile> files = {};   ///< none: a program can't download them
-  std::string by_hand = {};                ///< then: why; or none, if they are in the program
-  std::vector<std::string> unpacked = {};  ///< one of these is there if the data are
+  std::string folder;                      ///< subfolder for the files; may be empty
+  std::string address;                     ///< URL prefix of the files, or a web page
+  std::vector<PublishedFile> files = {};   ///< empty if they can't be downloaded automatically
+  std::string by_hand = {};                ///< why they can't; empty if the data are built in
+  std::vector<std::string> unpacked = {};  ///< any of these files shows that data are present
 };
 
 }  // namespace consim::models

@@ -41,7 +41,7 @@ Floats NpyArray::floats() {
   return all;
 }
 
-std::vector<std::int64_t> NpyArray::whole_numbers() {
+std::vector<std::int64_t> NpyArray::integers() {
   CONSIM_ASSERT(!has_floats(), shape().size());
   std::vector<std::int64_t> all = values<std::int64_t>();
   file_->end();
@@ -50,7 +50,7 @@ std::vector<std::int64_t> NpyArray::whole_numbers() {
 
 namespace {
 
-// Version 1.0: the header's length is a multiple of 64 with the ten bytes before it.
+// Returns a header of format version 1.0, padded to a multiple of 64 bytes with its 10-byte prefix.
 std::string header_of(const std::vector<std::int64_t>& shape, bool as_double) {
   std::string sizes;
   for (const std::int64_t size : shape) sizes += fmt::format("{}, ", size);
@@ -90,7 +90,7 @@ class ZipWriter {
     archive_entry_set_size(entry.get(), static_cast<la_int64_t>(bytes.size()));
     archive_entry_set_filetype(entry.get(), AE_IFREG);
     archive_entry_set_perm(entry.get(), 0644);
-    archive_entry_set_mtime(entry.get(), 315'532'800, 0);  // zip has no time before 1980
+    archive_entry_set_mtime(entry.get(), 315'532'800, 0);  // zip timestamps start in 1980
     require(archive_write_header(zip_.get(), entry.get()));
     if (archive_write_data(zip_.get(), bytes.data(), bytes.size()) < 0) require(ARCHIVE_FATAL);
   }

@@ -1,11 +1,12 @@
-// NumPy's arrays: a file NAME.npy, or the member NAME.npy of an .npz archive, stored or deflated.
+// Reads NumPy arrays from a file NAME.npy, or from a member NAME.npy of an .npz archive (stored or
+// deflated).
 //
 //   NpyArray array({.name = "train.npz"}, "labels");
 //   array.shape();                                          // {1000}
-//   const std::vector<std::int64_t> labels = array.whole_numbers();
+//   const std::vector<std::int64_t> labels = array.integers();
 //
-// The constructor reads the header; read the values only once. Types, orders and errors:
-// base/npy_reader.h. Messages name the file and the array.
+// The constructor reads the header; the values can be read only once. See base/npy_reader.h for
+// dtypes, memory orders and errors. Messages name the file and the array.
 #pragma once
 
 #include <cstdint>
@@ -22,15 +23,16 @@ class NpyArray : public base::NpyReader {
  public:
   /// If the archive's `content` is given, it must outlive this object.
   NpyArray(const ZipArchive& archive, const std::string& name);
-  /// The file `name`.npy in the folder.
+  /// Opens the file `name`.npy in `folder`.
   NpyArray(const std::string& folder, const std::string& name);
 
-  /// Appended to `out`. Requires has_bytes().
+  /// Appends the values to `out`. Requires has_bytes().
   void append_bytes(Bytes& out);
-  /// Rounded to floats; infinities and NaNs are refused.
+  /// Returns the values rounded to float. Infinities and NaNs are rejected.
   Floats floats();
-  /// Requires !has_floats().
-  std::vector<std::int64_t> whole_numbers();
+  /// Returns the values as integers. Requires !has_floats().
+  std::vector<std::int64_t> integers();
+  std::vector<std::int64_t> whole_numbers() { return integers(); }  // former name
 
  private:
   NpyArray(std::shared_ptr<ZipMember> file, const std::string& name);
@@ -38,13 +40,13 @@ class NpyArray : public base::NpyReader {
   std::shared_ptr<ZipMember> file_;
 };
 
-// Writes arrays that numpy.load reads: an .npz archive, not compressed.
+// Writes an uncompressed .npz archive for numpy.load.
 //
 //   write_npz("model.npz", {{"conv1.weight", {16, 3, 3, 3}, values}}, /*as_double=*/false);
 //
-// The same arrays give the same bytes. Errors: InputError with the file. Source: numpy2024format.
+// The output is bitwise reproducible. Errors: InputError with the file. Source: numpy2024format.
 
-/// Replaces an older file. The arrays have floats of 64 bits, or of 32.
+/// Writes the arrays as float64 or float32, replacing any existing file.
 void write_npz(const std::string& file, const std::vector<base::NamedArray>& arrays,
                bool as_double);
 

@@ -64,11 +64,11 @@ class Unpacker {
     if (inflateInit2(stream_.get(), kGzipOnly) != Z_OK) fail(file_, "zlib cannot be started");
   }
 
-  /// Everything, with all checksums checked; or the first `most` bytes.
-  Bytes unpack(std::size_t most) {
+  /// Decompresses and verifies the whole stream, but stops after `max_bytes` bytes.
+  Bytes unpack(std::size_t max_bytes) {
     Bytes output;
-    while (output.size() < most) {
-      const int result = inflate_some(output, most);
+    while (output.size() < max_bytes) {
+      const int result = inflate_some(output, max_bytes);
       if (result == Z_STREAM_END) {
         if (offset() == packed_.size()) break;
         if (!is_gzip(packed_, offset())) fail_here("data follows the end of the gzip stream");
@@ -88,10 +88,10 @@ class Unpacker {
     fail(file_, std::move(what), static_cast<std::int64_t>(offset()));
   }
 
-  int inflate_some(Bytes& output, std::size_t most) {
+  int inflate_some(Bytes& output, std::size_t max_bytes) {
     constexpr std::size_t kPiece = std::size_t{1} << 20;
     const std::size_t before = output.size();
-    output.resize(before + std::min(kPiece, most - before));
+    output.resize(before + std::min(kPiece, max_bytes - before));
     const std::size_t room = output.size() - before;
     const std::size_t input = std::min<std::size_t>(packed_.size() - consumed_, 1u << 30);
     stream_->next_in = packed_.data() + consumed_;
@@ -138,19 +138,19 @@ int open_zip(archive* reader, const ZipArchive& zip) {
   return archive_read_open_filename(reader, zip.name.c_str(), kPieceRead);
 }
 
-// The last part of the path.
+// Returns the entry's base name.
 std::string name_of(archive_entry* entry) {
   const char* path = archive_entry_pathname(entry);
   return std::filesystem::path(path == nullptr ? "" : path).filename().string();
 }
 
-// In letters of any size: many call their inputs X_train.
+// Compares case-insensitively, since inputs are often named X_train.
 bool is_like(const std::string& found, const std::string& member) {
   const auto small = [](char c) { return std::tolower(static_cast<unsigned char>(c)); };
   return std::ranges::equal(found, member, {}, small, small);
 }
 
-// The member's name as it is in the archive: the same one, or else the first that is like it.
+// Returns the member's name in the archive: an exact match, or else the first case-insensitive one.
 std::string name_in(const ZipArchive& zip, const std::string& member) {
   const std::vector<std::string> names = ZipMember::names(zip);
   if (std::ranges::find(names, member) != names.end()) return member;
@@ -159,7 +159,7 @@ std::string name_in(const ZipArchive& zip, const std::string& member) {
   return like == names.end() ? member : *like;
 }
 
-constexpr int kMostNamed = 10;  // members in a message
+constexpr int kMaxNamed = 10;  // members listed in a message
 
 }  // namespace
 
@@ -175,7 +175,7 @@ ZipMember::ZipMember(const ZipArchive& zip, const std::string& member)
     if (result == ARCHIVE_OK) result = archive_read_next_header(archive_.get(), &entry);
     if (result == ARCHIVE_EOF)
       fail(fmt::format("isn't in the archive, which has{}",
-                       fmt::join(found | std::views::take(kMostNamed + 1), " ")));
+                       fmt::join(found | std::views::take(kMaxNamed + 1), " ")));
     if (result < ARCHIVE_WARN) fail("not a readable zip archive");
     found.push_back(name_of(entry));
     result = ARCHIVE_OK;
@@ -252,14 +252,14 @@ struct FreeArchive {
 
 class TarReader {
  public:
-  // Unpacked here, since libarchive doesn't look at gzip's checksum.
+  // Decompresses the file itself, because libarchive doesn't verify the gzip checksum.
   TarReader(const std::string& file, std::size_t limit)
       : file_(file), tar_(read_file_unpacked(file, limit)), archive_(archive_read_new()) {
     archive_read_support_format_tar(archive_.get());
     if (archive_read_open_memory(archive_.get(), tar_.data(), tar_.size()) != ARCHIVE_OK) fail();
   }
 
-  /// The next regular file's name, without its folders; empty at the end.
+  /// Advances to the next regular file and returns its base name, or "" at the end.
   std::string next() {
     for (;;) {
       archive_entry* entry = nullptr;
@@ -320,8 +320,8 @@ std::vector<ArchiveMember> read_archive(const std::string& file,
 }
 
 std::string read_utf8_file(const std::string& file) {
-  constexpr std::size_t kMostBytes = std::size_t{1} << 36;
-  const std::vector<std::uint8_t> bytes = read_file_unpacked(file, kMostBytes);
+  constexpr std::size_t kMaxBytes = std::size_t{1} << 36;
+  const std::vector<std::uint8_t> bytes = read_file_unpacked(file, kMaxBytes);
   std::string text(bytes.begin(), bytes.end());
   text.erase(0, text.size() - base::without_mark(text).size());
   for (auto next = text.cbegin(); next != text.cend();) {

@@ -108,19 +108,19 @@ TokenRows TransformerLayerImpl::forward(TokenRows x, const at::Tensor& mask, con
   return x;
 }
 
-TransformerLayerImpl::Begun TransformerLayerImpl::begin(const Source& source) {
+TransformerLayerImpl::Cache TransformerLayerImpl::begin(const Source& source) {
   return {{}, multihead_attn->keys_and_values(source.tokens), source.mask};
 }
 
-at::Tensor TransformerLayerImpl::next(const at::Tensor& x, Begun& begun) {
+at::Tensor TransformerLayerImpl::next(const at::Tensor& x, Cache& cache) {
   return pass(
       x,
       [&](const at::Tensor& y) {
-        begun.text.append(self_attn->keys_and_values({y, TokenPlaces(y.size(0), 1)}));
-        return self_attn->attend(y, begun.text, {});
+        cache.text.append(self_attn->keys_and_values({y, TokenPlaces(y.size(0), 1)}));
+        return self_attn->attend(y, cache.text, {});
       },
       [&](const at::Tensor& y) {
-        return multihead_attn->attend(y, begun.source, begun.source_mask);
+        return multihead_attn->attend(y, cache.source, cache.source_mask);
       });
 }
 

@@ -1,18 +1,18 @@
-// The layer that Transformers consist of. Source: vaswani2017attention
+// Multi-head attention and the Transformer layer. Source: vaswani2017attention
 //
 //   attention(x, s) = softmax(Q Kᵀ/√k + mask) V,   Q = x W_Q, K = s W_K, V = s W_V,
 //
-// in `heads` parts of k = width/heads numbers each, followed by a linear layer. A layer attends to
-// its own input, then to a source if there is one, then applies two linear layers of 4·width and
-// width numbers to each token. Each of these steps f is added to its input:
+// computed in `heads` heads of dimension k = width/heads, followed by an output projection. A layer
+// applies self-attention, then cross-attention if there is a source, then a feed-forward block with
+// hidden size 4·width. Each sublayer f has a residual connection and a layer norm:
 //
-//   x + f(norm(x)) if norms come first, else norm(x + f(x)),     norm: layer norm
+//   x + f(norm(x)) with pre-norm, and norm(x + f(x)) with post-norm
 //
-// Parameters have the names and order of torch.nn.TransformerDecoderLayer, and begin as those of
-// torch.nn.Transformer.
+// Parameters have the names and order of torch.nn.TransformerDecoderLayer, and are initialized as
+// in torch.nn.Transformer.
 //
-// Texts of a mini-batch differ in length. Everything but the attention itself is computed for
-// tokens alone, not for the padding behind them. On Multi30k this took 0.58 of the time.
+// Sequences in a mini-batch differ in length. Everything except attention itself runs on packed
+// tokens, without padding, which reduces the time on Multi30k to 58 %.
 #pragma once
 
 #include <ATen/core/Tensor.h>
@@ -26,10 +26,11 @@
 
 namespace consim::models {
 
-/// The texts of N × T tokens, or of N × 2 × T with sources first.
+/// Returns the N × T target sequences of a batch that is either N × T, or N × 2 × T with sources
+/// first.
 at::Tensor texts_of(const at::Tensor& tokens);
 
-/// Where the R tokens of N texts of up to T tokens are; the other places are padding.
+/// Positions of the R non-padding tokens in a batch of N sequences of up to T tokens.
 ///
 ///   const TokenPlaces places(tokens);                      // N × T
 ///   const at::Tensor rows = places.packed(embedded);       // R × width, R ≤ N·T
@@ -37,22 +38,22 @@ at::Tensor texts_of(const at::Tensor& tokens);
 class TokenPlaces {
  public:
   TokenPlaces() = default;
-  /// Of N × T tokens.
+  /// Finds the non-padding positions of N × T tokens.
   explicit TokenPlaces(const at::Tensor& tokens);
-  /// Without padding.
+  /// Describes a batch without padding.
   TokenPlaces(std::int64_t texts, std::int64_t length) : texts_(texts), length_(length) {}
 
-  /// R rows of N × T rows, and R × width of N × T × width.
+  /// Removes the padding, which turns shape N × T × … into R × ….
   at::Tensor packed(const at::Tensor& padded) const;
-  /// N × T × width of R × width, with 0 for padding.
+  /// Restores the padding with zeros, which turns shape R × width into N × T × width.
   at::Tensor padded(const at::Tensor& rows) const;
 
  private:
   std::int64_t texts_ = 0, length_ = 0;
-  at::Tensor places_;  // of 0 … N·T − 1; undefined if nothing is padding
+  at::Tensor places_;  // indices in 0 … N·T − 1; undefined if there is no padding
 };
 
-/// A row of numbers for each token of some texts.
+/// Packed hidden states, with one row per non-padding token.
 struct TokenRows {
   at::Tensor rows;  ///< R × width
   TokenPlaces places;
@@ -64,21 +65,21 @@ struct AttentionOptions {
   double dropout = 0;
 };
 
-/// What tokens can attend to: N × heads × S × width/heads numbers of S tokens.
+/// Keys and values of S tokens, each of shape N × heads × S × width/heads.
 struct KeysAndValues {
   at::Tensor keys, values;
-  /// Adds those of later tokens.
+  /// Appends the keys and values of later tokens.
   void append(const KeysAndValues& more);
 };
 
 struct AttentionImpl : torch::nn::Module {
   explicit AttentionImpl(const AttentionOptions& options);
-  /// Rows for the tokens of x. Requires N × T and N × S tokens, and a mask that can be added to
-  /// N × heads × T × S weights.
+  /// Returns one row per token of x. With N × T tokens in x and N × S in `source`, the additive
+  /// mask must broadcast to N × heads × T × S.
   at::Tensor forward(const TokenRows& x, const TokenRows& source, const at::Tensor& mask);
 
   KeysAndValues keys_and_values(const TokenRows& source);
-  /// N × width for one token of each text, which attends to what is `seen`.
+  /// Attends from one token per sequence (N × width) to the keys and values in `seen`.
   at::Tensor attend(const at::Tensor& x, const KeysAndValues& seen, const at::Tensor& mask);
 
   std::int64_t heads;
@@ -87,12 +88,13 @@ struct AttentionImpl : torch::nn::Module {
   torch::nn::Dropout dropout{nullptr};
 
  private:
-  // N × heads × length × width/heads, for each of `parts` matrices from the first one on.
+  // A range of the query, key and value projections. `project` returns one tensor of shape N ×
+  // heads × length × width/heads for each.
   struct Matrices {
     std::int64_t first, parts;
   };
   std::vector<at::Tensor> project(const TokenRows& tokens, Matrices matrices);
-  // N × length × width
+  // Computes scaled dot-product attention and merges the heads into N × length × width.
   at::Tensor mix(const at::Tensor& queries, const KeysAndValues& seen, const at::Tensor& mask);
 };
 TORCH_MODULE(Attention);
@@ -113,14 +115,14 @@ struct TransformerLayerImpl : torch::nn::Module {
   };
   TokenRows forward(TokenRows x, const at::Tensor& mask, const Source& source = {});
 
-  /// What a layer keeps while texts get longer.
-  struct Begun {
+  /// Key-value cache for incremental decoding.
+  struct Cache {
     KeysAndValues text, source;
     at::Tensor source_mask;
   };
-  Begun begin(const Source& source);
-  /// N × width, for the next token of each text.
-  at::Tensor next(const at::Tensor& x, Begun& begun);
+  Cache begin(const Source& source);
+  /// Decodes one more token of each sequence (N × width) and extends the cache.
+  at::Tensor next(const at::Tensor& x, Cache& cache);
 
   TransformerLayerOptions options;
   Attention self_attn{nullptr}, multihead_attn{nullptr};
@@ -129,15 +131,15 @@ struct TransformerLayerImpl : torch::nn::Module {
   torch::nn::Dropout dropout{nullptr};
 
  private:
-  // With functions from rows to rows for both attentions.
+  // Applies the sublayers, given functions that compute self-attention and cross-attention.
   template <class ToText, class ToSource>
   at::Tensor pass(at::Tensor rows, const ToText& to_text, const ToSource& to_source);
 };
 TORCH_MODULE(TransformerLayer);
 
-/// −∞ where `seen` is false, else 0.
+/// Returns an additive mask: 0 where `seen` is true, and −∞ elsewhere.
 at::Tensor mask_of(const at::Tensor& seen);
-/// length × length: no token sees a later one.
+/// Returns an additive length × length mask that hides later tokens.
 at::Tensor causal_mask(std::int64_t length, at::Device device);
 
 }  // namespace consim::models

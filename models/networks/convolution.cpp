@@ -44,14 +44,14 @@ at::Tensor relu_unless_evonorm(at::Tensor x, Norm norm) {
   return norm == Norm::kEvonorm ? x : x.relu_();
 }
 
-at::Tensor arranged(const at::Tensor& pictures) {
-  if (is_counting_work()) return pictures;
-  // A clone, because pictures of one channel are contiguous in both orders, and operators would
-  // take them for the other one.
-  return pictures.clone(at::MemoryFormat::ChannelsLast);
+at::Tensor to_channels_last(const at::Tensor& images) {
+  if (is_counting_work()) return images;
+  // Clone, because single-channel images count as contiguous in both formats, and operators would
+  // assume the default one.
+  return images.clone(at::MemoryFormat::ChannelsLast);
 }
 
-at::Tensor arranged_for_projection(const at::Tensor& x) {
+at::Tensor format_for_projection(const at::Tensor& x) {
   return x.size(1) % 8 == 0 ? x : x.contiguous();
 }
 

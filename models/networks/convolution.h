@@ -1,4 +1,4 @@
-// A convolution and what follows it, for the networks of this folder.
+// Convolution, normalization and activation blocks shared by the models in this folder.
 #pragma once
 
 #include <torch/nn/modules/container/any.h>
@@ -14,22 +14,23 @@ struct ConvolutionSize {
   int stride = 1;
 };
 
-/// Begins at N(0, 2/fan_in); has a bias, 0 at first, if no norm follows. Pictures keep their size
-/// with stride 1.
+/// Returns a convolution with "same" padding and weights drawn from N(0, 2/fan_in). It has a bias,
+/// initialized to 0, only if no normalization follows.
 torch::nn::Conv2d convolution(const ConvolutionSize& size, Norm followed_by);
 
-/// The norm, followed by a ReLU if `has_relu`. EvoNorm has an activation of its own.
+/// Returns the normalization layer, followed by a ReLU if `has_relu`. EvoNorm has its own
+/// activation.
 torch::nn::AnyModule make_norm(Norm norm, std::int64_t channels, bool has_relu);
 
 at::Tensor relu_unless_evonorm(at::Tensor x, Norm norm);
 
-/// The same pictures with the channels of each pixel side by side in memory (N × H × W × C), as
-/// fast convolutions and norms take them. Other operators keep that order.
-at::Tensor arranged(const at::Tensor& pictures);
+/// Converts images to the channels-last memory format (N × H × W × C) that the fast convolutions
+/// and norms expect. Other operators preserve this format.
+at::Tensor to_channels_last(const at::Tensor& images);
 
-/// The same numbers in the order that a 1 × 1 convolution with a stride can take. On processors
-/// with AVX2 alone, its gradient in LibTorch 1.13 writes beyond its memory if the channels lie side
-/// by side and 8 doesn't divide their number.
-at::Tensor arranged_for_projection(const at::Tensor& x);
+/// Returns x in a memory format that is safe for a strided 1 × 1 convolution. On CPUs with AVX2 but
+/// no AVX-512, its backward pass in LibTorch 1.13 writes out of bounds if the input is
+/// channels-last and the number of channels isn't a multiple of 8.
+at::Tensor format_for_projection(const at::Tensor& x);
 
 }  // namespace consim::models

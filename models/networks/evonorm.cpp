@@ -32,52 +32,52 @@ at::Tensor by_operators(const at::Tensor& x, const Layer& layer) {
   return normalised * each(layer.weight) + each(layer.bias);
 }
 
-// For each channel, of its group.
+// Statistics of each channel's group, stored per channel.
 struct Moments {
   Numbers mean, r;  ///< r = 1 / sqrt(s² + ε)
 };
 
-Moments moments_of(const Picture& picture, const float* x) {
-  Numbers sums = picture.strip_of_zeros();
-  add_up(picture, x, sums);
-  Moments moments{gather(picture, sums), {}};
-  average_in_groups(picture, moments.mean);
-  TwoSums differences{picture.strip_of_zeros(), picture.strip_of_zeros()};
-  add_up(picture, x, spread(picture, moments.mean), differences);
-  moments.r = gather(picture, differences.second);
-  average_in_groups(picture, moments.r);
+Moments moments_of(const FeatureMap& image, const float* x) {
+  Numbers sums = image.strip_of_zeros();
+  add_up(image, x, sums);
+  Moments moments{gather(image, sums), {}};
+  average_in_groups(image, moments.mean);
+  TwoSums differences{image.strip_of_zeros(), image.strip_of_zeros()};
+  add_up(image, x, spread(image, moments.mean), differences);
+  moments.r = gather(image, differences.second);
+  average_in_groups(image, moments.r);
   for (float& r : moments.r) r = 1 / std::sqrt(r + static_cast<float>(kEpsilon));
   return moments;
 }
 
-Evonorm strips_of(const Picture& picture, const Moments& moments, const Layer& layer) {
+Evonorm strips_of(const FeatureMap& image, const Moments& moments, const Layer& layer) {
   Numbers scale = moments.r;
   for (std::size_t c = 0; c < scale.size(); ++c) scale[c] *= layer.weight.data_ptr<float>()[c];
-  return {spread(picture, moments.mean), spread(picture, layer.v.data_ptr<float>()),
-          spread(picture, scale), spread(picture, layer.bias.data_ptr<float>())};
+  return {spread(image, moments.mean), spread(image, layer.v.data_ptr<float>()),
+          spread(image, scale), spread(image, layer.bias.data_ptr<float>())};
 }
 
-/// Adds to the gradients of γ, β and v.
-void differentiate(const Picture& picture, const EvonormBackward& numbers, const Layer& layer,
-                   const Layer& slopes) {
-  const Moments moments = moments_of(picture, numbers.x);
-  EvonormSums sums{picture.strip_of_zeros(), picture.strip_of_zeros(), picture.strip_of_zeros()};
-  add_up(picture, numbers, sums);
-  const Numbers of_weight = gather(picture, sums.weight), of_bias = gather(picture, sums.bias),
-                of_v = gather(picture, sums.v);
+/// Computes dx for one image, and accumulates the gradients of γ, β and v.
+void differentiate(const FeatureMap& image, const EvonormBackward& numbers, const Layer& layer,
+                   const Layer& grads) {
+  const Moments moments = moments_of(image, numbers.x);
+  EvonormSums sums{image.strip_of_zeros(), image.strip_of_zeros(), image.strip_of_zeros()};
+  add_up(image, numbers, sums);
+  const Numbers of_weight = gather(image, sums.weight), of_bias = gather(image, sums.bias),
+                of_v = gather(image, sums.v);
   Numbers back = of_weight;
   for (std::size_t c = 0; c < back.size(); ++c) {
     const float r = moments.r[c], weight = layer.weight.data_ptr<float>()[c];
-    slopes.weight.data_ptr<float>()[c] += r * of_weight[c];
-    slopes.bias.data_ptr<float>()[c] += of_bias[c];
-    slopes.v.data_ptr<float>()[c] += r * weight * of_v[c];
+    grads.weight.data_ptr<float>()[c] += r * of_weight[c];
+    grads.bias.data_ptr<float>()[c] += of_bias[c];
+    grads.v.data_ptr<float>()[c] += r * weight * of_v[c];
     back[c] *= weight * r * r * r;
   }
-  average_in_groups(picture, back);
-  differentiate(picture, numbers, strips_of(picture, moments, layer), spread(picture, back));
+  average_in_groups(image, back);
+  differentiate(image, numbers, strips_of(image, moments, layer), spread(image, back));
 }
 
-// `parameters`: γ, β and v, one row each.
+// `parameters` has one row each for γ, β and v.
 Layer layer_of(const at::Tensor& parameters, std::int64_t groups) {
   return {parameters[0], parameters[1], parameters[2], groups};
 }
@@ -86,13 +86,13 @@ struct Fused : torch::autograd::Function<Fused> {
   static at::Tensor forward(AutogradContext* context, const at::Tensor& x,
                             const at::Tensor& parameters, std::int64_t groups) {
     const Layer layer = layer_of(parameters, groups);
-    const Picture picture{x.size(1), x.size(2) * x.size(3), groups};
-    const at::Tensor inputs = side_by_side(x), sigmoid = at::empty_like(inputs),
+    const FeatureMap image{x.size(1), x.size(2) * x.size(3), groups};
+    const at::Tensor inputs = channels_last(x), sigmoid = at::empty_like(inputs),
                      y = at::empty_like(inputs);
-    for (std::int64_t i = 0; i < inputs.numel(); i += picture.size()) {
+    for (std::int64_t i = 0; i < inputs.numel(); i += image.size()) {
       const EvonormForward numbers{inputs.data_ptr<float>() + i, sigmoid.data_ptr<float>() + i,
                                    y.data_ptr<float>() + i};
-      activate(picture, numbers, strips_of(picture, moments_of(picture, numbers.x), layer));
+      activate(image, numbers, strips_of(image, moments_of(image, numbers.x), layer));
     }
     context->save_for_backward({x, parameters, sigmoid});
     context->saved_data["groups"] = groups;
@@ -104,22 +104,22 @@ struct Fused : torch::autograd::Function<Fused> {
     const at::Tensor &x = saved[0], &parameters = saved[1], &sigmoid = saved[2];
     const std::int64_t groups = context->saved_data["groups"].toInt();
     const Layer layer = layer_of(parameters, groups);
-    if (at::GradMode::is_enabled()) {  // the result will be differentiated too
-      variable_list slopes = torch::autograd::grad({by_operators(x, layer)}, {x, parameters},
-                                                   gradients, /*retain_graph=*/true,
-                                                   /*create_graph=*/true);
-      slopes.emplace_back();
-      return slopes;
+    if (at::GradMode::is_enabled()) {  // double backward
+      variable_list grads = torch::autograd::grad({by_operators(x, layer)}, {x, parameters},
+                                                  gradients, /*retain_graph=*/true,
+                                                  /*create_graph=*/true);
+      grads.emplace_back();
+      return grads;
     }
-    const Picture picture{x.size(1), x.size(2) * x.size(3), groups};
-    const at::Tensor inputs = side_by_side(x), d = side_by_side(gradients[0]),
-                     dx = at::empty_like(inputs), slopes = at::zeros_like(parameters);
-    for (std::int64_t i = 0; i < inputs.numel(); i += picture.size())
-      differentiate(picture,
+    const FeatureMap image{x.size(1), x.size(2) * x.size(3), groups};
+    const at::Tensor inputs = channels_last(x), d = channels_last(gradients[0]),
+                     dx = at::empty_like(inputs), grads = at::zeros_like(parameters);
+    for (std::int64_t i = 0; i < inputs.numel(); i += image.size())
+      differentiate(image,
                     {inputs.data_ptr<float>() + i, sigmoid.data_ptr<float>() + i,
                      d.data_ptr<float>() + i, dx.data_ptr<float>() + i},
-                    layer, layer_of(slopes, groups));
-    return {dx, slopes, {}};
+                    layer, layer_of(grads, groups));
+    return {dx, grads, {}};
   }
 };
 

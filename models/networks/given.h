@@ -1,9 +1,10 @@
-// A network that the caller of a run has, such as a module of PyTorch in a Python program.
+// Placeholder for a custom model that the caller provides, such as a PyTorch module in Python.
 //
 //   consim.run("ring.toml", model=net, …)              in Python
-//   model = { name = "given", type = "ConvNet" }       in the scenario of its result
+//   model = { name = "given", type = "ConvNet" }       in the scenario saved with the result
 //
-// A scenario only says what it is called. Its parameters are stored with their names, as others'.
+// The scenario only identifies the model. Its parameters are stored by name, as for built-in
+// models.
 #pragma once
 
 #include <string>
@@ -16,27 +17,27 @@ namespace consim::models {
 struct Model;
 
 struct GivenNetwork {
-  std::string type = {};      ///< its class and version
-  std::string identity = {};  ///< python/consim/identity.py writes and compares it
+  std::string type = {};      ///< the model's class and version
+  std::string identity = {};  ///< written and compared by python/consim/identity.py
   bool operator==(const GivenNetwork& other) const { return type == other.type; }
 
   static description::Part<GivenNetwork> part() {
     using namespace description;
-    return {
-        "given", "a module of a Python program, which `consim.run` gets",
-        Fields<GivenNetwork>()
-            .add(&GivenNetwork::type, any_text(), {.name = "type", .doc = "its class, for readers"})
-            .add(&GivenNetwork::identity, any_text(),
-                 {.name = "identity",
-                  .doc = "fingerprints of the model, the loss and the data; consim sets it",
-                  .incidental = true})};
+    return {"given", "a PyTorch module passed to `consim.run` in Python",
+            Fields<GivenNetwork>()
+                .add(&GivenNetwork::type, any_text(),
+                     {.name = "type", .doc = "the model's class name, for information"})
+                .add(&GivenNetwork::identity, any_text(),
+                     {.name = "identity",
+                      .doc = "fingerprints of the model, the loss and the data; set by consim",
+                      .incidental = true})};
   }
   std::string unfit(const DataShape&) const {
-    return "is a Python program's, and runs from there by consim.run(…, model=…)";
+    return "was passed from Python, and can only be run with consim.run(…, model=…)";
   }
 };
 
-/// Nobody calls it, since no data fit.
+/// Never called, because `unfit` rejects all data.
 Model make_model(const GivenNetwork& config, const DataShape& data);
 
 }  // namespace consim::models

@@ -25,7 +25,7 @@ struct OwnMaxPool : torch::autograd::Function<OwnMaxPool> {
         at::empty({x.size(0), x.size(1), pool.after(x.size(2)), pool.after(x.size(3))}, at::kFloat,
                   at::MemoryFormat::ChannelsLast);
     const at::Tensor places = at::empty(y.numel(), at::kInt);
-    take_largest(pool, numbers_of(x), numbers_of(y), places.data_ptr<std::int32_t>());
+    max_pool_forward(pool, data_of(x), data_of(y), places.data_ptr<std::int32_t>());
     context->save_for_backward({x, places});
     context->saved_data["size"] = size;
     context->saved_data["stride"] = stride;
@@ -37,14 +37,14 @@ struct OwnMaxPool : torch::autograd::Function<OwnMaxPool> {
     const at::Tensor &x = saved[0], &places = saved[1];
     const Pool pool =
         pool_of(x, context->saved_data["size"].toInt(), context->saved_data["stride"].toInt());
-    if (at::GradMode::is_enabled()) {  // the result will be differentiated too
+    if (at::GradMode::is_enabled()) {  // double backward
       const at::Tensor y = at::max_pool2d(x, pool.size, pool.stride);
-      const variable_list slopes =
+      const variable_list grads =
           torch::autograd::grad({y}, {x}, gradients, /*retain_graph=*/true, /*create_graph=*/true);
-      return {slopes[0], {}, {}};
+      return {grads[0], {}, {}};
     }
-    const at::Tensor dy = side_by_side(gradients[0]), dx = at::empty_like(x);
-    pass_back(pool, numbers_of(dy), places.data_ptr<std::int32_t>(), numbers_of(dx));
+    const at::Tensor dy = channels_last(gradients[0]), dx = at::empty_like(x);
+    max_pool_backward(pool, data_of(dy), places.data_ptr<std::int32_t>(), data_of(dx));
     return {dx, {}, {}};
   }
 };

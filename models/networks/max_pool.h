@@ -1,10 +1,10 @@
-// The largest number of each window of size × size pixels, for each channel.
+// Max pooling over windows of size × size pixels.
 //
 //   MaxPool pool(3, /*step=*/2);
 //   const at::Tensor y = pool.forward(x);     // x: N × C × 15 × 15, y: N × C × 7 × 7
 //
-// Results and slopes are those of LibTorch's module without padding, to the last bit. Its own loops
-// are faster; they take pictures whose channels lie side by side and are a multiple of 8.
+// Outputs and gradients are bitwise equal to those of LibTorch's MaxPool2d without padding. Faster
+// custom loops are used for channels-last inputs whose number of channels is a multiple of 8.
 #pragma once
 
 #include <torch/nn/module.h>

@@ -41,7 +41,7 @@ Model make_model(const Mlp& config, const DataShape& data) {
   const auto is_small = [](const NamedTensor& one) {
     return one.tensor.numel() <= kernels::kLargestFactor;
   };
-  const kernels::Multiply multiply = kernels_of_processor().product;
+  const kernels::Multiply multiply = cpu_kernels().product;
   if (multiply == nullptr || !std::ranges::all_of(model.parameters, is_small)) return model;
   std::vector<std::int64_t> widths = {count_of(data.input)};
   widths.insert(widths.end(), config.hidden.begin(), config.hidden.end());

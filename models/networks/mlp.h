@@ -1,6 +1,6 @@
-// Fully connected layers with ReLU between them; without hidden layers, logistic regression.
+// Multilayer perceptron with ReLU activations. Without hidden layers, it is logistic regression.
 //
-// Weights and biases begin uniformly on ±1/√fan_in, PyTorch's default for linear layers.
+// Weights and biases are drawn uniformly from ±1/√fan_in, PyTorch's default for linear layers.
 #pragma once
 
 #include <cstdint>
@@ -26,7 +26,7 @@ struct Mlp {
     return {"mlp", "fully connected layers with ReLU", keys};
   }
   std::string unfit(const DataShape& data) const {
-    return data.text ? "needs pictures or other numbers" : "";
+    return data.text ? "needs images or other numeric inputs" : "";
   }
 };
 

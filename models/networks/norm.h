@@ -1,11 +1,11 @@
-// Normalisation after a convolution.
+// The normalization layer after each convolution.
 //
 //   batch      over the mini-batch, with running statistics for evaluation (momentum 0.1,
 //              ε = 1e-5). Source: ioffe2015batch
-//   group      over gcd(channels, 4) groups of channels of one picture. Source: wu2018group
+//   group      over gcd(channels, 4) groups of channels of one image. Source: wu2018group
 //   evonorm    EvoNorm-S0, x·σ(v·x) / sqrt(variance + ε)·γ + β with the variance over
-//              gcd(channels, 8) groups of channels of one picture. It takes the place of the norm
-//              and its ReLU. Source: liu2020evolving
+//              gcd(channels, 8) groups of channels of one image. It replaces both the normalization
+//              and the ReLU. Source: liu2020evolving
 //   none       convolutions have a bias instead
 #pragma once
 

@@ -19,17 +19,17 @@ using torch::autograd::variable_list;
 
 constexpr double kNormEpsilon = 1e-5;
 
-/// What a norm does beside its parameters.
+/// Options of a normalization layer.
 struct NormKind {
-  std::int64_t groups;  ///< of channels in one picture; 0: a channel in all pictures of the batch
+  std::int64_t groups;  ///< number of channel groups; 0: batch norm
   bool has_relu;
 
-  float least() const { return has_relu ? 0 : -std::numeric_limits<float>::infinity(); }
+  float minimum() const { return has_relu ? 0 : -std::numeric_limits<float>::infinity(); }
 };
 
 using Shortcut = c10::optional<at::Tensor>;
 
-// What follows the norm itself.
+// Adds the shortcut and applies the ReLU, if there are any.
 at::Tensor finished(at::Tensor y, const Shortcut& shortcut, const NormKind& kind) {
   if (shortcut) y += *shortcut;
   return kind.has_relu ? y.relu_() : y;
@@ -42,24 +42,24 @@ at::Tensor by_operators(const at::Tensor& x, const variable_list& parameters, st
                               /*momentum=*/0, kNormEpsilon, /*cudnn_enabled=*/false);
 }
 
-// The pictures that share their moments: one, or all of a batch.
+// The images that are normalized together: one for group norm, the whole batch for batch norm.
 struct Set {
   Set(const at::Tensor& x, std::int64_t groups)
-      : picture{x.size(1), x.size(2) * x.size(3), groups > 0 ? groups : x.size(1)},
+      : image{x.size(1), x.size(2) * x.size(3), groups > 0 ? groups : x.size(1)},
         count(groups > 0 ? 1 : x.size(0)) {}
 
-  Picture all() const { return {picture.channels, picture.pixels * count, picture.groups}; }
+  FeatureMap all() const { return {image.channels, image.pixels * count, image.groups}; }
   std::int64_t size() const { return all().size(); }
-  // What a loop adds up in each picture, by channel.
+  // Calls `add_up_one` for each image and returns the per-channel totals.
   template <class AddUp>
   TwoSums add_up_all(const AddUp& add_up_one) const {
-    TwoSums sums{Numbers(static_cast<std::size_t>(picture.channels)),
-                 Numbers(static_cast<std::size_t>(picture.channels))};
-    for (std::int64_t i = 0; i < size(); i += picture.size()) {
-      TwoSums strips{picture.strip_of_zeros(), picture.strip_of_zeros()};
+    TwoSums sums{Numbers(static_cast<std::size_t>(image.channels)),
+                 Numbers(static_cast<std::size_t>(image.channels))};
+    for (std::int64_t i = 0; i < size(); i += image.size()) {
+      TwoSums strips{image.strip_of_zeros(), image.strip_of_zeros()};
       add_up_one(i, strips);
       const auto add = [&](const Numbers& strip, Numbers& to) {
-        const Numbers channels = gather(picture, strip);
+        const Numbers channels = gather(image, strip);
         for (std::size_t c = 0; c < to.size(); ++c) to[c] += channels[c];
       };
       add(strips.first, sums.first);
@@ -68,24 +68,24 @@ struct Set {
     return sums;
   }
 
-  Picture picture;
+  FeatureMap image;
   std::int64_t count;
 };
 
-// Numbers for each channel.
+// Per-channel mean and variance.
 struct SetMoments {
   Numbers mean, variance;
 };
 
-// Sums are taken around the mean of the first picture, so that little is lost in their squares.
+// Sums are shifted by the first image's mean, to avoid cancellation in the variance.
 SetMoments moments_of(const Set& set, const float* x) {
-  Numbers strip = set.picture.strip_of_zeros();
-  add_up(set.picture, x, strip);
-  Numbers mean = gather(set.picture, strip);
-  average_in_groups(set.picture, mean);
-  const Numbers point = spread(set.picture, mean);
+  Numbers strip = set.image.strip_of_zeros();
+  add_up(set.image, x, strip);
+  Numbers mean = gather(set.image, strip);
+  average_in_groups(set.image, mean);
+  const Numbers point = spread(set.image, mean);
   auto [sums, squares] =
-      set.add_up_all([&](std::int64_t i, TwoSums& to) { add_up(set.picture, x + i, point, to); });
+      set.add_up_all([&](std::int64_t i, TwoSums& to) { add_up(set.image, x + i, point, to); });
   average_in_groups(set.all(), sums);
   average_in_groups(set.all(), squares);
   for (std::size_t c = 0; c < mean.size(); ++c) {
@@ -95,54 +95,54 @@ SetMoments moments_of(const Set& set, const float* x) {
   return {std::move(mean), std::move(squares)};
 }
 
-double over_root(double variance) { return 1 / std::sqrt(variance + kNormEpsilon); }
+double inverse_std(double variance) { return 1 / std::sqrt(variance + kNormEpsilon); }
 
-// `parameters`: rows of the weight and the bias.
-Scaling scaling_of(const Picture& picture, const SetMoments& moments, const at::Tensor& parameters,
+// `parameters` has one row each for the weight and the bias.
+Scaling scaling_of(const FeatureMap& image, const SetMoments& moments, const at::Tensor& parameters,
                    const NormKind& kind) {
-  const float *weights = parameters.data_ptr<float>(), *biases = weights + picture.channels;
+  const float *weights = parameters.data_ptr<float>(), *biases = weights + image.channels;
   Numbers factor = moments.variance, offset = moments.mean;
   for (std::size_t c = 0; c < factor.size(); ++c) {
-    const double by = weights[c] * over_root(moments.variance[c]);
+    const double by = weights[c] * inverse_std(moments.variance[c]);
     factor[c] = static_cast<float>(by);
     offset[c] = static_cast<float>(biases[c] - by * moments.mean[c]);
   }
-  return {spread(picture, factor), spread(picture, offset), kind.least()};
+  return {spread(image, factor), spread(image, offset), kind.minimum()};
 }
 
-// A batch norm outside of training, without slopes.
+// Applies batch norm in evaluation mode, without gradients.
 at::Tensor by_running_moments(const BatchNormRelu& norm, const at::Tensor& given,
                               const Shortcut& shortcut, const NormKind& kind) {
   const auto numbers = [](const at::Tensor& row) {
-    return Numbers(numbers_of(row), numbers_of(row) + row.numel());
+    return Numbers(data_of(row), data_of(row) + row.numel());
   };
-  const at::Tensor x = side_by_side(given), y = at::empty_like(x),
-                   added = shortcut ? side_by_side(*shortcut) : at::Tensor();
-  const Picture all = Set(x, 0).all();
+  const at::Tensor x = channels_last(given), y = at::empty_like(x),
+                   added = shortcut ? channels_last(*shortcut) : at::Tensor();
+  const FeatureMap all = Set(x, 0).all();
   const Numbers mean = numbers(norm.running_mean), variance = numbers(norm.running_var);
-  scale(all, {numbers_of(x), numbers_of(added), numbers_of(y)},
+  scale(all, {data_of(x), data_of(added), data_of(y)},
         scaling_of(all, {mean, variance}, at::stack({norm.weight, norm.bias}), kind));
   return y;
 }
 
 struct NormTask {
   NormKind kind;
-  at::Tensor moments;  ///< receives rows of means and variances, two for each set of pictures
+  at::Tensor moments;  ///< output: a row of means and a row of variances for each Set
 };
 
 struct FusedNormRelu : torch::autograd::Function<FusedNormRelu> {
-  // `inputs`: x, rows of the weight and the bias, and perhaps a shortcut.
+  // `inputs` holds x, the stacked weight and bias, and optionally a shortcut.
   static at::Tensor forward(AutogradContext* context, at::TensorList inputs, const NormTask& task) {
     const auto& [kind, moments] = task;
     const bool has_shortcut = inputs.size() > 2;
     const at::Tensor &given = inputs[0], &parameters = inputs[1];
-    const at::Tensor x = side_by_side(given), y = at::empty_like(x),
-                     added = has_shortcut ? side_by_side(inputs[2]) : at::Tensor();
+    const at::Tensor x = channels_last(given), y = at::empty_like(x),
+                     added = has_shortcut ? channels_last(inputs[2]) : at::Tensor();
     const Set set(x, kind.groups);
     float* row = moments.data_ptr<float>();
     for (std::int64_t i = 0; i < x.numel(); i += set.size()) {
       const SetMoments found = moments_of(set, x.data_ptr<float>() + i);
-      const Scaling scaling = scaling_of(set.picture, found, parameters, kind);
+      const Scaling scaling = scaling_of(set.image, found, parameters, kind);
       scale(set.all(),
             {x.data_ptr<float>() + i, has_shortcut ? added.data_ptr<float>() + i : nullptr,
              y.data_ptr<float>() + i},
@@ -150,7 +150,7 @@ struct FusedNormRelu : torch::autograd::Function<FusedNormRelu> {
       row = std::ranges::copy(found.mean, row).out;
       row = std::ranges::copy(found.variance, row).out;
     }
-    // Without a ReLU, y may be changed later.
+    // Without a ReLU, y isn't needed and may later be modified in place, so it isn't saved.
     context->save_for_backward({given, parameters, kind.has_relu ? y : given, moments});
     context->saved_data["groups"] = kind.groups;
     context->saved_data["has_relu"] = kind.has_relu;
@@ -163,49 +163,50 @@ struct FusedNormRelu : torch::autograd::Function<FusedNormRelu> {
     const NormKind kind{context->saved_data["groups"].toInt(),
                         context->saved_data["has_relu"].toBool()};
     const bool has_shortcut = context->saved_data["has_shortcut"].toBool();
-    variable_list slopes = at::GradMode::is_enabled()
-                               ? differentiable(saved, kind, gradients[0])
-                               : differentiated(saved, kind, gradients[0], has_shortcut);
-    if (!has_shortcut) slopes.pop_back();
-    slopes.emplace_back();  // of the task
-    return slopes;
+    variable_list grads = at::GradMode::is_enabled()
+                              ? differentiable(saved, kind, gradients[0])
+                              : differentiated(saved, kind, gradients[0], has_shortcut);
+    if (!has_shortcut) grads.pop_back();
+    grads.emplace_back();  // no gradient for `task`
+    return grads;
   }
 
  private:
-  // Slopes that can be differentiated again.
+  // Computes the gradients with autograd, so that they can be differentiated again.
   static variable_list differentiable(const variable_list& saved, const NormKind& kind,
                                       const at::Tensor& dy) {
     const at::Tensor d = kind.has_relu ? dy * (saved[2] > 0) : dy;
-    variable_list slopes =
+    variable_list grads =
         torch::autograd::grad({by_operators(saved[0], {saved[1][0], saved[1][1]}, kind.groups)},
                               {saved[0], saved[1]}, {d},
                               /*retain_graph=*/true, /*create_graph=*/true);
-    slopes.push_back(d);
-    return slopes;
+    grads.push_back(d);
+    return grads;
   }
 
-  // With d the slopes before the ReLU, r = 1 / sqrt(variance + ε), and means over a set:
-  // dx = r (γ d − mean(γ d) − r² (x − x̄) mean(γ d (x − x̄)))
+  // Computes the gradients with fused loops. With d the gradient before the ReLU, r = 1 /
+  // sqrt(variance + ε), and means over a Set:
+  //   dx = r (γ d − mean(γ d) − r² (x − x̄) mean(γ d (x − x̄)))
   static variable_list differentiated(const variable_list& saved, const NormKind& kind,
                                       const at::Tensor& given, bool has_shortcut) {
-    const at::Tensor x = side_by_side(saved[0]), y = side_by_side(saved[2]),
-                     dy = side_by_side(given), dx = at::empty_like(x),
+    const at::Tensor x = channels_last(saved[0]), y = channels_last(saved[2]),
+                     dy = channels_last(given), dx = at::empty_like(x),
                      d = has_shortcut ? at::empty_like(x) : dx,
                      of_parameters = at::zeros_like(saved[1]);
     const Set set(x, kind.groups);
     const float *weights = saved[1].data_ptr<float>(), *row = saved[3].data_ptr<float>();
     float *of_weight = of_parameters.data_ptr<float>(), *of_bias = of_weight + x.size(1);
-    for (std::int64_t i = 0; i < x.numel(); i += set.size(), row += 2 * set.picture.channels) {
-      const Numbers mean = spread(set.picture, row);
-      const auto slopes_at = [&](std::int64_t k) {
+    for (std::int64_t i = 0; i < x.numel(); i += set.size(), row += 2 * set.image.channels) {
+      const Numbers mean = spread(set.image, row);
+      const auto backward_at = [&](std::int64_t k) {
         const auto in = [&](const at::Tensor& all) { return all.data_ptr<float>() + i + k; };
-        return NormBackward{in(x), in(y), in(dy), kind.least(), in(d), in(dx)};
+        return NormBackward{in(x), in(y), in(dy), kind.minimum(), in(d), in(dx)};
       };
       auto [offset, back] = set.add_up_all(
-          [&](std::int64_t k, TwoSums& to) { add_up(set.picture, slopes_at(k), mean, to); });
+          [&](std::int64_t k, TwoSums& to) { add_up(set.image, backward_at(k), mean, to); });
       Numbers factor(offset.size());
       for (std::size_t c = 0; c < factor.size(); ++c) {
-        const auto r = static_cast<float>(over_root(row[set.picture.channels + std::int64_t(c)]));
+        const auto r = static_cast<float>(inverse_std(row[set.image.channels + std::int64_t(c)]));
         of_bias[c] += offset[c];
         of_weight[c] += r * back[c];
         factor[c] = weights[c] * r;
@@ -214,9 +215,9 @@ struct FusedNormRelu : torch::autograd::Function<FusedNormRelu> {
       }
       average_in_groups(set.all(), offset);
       average_in_groups(set.all(), back);
-      const Back by{mean, spread(set.picture, factor), spread(set.picture, offset),
-                    spread(set.picture, back)};
-      differentiate(set.all(), slopes_at(0), by);
+      const Back by{mean, spread(set.image, factor), spread(set.image, offset),
+                    spread(set.image, back)};
+      differentiate(set.all(), backward_at(0), by);
     }
     return {dx, of_parameters, d};
   }
@@ -249,11 +250,11 @@ at::Tensor BatchNormRelu::forward_with(const at::Tensor& x, const Shortcut& shor
   constexpr double kMomentum = 0.1;
   const NormKind kind{0, has_relu || shortcut.has_value()};
   TORCH_CHECK(!is_training() || x.numel() > x.size(1),
-              "a batch norm needs more than one number for each channel: take a larger batch");
+              "batch norm needs more than one value per channel: use a larger batch");
   if (!needs_operators(x) && !is_training() && !at::GradMode::is_enabled())
     return by_running_moments(*this, x, shortcut, kind);
   if (needs_operators(x) || !is_training() || !at::GradMode::is_enabled()) {
-    if (is_training()) num_batches_tracked += 1;  // PyTorch's module does so, which takes time
+    if (is_training()) num_batches_tracked += 1;  // as in PyTorch, so that its cost is included
     const at::Tensor y = at::batch_norm(x, weight, bias, running_mean, running_var, is_training(),
                                         kMomentum, kNormEpsilon, /*cudnn_enabled=*/true);
     return finished(y, shortcut, kind);

@@ -1,13 +1,13 @@
-// Batch and group norm (norm.h), with the ReLU that follows them.
+// Batch norm and group norm (norm.h), fused with the following ReLU.
 //
 //   BatchNormRelu norm(16, /*with_relu=*/true);
 //   const at::Tensor y = norm.forward(x);                 // x, y: N × 16 × H × W
 //
-// They have the parameters and buffers of LibTorch's modules, with the same names, and the same
-// results up to rounding. They pass over the numbers twice in each direction, the ReLU and a
-// shortcut included. LibTorch's operators are used when the work of a step is counted, when the
-// network is exported, on GPUs, and for second derivatives. Batch norms also use them to recompute
-// their statistics, and for gradients in an evaluation.
+// Parameters and buffers have the same names as in LibTorch's modules, and results agree up to
+// rounding. Forward and backward each make two passes over the data, including the ReLU and a
+// residual addition. LibTorch's operators are used instead for FLOP counting, for export, on GPUs,
+// and for second derivatives. Batch norm also uses them to recompute its statistics, and for
+// gradients in evaluation mode.
 #pragma once
 
 #include <torch/nn/module.h>
@@ -17,7 +17,7 @@ namespace consim::models {
 struct BatchNormRelu : torch::nn::Module {
   BatchNormRelu(std::int64_t channels, bool with_relu);
   at::Tensor forward(const at::Tensor& x) { return forward_with(x, {}); }
-  /// With a shortcut, the end of a residual block: relu(norm(x) + shortcut).
+  /// With a shortcut, computes the end of a residual block: relu(norm(x) + shortcut).
   at::Tensor forward_with(const at::Tensor& x, const c10::optional<at::Tensor>& shortcut);
 
   bool has_relu;

@@ -15,7 +15,7 @@ namespace {
 
 namespace nn = torch::nn;
 
-// The convolutions of a block with `width` channels.
+// Returns the convolution sizes of a block with `width` channels.
 std::vector<ConvolutionSize> sizes_of_block(std::int64_t inputs, std::int64_t width, int stride,
                                             bool is_bottleneck) {
   if (!is_bottleneck) return {{inputs, width, 3, stride}, {width, width, 3}};
@@ -44,10 +44,10 @@ struct Block : nn::Module {
     at::Tensor y = x;
     for (std::size_t i = 0; i + 1 < norms.size(); ++i) y = norms[i].forward(convolutions[i](y));
     y = convolutions.back()(y);
-    if (norm == Norm::kBatch && shortcut->is_empty())  // the same in fewer passes
+    if (norm == Norm::kBatch && shortcut->is_empty())  // fused: same result in fewer passes
       return norms.back().get<BatchNormRelu>().forward_with(y, x);
     y = norms.back().forward(y);
-    y += shortcut->is_empty() ? x : shortcut->forward(arranged_for_projection(x));
+    y += shortcut->is_empty() ? x : shortcut->forward(format_for_projection(x));
     return relu_unless_evonorm(y, norm);
   }
 
@@ -57,17 +57,17 @@ struct Block : nn::Module {
   nn::Sequential shortcut;
 };
 
-bool is_large_picture(const ImageShape& picture) {
+bool is_large_image(const ImageShape& image) {
   constexpr std::int64_t kLarge = 128;
-  return picture.height >= kLarge && picture.width >= kLarge;
+  return image.height >= kLarge && image.width >= kLarge;
 }
 
 struct ResnetNetwork : nn::Module {
   ResnetNetwork(const Resnet& config, const DataShape& data)
-      : norm(config.norm), is_large(is_large_picture(data.picture())) {
+      : norm(config.norm), is_large(is_large_image(data.image())) {
     CONSIM_ASSERT(!Resnet::stages(config.depth).empty(), config.depth);
     std::int64_t channels = config.width, width = config.width;
-    const ConvolutionSize first{data.picture().channels, channels, is_large ? 7 : 3,
+    const ConvolutionSize first{data.image().channels, channels, is_large ? 7 : 3,
                                 is_large ? 2 : 1};
     conv1 = register_module("conv1", convolution(first, norm));
     norm1 = make_norm(norm, channels, true);
@@ -88,14 +88,14 @@ struct ResnetNetwork : nn::Module {
   }
 
   at::Tensor forward(at::Tensor x) {
-    x = norm1.forward(conv1(arranged(x)));
+    x = norm1.forward(conv1(to_channels_last(x)));
     if (is_large) x = at::max_pool2d(x, 3, 2, 1);
     for (nn::Sequential& stage : stages) x = stage->forward(x);
     return fc(x.mean({2, 3}));
   }
 
   Norm norm;
-  bool is_large;  ///< the pictures
+  bool is_large;  ///< whether the images get the ImageNet stem
   nn::Conv2d conv1{nullptr};
   nn::AnyModule norm1;
   std::vector<nn::Sequential> stages;

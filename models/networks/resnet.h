@@ -1,31 +1,32 @@
 // Residual networks. Source: he2016deep
 //
-// A 3 × 3 convolution to w channels, stages of blocks with w, 2w, 4w, … channels, each but the
-// first halving the picture, global average pooling, one linear layer. A block is
+// A 3 × 3 convolution with w channels is followed by stages of blocks with w, 2w, 4w, … channels,
+// global average pooling, and one linear layer. Every stage but the first halves the resolution. A
+// basic block is
 //
 //   relu(norm(conv(relu(norm(conv(x))))) + shortcut(x)),
 //
-// whose shortcut is the identity, or a strided 1 × 1 convolution with its norm where the shape
-// changes. The blocks of resnet50, 101 and 152 have three convolutions, of 1 × 1, 3 × 3 and 1 × 1;
-// the last one has four times as many channels.
+// where the shortcut is the identity or, if the shape changes, a strided 1 × 1 convolution with
+// normalization. resnet50, 101 and 152 use bottleneck blocks with 1 × 1, 3 × 3 and 1 × 1
+// convolutions, the last of which expands the channels fourfold.
 //
-// name                    stages of blocks       width w
-// resnet8, 14, 20, 26, …  m, m, m; depth 6m + 2  16, He's for CIFAR-10 (not 50 and 152)
+// name                    blocks per stage       width w
+// resnet8, 14, 20, 26, …  m, m, m; depth 6m + 2  16, as for CIFAR-10 (not 50 and 152)
 // resnet18                2, 2, 2, 2             64, as for ImageNet
 // resnet34, resnet50      3, 4, 6, 3             64
 // resnet101               3, 4, 23, 3            64
 // resnet152               3, 8, 36, 3            64
 //
-// Pictures of at least 128 × 128 pixels begin as in torchvision: a 7 × 7 convolution and a maximum
-// over 3 × 3 pixels each halve them.
+// Images of at least 128 × 128 pixels get torchvision's stem: a 7 × 7 convolution and 3 × 3 max
+// pooling, each with stride 2.
 //
-// Parameters: 272,474 of resnet20 for CIFAR-10; 2.6 million of width 48 with 1000 classes;
-// 11,173,962 of resnet18. For pictures of 224 × 224 and 1000 classes, resnet50 has 25,557,032, as
-// in torchvision.
+// Parameter counts: resnet20 has 272,474 for CIFAR-10, and 2.6 million with width 48 and 1000
+// classes; resnet18 has 11,173,962. For 224 × 224 images and 1000 classes, resnet50 has 25,557,032,
+// as in torchvision.
 //
-// Convolutions begin at N(0, 2/fan_in) (he2015delving). Without a norm each block's last
-// convolution begins at zero, so that depth doesn't blow the signal up. With EvoNorm, which has its
-// own activation, no ReLU is left.
+// Convolution weights are drawn from N(0, 2/fan_in) (he2015delving). Without normalization, each
+// block's last convolution is initialized to zero, so that activations don't grow with depth.
+// EvoNorm includes an activation, so it replaces all ReLUs.
 #pragma once
 
 #include <optional>
@@ -45,7 +46,8 @@ struct Resnet {
   Norm norm = Norm::kBatch;
   bool operator==(const Resnet&) const = default;
 
-  /// Blocks of each stage; empty if there is no network of this depth.
+  /// Returns the number of blocks in each stage, or an empty list if there is no ResNet of this
+  /// depth.
   static std::vector<int> stages(int depth) {
     constexpr int kDeepest = 1202;
     if (depth == 18) return {2, 2, 2, 2};
@@ -56,31 +58,31 @@ struct Resnet {
     return std::vector<int>(3, (depth - 2) / 6);
   }
 
-  /// Whether a block has three convolutions.
+  /// Whether the model uses bottleneck blocks.
   bool has_bottlenecks() const { return depth == 50 || depth == 101 || depth == 152; }
 
   static description::Part<Resnet> part() {
     using namespace description;
     Fields<Resnet> keys;
     keys.add(&Resnet::width, whole<int>(1, 1024),
-             {.name = "width", .doc = "channels of the first convolution or stage"})
+             {.name = "width", .doc = "number of channels in the first convolution or stage"})
         .add(&Resnet::norm, norm_format(),
-             {.name = "norm", .doc = "normalisation after each convolution"});
+             {.name = "norm", .doc = "normalization after each convolution"});
     const auto of_depth = [](int depth) -> std::optional<Resnet> {
       if (stages(depth).empty()) return std::nullopt;
       return Resnet{.depth = depth, .width = stages(depth).size() == 4 ? 64 : 16};
     };
     return {.name = "resnet",
             .doc =
-                "residual network of so many layers; pictures of at least 128 × 128 pixels "
-                "are first reduced to a quarter of their height and width",
+                "ResNet of this depth; images of at least 128 × 128 pixels first pass through an "
+                "ImageNet stem, which downsamples them by a factor of 4",
             .keys = keys,
             .numbered = {.usual = {20, 8, 32, 56, 110, 18, 34, 50, 101, 152},
                          .note = " (or another depth 6m + 2)",
                          .make = of_depth,
                          .number = &Resnet::depth}};
   }
-  std::string unfit(const DataShape& data) const { return needs_pictures(data, 4); }
+  std::string unfit(const DataShape& data) const { return needs_images(data, 4); }
 };
 
 Model make_model(const Resnet& config, const DataShape& data);

@@ -23,7 +23,7 @@ base::InputError problem(const TorchScript& config, const std::string& what,
       {.key = "model.file", .what = config.file + " " + what, .allowed = allowed});
 }
 
-// Of LibTorch's messages, which end with a backtrace of C++ or begin with one of TorchScript.
+// Extracts the message from a LibTorch error, without its C++ or TorchScript backtrace.
 std::string reason(const std::exception& error) {
   const auto* of_torch = dynamic_cast<const c10::Error*>(&error);
   const std::string text = of_torch != nullptr ? of_torch->what_without_backtrace() : error.what();
@@ -33,13 +33,13 @@ std::string reason(const std::exception& error) {
   return text.substr(begin, text.find('\n', begin) - begin);
 }
 
-// Both of PyTorch's archives have data.pkl. That of torch.jit.save has code and its constants too.
+// Both of PyTorch's archive formats contain data.pkl, but only torch.jit.save writes constants.pkl.
 bool is_of_torch_save(const std::string& file) {
   try {
     const std::vector<std::string> names = ZipMember::names({.name = file});
     const auto has = [&](const char* name) { return std::ranges::count(names, name) > 0; };
     return has("data.pkl") && !has("constants.pkl");
-  } catch (const base::InputError&) {  // damaged
+  } catch (const base::InputError&) {  // corrupt archive
     return false;
   }
 }
@@ -50,14 +50,14 @@ torch::jit::Module load(const TorchScript& config) {
     return torch::jit::load(stream);
   } catch (const std::exception& error) {
     if (is_of_torch_save(config.file))
-      throw problem(config, "was saved by torch.save, and holds no network that consim can read",
-                    "expected what torch.jit.script(network).save(\"network.pt\") writes");
+      throw problem(config, "was saved by torch.save, which consim can't read",
+                    "expected a file written by torch.jit.script(model).save(\"model.pt\")");
     throw problem(config, "can't be loaded: " + reason(error));
   }
 }
 
-// In the file, layers that share a parameter share its memory. Loaded, each has a tensor of its own
-// there.
+// Restores weight tying. After loading, tied parameters share their storage but are separate
+// tensors.
 void tie_parameters(const torch::jit::Module& module) {
   std::map<std::pair<const void*, std::vector<std::int64_t>>, at::Tensor> known;
   for (torch::jit::Module layer : module.modules())
@@ -120,7 +120,7 @@ void check(const TorchScript& config, const Model& model, const DataShape& data)
       if (tensor.scalar_type() != at::kFloat)
         throw problem(
             config,
-            fmt::format("has numbers of type {} in {}", c10::toString(tensor.scalar_type()), name),
+            fmt::format("has values of type {} in {}", c10::toString(tensor.scalar_type()), name),
             "float32: call .float() before saving");
   model.set_training(false);
   Shape two = {2};
@@ -131,11 +131,11 @@ void check(const TorchScript& config, const Model& model, const DataShape& data)
   Shape expected = {2, data.outputs};
   if (data.text) expected.insert(expected.begin() + 1, data.input.back());
   if (outputs.sizes() != expected)
-    throw problem(
-        config, fmt::format("returns {} numbers for 2 samples", fmt::join(outputs.sizes(), " × ")),
-        fmt::format("expected {}", fmt::join(expected, " × ")));
+    throw problem(config,
+                  fmt::format("returns shape {} for 2 samples", fmt::join(outputs.sizes(), " × ")),
+                  fmt::format("expected {}", fmt::join(expected, " × ")));
   if (!outputs.requires_grad())
-    throw problem(config, "makes outputs that don't depend on its parameters");
+    throw problem(config, "returns outputs that don't depend on its parameters");
 }
 
 }  // namespace
@@ -145,7 +145,7 @@ Model make_model(const TorchScript& config, const DataShape& data) {
   tie_parameters(network->module);
   Model model = model_of(network);
   check(config, model, data);
-  // Nothing can stop it before the batch is translated.
+  // A scripted `translate` can't be interrupted within a batch.
   if (data.text && data.input.size() == 2 && network->module.find_method("translate"))
     model.translate = [network, tokens = data.outputs](const at::Tensor& sources,
                                                        const sim::IsStopped&) {

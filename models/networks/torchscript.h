@@ -1,23 +1,24 @@
-// A network of one's own: written in Python, saved as TorchScript. docs/own-networks.md shows all
-// of it.
+// A custom model, written in Python and saved as TorchScript. See docs/own-networks.md for
+// examples.
 //
 //   torch.jit.script(Network()).save("network.pt")                       in Python
 //   model = { name = "torchscript", file = "network.pt" }                in a scenario
 //
-// `forward` gets N samples (pictures: N × C × H × W normalised floats) and returns N × classes
-// numbers, or as many as the targets have. Of text it gets N × T tokens (int64), or N × 2 × T with
-// sources first, and returns N × T × vocabulary scores of the next ones. A method `translate`,
-// which makes N × any number of tokens of N × T, is used for BLEU. Parameters that require a
-// gradient are trained; the others, and buffers of whole numbers, stay as they are. Parameters that
-// layers share are one. Dropout and other random operators draw the same numbers for any number of
-// threads.
+// `forward` takes a batch of N samples (for images, N × C × H × W normalized floats) and returns
+// N × classes logits, or N × outputs for regression. For text it takes N × T tokens (int64), or
+// N × 2 × T with sources first, and returns N × T × vocabulary next-token logits. An optional
+// method `translate`, which maps N × T source tokens to N rows of target tokens, is used for BLEU.
 //
-// The file is read once, with the scenario; two configurations are equal if path and content are.
-// Operators run as they are written, without TorchScript's optimisation: it would fuse some after
-// the first calls, and so change last bits.
+// Parameters that require gradients are trained; other parameters and integer buffers are left
+// unchanged. Tied parameters stay tied. Dropout and other random operators give the same results
+// for any number of threads.
 //
-// Errors: InputError if the file isn't TorchScript, has no parameters to train or others than
-// float32, or if `forward` fails or returns something else.
+// The file is read once, together with the scenario. Two configurations are equal if both path and
+// content match. TorchScript's graph optimization is disabled, because it would fuse operators
+// after the first calls and thereby change rounding.
+//
+// Errors: InputError if the file isn't TorchScript, has no trainable parameters, has parameters
+// that aren't float32, or if `forward` fails or returns the wrong shape.
 #pragma once
 
 #include <memory>
@@ -33,8 +34,8 @@ struct Model;
 
 struct TorchScript {
   std::string file;
-  /// Each parameter's values change places at random, as the seed says. Values that were drawn
-  /// independently of each other are then like new ones.
+  /// Whether to permute each parameter's values, depending on the seed. For an i.i.d.
+  /// initialization this acts like drawing a new one.
   bool shuffled = false;
   std::shared_ptr<const std::string> content = {};
 
@@ -51,20 +52,19 @@ struct TorchScript {
              {.name = "file", .doc = "the module, saved by `torch.jit.save`", .required = true})
         .add(&TorchScript::shuffled, flag(),
              {.name = "shuffled",
-              .doc = "begin with each parameter's values in a random order given by the seed, not "
-                     "as they are in the "
-                     "file"})
+              .doc = "randomly permute each parameter's initial values, so that different seeds "
+                     "start from different models"})
         .check(read_content);
-    return {"torchscript", "a network written in Python", keys};
+    return {"torchscript", "a custom model, saved as TorchScript", keys};
   }
   std::string unfit(const DataShape&) const { return ""; }
 
  private:
   static bool read_content(TorchScript& network, const description::Given& given) {
-    constexpr std::size_t kMostBytes = std::size_t{1} << 34;
+    constexpr std::size_t kMaxBytes = std::size_t{1} << 34;
     try {
       network.content =
-          std::make_shared<const std::string>(base::read_text_file(network.file, kMostBytes));
+          std::make_shared<const std::string>(base::read_text_file(network.file, kMaxBytes));
     } catch (const base::InputError& error) {
       return given.refuse("file", to_string(error.problems().front()));
     }

@@ -15,7 +15,8 @@ namespace {
 
 namespace nn = torch::nn;
 
-// Of position p and column 2i or 2i + 1: sin or cos of p/10000^(2i/width).
+// Returns sinusoidal position encodings: for position p, columns 2i and 2i + 1 are the sine and
+// cosine of p/10000^(2i/width).
 at::Tensor waves(std::int64_t positions, std::int64_t width) {
   const at::Tensor columns = at::arange(width, at::kDouble);
   const at::Tensor odd = columns.remainder(2);
@@ -70,7 +71,7 @@ struct TransformerNetwork : nn::Module {
     nn::init::normal_(embedding->weight, 0, 1 / std::sqrt(static_cast<double>(config.size.width)));
   }
 
-  // N × 2 × T tokens: sources and texts.
+  // Takes N × 2 × T tokens, with sources first and targets second.
   at::Tensor forward(const at::Tensor& pairs) {
     return scores(decode(pairs.select(1, 1), encode(pairs.select(1, 0))).rows);
   }
@@ -93,8 +94,8 @@ struct TransformerNetwork : nn::Module {
 
   at::Tensor scores(const at::Tensor& rows) { return fast_linear(rows, embedding->weight); }
 
-  // Token by token, with what the layers keep of those before. Sentences that have ended go on
-  // until all have; what follows kEnd doesn't count.
+  // Decodes greedily with a key-value cache. Finished sentences keep decoding until all have
+  // finished; tokens after kEnd are ignored.
   at::Tensor translate(const at::Tensor& sources, const sim::IsStopped& is_stopped) {
     std::vector<TransformerLayerImpl::Begun> begun = decoder->begin(encode(sources));
     std::vector<at::Tensor> text = {at::full({sources.size(0)}, kBegin, sources.options())};

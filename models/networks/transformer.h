@@ -1,17 +1,17 @@
-// The encoder-decoder Transformer, which translates. Source: vaswani2017attention
+// The encoder-decoder Transformer for translation. Source: vaswani2017attention
 //
-//   source ─ embedding + position ─ layers of the encoder ─┐
-//   text   ─ embedding + position ─ layers of the decoder ─┴─ scores of each next token
+//   source ─ embedding + position ─ encoder layers ─┐
+//   target ─ embedding + position ─ decoder layers ─┴─ next-token logits
 //
-// The embedding of all tokens is one matrix E for source, text and scores (press2017using):
-// √width · E_t + position p enters, and x Eᵀ comes out. Positions are sines and cosines. A token of
-// the text sees those before it and all of the source. Layers are those of attention.h; where norms
-// come first, encoder and decoder end with one.
+// Source, target and output share one embedding matrix E (press2017using): the input for token t at
+// position p is √width · E_t plus a sinusoidal encoding of p, and the logits are x Eᵀ. A target
+// token attends to the preceding target tokens and to the whole source. The layers are defined in
+// attention.h. With pre-norm, encoder and decoder each end with a layer norm.
 //
-// Base of the paper: width 512, 6 layers, 8 heads. Parameters with a vocabulary of V:
-// V·width + layers·(28·width² + 32·width), plus 4·width where norms come first.
+// The paper's base model has width 512, 6 layers and 8 heads. With a vocabulary of size V, there
+// are V·width + layers·(28·width² + 32·width) parameters, plus 4·width with pre-norm.
 //
-// For evaluations it translates by taking the token with the highest score at each place.
+// Evaluation uses greedy decoding.
 #pragma once
 
 #include <cstdint>
@@ -21,31 +21,31 @@
 
 namespace consim::models {
 
-// The keys that all Transformers have.
+// Hyperparameters shared by all Transformer models.
 
 struct TransformerSize {
-  std::int64_t width = 0;  ///< numbers for each token between the layers
+  std::int64_t width = 0;  ///< embedding dimension (d_model)
   int layers = 0;
   int heads = 0;
   double dropout = 0;
   bool operator==(const TransformerSize&) const = default;
 
-  /// Of a network with a member `size`.
+  /// Returns the scenario keys for a model with a member `size`.
   template <class Network>
   static description::Fields<Network> keys() {
     using namespace description;
     Fields<TransformerSize> fields;
     fields
         .add(&TransformerSize::width, whole<std::int64_t>(2, 65'536),
-             {.name = "width", .doc = "numbers for each token between the layers"})
+             {.name = "width", .doc = "embedding dimension (d_model)"})
         .add(&TransformerSize::layers, whole<int>(1, 1000),
              {.name = "layers",
-              .doc =
-                  "number of layers; a transformer has them twice, in its encoder and its decoder"})
+              .doc = "number of layers; `transformer` has this many in both its encoder and its "
+                     "decoder"})
         .add(&TransformerSize::heads, whole<int>(1, 65'536),
-             {.name = "heads", .doc = "parts that attention is computed in; a divisor of `width`"})
+             {.name = "heads", .doc = "number of attention heads; must divide `width`"})
         .add(&TransformerSize::dropout, number({.least = 0, .below = 1}),
-             {.name = "dropout", .doc = "share of numbers that are set to 0 in training"})
+             {.name = "dropout", .doc = "dropout probability"})
         .check([](TransformerSize& size, const Given& given) {
           return size.width % size.heads == 0 ||
                  given.refuse("heads", std::to_string(size.heads) + " doesn't divide width " +
@@ -57,7 +57,7 @@ struct TransformerSize {
 
 struct Model;
 
-/// Where the layer norms are.
+/// Placement of the layer norms: pre-norm or post-norm.
 enum class NormPlace : std::uint8_t { kFirst, kLast };
 
 struct Transformer {
@@ -70,8 +70,9 @@ struct Transformer {
     Fields<Transformer> keys = TransformerSize::keys<Transformer>();
     keys.add(&Transformer::norm,
              choice<NormPlace>({{"first", NormPlace::kFirst}, {"last", NormPlace::kLast}}),
-             {.name = "norm", .doc = "layer norms before each step, or after it"});
-    return {"transformer", "encoder and decoder, for translations", keys};
+             {.name = "norm",
+              .doc = "apply layer norm before each sublayer (pre-norm) or after it (post-norm)"});
+    return {"transformer", "encoder-decoder Transformer for translation", keys};
   }
   std::string unfit(const DataShape& data) const {
     return data.text && data.input.size() == 2 ? "" : "needs sentences with translations";
@@ -80,13 +81,13 @@ struct Transformer {
 
 Model make_model(const Transformer& config, const DataShape& data);
 
-// A language model like GPT-2: a Transformer without a source. Source: radford2019language
+// A decoder-only language model like GPT-2. Source: radford2019language
 //
-//   token + position ─ layers ─ norm ─ scores of each next token
+//   token + position ─ layers ─ norm ─ next-token logits
 //
-// Layers are those of attention.h, with norms first and GELU. Embeddings of tokens and of positions
-// are learnt, and the scores are x Eᵀ with the tokens' E. Weights begin at N(0, 0.02²), those
-// that end a step of a layer at N(0, 0.02²/(2·layers)).
+// The layers are those of attention.h, with pre-norm and GELU. Token and position embeddings are
+// learned, and the logits x Eᵀ reuse the token embedding E. Weights are drawn from N(0, 0.02²),
+// except for each sublayer's output projection, which uses N(0, 0.02²/(2·layers)).
 //
 // GPT-2 small: width 768, 12 layers, 12 heads, 50,257 tokens, a context of 1024.
 
@@ -97,7 +98,7 @@ struct Gpt {
   bool operator==(const Gpt&) const = default;
 
   static description::Part<Gpt> part() {
-    return {"gpt", "a small language model", TransformerSize::keys<Gpt>()};
+    return {"gpt", "a small GPT-style language model", TransformerSize::keys<Gpt>()};
   }
   std::string unfit(const DataShape& data) const {
     return data.text && data.input.size() == 1 ? "" : "needs a text without translations";

@@ -13,7 +13,7 @@ namespace {
 
 using Shares = std::vector<std::vector<std::int64_t>>;
 
-// A node's class, by its place among the node's.
+// An edge between a node and one of its classes, given as an index into the node's class list.
 struct Edge {
   std::size_t node = 0;
   std::size_t place = 0;
@@ -53,7 +53,8 @@ class Flow {
     return static_cast<std::size_t>(problem_.classes[edge.node][edge.place]);
   }
 
-  // Of the node's samples and of the class's, an even part: the smaller one.
+  // Reserves the initial share: an even split of the node's quota or of the class, whichever is
+  // smaller.
   std::int64_t base(Edge edge) {
     const std::size_t y = class_of(edge);
     const auto of_node = static_cast<std::int64_t>(problem_.classes[edge.node].size());
@@ -65,14 +66,15 @@ class Flow {
 
   struct Step {
     bool met = false;
-    Edge taken = {};        // the node that took the class, by this edge
-    std::size_t from = 0;   // the class that this node gave up
-    std::size_t given = 0;  // its place among the node's
-    bool first = false;     // the node is the one that lacks samples
+    Edge taken = {};        // edge through which the class was reached
+    std::size_t from = 0;   // class that the edge's node gives up in exchange
+    std::size_t given = 0;  // index of `from` in that node's class list
+    bool first = false;     // whether that node is the start of the path
   };
 
-  // The node takes a class that has samples left; or one from another node, which takes one, …
-  std::int64_t augment(std::size_t node, std::int64_t most) {
+  // Finds a shortest augmenting path from `node` to a class with unassigned samples, by
+  // breadth-first search. Returns the number of samples gained, at most `limit`.
+  std::int64_t augment(std::size_t node, std::int64_t limit) {
     steps_.assign(left_.size(), {});
     std::deque<std::size_t> open;
     const auto reach = [&](std::size_t i, const Step& by) {
@@ -87,7 +89,7 @@ class Flow {
     while (!open.empty()) {
       const std::size_t y = open.front();
       open.pop_front();
-      if (left_[y] > 0) return move(y, most);
+      if (left_[y] > 0) return move(y, limit);
       for (const Edge& owner : owners_[y])
         if (shares_[owner.node][owner.place] > 1)
           reach(owner.node, {.from = y, .given = owner.place, .first = false});
@@ -95,9 +97,9 @@ class Flow {
     return 0;
   }
 
-  // Along the path that ends with class `last`.
-  std::int64_t move(std::size_t last, std::int64_t most) {
-    std::int64_t moved = std::min(most, left_[last]);
+  // Moves samples along the path that ends at class `last`, and returns how many.
+  std::int64_t move(std::size_t last, std::int64_t limit) {
+    std::int64_t moved = std::min(limit, left_[last]);
     for (std::size_t y = last; !steps_[y].first; y = steps_[y].from)
       moved = std::min(moved, shares_[steps_[y].taken.node][steps_[y].given] - 1);
     left_[last] -= moved;
@@ -110,8 +112,8 @@ class Flow {
   }
 
   const ShareProblem& problem_;
-  std::vector<std::vector<Edge>> owners_;  // of each class
-  std::vector<std::int64_t> left_;         // samples of each class that nobody has
+  std::vector<std::vector<Edge>> owners_;  // nodes of each class
+  std::vector<std::int64_t> left_;         // unassigned samples of each class
   Shares shares_;
   std::vector<Step> steps_;  // how each class was reached
 };
@@ -122,7 +124,8 @@ std::optional<Shares> share_out(const ShareProblem& problem) { return Flow(probl
 
 namespace {
 
-// By position in the order of dealing, from a random order of the classes that have samples.
+// Returns the classes of each node, in assignment order. `classes` lists the nonempty classes in
+// random order.
 std::vector<std::vector<int>> classes_of_nodes(const std::vector<int>& classes, int each,
                                                int nodes) {
   std::vector<std::vector<int>> owned;
@@ -135,53 +138,52 @@ std::vector<std::vector<int>> classes_of_nodes(const std::vector<int>& classes, 
   return owned;
 }
 
-[[noreturn]] void refuse(const ByLabel& kind, const Deck& deck, ShareProblem problem,
+[[noreturn]] void reject(const ByLabel& kind, const PartitionInput& input, ShareProblem problem,
                          const std::vector<int>& classes) {
   int enough = kind.classes_per_node + 1;
-  const auto most = static_cast<int>(std::min(std::ssize(classes), deck.share()));
-  for (; enough <= most; ++enough) {
-    problem.classes = classes_of_nodes(classes, enough, deck.nodes);
+  const auto limit = static_cast<int>(std::min(std::ssize(classes), input.share()));
+  for (; enough <= limit; ++enough) {
+    problem.classes = classes_of_nodes(classes, enough, input.nodes);
     if (share_out(problem)) break;
   }
   throw base::InputError(partition_problem(
       "classes_per_node",
-      fmt::format("{} nodes with {} of {} classes each can't have {} samples each", deck.nodes,
-                  kind.classes_per_node, classes.size(), deck.share()),
-      enough <= most ? fmt::format("expected {}, with this seed", enough)
-                     : "expected fewer classes a node, or more samples"));
+      fmt::format("{} nodes with {} of {} classes each can't have {} samples each", input.nodes,
+                  kind.classes_per_node, classes.size(), input.share()),
+      enough <= limit ? fmt::format("expected {}, with this seed", enough)
+                      : "expected fewer classes per node, or more samples"));
 }
 
 }  // namespace
 
 description::Part<ByLabel> ByLabel::part() {
   using namespace description;
-  constexpr int kClasses = 1'000'000;  // no data set has more
-  return {
-      "by_label", "each node has some of the classes",
-      Fields<ByLabel>().add(
-          &ByLabel::classes_per_node, whole<int>(1, kClasses),
-          {.name = "classes_per_node", .doc = "number of classes of each node", .required = true})};
+  constexpr int kClasses = 1'000'000;  // more than any dataset has
+  return {"by_label", "non-IID: each node has a fixed number of classes",
+          Fields<ByLabel>().add(
+              &ByLabel::classes_per_node, whole<int>(1, kClasses),
+              {.name = "classes_per_node", .doc = "number of classes per node", .required = true})};
 }
 
-std::vector<base::Problem> check(const ByLabel& kind, const Deck& deck) {
-  if (kind.classes_per_node >= 1 && kind.classes_per_node <= deck.classes) return {};
+std::vector<base::Problem> check(const ByLabel& kind, const PartitionInput& input) {
+  if (kind.classes_per_node >= 1 && kind.classes_per_node <= input.classes) return {};
   return {partition_problem("classes_per_node",
-                            fmt::format("{} of {} classes", kind.classes_per_node, deck.classes),
-                            fmt::format("expected 1 to {}", deck.classes))};
+                            fmt::format("{} of {} classes", kind.classes_per_node, input.classes),
+                            fmt::format("expected 1 to {}", input.classes))};
 }
 
-Dealt deal(const ByLabel& kind, const Deck& deck) {
-  auto stacks = by_class(deck, deck.samples);
-  std::vector<int> classes = random_order(deck, deck.classes, kClassOrder);
+SampleAssignment assign_samples(const ByLabel& kind, const PartitionInput& input) {
+  auto stacks = by_class(input, input.samples);
+  std::vector<int> classes = random_order(input, input.classes, kClassOrder);
   std::erase_if(classes,
                 [&](int label) { return stacks[static_cast<std::size_t>(label)].empty(); });
-  ShareProblem problem{.samples = deck.share(), .sizes = {}, .classes = {}};
+  ShareProblem problem{.samples = input.share(), .sizes = {}, .classes = {}};
   for (const auto& stack : stacks) problem.sizes.push_back(std::ssize(stack));
-  problem.classes = classes_of_nodes(classes, kind.classes_per_node, deck.nodes);
+  problem.classes = classes_of_nodes(classes, kind.classes_per_node, input.nodes);
   const auto shares =
       kind.classes_per_node <= std::ssize(classes) ? share_out(problem) : std::nullopt;
-  if (!shares) refuse(kind, deck, problem, classes);
-  const auto order = random_order(deck, base::NodeId{deck.nodes}, kNodeOrder);
+  if (!shares) reject(kind, input, problem, classes);
+  const auto order = random_order(input, base::NodeId{input.nodes}, kNodeOrder);
   std::vector<std::vector<std::int32_t>> nodes(order.size());
   for (std::size_t k = 0; k < order.size(); ++k)
     for (std::size_t c = 0; c < problem.classes[k].size(); ++c)

@@ -1,9 +1,10 @@
-// Every node has exactly c of the C classes.
+// Label-skew partition: every node has exactly c of the C classes.
 //
-// In a random order of the classes on a circle, the k-th node of a random order has those from
-// ⌊kC/n⌋ on. Classes whose size allows it are shared out evenly; where that leaves a node short,
-// others give way (share_out). With equal classes and n·c a multiple of C a node has s/c
-// samples of each, if c divides s. O(N), and little for the flow.
+// Classes are arranged on a circle in random order. The k-th node, also in random order, gets the c
+// classes starting at position ⌊kC/n⌋. Each class is split evenly among its nodes where class sizes
+// allow; if that leaves a node short, share_out rebalances. With equally large classes and n·c a
+// multiple of C, a node has s/c samples of each of its classes, where s = ⌊N/n⌋, if c divides s.
+// Complexity: O(N), plus a small cost for rebalancing.
 #pragma once
 
 #include <cstdint>
@@ -15,26 +16,27 @@
 
 namespace consim::models {
 
-// How many samples of which class each node gets, if each has c classes and all have equally many.
+// Computes how many samples of each of its c classes a node gets, so that all nodes have the same
+// total.
 //
-// A base share is the same for all owners of a class, as far as their samples go; what nodes then
-// lack moves along shortest augmenting paths of the graph of nodes and classes, so shares are found
-// wherever there are any. No share is below 1. Requires: the classes of a node are distinct and
-// indices of `sizes`.
+// It starts from an even split of each class among its nodes. Remaining deficits are filled along
+// shortest augmenting paths in the bipartite graph of nodes and classes, so a solution is found
+// whenever one exists. Every share is at least 1. Requires that a node's classes are distinct
+// indices into `sizes`.
 //
 //   auto shares =
 //       share_out({.samples = 100, .sizes = {200, 200}, .classes = {{0}, {1}, {0}, {1}}});
-//   (*shares)[2];   // {100}: of its one class
+//   (*shares)[2];   // {100}: samples of node 2's only class
 //
-// Complexity: O(n c) a path; about as many paths as nodes that lack samples.
+// Complexity: O(n c) per path, with about one path per node that has a deficit.
 
 struct ShareProblem {
-  std::int64_t samples = 0;               ///< of each node
-  std::vector<std::int64_t> sizes;        ///< of each class
-  std::vector<std::vector<int>> classes;  ///< of each node, distinct
+  std::int64_t samples = 0;               ///< samples per node
+  std::vector<std::int64_t> sizes;        ///< number of samples of each class
+  std::vector<std::vector<int>> classes;  ///< distinct classes of each node
 };
 
-/// By node, one share for each of its classes; nothing if there are none.
+/// Returns each node's number of samples from each of its classes, or nullopt if infeasible.
 std::optional<std::vector<std::vector<std::int64_t>>> share_out(const ShareProblem& problem);
 
 struct ByLabel {
@@ -45,9 +47,9 @@ struct ByLabel {
   static description::Part<ByLabel> part();
 };
 
-std::vector<base::Problem> check(const ByLabel& kind, const Deck& deck);
-/// Throws InputError if the classes can't be shared out: c must be at least C/n, and more where
-/// classes differ in size.
-Dealt deal(const ByLabel& kind, const Deck& deck);
+std::vector<base::Problem> check(const ByLabel& kind, const PartitionInput& input);
+/// Throws InputError if no such partition exists: c must be at least C/n, and larger if classes
+/// differ in size.
+SampleAssignment assign_samples(const ByLabel& kind, const PartitionInput& input);
 
 }  // namespace consim::models

@@ -7,33 +7,36 @@
 
 namespace consim::models {
 
-std::string Deck::text() const { return fmt::format("{} samples over {} nodes", samples, nodes); }
+std::string PartitionInput::text() const {
+  return fmt::format("{} samples over {} nodes", samples, nodes);
+}
 
-Dealt in_equal_parts(std::vector<std::int32_t> samples, int nodes) {
+SampleAssignment in_equal_parts(std::vector<std::int32_t> samples, int nodes) {
   const std::int64_t share = std::ssize(samples) / nodes;
   samples.resize(static_cast<std::size_t>(share * nodes));
-  Dealt dealt{std::move(samples), {}};
-  for (std::int64_t node = 0; node <= nodes; ++node) dealt.first.push_back(node * share);
-  return dealt;
+  SampleAssignment assignment{std::move(samples), {}};
+  for (std::int64_t node = 0; node <= nodes; ++node) assignment.first.push_back(node * share);
+  return assignment;
 }
 
-Dealt joined(const std::vector<std::vector<std::int32_t>>& lists) {
-  Dealt dealt{{}, {0}};
+SampleAssignment joined(const std::vector<std::vector<std::int32_t>>& lists) {
+  SampleAssignment assignment{{}, {0}};
   for (const std::vector<std::int32_t>& list : lists) {
-    dealt.samples.insert(dealt.samples.end(), list.begin(), list.end());
-    dealt.first.push_back(std::ssize(dealt.samples));
+    assignment.samples.insert(assignment.samples.end(), list.begin(), list.end());
+    assignment.first.push_back(std::ssize(assignment.samples));
   }
-  return dealt;
+  return assignment;
 }
 
-std::vector<std::vector<std::int32_t>> by_class(const Deck& deck, std::int64_t count) {
-  CONSIM_ASSERT(std::ssize(deck.labels) == deck.samples && count <= deck.samples, count);
-  std::vector<std::vector<std::int32_t>> classes(static_cast<std::size_t>(deck.classes));
-  const KeyedPermutation order(static_cast<std::uint64_t>(deck.samples), deck.random(kSampleOrder));
+std::vector<std::vector<std::int32_t>> by_class(const PartitionInput& input, std::int64_t count) {
+  CONSIM_ASSERT(std::ssize(input.labels) == input.samples && count <= input.samples, count);
+  std::vector<std::vector<std::int32_t>> classes(static_cast<std::size_t>(input.classes));
+  const KeyedPermutation order(static_cast<std::uint64_t>(input.samples),
+                               input.random(kSampleOrder));
   for (std::int64_t i = 0; i < count; ++i) {
     const std::uint64_t sample = order(static_cast<std::uint64_t>(i));
-    const std::int32_t label = deck.labels[sample];
-    CONSIM_ASSERT(label >= 0 && label < deck.classes, label, deck.classes);
+    const std::int32_t label = input.labels[sample];
+    CONSIM_ASSERT(label >= 0 && label < input.classes, label, input.classes);
     classes[static_cast<std::size_t>(label)].push_back(static_cast<std::int32_t>(sample));
   }
   return classes;

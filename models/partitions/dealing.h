@@ -1,25 +1,25 @@
-// Dealing out the training samples to the nodes, once for the whole run.
+// Building blocks for partitions that assign training samples to nodes once per run.
 //
-// A kind of partition consists of a header and a source in this folder. The header has a struct of
-// its settings, with
+// Each kind of partition has a header and a source file in this folder. The header defines a struct
+// of options with these members:
 //
-//   static description::Part<Shards> part();         name, documentation and keys
-//   static constexpr bool kNeedsClasses = true;      whether it deals by class
+//   static description::Part<Shards> part();         name, documentation and scenario keys
+//   static constexpr bool kNeedsClasses = true;      whether it needs class labels
 //
-// and declares two functions, which the source defines:
+// It also declares a function that validates the options, and a pure function that partitions:
 //
-//   std::vector<base::Problem> check(const Shards&, const Deck&);    what is wrong with the values
-//   Dealt deal(const Shards&, const Deck&);                          a function of its arguments
+//   std::vector<base::Problem> check(const Shards&, const PartitionInput&);
+//   SampleAssignment assign_samples(const Shards&, const PartitionInput&);
 //
-// Keys of problems are "partition.NAME". To add a kind, write both files, include the header in
-// models/partition.h, from which the build takes the source too, and add the struct to the list
-// there. Test how samples are dealt out.
+// Problems use keys of the form "partition.NAME". To add a kind, write both files, include the
+// header in models/partition.h (CMake finds the source file from the include), add the struct to
+// PartitionKind, and test the resulting distribution.
 //
-// No sample is dealt twice, and every node gets at least one. Memory: indices of 32 bits.
+// No sample is assigned twice, and every node gets at least one. Indices are stored in 32 bits.
 //
-//   const Deck deck{.seed = 1, .nodes = 16, .samples = 50000, .labels = labels, .classes = 10};
-//   const Dealt dealt = deal(Dirichlet{.alpha = 0.1}, deck);
-//   dealt.of(3);                                     // the samples of node 3
+//   const PartitionInput input{.nodes = 16, .samples = 50000, .labels = labels, .classes = 10};
+//   const SampleAssignment shards = assign_samples(Dirichlet{.alpha = 0.1}, input);
+//   shards.of(3);                                    // the samples of node 3
 #pragma once
 
 #include <cstdint>
@@ -33,28 +33,29 @@
 
 namespace consim::models {
 
-/// The samples, and to whom they are dealt.
-struct Deck {
+/// The training set to partition, and the number of nodes to partition it over.
+struct PartitionInput {
   std::uint64_t seed = 1;
   int nodes = 1;
   std::int64_t samples = 0;                   ///< N
-  std::span<const std::int32_t> labels = {};  ///< of each sample, below `classes`; or none
+  std::span<const std::int32_t> labels = {};  ///< one per sample, below `classes`; may be empty
   int classes = 0;
-  std::int64_t least = 1;  ///< samples that every node must get
+  std::int64_t least = 1;  ///< minimum number of samples per node
 
-  /// ⌊N/n⌋: what each node gets where all get equally many.
+  /// Returns ⌊N/n⌋, the shard size if all shards are equal.
   std::int64_t share() const { return samples / nodes; }
-  /// "50000 samples over 16 nodes"
+  /// Returns a description for messages, such as "50000 samples over 16 nodes".
   std::string text() const;
   base::RandomStream random(base::DrawPlace place) const {
     return {seed, base::Purpose::kPartition, place};
   }
 };
+using Deck = PartitionInput;  // former name
 
-/// Which samples each node has.
-struct Dealt {
-  std::vector<std::int32_t> samples;  ///< one node's after another's
-  std::vector<std::int64_t> first;    ///< where each node's begin, and where the last one's end
+/// The sample indices of each node, in compressed sparse row form.
+struct SampleAssignment {
+  std::vector<std::int32_t> samples;  ///< all nodes' samples, concatenated
+  std::vector<std::int64_t> first;    ///< offset of each node, followed by the total size
 
   int nodes() const { return static_cast<int>(first.size()) - 1; }
   std::span<const std::int32_t> of(base::NodeId node) const {
@@ -62,37 +63,43 @@ struct Dealt {
     return std::span(samples).subspan(static_cast<std::size_t>(first[at]),
                                       static_cast<std::size_t>(first[at + 1] - first[at]));
   }
-  bool operator==(const Dealt&) const = default;
+  bool operator==(const SampleAssignment&) const = default;
 };
+using Dealt = SampleAssignment;  // former name
 
-/// The first n·⌊N/n⌋ samples, equally many for each node.
-Dealt in_equal_parts(std::vector<std::int32_t> samples, int nodes);
-/// One list for each node.
-Dealt joined(const std::vector<std::vector<std::int32_t>>& lists);
+template <class Kind>
+SampleAssignment deal(const Kind& kind, const PartitionInput& input) {  // former name
+  return assign_samples(kind, input);
+}
 
-/// Places of draws in the stream of Purpose::kPartition; what a node draws for itself is {i + 1}.
+/// Splits the first n·⌊N/n⌋ samples into n equal consecutive shards.
+SampleAssignment in_equal_parts(std::vector<std::int32_t> samples, int nodes);
+/// Builds an assignment from one list of samples per node.
+SampleAssignment joined(const std::vector<std::vector<std::int32_t>>& lists);
+
+/// Substreams of Purpose::kPartition. Node i uses {i + 1} for its own draws.
 inline constexpr base::DrawPlace kSampleOrder{0, 1};
 inline constexpr base::DrawPlace kNodeOrder{0, 2};
 inline constexpr base::DrawPlace kClassOrder{0, 3};
 inline constexpr base::DrawPlace kPieceOrder{0, 4};
 inline constexpr base::DrawPlace kSizes{0, 5};
 
-/// A random order of 0, …, count − 1.
+/// Returns a random permutation of 0, …, count − 1.
 template <class T>
-std::vector<T> random_order(const Deck& deck, T count, base::DrawPlace place) {
+std::vector<T> random_order(const PartitionInput& input, T count, base::DrawPlace place) {
   std::vector<T> order(static_cast<std::size_t>(count));
   std::iota(order.begin(), order.end(), T{0});
-  deck.random(place).shuffle(std::span(order));
+  input.random(place).shuffle(std::span(order));
   return order;
 }
 
-/// The first `count` samples of a random order, by class. Requires labels.
-std::vector<std::vector<std::int32_t>> by_class(const Deck& deck, std::int64_t count);
+/// Returns the first `count` samples of a random permutation, grouped by class. Requires labels.
+std::vector<std::vector<std::int32_t>> by_class(const PartitionInput& input, std::int64_t count);
 
-/// The last sample, which is removed.
+/// Removes and returns the last sample.
 std::int32_t take(std::vector<std::int32_t>& from);
 
-/// The problem of a key of the partition.
+/// Returns a Problem for the scenario key "partition.<key>".
 base::Problem partition_problem(const char* key, std::string what, std::string allowed);
 
 }  // namespace consim::models

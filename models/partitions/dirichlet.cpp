@@ -16,7 +16,7 @@ namespace {
 
 using Piles = std::vector<std::vector<std::int32_t>>;
 
-/// One node's draws: proportions by class, of what is left of each.
+/// Draws one node's samples according to its class proportions, skipping exhausted classes.
 class Mix {
  public:
   Mix(base::RandomStream& random, double alpha, const Piles& left)
@@ -33,7 +33,8 @@ class Mix {
   }
 
  private:
-  // exp(value), over the largest one of the classes that are left; 0 of the others.
+  // Sets the weights to the gamma variates, scaled so that the largest is 1. Exhausted classes get
+  // 0.
   void weigh(const Piles& left) {
     double largest = -std::numeric_limits<double>::infinity();
     for (std::size_t y = 0; y < left.size(); ++y)
@@ -44,8 +45,8 @@ class Mix {
     total_ = std::accumulate(weights_.begin(), weights_.end(), 0.0);
   }
 
-  // The class in whose part of the sum of all weights a number lies; rounding may leave it above
-  // all.
+  // Returns the class whose interval of the cumulative weights contains `number`, or the last
+  // available class if rounding puts it beyond the total.
   std::size_t choose(double number) const {
     std::size_t last = 0;
     for (std::size_t y = 0; y < weights_.size(); ++y) {
@@ -66,11 +67,11 @@ class Mix {
 
 description::Part<Dirichlet> Dirichlet::part() {
   using namespace description;
-  return {"dirichlet", "each node has its own mix of classes, drawn from Dir(α·1)",
+  return {"dirichlet", "non-IID: each node's class proportions are drawn from Dir(α·1)",
           Fields<Dirichlet>().add(&Dirichlet::alpha, number({.above = 0, .most = 1e9}),
                                   {.name = "alpha",
-                                   .doc = "α: with a large value the nodes have similar data, with "
-                                          "a small one mostly a single class each",
+                                   .doc = "Dirichlet concentration α: large values give nearly IID "
+                                          "data, small values mostly a single class per node",
                                    .required = true})};
 }
 
@@ -80,31 +81,32 @@ std::vector<base::Problem> check_alpha(double alpha) {
                             "expected a number above 0")};
 }
 
-std::vector<base::Problem> check(const Dirichlet& kind, const Deck&) {
+std::vector<base::Problem> check(const Dirichlet& kind, const PartitionInput&) {
   return check_alpha(kind.alpha);
 }
 
-Dealt deal(const Dirichlet& kind, const Deck& deck) {
-  Piles left = by_class(deck, deck.samples);
-  const auto share = static_cast<std::size_t>(deck.share());
-  std::vector<std::int32_t> samples(share * static_cast<std::size_t>(deck.nodes));
-  for (const base::NodeId node : random_order(deck, base::NodeId{deck.nodes}, kNodeOrder)) {
-    auto random = deck.random({static_cast<std::uint64_t>(node) + 1});
+SampleAssignment assign_samples(const Dirichlet& kind, const PartitionInput& input) {
+  Piles left = by_class(input, input.samples);
+  const auto share = static_cast<std::size_t>(input.share());
+  std::vector<std::int32_t> samples(share * static_cast<std::size_t>(input.nodes));
+  for (const base::NodeId node : random_order(input, base::NodeId{input.nodes}, kNodeOrder)) {
+    auto random = input.random({static_cast<std::uint64_t>(node) + 1});
     Mix mix(random, kind.alpha, left);
     for (std::int32_t& sample :
          std::span(samples).subspan(static_cast<std::size_t>(node) * share, share))
       sample = mix.draw(left);
   }
-  return in_equal_parts(std::move(samples), deck.nodes);
+  return in_equal_parts(std::move(samples), input.nodes);
 }
 
 namespace {
 
 using Lists = std::vector<std::vector<std::int32_t>>;
 
-constexpr std::uint64_t kMostDraws = 1000;
+constexpr std::uint64_t kMaxDraws = 1000;
 
-// Of the nodes that have fewer samples than the mean; of all if none has.
+// Draws proportions over the nodes whose shard is smaller than `mean`, or over all if there is
+// none.
 std::vector<double> proportions(base::RandomStream& random, double alpha, const Lists& nodes,
                                 double mean) {
   std::vector<double> log_gamma(nodes.size()), shares(nodes.size());
@@ -120,7 +122,8 @@ std::vector<double> proportions(base::RandomStream& random, double alpha, const 
   return shares;
 }
 
-// One draw for the nodes of a group, whose samples are given by class.
+// Draws one partition of a group's samples, given by class. Returns no lists if the draw is
+// rejected.
 Lists divide(const Lists& classes, std::size_t nodes, const DirichletByClass& kind,
              base::RandomStream random) {
   std::size_t all = 0;
@@ -147,7 +150,7 @@ Lists divide(const Lists& classes, std::size_t nodes, const DirichletByClass& ki
   return 2 * static_cast<double>(smallest) >= mean && smallest > 0 ? divided : Lists{};
 }
 
-// From the largest lists, as far as they can spare samples.
+// Tops up shards to `least` samples from the largest shards, as long as those can spare any.
 void fill_up(Lists& nodes, std::int64_t least) {
   std::priority_queue<std::pair<std::int64_t, std::size_t>> largest;  // size and node
   for (std::size_t i = 0; i < nodes.size(); ++i) largest.emplace(std::ssize(nodes[i]), i);
@@ -162,21 +165,22 @@ void fill_up(Lists& nodes, std::int64_t least) {
 }
 
 struct Group {
-  std::int64_t first, end;  ///< nodes
+  std::int64_t first, end;  ///< range of node indices
 };
 
-// The first draw in which every node of the group has enough.
-Lists drawn(const DirichletByClass& kind, const Deck& deck, Group group, const Lists& classes) {
-  for (std::uint64_t draw = 1; draw <= kMostDraws; ++draw) {
+// Returns the first draw in which every node of the group has enough samples.
+Lists drawn(const DirichletByClass& kind, const PartitionInput& input, Group group,
+            const Lists& classes) {
+  for (std::uint64_t draw = 1; draw <= kMaxDraws; ++draw) {
     const base::DrawPlace place{static_cast<std::uint64_t>(group.first) + 1, draw};
     Lists lists = divide(classes, static_cast<std::size_t>(group.end - group.first), kind,
-                         deck.random(place));
+                         input.random(place));
     if (!lists.empty()) return lists;
   }
   throw base::InputError(partition_problem(
       "alpha",
-      fmt::format("in {} draws, some node always had less than half the mean ({})", kMostDraws,
-                  deck.text()),
+      fmt::format("in {} draws, some node always had less than half the mean ({})", kMaxDraws,
+                  input.text()),
       "expected a larger alpha, smaller groups, or balanced = false"));
 }
 
@@ -186,49 +190,49 @@ description::Part<DirichletByClass> DirichletByClass::part() {
   using namespace description;
   return {
       "dirichlet_by_class",
-      "each class is divided among the nodes in proportions drawn from Dir(α·1); if `balanced`, "
-      "again until each node has at least half the mean number of samples",
+      "non-IID: each class is split over the nodes in proportions drawn from Dir(α·1); if "
+      "`balanced`, this is redrawn until every shard has at least half the mean size",
       Fields<DirichletByClass>()
           .add(&DirichletByClass::alpha, number({.above = 0, .most = 1e9}),
                {.name = "alpha",
-                .doc = "α: with a large value the nodes have similar data, with a small one "
-                       "mostly a single class each",
+                .doc = "Dirichlet concentration α: large values give nearly IID data, small values "
+                       "mostly a single class per node",
                 .required = true})
           .add(&DirichletByClass::group, optional(whole<int>(1, 1'000'000), "all nodes"),
                {.name = "group",
-                .doc = "divide the classes within groups of so many nodes, each with its part "
-                       "of the samples"})
+                .doc = "partition separately within groups of this many nodes; each group gets a "
+                       "proportional part of the samples"})
           .add(&DirichletByClass::equal, flag(),
                {.name = "equal",
-                .doc = "give all nodes equally many samples, by moving some to the next node"})
+                .doc = "make all shards equally large by moving samples to adjacent nodes"})
           .add(&DirichletByClass::balanced, flag(),
                {.name = "balanced",
-                .doc = "false: the first draw counts, however unequal the nodes are; a node with "
-                       "less than `batch_size` samples gets the rest from the largest"})};
+                .doc = "if false, use the first draw, however unequal the shards are; a node with "
+                       "fewer than `batch_size` samples is topped up from the largest shard"})};
 }
 
-std::vector<base::Problem> check(const DirichletByClass& kind, const Deck&) {
+std::vector<base::Problem> check(const DirichletByClass& kind, const PartitionInput&) {
   return check_alpha(kind.alpha);
 }
 
-Dealt deal(const DirichletByClass& kind, const Deck& deck) {
-  const auto order = random_order(deck, static_cast<std::int32_t>(deck.samples), kSampleOrder);
-  const int group = std::min(deck.nodes, kind.group.value_or(deck.nodes));
+SampleAssignment assign_samples(const DirichletByClass& kind, const PartitionInput& input) {
+  const auto order = random_order(input, static_cast<std::int32_t>(input.samples), kSampleOrder);
+  const int group = std::min(input.nodes, kind.group.value_or(input.nodes));
   Lists nodes;
-  for (std::int64_t first = 0; first < deck.nodes; first += group) {
-    const std::int64_t end = std::min<std::int64_t>(deck.nodes, first + group);
-    Lists classes(static_cast<std::size_t>(deck.classes));
-    const std::int64_t last = deck.samples * end / deck.nodes;
-    for (std::int64_t i = deck.samples * first / deck.nodes; i < last; ++i) {
+  for (std::int64_t first = 0; first < input.nodes; first += group) {
+    const std::int64_t end = std::min<std::int64_t>(input.nodes, first + group);
+    Lists classes(static_cast<std::size_t>(input.classes));
+    const std::int64_t last = input.samples * end / input.nodes;
+    for (std::int64_t i = input.samples * first / input.nodes; i < last; ++i) {
       const std::int32_t sample = order[static_cast<std::size_t>(i)];
-      const std::int32_t label = deck.labels[static_cast<std::size_t>(sample)];
+      const std::int32_t label = input.labels[static_cast<std::size_t>(sample)];
       classes[static_cast<std::size_t>(label)].push_back(sample);
     }
-    for (auto& list : drawn(kind, deck, {first, end}, classes)) nodes.push_back(std::move(list));
+    for (auto& list : drawn(kind, input, {first, end}, classes)) nodes.push_back(std::move(list));
   }
-  if (!kind.balanced) fill_up(nodes, std::min(deck.least, deck.share()));
-  Dealt dealt = joined(nodes);
-  return kind.equal ? in_equal_parts(std::move(dealt.samples), deck.nodes) : dealt;
+  if (!kind.balanced) fill_up(nodes, std::min(input.least, input.share()));
+  SampleAssignment assignment = joined(nodes);
+  return kind.equal ? in_equal_parts(std::move(assignment.samples), input.nodes) : assignment;
 }
 
 }  // namespace consim::models

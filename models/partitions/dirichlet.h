@@ -1,13 +1,13 @@
-// Each node has its own mix of classes.
+// Non-IID partitions with Dirichlet label skew.
 //
-// Node i draws proportions q_i ~ Dir(α·1), then s = ⌊N/n⌋ samples, each one's class by q_i among
-// the classes that are left (the others' proportions grow in step), within the class at random. The
-// nodes draw one after the other, in a random order; the last ones take what is left, so their
-// shares follow q_i less.
+// `Dirichlet` gives each node its own class distribution. Node i draws proportions q_i ~ Dir(α·1)
+// and then s = ⌊N/n⌋ samples without replacement: a class according to q_i, renormalized over the
+// classes that aren't exhausted, and a random sample of that class. Nodes draw one after another in
+// random order. The last ones get the remainder, so they follow their q_i less closely.
 //
-// α → ∞: nearly iid; α → 0: one class a node, as far as classes go. Variance of a share, before a
-// class runs out: (1/C)(1 − 1/C)(1/s)(s + αC)/(1 + αC). O(N C). Sources: hsu2019measuring; for
-// decentralized training lin2021quasi.
+// α → ∞ is nearly IID; α → 0 gives each node one class until that class is exhausted. Before any
+// class is exhausted, a class's fraction of a shard has variance (1/C)(1 − 1/C)(1/s)(s + αC)/(1 +
+// αC). O(N C). Sources: hsu2019measuring; for decentralized training, lin2021quasi.
 #pragma once
 
 #include <optional>
@@ -25,43 +25,43 @@ struct Dirichlet {
   static description::Part<Dirichlet> part();
 };
 
-std::vector<base::Problem> check(const Dirichlet& kind, const Deck& deck);
-Dealt deal(const Dirichlet& kind, const Deck& deck);
+std::vector<base::Problem> check(const Dirichlet& kind, const PartitionInput& input);
+SampleAssignment assign_samples(const Dirichlet& kind, const PartitionInput& input);
 
-/// Requires alpha > 0. An infinite or missing one is a problem too.
+/// Returns a problem unless alpha is finite and positive.
 std::vector<base::Problem> check_alpha(double alpha);
 
-// Each class is divided among the nodes in random proportions.
+// `DirichletByClass` splits each class over the nodes in random proportions.
 //
-// Class by class, proportions over the nodes are drawn from Dir(α·1). Nodes that have the mean
-// number of samples already get none of the class, and the other proportions grow in step.
-// Everything is drawn again until the smallest node has at least half the mean. So nodes have
-// different numbers of samples; a node with fewer goes through them more often.
+// For each class in turn, proportions over the nodes are drawn from Dir(α·1). Nodes that have
+// already reached the mean shard size are excluded, and the other proportions are renormalized. The
+// whole partition is redrawn until the smallest shard has at least half the mean size. Shards thus
+// differ in size, and a node with a smaller shard makes more passes over it.
 //
-//   group   the nodes are taken in groups of so many, each with its part of all samples, and the
-//           classes are divided within each group
-//   equal   the nodes' lists are laid end to end and cut into n equal parts, so that some samples
-//           go to the next node
+//   group   splits the nodes into groups of this size, gives each group its proportional part of
+//           the samples, and partitions within each group
+//   equal   concatenates the shards and cuts them into n equal parts, which moves some samples to
+//           the adjacent node
 //
-// With balanced = false, the first draw counts, and all nodes take part in each class. A node that
-// has less than a mini-batch then gets the rest from the largest node of any group.
+// With balanced = false, the first draw is used and no node is excluded. A node with less than one
+// mini-batch is then topped up from the largest shard of any group.
 //
 // Many papers about decentralized training use the balanced form with group = 10 and equal =
-// true. O(N + n C) a draw. Sources: yurochkin2019bayesian, lin2021quasi.
+// true. O(N + n C) per draw. Sources: yurochkin2019bayesian, lin2021quasi.
 
 struct DirichletByClass {
   static constexpr bool kNeedsClasses = true;
 
   double alpha = 1;               ///< α > 0
-  std::optional<int> group = {};  ///< nodes; not given: all
+  std::optional<int> group = {};  ///< nodes per group; default: all
   bool equal = false;
   bool balanced = true;
   bool operator==(const DirichletByClass&) const = default;
   static description::Part<DirichletByClass> part();
 };
 
-std::vector<base::Problem> check(const DirichletByClass& kind, const Deck& deck);
-/// Throws InputError if 1000 draws leave some node with less than half the mean.
-Dealt deal(const DirichletByClass& kind, const Deck& deck);
+std::vector<base::Problem> check(const DirichletByClass& kind, const PartitionInput& input);
+/// Throws InputError if each of 1000 draws leaves a shard below half the mean size.
+SampleAssignment assign_samples(const DirichletByClass& kind, const PartitionInput& input);
 
 }  // namespace consim::models

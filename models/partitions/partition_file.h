@@ -1,9 +1,9 @@
-// A file says which node has which sample.
+// A custom partition, read from a file that holds the node index of each training sample.
 //
-//   numpy.save("split.npy", nodes)       in Python: the node of each training sample, −1: of none
+//   numpy.save("split.npy", nodes)       in Python; −1 marks an unused sample
 //
-// Errors: InputError if the file can't be read, has another length than the training samples, names
-// a node that there isn't, or leaves a node without samples.
+// Errors: InputError if the file can't be read, its length differs from the number of training
+// samples, a node index is out of range, or a node gets no samples.
 #pragma once
 
 #include <string>
@@ -21,7 +21,7 @@ struct PartitionFile {
   static description::Part<PartitionFile> part();
 };
 
-std::vector<base::Problem> check(const PartitionFile& kind, const Deck& deck);
-Dealt deal(const PartitionFile& kind, const Deck& deck);
+std::vector<base::Problem> check(const PartitionFile& kind, const PartitionInput& input);
+SampleAssignment assign_samples(const PartitionFile& kind, const PartitionInput& input);
 
 }  // namespace consim::models

@@ -1,9 +1,9 @@
-// Nodes have different numbers of random samples.
+// Partitions with quantity skew (`Unequal`) and with label-sorted shards (`Shards`).
 //
-// Each node gets `least` samples, a mini-batch. What is left is divided in proportions over the
-// nodes from Dir(α·1): with a large α nodes have nearly equally many, with a small one a few nodes
-// have nearly all. A node with fewer samples goes through them more often. O(N). Source:
-// li2022federated.
+// `Unequal` gives the nodes different numbers of random samples. Each node first gets one
+// mini-batch (`least` samples). The rest is split in proportions drawn from Dir(α·1): a large α
+// gives nearly equal sizes, and a small α gives almost everything to a few nodes. A node with fewer
+// samples makes more passes over them. O(N). Source: li2022federated.
 #pragma once
 
 #include "base/description/forward.h"
@@ -19,13 +19,13 @@ struct Unequal {
   static description::Part<Unequal> part();
 };
 
-std::vector<base::Problem> check(const Unequal& kind, const Deck& deck);
-Dealt deal(const Unequal& kind, const Deck& deck);
+std::vector<base::Problem> check(const Unequal& kind, const PartitionInput& input);
+SampleAssignment assign_samples(const Unequal& kind, const PartitionInput& input);
 
-// Nodes have pieces of the samples in the order of their labels.
+// `Shards` is the pathological non-IID partition of the FedAvg paper.
 //
-// n·s random samples (s = ⌊N/n⌋) are sorted by label and cut into n·k pieces of s/k. Each node gets
-// k of them at random. O(N). Source: mcmahan2017communication.
+// n·s random samples (s = ⌊N/n⌋) are sorted by label and cut into n·k shards of size s/k. Each node
+// gets k random shards. O(N). Source: mcmahan2017communication.
 
 struct Shards {
   static constexpr bool kNeedsClasses = true;
@@ -35,7 +35,7 @@ struct Shards {
   static description::Part<Shards> part();
 };
 
-std::vector<base::Problem> check(const Shards& kind, const Deck& deck);
-Dealt deal(const Shards& kind, const Deck& deck);
+std::vector<base::Problem> check(const Shards& kind, const PartitionInput& input);
+SampleAssignment assign_samples(const Shards& kind, const PartitionInput& input);
 
 }  // namespace consim::models

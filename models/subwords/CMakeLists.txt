@@ -1,5 +1,5 @@
-# The module that programs open when they need subwords (models/subwords.h). SentencePiece has a protobuf of its own, which
-# must not meet the one of LibTorch.
+# Subword tokenization (models/subwords.h) is a module loaded on demand. SentencePiece bundles its own protobuf, which
+# must not clash with LibTorch's.
 consim_add_module(subwords
   KIND MODULE
   SOURCES module.cpp

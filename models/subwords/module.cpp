@@ -1,4 +1,4 @@
-// What libconsim_subwords.so exports: SentencePiece for models/subwords.h.
+// The module libconsim_subwords.so, which implements models/subwords.h with SentencePiece.
 #include <fmt/format.h>
 #include <sentencepiece_processor.h>
 #include <sentencepiece_trainer.h>
@@ -30,7 +30,7 @@ class Texts final : public sentencepiece::SentenceIterator {
 [[noreturn]] void fail(const sentencepiece::util::Status& status) {
   const std::string message = status.ToString();  // "Internal: file(line) [condition] reason"
   const std::size_t end = message.rfind("] ");
-  // What follows names options that consim doesn't have.
+  // Drop SentencePiece's advice, which names options that consim doesn't have.
   const std::size_t advice = message.find(" Increase vocab_size");
   throw base::InputError(
       {.key = "vocabulary",
@@ -67,7 +67,7 @@ std::string learn(const std::vector<std::string>& texts, int size) {
   return model;
 }
 
-// "▁mann" is " mann", and "<0xC3>" one byte.
+// Returns a token's text: "▁mann" becomes " mann", and "<0xC3>" a single byte.
 std::string text_of_piece(const sentencepiece::SentencePieceProcessor& model, int token) {
   if (model.IsControl(token) || model.IsUnknown(token)) return "";
   std::string piece = model.IdToPiece(token);
@@ -78,8 +78,7 @@ std::string text_of_piece(const sentencepiece::SentencePieceProcessor& model, in
   return piece;
 }
 
-// No subword reaches into the next word, so the tokens of a line are those of its words, and a
-// frequent word is split only once.
+// Tokenizes word by word, with a cache. This is exact because no subword crosses a word boundary.
 class Splitter {
  public:
   explicit Splitter(const sentencepiece::SentencePieceProcessor& model) : model_(model) {}
@@ -95,10 +94,11 @@ class Splitter {
   }
 
  private:
-  static constexpr std::size_t kMostKnown = 300'000;
+  static constexpr std::size_t kMaxKnown = 300'000;
 
-  // Where the space is that SentencePiece puts before each text by itself. Further spaces belong to
-  // the word after them, and those that end the line to the last word.
+  // Returns the position of the space that ends a word; SentencePiece prepends one space to each
+  // text itself. Additional spaces belong to the following word, and trailing spaces to the last
+  // word.
   static std::size_t end_of_word(const std::string& line, std::size_t begin) {
     const std::size_t end = line.find(' ', line.find_first_not_of(' ', begin));
     return end >= line.size() - 1 ? line.size() : end;
@@ -107,7 +107,7 @@ class Splitter {
   const std::vector<int>& tokens_of_word(const std::string& word) {
     if (const auto found = known_.find(word); found != known_.end()) return found->second;
     if (const auto status = model_.Encode(word, &tokens_); !status.ok()) fail(status);
-    return known_.size() < kMostKnown ? known_[word] = tokens_ : tokens_;
+    return known_.size() < kMaxKnown ? known_[word] = tokens_ : tokens_;
   }
 
   const sentencepiece::SentencePieceProcessor& model_;

@@ -1,5 +1,5 @@
-# LibTorch's headers cost seconds of compiling: all sources that include them are compiled as one, and no public header
-# does. The networks come from the list in models/network.h.
+# LibTorch's headers take seconds to compile, so all sources that include them form one unit, and no public header
+# includes them. The models come from the list in models/network.h.
 consim_listed_parts(networks ../network.h models/networks)
 consim_add_module(torch_learner
   HEADERS one_thread.h script_export.h torch_learner.h work_counter.h
@@ -11,9 +11,9 @@ consim_add_module(torch_learner
           ${networks_sources}
   PUBLIC consim::models
   PRIVATE consim_libtorch ${CMAKE_DL_LIBS})
-# The same bits on every machine (sim/learning/vector_clones.h).
+# Bitwise reproducible on every machine (sim/learning/vector_clones.h).
 target_compile_options(consim_torch_learner PRIVATE -ffp-contract=off)
-consim_optimise_less(consim_torch_learner) # LibTorch computes
+consim_optimise_less(consim_torch_learner) # the hot loops are inside LibTorch
 
 add_library(consim_plain_loops OBJECT mlp_gradient.cpp mlp_gradient.h norm_loops.cpp norm_loops.h pool_loops.cpp
   pool_loops.h)
@@ -22,13 +22,13 @@ target_include_directories(consim_plain_loops PRIVATE "${PROJECT_SOURCE_DIR}")
 target_compile_options(consim_plain_loops PRIVATE -ffp-contract=off)
 target_sources(consim_torch_learner PRIVATE $<TARGET_OBJECTS:consim_plain_loops>)
 
-# The folder `kernels`, once for each kind of processor. A program chooses when it runs.
+# Compiles the folder `kernels` once per instruction set. The variant is selected at run time.
 function(consim_add_kernels name)
   add_library(consim_kernels_${name} OBJECT kernels/convolution.h kernels/patches.cpp kernels/product.cpp
     kernels/product.h kernels/vectors.h kernels/winograd.cpp)
   consim_compile_settings(consim_kernels_${name})
   target_include_directories(consim_kernels_${name} PRIVATE "${PROJECT_SOURCE_DIR}")
-  # Terms with a factor of 0 can be left out.
+  # These flags let the compiler drop terms with a factor of 0.
   target_compile_options(consim_kernels_${name} PRIVATE -fno-signed-zeros -ffinite-math-only ${ARGN})
   target_sources(consim_torch_learner PRIVATE $<TARGET_OBJECTS:consim_kernels_${name}>)
 endfunction()
@@ -38,7 +38,7 @@ if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
   consim_add_kernels(avx512 -mavx512f -mavx2 -mfma)
 endif()
 
-# The module that programs open on first use (models/module_file.h). It lies in the build tree's folder `models`.
+# The module that is loaded on first use (models/module_file.h). It is built into the build tree's folder `models`.
 consim_add_module(models_torch
   KIND MODULE
   SOURCES module.cpp

@@ -24,12 +24,12 @@ namespace {
 
 constexpr const char* kAnyDevice = "expected auto, cpu, or a GPU such as cuda or cuda:1";
 
-base::InputError refusal(const std::string& name, const std::string& reason,
-                         const char* allowed = kAnyDevice) {
+base::InputError device_error(const std::string& name, const std::string& reason,
+                              const char* allowed = kAnyDevice) {
   return base::InputError({.file = "--device " + name, .what = reason, .allowed = allowed});
 }
 
-// Nothing if LibTorch is built without them.
+// Returns the number of devices, or nullopt if LibTorch was built without this device type.
 std::optional<int> devices_of_type(at::DeviceType type) {
   if (!c10::impl::hasDeviceGuardImpl(type)) return std::nullopt;
   return c10::impl::VirtualGuardImpl(type).deviceCount();
@@ -45,7 +45,7 @@ std::vector<at::Device> all_gpus() {
   return {};
 }
 
-// Of "auto" or "auto:2"; nothing for other names.
+// Parses the starting index of "auto" or "auto:2". Returns nullopt for other names.
 std::optional<std::size_t> first_gpu(const std::string& name) {
   if (name == "auto") return 0;
   if (!name.starts_with("auto:")) return std::nullopt;
@@ -59,7 +59,7 @@ at::Device device_named(const std::string& name) {
   try {
     return at::Device(name);
   } catch (const c10::Error&) {
-    throw refusal(name, "LibTorch knows no such device");
+    throw device_error(name, "LibTorch knows no such device");
   }
 }
 
@@ -77,12 +77,13 @@ std::vector<at::Device> compute_devices(const std::string& name) {
   if (device.is_cpu()) return {at::kCPU};
   const std::optional<int> count = devices_of_type(device.type());
   if (!count)
-    throw refusal(name, fmt::format("this LibTorch ({}) isn't built for it", TORCH_VERSION),
-                  "expected auto or cpu; docs/gpu.md says how to use a GPU");
+    throw device_error(
+        name, fmt::format("this LibTorch ({}) was built without support for it", TORCH_VERSION),
+        "expected auto or cpu; docs/gpu.md explains how to use a GPU");
   if (!device.has_index()) device.set_index(0);
   if (device.index() >= *count)
-    throw refusal(name, *count == 0 ? "LibTorch finds none"
-                                    : fmt::format("this machine has only {}", *count));
+    throw device_error(name, *count == 0 ? "LibTorch finds none"
+                                         : fmt::format("this machine has only {}", *count));
   return {device};
 }
 
@@ -101,9 +102,9 @@ void set_up_gpus(bool tf32) {
   context.setSDPUseCuDNN(false);
 #endif
 #if TORCH_VERSION_MAJOR > 2 || (TORCH_VERSION_MAJOR == 2 && TORCH_VERSION_MINOR >= 2)
-  context.setDeterministicFillUninitializedMemory(false);  // nothing reads it
+  context.setDeterministicFillUninitializedMemory(false);  // it is never read
 #endif
-  setenv("CUBLAS_WORKSPACE_CONFIG", ":4096:8", /*overwrite=*/0);  // without it cuBLAS may vary
+  setenv("CUBLAS_WORKSPACE_CONFIG", ":4096:8", /*overwrite=*/0);  // needed for deterministic cuBLAS
 }
 
 void use_own_stream(at::Device device) {
@@ -114,27 +115,27 @@ void use_own_stream(at::Device device) {
 
 namespace {
 
-// Whoever wants to be alone holds the entrance while it waits: without that, others that come and
-// go all the time would keep it waiting for ever.
+// A thread that wants exclusive access holds `g_entrance` while it waits. Otherwise a steady stream
+// of shared locks could starve it.
 std::mutex g_entrance;
 std::shared_mutex g_gpus;
 
 }  // namespace
 
-BesideOthers::BesideOthers() {
+SharedGpuLock::SharedGpuLock() {
   const std::lock_guard entrance(g_entrance);
   g_gpus.lock_shared();
 }
 
-BesideOthers::~BesideOthers() { g_gpus.unlock_shared(); }
+SharedGpuLock::~SharedGpuLock() { g_gpus.unlock_shared(); }
 
-Alone::Alone() {
+ExclusiveGpuLock::ExclusiveGpuLock() {
   g_gpus.unlock_shared();
   g_entrance.lock();
   g_gpus.lock();
 }
 
-Alone::~Alone() {
+ExclusiveGpuLock::~ExclusiveGpuLock() {
   g_gpus.unlock();
   g_gpus.lock_shared();
   g_entrance.unlock();
@@ -142,8 +143,8 @@ Alone::~Alone() {
 
 namespace {
 
-// cuDNN's convolutions find no algorithm then, and LibTorch says only that.
-bool is_full(const c10::Error& error) {
+// Whether the GPU is out of memory. cuDNN convolutions report this only as finding no algorithm.
+bool is_out_of_memory(const c10::Error& error) {
   return dynamic_cast<const c10::OutOfMemoryError*>(&error) != nullptr ||
          std::string_view(error.what()).find("unable to find an engine") != std::string_view::npos;
 }
@@ -152,12 +153,12 @@ class GpuWorker final : public sim::LearnerWorker {
  public:
   GpuWorker(std::string device, const std::function<std::unique_ptr<sim::LearnerWorker>()>& make)
       : device_(std::move(device)) {
-    beside_others([&] { worker_ = make(); });
+    with_shared_lock([&] { worker_ = make(); });
   }
-  // What was recorded is deleted with it.
+  // Destroying the worker destroys its captured graph, which needs exclusive access.
   ~GpuWorker() override {
-    const BesideOthers turn;
-    const Alone alone;
+    const SharedGpuLock shared;
+    const ExclusiveGpuLock exclusive;
     worker_.reset();
   }
 
@@ -166,44 +167,45 @@ class GpuWorker final : public sim::LearnerWorker {
   }
   double loss_and_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
                            sim::Row gradient) override {
-    return beside_others(
+    return with_shared_lock(
         [&] { return worker_->loss_and_gradient(place, parameters, buffers, gradient); });
   }
   void half_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
                      sim::Row gradient) override {
-    beside_others([&] { worker_->half_gradient(place, parameters, buffers, gradient); });
+    with_shared_lock([&] { worker_->half_gradient(place, parameters, buffers, gradient); });
   }
   void statistics(std::int64_t part, sim::ConstRow parameters, sim::Row buffers) override {
-    beside_others([&] { worker_->statistics(part, parameters, buffers); });
+    with_shared_lock([&] { worker_->statistics(part, parameters, buffers); });
   }
   sim::Score evaluate(sim::Split split, std::int64_t part, sim::ConstRow parameters,
                       sim::ConstRow buffers) override {
-    return beside_others([&] { return worker_->evaluate(split, part, parameters, buffers); });
+    return with_shared_lock([&] { return worker_->evaluate(split, part, parameters, buffers); });
   }
   std::int64_t sample_gradient(std::int64_t part, sim::ConstRow parameters, sim::ConstRow buffers,
                                sim::Row gradient) override {
-    return beside_others(
+    return with_shared_lock(
         [&] { return worker_->sample_gradient(part, parameters, buffers, gradient); });
   }
   std::int64_t hessian_product(std::int64_t part, sim::ConstRow parameters, sim::ConstRow buffers,
                                sim::Row vector) override {
-    return beside_others(
+    return with_shared_lock(
         [&] { return worker_->hessian_product(part, parameters, buffers, vector); });
   }
 
  private:
   template <class Work>
-  std::invoke_result_t<Work> beside_others(const Work& work) {
-    const BesideOthers turn;
+  std::invoke_result_t<Work> with_shared_lock(const Work& work) {
+    const SharedGpuLock shared;
     try {
       return work();
     } catch (const c10::Error& error) {
-      if (!is_full(error)) throw;
+      if (!is_out_of_memory(error)) throw;
       const std::string reason = error.what_without_backtrace();
-      throw base::InputError({.file = "--device " + device_,
-                              .what = "LibTorch says: " + reason.substr(0, reason.find('\n')),
-                              .allowed = "expected enough memory on the GPU; fewer --threads or a "
-                                         "smaller batch_size need less"});
+      throw base::InputError(
+          {.file = "--device " + device_,
+           .what = "LibTorch says: " + reason.substr(0, reason.find('\n')),
+           .allowed =
+               "expected enough memory on the GPU; use fewer --threads or a smaller batch_size"});
     }
   }
 

@@ -1,10 +1,10 @@
-// The devices on which LibTorch computes: the processors of this machine, or GPUs.
+// Selects and sets up the devices that LibTorch computes on: the CPU or GPUs.
 //
-//   const std::vector<at::Device> devices = compute_devices("auto");   // all GPUs, or processors
+//   const std::vector<at::Device> devices = compute_devices("auto");   // all GPUs, or the CPU
 //   set_up_gpus(/*tf32=*/false);                                       // once
-//   use_own_stream(devices[1]);                       // on each thread that computes there
+//   use_own_stream(devices[1]);                       // on each thread that uses this GPU
 //
-// LibTorch must be built for the GPU; Debian's isn't.
+// GPUs need a LibTorch build that supports them; Debian's doesn't.
 #pragma once
 
 #include <c10/core/Device.h>
@@ -18,54 +18,54 @@
 
 namespace consim::models {
 
-/// "auto", "cpu", "cuda" (the first one), "cuda:1", or another type of device that LibTorch names.
-/// Empty if nothing will be trained: the processors. Throws InputError, with the reason, if the
-/// device isn't there. At least one; several only for "auto". "auto:2" begins with the third GPU:
-/// so processes that run side by side begin with different ones.
+/// Resolves a device name: "auto", "cpu", "cuda" (the first GPU), "cuda:1", or another LibTorch
+/// device type. An empty name, used when nothing is trained, means the CPU. Only "auto" can return
+/// more than one device. "auto:2" rotates the list to start at the third GPU, so that concurrent
+/// processes start on different ones. Throws InputError if the device isn't available.
 std::vector<at::Device> compute_devices(const std::string& name);
 
-/// For the whole process: GPUs give the same bits each time where LibTorch can
-/// (torch.use_deterministic_algorithms lists exceptions), and round the factors of products to TF32
-/// or don't. Call it before they compute.
+/// Enables deterministic GPU algorithms (torch.use_deterministic_algorithms lists the exceptions)
+/// and turns TF32 on or off, for the whole process. Call it before using a GPU.
 void set_up_gpus(bool tf32);
 
-/// What the calling thread computes on a GPU runs beside the work of other threads.
+/// Gives the calling thread its own GPU stream, so that its work can overlap with other threads'.
 void use_own_stream(at::Device device);
 
-// Who may use the GPUs: all threads beside each other, or one alone.
+// A process-wide reader-writer lock for GPU access.
 //
-//   const BesideOthers turn;       // while the thread uses a GPU
+//   const SharedGpuLock shared;          // held while the thread uses a GPU
 //   {
-//     const Alone alone;           // waits until the others have ended their turns
+//     const ExclusiveGpuLock exclusive;  // waits until other threads release their locks
 //     record();
 //   }
 //
-// Recording (recorded_step.h) has to be alone. While LibTorch records, it changes data that other
-// threads use, such as the state of the default generator. And a recording fails if another thread
-// uses the same stream, of which LibTorch has 32.
+// Graph capture (recorded_step.h) needs exclusive access. During capture, LibTorch changes global
+// state such as the default generator. Capture also fails if another thread uses the same stream,
+// and LibTorch's pool has only 32 streams.
 
-class BesideOthers {
+class SharedGpuLock {
  public:
-  BesideOthers();
-  ~BesideOthers();
-  BesideOthers(const BesideOthers&) = delete;
-  BesideOthers& operator=(const BesideOthers&) = delete;
+  SharedGpuLock();
+  ~SharedGpuLock();
+  SharedGpuLock(const SharedGpuLock&) = delete;
+  SharedGpuLock& operator=(const SharedGpuLock&) = delete;
 };
 
-/// Requires that the calling thread has a turn beside others, and interrupts it.
-class Alone {
+/// Temporarily replaces the calling thread's SharedGpuLock, which it must hold, by an exclusive
+/// lock.
+class ExclusiveGpuLock {
  public:
-  Alone();
-  ~Alone();
-  Alone(const Alone&) = delete;
-  Alone& operator=(const Alone&) = delete;
+  ExclusiveGpuLock();
+  ~ExclusiveGpuLock();
+  ExclusiveGpuLock(const ExclusiveGpuLock&) = delete;
+  ExclusiveGpuLock& operator=(const ExclusiveGpuLock&) = delete;
 };
 
-// Workers that compute on a GPU side by side.
+// Wraps a worker so that each of its calls holds a SharedGpuLock.
 //
 //   auto worker = make_gpu_worker(device, [&] { return make_torch_worker(learner, device); });
 //
-// Errors: InputError if the GPU's memory is full.
+// Errors: InputError if the GPU runs out of memory.
 
 std::unique_ptr<sim::LearnerWorker> make_gpu_worker(
     const std::string& device, const std::function<std::unique_ptr<sim::LearnerWorker>()>& make);

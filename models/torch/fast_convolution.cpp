@@ -17,26 +17,26 @@
 namespace consim::models {
 namespace {
 
-// Null where LibTorch has to compute.
+// Selects the kernel for a layer. Returns null to fall back to LibTorch.
 const kernels::Convolution* method_for(const kernels::Layer& layer) {
-  constexpr std::int64_t kFewestPixels = 512;     // below, arranging the filters takes too long
-  constexpr std::int64_t kMostWeights = 1 << 16;  // patches need them in the second-level cache
-  constexpr std::int64_t kShortestLine = 4;       // of patches; fewer leave multipliers idle
+  constexpr std::int64_t kFewestPixels = 512;    // below this, packing the filters dominates
+  constexpr std::int64_t kMaxWeights = 1 << 16;  // kPatches needs the weights in the L2 cache
+  constexpr std::int64_t kShortestLine = 4;      // shorter output rows leave the FMA units idle
   const auto [x, y, size, stride, padding, filters] = layer;
   if (y.channels % kernels::kGroup != 0 || y.count * y.height * y.width < kFewestPixels)
     return nullptr;
   if ((size == 3 || size == 5) && stride == 1 && x.channels % kernels::kGroup == 0)
-    return kernels_of_processor().winograd;
-  const bool fits = size * size * x.channels * y.channels <= kMostWeights;
-  return fits && y.width >= kShortestLine ? kernels_of_processor().patches : nullptr;
+    return cpu_kernels().winograd;
+  const bool fits = size * size * x.channels * y.channels <= kMaxWeights;
+  return fits && y.width >= kShortestLine ? cpu_kernels().patches : nullptr;
 }
 
-at::Tensor empty_pictures(const kernels::Pictures& p) {
+at::Tensor empty_images(const kernels::BatchShape& p) {
   return at::empty({p.count, p.channels, p.height, p.width}, at::kFloat,
                    at::MemoryFormat::ChannelsLast);
 }
 
-// What LibTorch's operators say about a convolution: their arguments from `stride` on.
+// The arguments of LibTorch's convolution operators, from `stride` on.
 struct Settings {
   explicit Settings(std::span<const c10::IValue> values)
       : stride(values[0].toIntVector()),
@@ -52,7 +52,8 @@ struct Settings {
   std::int64_t groups;
 };
 
-// Nothing unless it is a plain convolution, alike in both directions.
+// Describes the layer, or returns nullopt unless it is a plain float32 convolution with the same
+// size, stride and padding along both axes.
 std::optional<kernels::Layer> layer_of(const at::Tensor& x, const at::Tensor& filters,
                                        const Settings& s) {
   const auto are = [](at::IntArrayRef numbers, std::int64_t value) {
@@ -75,7 +76,7 @@ std::optional<kernels::Layer> layer_of(const at::Tensor& x, const at::Tensor& fi
                         .size = size,
                         .stride = stride,
                         .padding = padding,
-                        .filters = numbers_of(filters)};
+                        .filters = data_of(filters)};
 }
 
 // Arguments: x, the filters, the bias, and the settings. Result: y.
@@ -93,18 +94,18 @@ void convolution(const c10::OperatorHandle&, torch::jit::Stack* stack) {
                                              s.is_transposed, s.output_padding, s.groups));
     return;
   }
-  at::Tensor y = empty_pictures(layer->y);
-  method->forward(*layer, numbers_of(side_by_side(x)), numbers_of(y),
-                  numbers_of(at::empty(method->memory(*layer), at::kFloat)));
+  at::Tensor y = empty_images(layer->y);
+  method->forward(*layer, data_of(channels_last(x)), data_of(y),
+                  data_of(at::empty(method->memory(*layer), at::kFloat)));
   if (bias && bias->defined()) y += bias->view({-1, 1, 1});
   torch::jit::push(*stack, y.contiguous(x.suggest_memory_format()));
 }
 
-// Arguments: the slopes of y, x, the filters, the bias's sizes, the settings, and which results are
-// wanted. Results: the slopes of x, of the filters and of the bias.
+// Arguments: the gradient of y, x, the filters, the bias's sizes, the settings, and the output
+// mask. Results: the gradients of x, the filters and the bias.
 void convolution_backward(const c10::OperatorHandle&, torch::jit::Stack* stack) {
   const auto arguments = torch::jit::pop(*stack, 11);
-  const at::Tensor &slopes = arguments[0].toTensor(), &x = arguments[1].toTensor(),
+  const at::Tensor &grads = arguments[0].toTensor(), &x = arguments[1].toTensor(),
                    &filters = arguments[2].toTensor();
   const Settings s{std::span(arguments).subspan(4)};
   const auto is_wanted = arguments[10].toBoolList();
@@ -115,26 +116,26 @@ void convolution_backward(const c10::OperatorHandle&, torch::jit::Stack* stack) 
     const bool has_bias = !arguments[3].isNone();
     const auto sizes = has_bias ? arguments[3].toIntVector() : Shape();
     auto [of_x, of_filters, of_bias] = at::native::convolution_backward(
-        slopes, x, filters, has_bias ? at::OptionalIntArrayRef(sizes) : at::OptionalIntArrayRef(),
+        grads, x, filters, has_bias ? at::OptionalIntArrayRef(sizes) : at::OptionalIntArrayRef(),
         s.stride, s.padding, s.dilation, s.is_transposed, s.output_padding, s.groups,
         {is_wanted[0], is_wanted[1], is_wanted[2]});
     torch::jit::push(*stack, of_x, of_filters, of_bias);
     return;
   }
-  const at::Tensor dy = side_by_side(slopes);
+  const at::Tensor dy = channels_last(grads);
   at::Tensor of_x, of_filters, of_bias;
-  if (is_wanted[0]) of_x = empty_pictures(layer->x);
+  if (is_wanted[0]) of_x = empty_images(layer->x);
   if (is_wanted[1]) of_filters = at::empty(filters.sizes(), at::kFloat);
-  method->backward(*layer, numbers_of(side_by_side(x)),
-                   {numbers_of(dy), numbers_of(of_x), numbers_of(of_filters)},
-                   numbers_of(at::empty(method->memory(*layer), at::kFloat)));
+  method->backward(*layer, data_of(channels_last(x)),
+                   {data_of(dy), data_of(of_x), data_of(of_filters)},
+                   data_of(at::empty(method->memory(*layer), at::kFloat)));
   if (is_wanted[0]) of_x = of_x.contiguous(x.suggest_memory_format());
   if (is_wanted[2]) of_bias = dy.sum({0, 2, 3});
   torch::jit::push(*stack, of_x, of_filters, of_bias);
 }
 
-// LibTorch has these operators for all devices alike. One that is registered for processors comes
-// first there.
+// LibTorch registers these operators for all devices at once, so a CPU-specific registration takes
+// precedence on the CPU.
 torch::Library registered() {
   torch::Library library(torch::Library::IMPL, "aten", c10::DispatchKey::CPU, __FILE__, __LINE__);
   library.impl("convolution", torch::CppFunction::makeFromBoxedFunction<&convolution>());

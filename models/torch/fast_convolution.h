@@ -1,16 +1,17 @@
-// LibTorch's convolutions, computed by kernels/convolution.h where that is possible.
+// Routes LibTorch's convolutions to the kernels of kernels/convolution.h where they apply.
 //
 //   use_fast_convolutions();
-//   y = conv(x);                     // an ordinary torch::nn::Conv2d, also in others' networks
+//   y = conv(x);                     // any torch::nn::Conv2d, also in custom models
 //
-// LibTorch computes the others: where the outputs' channels aren't a multiple of 16, there are few
-// pixels, groups or a dilation, numbers aren't float32, the processor has no AVX2, or a GPU
-// computes. It also takes large layers to which Winograd's method doesn't apply.
+// LibTorch's own implementation is used if the output channels aren't a multiple of 16, there are
+// few pixels, the convolution is grouped or dilated, the dtype isn't float32, the CPU lacks AVX2,
+// or the tensors are on a GPU. It also handles large layers to which Winograd's method doesn't
+// apply.
 #pragma once
 
 namespace consim::models {
 
-/// For all threads, as long as the process runs.
+/// Enables the kernels for all threads and for the rest of the process's lifetime.
 void use_fast_convolutions();
 
 }  // namespace consim::models

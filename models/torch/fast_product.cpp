@@ -13,7 +13,7 @@ namespace {
 using torch::autograd::AutogradContext;
 using torch::autograd::variable_list;
 
-// The matrices in a tensor's last two dimensions. Transposing them here costs no operator.
+// The matrices in a tensor's last two dimensions, optionally transposed without an operator call.
 struct MatrixStack {
   const at::Tensor& tensor;
   bool is_transposed = false;
@@ -24,7 +24,7 @@ struct MatrixStack {
     return tensor.stride(-1) == 1 || tensor.stride(-2) == 1;
   }
   kernels::Factor operator[](std::int64_t index) const {
-    kernels::Factor one{numbers_of(tensor), tensor.size(-2), tensor.size(-1), tensor.stride(-2),
+    kernels::Factor one{data_of(tensor), tensor.size(-2), tensor.size(-1), tensor.stride(-2),
                         tensor.stride(-1)};
     for (std::int64_t d = tensor.dim() - 3; d >= 0; index /= tensor.size(d--))
       one.first += index % tensor.size(d) * tensor.stride(d);
@@ -42,7 +42,7 @@ at::Tensor by_kernel(const MatrixStack& a, const MatrixStack& b, const float* bi
   sizes.append({rows, columns});
   at::Tensor y = at::empty(sizes, at::kFloat);
   for (std::int64_t i = 0; i * rows * columns < y.numel(); ++i)
-    kernels_of_processor().product(a[i], b[i], bias, numbers_of(y) + i * rows * columns);
+    cpu_kernels().product(a[i], b[i], bias, data_of(y) + i * rows * columns);
   return y;
 }
 
@@ -51,7 +51,7 @@ struct FastProduct : torch::autograd::Function<FastProduct> {
   static at::Tensor forward(AutogradContext* context, const at::Tensor& a, const at::Tensor& w,
                             const c10::optional<at::Tensor>& bias) {
     context->save_for_backward({a, w, bias.value_or(at::Tensor())});
-    return by_kernel({a}, {w, true}, bias ? numbers_of(*bias) : nullptr);
+    return by_kernel({a}, {w, true}, bias ? data_of(*bias) : nullptr);
   }
 
   static variable_list backward(AutogradContext* context, const variable_list& gradients) {
@@ -69,9 +69,8 @@ struct FastProduct : torch::autograd::Function<FastProduct> {
 };
 
 bool is_fast(const MatrixStack& a, const MatrixStack& b) {
-  const bool has_fewer_bits =
-      !c10::impl::tls_is_dispatch_key_excluded(c10::DispatchKey::AutocastCPU);
-  if (has_fewer_bits || kernels_of_processor().product == nullptr) return false;
+  const bool is_autocast = !c10::impl::tls_is_dispatch_key_excluded(c10::DispatchKey::AutocastCPU);
+  if (is_autocast || cpu_kernels().product == nullptr) return false;
   for (const at::Tensor* one : {&a.tensor, &b.tensor})
     if (needs_operators(*one) || one->dim() < 2 || one->numel() == 0) return false;
   return a.batch() == b.batch() && a[0].columns == b[0].rows &&

@@ -1,10 +1,10 @@
-// LibTorch's matrix products, computed by kernels/product.h where the matrices are small.
+// Replacements for LibTorch's matrix products that use kernels/product.h for small matrices.
 //
 //   y = fast_linear(layer, x);                             // as layer(x)
 //   scores = fast_matmul(queries, keys.transpose(2, 3));   // as at::matmul
 //
-// Results and gradients are LibTorch's up to rounding. Views, such as the heads of an attention,
-// are read where they lie. Factors that need broadcasting go to LibTorch.
+// Outputs and gradients equal LibTorch's up to rounding. Views, such as attention heads, are read
+// without copying. Operands that need broadcasting fall back to LibTorch.
 #pragma once
 
 #include <ATen/core/Tensor.h>

@@ -58,23 +58,24 @@ torch::Library norms_in_32_bits() {
 
 }  // namespace
 
-void let_norms_take_bfloat16() {
+void enable_bfloat16_norms() {
   [[maybe_unused]] static const torch::Library library = norms_in_32_bits();
 }
 
 void require_precision(Precision precision, at::Device device) {
-  const auto refuse = [](const char* what) {
+  const auto reject = [](const char* what) {
     throw base::InputError({.key = "precision", .what = what, .allowed = "expected \"float32\""});
   };
   if (!device.is_cpu()) return;
-  if (precision == Precision::kTf32) refuse("\"tf32\" is for GPUs, and processors train here");
+  if (precision == Precision::kTf32) reject("\"tf32\" needs a GPU, but this run trains on the CPU");
   if (precision == Precision::kFloat16)
-    refuse("\"float16\" is for GPUs, and processors train here");
+    reject("\"float16\" needs a GPU, but this run trains on the CPU");
   if (precision == Precision::kBfloat16 && !has_bfloat16_instructions())
-    refuse("\"bfloat16\" needs a GPU or a processor with AVX512_BF16, which this one doesn't have");
+    reject("\"bfloat16\" needs a GPU or a CPU with AVX512_BF16, which this one doesn't have");
 }
 
-// Autocast would reuse 16-bit copies of parameters that have changed since.
+// The weight cache of autocast is disabled, because it would reuse 16-bit copies of parameters that
+// have since changed.
 LowerPrecision::LowerPrecision(Precision precision, at::Device device)
     : type_(device.type()),
       numbers_(precision == Precision::kFloat16 ? at::kHalf : at::kBFloat16),

@@ -1,6 +1,6 @@
-// Trains in fewer bits (models/network_learner.h).
+// Mixed-precision training through autocast (see Precision in models/network_learner.h).
 //
-//   let_norms_take_bfloat16();
+//   enable_bfloat16_norms();
 //   require_precision(Precision::kBfloat16, device);
 //   const LowerPrecision lower(Precision::kBfloat16, device);
 //   y = network->forward(x);
@@ -13,14 +13,14 @@
 
 namespace consim::models {
 
-/// On processors, the group and layer norms of LibTorch 1 refuse inputs of 16 bits beside weights
-/// of 32. After this call they compute in 32 bits, as on GPUs. Call it before threads compute.
-void let_norms_take_bfloat16();
+/// Makes group norm and layer norm compute in float32 under CPU autocast, as on GPUs. LibTorch 1
+/// would reject their bfloat16 inputs with float32 weights. Call it before starting workers.
+void enable_bfloat16_norms();
 
-/// Throws InputError, for the key "precision", if the device can't.
+/// Throws InputError for the key "precision" if the device doesn't support this precision.
 void require_precision(Precision precision, at::Device device);
 
-/// While it lives, the calling thread's layers compute in this precision.
+/// Scope guard that enables autocast with this precision on the calling thread.
 class LowerPrecision {
  public:
   LowerPrecision(Precision precision, at::Device device);

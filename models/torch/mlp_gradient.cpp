@@ -10,7 +10,7 @@ kernels::Factor matrix(const float* first, std::int64_t rows, std::int64_t colum
   return {first, rows, columns, columns};
 }
 
-// Returns the mean loss, and writes its gradient d.
+// Returns the mean loss, and writes its gradient with respect to the logits z to d.
 double differentiate_loss(const LabelledBatch& batch, std::int64_t outputs, const float* z,
                           float* d) {
   const auto samples = static_cast<double>(batch.classes.size());

@@ -1,5 +1,5 @@
-// The gradient of an MLP's cross-entropy, written out. For a small MLP, LibTorch spends more time
-// on recording and calling operators than on their arithmetic.
+// Backpropagation for an MLP with cross-entropy loss, without autograd. For a small MLP, LibTorch
+// spends more time on recording and dispatching operators than on arithmetic.
 //
 //   forward    h₀ = inputs,  zₗ = hₗ Wₗᵀ + bₗ,  hₗ₊₁ = max(zₗ, 0)
 //   backward   d = (softmax(z) − targets) / N  for the last layer, then
@@ -26,7 +26,7 @@ struct LabelledBatch {
 
 class MlpGradient {
  public:
-  /// `widths`: of the inputs, the hidden layers and the outputs.
+  /// `widths` lists the sizes of the input, the hidden layers and the output.
   MlpGradient(const std::vector<std::int64_t>& widths, kernels::Multiply multiply);
 
   /// Returns the mean loss. Parameters and gradient are in the order W₀, b₀, W₁, b₁, …
@@ -35,8 +35,8 @@ class MlpGradient {
  private:
   struct Layer {
     std::int64_t inputs, outputs;
-    std::int64_t weight, bias;          ///< where they begin in the parameters
-    std::vector<float> y = {}, d = {};  ///< its outputs, and the gradient of z
+    std::int64_t weight, bias;          ///< offsets into the parameters
+    std::vector<float> y = {}, d = {};  ///< activations, and the gradient of z
   };
 
   kernels::Factor inputs_of(std::size_t layer, const LabelledBatch& batch) const;

@@ -21,7 +21,7 @@ void add_tensor(std::vector<NamedTensor>& tensors, const std::string& name,
 }
 
 Model make_model(const NetworkConfig& config, const DataShape& data, std::uint64_t seed) {
-  const OwnRandom random(base::RandomStream(seed, base::Purpose::kInitialParameters).bits64());
+  const GeneratorGuard random(base::RandomStream(seed, base::Purpose::kInitialParameters).bits64());
   try {
     return std::visit([&](const auto& network) { return make_model(network, data); }, config);
   } catch (const c10::Error& error) {
@@ -52,9 +52,9 @@ std::vector<float> row_of(const std::vector<NamedTensor>& tensors) {
   return row;
 }
 
-std::int64_t numbers_after(torch::nn::Sequential& layers, const ImageShape& picture) {
+std::int64_t numbers_after(torch::nn::Sequential& layers, const ImageShape& image) {
   const at::NoGradGuard without_gradients;
-  return layers->forward(at::zeros({1, picture.channels, picture.height, picture.width})).numel();
+  return layers->forward(at::zeros({1, image.channels, image.height, image.width})).numel();
 }
 
 namespace {

@@ -1,4 +1,4 @@
-// What a learner needs of a LibTorch module: its parameters, its buffers and its forward pass.
+// The learner's view of a LibTorch module: its parameters, buffers and forward pass.
 //
 //   struct LenetNetwork : torch::nn::Module { at::Tensor forward(const at::Tensor& x); … };
 //   Model model = model_of(std::make_shared<LenetNetwork>(data));
@@ -25,28 +25,28 @@ struct NamedTensor {
 
 struct Model {
   std::vector<NamedTensor> parameters;
-  std::vector<NamedTensor> buffers;  ///< of floating-point numbers
-  /// N × outputs numbers of N samples; pictures are N × C × H × W.
-  /// Of text: R × outputs scores, of the next token after each of the R that aren't padding.
+  std::vector<NamedTensor> buffers;  ///< floating-point buffers only
+  /// Maps N samples (N × C × H × W for images) to N × outputs. For text it returns R × outputs
+  /// next-token logits, one row per non-padding token.
   std::function<at::Tensor(const at::Tensor& inputs)> forward;
-  /// In training, batch norms use the mini-batch's statistics, and dropout drops.
+  /// Switches between training and evaluation mode, which affects batch norm and dropout.
   std::function<void(bool on)> set_training;
-  /// All its tensors, also those that aren't listed here.
+  /// Moves all tensors to a device, including those that aren't listed here.
   std::function<void(at::Device)> move_to;
-  /// N × any number of tokens for N × T: translations, each up to kEnd, or cut off where the run is
-  /// to end. Only of networks that translate.
+  /// Translates N × T source tokens into N rows of tokens, each ending at kEnd. Returns early if
+  /// the run is stopped. Set only for translation models.
   std::function<at::Tensor(const at::Tensor& sources, const sim::IsStopped& is_stopped)> translate =
       {};
-  /// Writes it as the TorchScript that it came from. Only of such networks.
+  /// Saves the original TorchScript module. Set only for TorchScript models.
   std::function<void(const std::string& file)> save = {};
-  /// The mean loss and its gradient without autograd, in float32 on a processor. Only of networks
-  /// that are faster this way.
+  /// Computes the mean loss and its gradient without autograd, in float32 on the CPU. Set only for
+  /// models where this is faster.
   std::function<double(const LabelledBatch&, const float* parameters, float* gradient)>
       differentiate = {};
 };
 
-/// Unless it is there already, as a parameter that layers share, or has whole numbers: those count
-/// calls, on which no result depends.
+/// Appends a tensor unless it is already listed (a tied parameter) or has an integer dtype. Integer
+/// buffers are counters that don't affect results.
 void add_tensor(std::vector<NamedTensor>& tensors, const std::string& name,
                 const at::Tensor& tensor);
 
@@ -63,44 +63,43 @@ Model model_of(const std::shared_ptr<Module>& module) {
   return model;
 }
 
-/// The network at its initial point, a function of the seed. Throws std::bad_alloc if there isn't
-/// memory enough.
+/// Builds the model with an initialization that depends only on the seed. Throws std::bad_alloc if
+/// memory runs out.
 Model make_model(const NetworkConfig& config, const DataShape& data, std::uint64_t seed);
 
-/// Parameters as a row: one block after another.
+/// Returns the layout of the flattened parameters, with one block per tensor.
 sim::ParameterLayout layout_of(const Model& model);
 std::vector<float> row_of(const std::vector<NamedTensor>& tensors);
 
-/// How many numbers these layers make of a picture.
-std::int64_t numbers_after(torch::nn::Sequential& layers, const ImageShape& picture);
+/// Returns the number of features that these layers output for one image.
+std::int64_t numbers_after(torch::nn::Sequential& layers, const ImageShape& image);
 
-// Makes a network's tensors views of one row, so that one assignment gives all of them other
-// numbers, with no new tensors.
+// Turns a model's tensors into views of one flat row, so that switching to another node's values
+// takes one assignment and no allocation.
 //
 //   RowViews parameters(model.parameters, device);
-//   parameters.read(x);              // the network computes with x
-//   parameters.write(x);             // what it has changed is in x
+//   parameters.read(x);              // the model now computes with x
+//   parameters.write(x);             // x now has the model's changes
 //
-// Rows lie in this machine's memory. On its processors the network computes where they lie; on a
-// GPU it has a copy.
+// Rows are in host memory. On the CPU the model uses them in place; on a GPU it uses a copy.
 
 class RowViews {
  public:
   RowViews(const std::vector<NamedTensor>& tensors, at::Device device);
 
-  /// LibTorch has no tensors of constants: the caller sees to it that nothing writes where it
-  /// mustn't. The row must stay until the next call.
+  /// Points the tensors at `row`, which must stay valid until the next call. LibTorch has no const
+  /// tensors, so the caller must ensure that read-only rows aren't modified.
   void read(sim::ConstRow row);
-  /// Requires the row that was read.
+  /// Writes changes back. Requires the row that was last passed to `read`.
   void write(sim::Row row) const;
 
  private:
   std::int64_t size_;
   c10::Storage storage_;
-  at::Tensor copy_;  ///< on a GPU
+  at::Tensor copy_;  ///< used only on a GPU
 };
 
-/// The numbers of a row in this machine's memory, as a tensor.
+/// Returns a tensor that aliases a row in host memory.
 at::Tensor tensor_in(sim::Row row);
 
 }  // namespace consim::models

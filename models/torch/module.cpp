@@ -1,4 +1,4 @@
-// What libconsim_models_torch.so exports: one table of functions, found by name.
+// The module libconsim_models_torch.so, which exports one function table (models/module_file.h).
 #include <torch/version.h>
 
 #include "models/module_file.h"

@@ -1,14 +1,15 @@
-// The loops of norms over pictures whose channels lie side by side for each pixel.
+// Inner loops of the normalization layers, for channels-last feature maps.
 //
-// They are compiled without LibTorch's headers, and with all optimisations. Sums go over strips of
-// whole pixels: the place of a number in its strip tells its channel.
+// They are compiled without LibTorch's headers and with full optimization. For vectorization, sums
+// and per-channel coefficients are kept in "strips": arrays that span a whole number of pixels, so
+// that element i belongs to channel i mod channels.
 //
-//   const Picture picture{.channels = 16, .pixels = 1024, .groups = 2};
-//   Numbers sums = picture.strip_of_zeros();
-//   add_up(picture, x, sums);
-//   Numbers means = gather(picture, sums);             // a number for each channel
-//   average_in_groups(picture, means);
-//   const Numbers strip = spread(picture, means);
+//   const FeatureMap image{.channels = 16, .pixels = 1024, .groups = 2};
+//   Numbers sums = image.strip_of_zeros();
+//   add_up(image, x, sums);
+//   Numbers means = gather(image, sums);             // one value per channel
+//   average_in_groups(image, means);
+//   const Numbers strip = spread(image, means);
 #pragma once
 
 #include <cstdint>
@@ -18,7 +19,7 @@ namespace consim::models {
 
 using Numbers = std::vector<float>;
 
-struct Picture {
+struct FeatureMap {
   std::int64_t channels, pixels, groups;
 
   std::int64_t size() const { return channels * pixels; }
@@ -26,50 +27,51 @@ struct Picture {
   Numbers strip_of_zeros() const { return Numbers(static_cast<std::size_t>(strip())); }
 };
 
-/// A strip that repeats the channels' numbers.
-Numbers spread(const Picture& picture, const float* channels);
-inline Numbers spread(const Picture& picture, const Numbers& channels) {
-  return spread(picture, channels.data());
+/// Returns a strip that repeats the per-channel values.
+Numbers spread(const FeatureMap& image, const float* channels);
+inline Numbers spread(const FeatureMap& image, const Numbers& channels) {
+  return spread(image, channels.data());
 }
-/// For each channel, the sum of its places.
-Numbers gather(const Picture& picture, const Numbers& strip);
-/// Replaces the channels' sums by the mean over all numbers of their group.
-void average_in_groups(const Picture& picture, Numbers& channels);
+/// Reduces a strip to one sum per channel.
+Numbers gather(const FeatureMap& image, const Numbers& strip);
+/// Replaces each per-channel sum by the mean over all elements of its group.
+void average_in_groups(const FeatureMap& image, Numbers& channels);
 
-void add_up(const Picture& picture, const float* x, Numbers& sums);
+void add_up(const FeatureMap& image, const float* x, Numbers& sums);
 
-/// Strips of two sums that one loop adds up.
+/// Two strips of sums that are accumulated in one pass.
 struct TwoSums {
   Numbers first, second;
 };
-/// Of x − point and of (x − point)².
-void add_up(const Picture& picture, const float* x, const Numbers& point, TwoSums& to);
+/// Accumulates x − point and (x − point)².
+void add_up(const FeatureMap& image, const float* x, const Numbers& point, TwoSums& to);
 
-// A norm and perhaps a ReLU, y = max(a x + b + added, least); `least` is −∞ without a ReLU.
+// Normalization with an optional ReLU: y = max(a x + b + added, minimum), where `minimum` is 0 with
+// a ReLU and −∞ without.
 
 struct Scaling {
   Numbers factor, offset;  ///< strips of a and b
-  float least;
+  float minimum;
 };
 struct NormForward {
   const float *x, *added;  ///< `added` may be null
   float* y;
 };
-void scale(const Picture& picture, const NormForward& numbers, const Scaling& by);
+void scale(const FeatureMap& image, const NormForward& numbers, const Scaling& by);
 
 struct NormBackward {
   const float *x, *y, *dy;
-  float least;
-  float *d, *dx;  ///< d is dy where y > least, and 0 elsewhere; dx may take its place
+  float minimum;
+  float *d, *dx;  ///< d is dy where y > minimum, and 0 elsewhere; dx may alias d
 };
-/// Writes d, and adds up d and d (x − mean).
-void add_up(const Picture& picture, const NormBackward& numbers, const Numbers& mean, TwoSums& to);
+/// Writes d, and accumulates d and d (x − mean).
+void add_up(const FeatureMap& image, const NormBackward& numbers, const Numbers& mean, TwoSums& to);
 
-/// Strips of the numbers in dx = factor · d − offset − back · (x − mean).
+/// Strips of the coefficients in dx = factor · d − offset − back · (x − mean).
 struct Back {
   Numbers mean, factor, offset, back;
 };
-void differentiate(const Picture& picture, const NormBackward& numbers, const Back& by);
+void differentiate(const FeatureMap& image, const NormBackward& numbers, const Back& by);
 
 // EvoNorm-S0 (models/networks/evonorm.h), y = scale x z + bias with z = σ(v x).
 
@@ -80,19 +82,19 @@ struct EvonormForward {
   const float* x;
   float *z, *y;
 };
-void activate(const Picture& picture, const EvonormForward& numbers, const Evonorm& layer);
+void activate(const FeatureMap& image, const EvonormForward& numbers, const Evonorm& layer);
 
 struct EvonormBackward {
-  const float *x, *z, *d;  ///< d: the slopes of y
+  const float *x, *z, *d;  ///< d is the gradient with respect to y
   float* dx;
 };
 /// Strips of Σ d x z, Σ d and Σ d x² z (1 − z).
 struct EvonormSums {
   Numbers weight, bias, v;
 };
-void add_up(const Picture& picture, const EvonormBackward& numbers, EvonormSums& sums);
-/// dx = d scale z (1 + v x (1 − z)) − back (x − mean).
-void differentiate(const Picture& picture, const EvonormBackward& numbers, const Evonorm& layer,
+void add_up(const FeatureMap& image, const EvonormBackward& numbers, EvonormSums& sums);
+/// Computes dx = d scale z (1 + v x (1 − z)) − back (x − mean).
+void differentiate(const FeatureMap& image, const EvonormBackward& numbers, const Evonorm& layer,
                    const Numbers& back);
 
 }  // namespace consim::models

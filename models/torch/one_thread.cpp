@@ -11,8 +11,8 @@
 
 namespace consim::models {
 
-// OpenBLAS is one of several libraries that may stand behind libblas.so.3, so its functions are
-// looked up when running.
+// OpenBLAS is only one possible provider of libblas.so.3, so its functions are looked up at run
+// time.
 int blas_threads() {
   using Get = int (*)();
   const auto get = reinterpret_cast<Get>(dlsym(RTLD_DEFAULT, "openblas_get_num_threads"));

@@ -1,24 +1,22 @@
-// Keeps LibTorch's and OpenBLAS's own threads out of the way of the simulator's.
+// Thread and allocator settings for workers. LibTorch and OpenBLAS run single-threaded, so that
+// their thread pools don't compete with the simulator's.
 #pragma once
 
 namespace consim::models {
 
-/// For the calling thread (OpenMP) and, as OpenBLAS knows no other way, for the whole process.
-/// Cheap when repeated.
+/// Limits OpenMP to one thread for the calling thread, and OpenBLAS, which has only a global
+/// setting, for the whole process. Repeated calls are cheap.
 void use_one_thread();
 
-/// What OpenBLAS uses; 1 if another BLAS is linked.
+/// Returns the number of OpenBLAS threads, or 1 if another BLAS is linked.
 int blas_threads();
-/// Of LibTorch's operators on the calling thread.
+/// Returns the number of LibTorch intra-op threads for the calling thread.
 int operator_threads();
 
-// Keeps memory that tensors have freed, instead of handing it back to the system and fetching it
-// again in every step.
-
-/// For the whole process, with glibc (nothing happens with other C libraries). A training step
-/// allocates and frees the same megabytes again and again; with glibc's defaults every step pays
-/// for fresh zeroed pages: a step of a small residual network takes 1.4 times as long. The process
-/// keeps its peak memory until it ends.
+/// Makes glibc keep freed memory instead of returning it to the system, for the whole process. Has
+/// no effect with other C libraries. Every training step allocates and frees the same few
+/// megabytes, and glibc's defaults make it pay for freshly zeroed pages, which slows a small
+/// ResNet's step by a factor of 1.4. The process then holds its peak memory until it exits.
 void keep_freed_memory();
 
 }  // namespace consim::models

@@ -1,4 +1,4 @@
-// When consim's own loops may compute in place of LibTorch's operators, and which ones.
+// Decides when consim's custom CPU kernels can replace LibTorch's operators, and selects them.
 #pragma once
 
 #include <ATen/core/Tensor.h>
@@ -10,7 +10,8 @@
 
 namespace consim::models {
 
-/// True if the operators are counted or exported, or if x isn't float32 on a processor.
+/// Whether LibTorch's operators must be used: during FLOP counting or tracing, and unless x is a
+/// float32 CPU tensor.
 inline bool needs_operators(const at::Tensor& x) {
   return is_counting_work() || torch::jit::tracer::isTracing() || !x.is_cpu() ||
          x.scalar_type() != at::kFloat;
@@ -21,8 +22,8 @@ struct Kernels {
   kernels::Multiply product = nullptr;
 };
 
-/// All are null without AVX2.
-inline Kernels kernels_of_processor() {
+/// Returns the best kernels for this CPU. All are null without AVX2.
+inline Kernels cpu_kernels() {
 #ifdef __x86_64__
   using namespace kernels;
   if (__builtin_cpu_supports("avx512f"))
@@ -33,13 +34,13 @@ inline Kernels kernels_of_processor() {
   return {};
 }
 
-/// x with the channels of each pixel side by side, as the loops need them. Copies only if it must.
-inline at::Tensor side_by_side(const at::Tensor& x) {
+/// Returns x in the channels-last format that the kernels need. Copies only if necessary.
+inline at::Tensor channels_last(const at::Tensor& x) {
   return x.contiguous(at::MemoryFormat::ChannelsLast);
 }
 
-/// Null if the tensor is undefined.
-inline float* numbers_of(const at::Tensor& tensor) {
+/// Returns the tensor's data pointer, or null if the tensor is undefined.
+inline float* data_of(const at::Tensor& tensor) {
   return tensor.defined() ? tensor.data_ptr<float>() : nullptr;
 }
 

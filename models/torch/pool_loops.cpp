@@ -10,7 +10,7 @@ namespace {
 using Floats = float __attribute__((vector_size(4 * kPoolLanes), aligned(4), may_alias));
 using Places = std::int32_t __attribute__((vector_size(4 * kPoolLanes), aligned(4), may_alias));
 
-// Calls each(first index in the picture of x) for its windows, in the order of y.
+// Calls each(index of the window's first element) for all windows of one image, in output order.
 template <class Each>
 [[gnu::always_inline]] inline void for_each_window(const Pool& pool, const Each& each) {
   const auto [x, size, stride] = pool;
@@ -20,7 +20,7 @@ template <class Each>
         each((top * x.width + left) * x.channels + c);
 }
 
-// Calls each(distance from the window's first number) for its pixels, row by row.
+// Calls each(offset from the window's first element) for all pixels of a window, row by row.
 template <class Each>
 [[gnu::always_inline]] inline void for_each_pixel(const Pool& pool, const Each& each) {
   for (std::int64_t i = 0; i < pool.size; ++i)
@@ -31,10 +31,10 @@ template <class Each>
 }  // namespace
 
 CONSIM_VECTOR_CLONES
-void take_largest(const Pool& given, const float* x, float* y, std::int32_t* places) {
-  const Pool pool = given;  // a copy that no result can overwrite
+void max_pool_forward(const Pool& given, const float* x, float* y, std::int32_t* places) {
+  const Pool pool = given;  // a local copy, which the outputs can't alias
   const auto [count, height, width, channels] = pool.x;
-  for (std::int64_t picture = 0; picture < count; ++picture, x += height * width * channels)
+  for (std::int64_t image = 0; image < count; ++image, x += height * width * channels)
     for_each_window(pool, [&](std::int64_t first) __attribute__((always_inline)) {
       Floats largest = *reinterpret_cast<const Floats*>(x + first);
       Places place{};
@@ -51,9 +51,9 @@ void take_largest(const Pool& given, const float* x, float* y, std::int32_t* pla
     });
 }
 
-void pass_back(const Pool& pool, const float* dy, const std::int32_t* places, float* dx) {
+void max_pool_backward(const Pool& pool, const float* dy, const std::int32_t* places, float* dx) {
   const std::int64_t size = pool.x.height * pool.x.width * pool.x.channels;
-  for (std::int64_t picture = 0; picture < pool.x.count; ++picture, dx += size) {
+  for (std::int64_t image = 0; image < pool.x.count; ++image, dx += size) {
     std::fill_n(dx, size, 0.0F);
     for_each_window(pool, [&](std::int64_t first) {
       for (int lane = 0; lane < kPoolLanes; ++lane) dx[first + lane + *places++] += *dy++;

@@ -1,10 +1,10 @@
-// The loops of a max pool over pictures whose channels lie side by side for each pixel.
+// Inner loops of max pooling, for channels-last images.
 //
-// They are compiled without LibTorch's headers, and with all optimisations.
+// They are compiled without LibTorch's headers and with full optimization.
 //
 //   const Pool pool{.x = {32, 15, 15, 64}, .size = 3, .stride = 2};   // y: 32 × 7 × 7 × 64
-//   take_largest(pool, x, y, places);
-//   pass_back(pool, dy, places, dx);
+//   max_pool_forward(pool, x, y, places);
+//   max_pool_backward(pool, dy, places, dx);
 #pragma once
 
 #include <cstdint>
@@ -15,17 +15,18 @@ namespace consim::models {
 
 inline constexpr int kPoolLanes = 8;  ///< channels that are compared at once
 
-/// Requires that windows fit into x, and that its channels are a multiple of kPoolLanes.
+/// A pooling problem. The window must fit into x, and the channels must be a multiple of
+/// kPoolLanes.
 struct Pool {
-  kernels::Pictures x;
-  std::int64_t size, stride;  ///< of the windows
+  kernels::BatchShape x;
+  std::int64_t size, stride;  ///< window size and stride
 
   std::int64_t after(std::int64_t length) const { return (length - size) / stride + 1; }
 };
 
-/// `places` has a number for each of y: where in its window it was found.
-void take_largest(const Pool& pool, const float* x, float* y, std::int32_t* places);
-/// Writes all of dx.
-void pass_back(const Pool& pool, const float* dy, const std::int32_t* places, float* dx);
+/// Computes y, and stores in `places` the offset of each maximum within its window.
+void max_pool_forward(const Pool& pool, const float* x, float* y, std::int32_t* places);
+/// Computes the input gradient, overwriting all of dx.
+void max_pool_backward(const Pool& pool, const float* dy, const std::int32_t* places, float* dx);
 
 }  // namespace consim::models

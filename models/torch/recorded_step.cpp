@@ -10,10 +10,10 @@
 #include <c10/cuda/CUDACachingAllocator.h>
 #include <torch/version.h>
 #if TORCH_VERSION_MAJOR == 2 && TORCH_VERSION_MINOR < 11
-#error "PyTorch 2.11 or newer is needed: before, threads that use cuBLAS at the same time can crash"
+#error "PyTorch 2.11 or newer is required: in older versions, concurrent cuBLAS calls can crash"
 #endif
 #endif
-#if __has_include(<ATen/core/GraphImplInterface.h>)  // the same for other GPUs
+#if __has_include(<ATen/core/GraphImplInterface.h>)  // graph capture for other GPUs
 #include <ATen/core/GraphImplInterface.h>
 #define CONSIM_OTHER_GRAPHS
 #endif
@@ -26,7 +26,7 @@ struct RecordedStep::Graph {
 
 namespace {
 
-// `others_go_on`: what other threads do on the GPU meanwhile isn't an error.
+// `others_go_on` is the capture mode in which other threads' GPU calls aren't errors.
 template <class Graph, class Calls, class Mode>
 [[maybe_unused]] std::unique_ptr<Graph> graph_of(const std::shared_ptr<Calls>& calls,
                                                  Mode others_go_on) {
@@ -42,7 +42,7 @@ RecordedStep::RecordedStep([[maybe_unused]] at::Device device) {
     graph_ =
         graph_of<Graph>(std::make_shared<at::cuda::CUDAGraph>(), cudaStreamCaptureModeThreadLocal);
     graph_->begin = [begin = graph_->begin] {
-      c10::cuda::CUDACachingAllocator::emptyCache();  // it can't free unused memory in a recording
+      c10::cuda::CUDACachingAllocator::emptyCache();  // memory can't be freed during capture
       begin();
     };
   }
@@ -57,14 +57,14 @@ RecordedStep::RecordedStep([[maybe_unused]] at::Device device) {
 
 RecordedStep::~RecordedStep() = default;
 
-// The first time, libraries choose their algorithms, which can't be recorded. Recording computes
-// nothing.
+// The first call runs eagerly, because libraries then select their algorithms, which can't be
+// captured. Capturing doesn't execute the work, so a replay follows.
 void RecordedStep::run(const std::function<void()>& work) {
   CONSIM_ASSERT(can_record());
   if (runs_ == 0) {
     work();
   } else if (runs_ == 1) {
-    const Alone alone;
+    const ExclusiveGpuLock exclusive;
     graph_->begin();
     work();
     graph_->end();

@@ -1,16 +1,16 @@
-// The operators of a training step on a GPU, launched together.
+// Captures a GPU training step as a graph (a CUDA graph on NVIDIA GPUs) and replays it.
 //
-// A GPU needs a few microseconds for an operator of a small network, and a thread needs longer to
-// launch it. LibTorch can record the launches and repeat all of them with one call (CUDA graphs).
+// An operator of a small model runs for a few microseconds on a GPU, which is less than it takes to
+// launch it. Replaying a captured graph launches all operators with one call.
 //
 //   RecordedStep step(device);
-//   step.run([&] { y = f(x); });       // the first time as it stands, the second time recorded
+//   step.run([&] { y = f(x); });       // the first call runs eagerly, the second captures
 //   x.copy_(more);
-//   step.run([&] { y = f(x); });       // repeated: the new numbers of x give those of y
+//   step.run([&] { y = f(x); });       // replays the graph with the new values of x
 //
-// Requires: the work is the same each time and doesn't depend on values that it has computed, its
-// tensors stay where they are, and all calls are from one thread, with a stream of its own
-// (compute_device.h) and a turn beside others (compute_device.h).
+// Requires that the work is the same each time, has no data-dependent control flow, and keeps its
+// tensors at fixed addresses. All calls must come from one thread that has its own stream and holds
+// a SharedGpuLock (compute_device.h).
 #pragma once
 
 #include <c10/core/Device.h>
@@ -25,7 +25,7 @@ class RecordedStep {
   explicit RecordedStep(at::Device device);
   ~RecordedStep();
 
-  /// Whether LibTorch can record on this device: versions for GPUs can.
+  /// Whether LibTorch supports graph capture on this device.
   bool can_record() const { return graph_ != nullptr; }
   /// Requires can_record().
   void run(const std::function<void()>& work);

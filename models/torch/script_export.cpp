@@ -19,13 +19,13 @@ void put(const std::vector<NamedTensor>& into, const std::vector<base::NamedArra
   for (const auto& [name, tensor] : into) {
     const auto found = std::ranges::find(tensors, name, &base::NamedArray::name);
     if (found == tensors.end() || found->shape != tensor.sizes().vec())
-      base::refuse_file(file, fmt::format("the result has no {} that fits the network", name));
+      base::refuse_file(file, fmt::format("the result has no {} that fits the model", name));
     at::Tensor(tensor).copy_(
         at::from_blob(const_cast<double*>(found->values.data()), tensor.sizes(), at::kDouble));
   }
 }
 
-// Registers a tensor by its name, "layer1.0.weight", in modules within modules.
+// Registers a tensor under a dotted name such as "layer1.0.weight", creating submodules as needed.
 void add(torch::jit::Module module, const std::string& name, const at::Tensor& tensor,
          bool is_buffer) {
   const std::size_t dot = name.find('.');
@@ -57,8 +57,8 @@ torch::jit::Module traced(const Model& model, const DataShape& data) {
   return module;
 }
 
-// A trace may have kept the number of pictures that it was made with. On some processors its
-// outputs differ in the last bit: each layer may add 1e-7.
+// Verifies that the trace hasn't baked in its batch size. The comparison has a tolerance, because
+// on some CPUs each layer may add a rounding error of 1e-7.
 void require_same(torch::jit::Module module, const Model& model, const DataShape& data) {
   const at::NoGradGuard without_gradients;
   Shape shape = data.input;

@@ -1,9 +1,9 @@
-// Writes a trained network as TorchScript, which PyTorch opens without consim.
+// Exports a trained model as TorchScript, which PyTorch can load without consim.
 //
-// A network that came as TorchScript goes out as it came, with its new parameters. Others are
-// traced: their forward pass in evaluation mode, for any number of pictures.
+// A model that was loaded from TorchScript is saved unchanged except for its trained tensors.
+// Built-in models are traced in evaluation mode, and the trace accepts any batch size.
 //
-// Errors: InputError for networks of text, whose forward pass depends on the texts' lengths, and if
+// Errors: InputError for text models, whose forward pass depends on the sequence lengths, and if
 // the file can't be written.
 #pragma once
 
@@ -15,7 +15,7 @@
 
 namespace consim::models {
 
-/// Requires all parameters and buffers of the network, by name.
+/// Writes the model to `file`. `tensors` must contain all of its parameters and buffers, by name.
 void write_script(const NetworkConfig& network, const DataShape& data,
                   const std::vector<base::NamedArray>& tensors, const std::string& file);
 

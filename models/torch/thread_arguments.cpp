@@ -17,8 +17,8 @@ namespace {
 thread_local at::Generator own_generator;
 thread_local bool own_was_used;
 
-// In place of the dropout operator of GPUs, which takes no generator. Arguments: x, p, and whether
-// the network is in training. Results: x with numbers dropped, and a mask of those that are left.
+// Replaces the GPU dropout operator, which accepts no generator. Arguments: x, p, and the training
+// flag. Results: x after dropout, and the mask of kept elements.
 void drop_out(const c10::OperatorHandle&, torch::jit::Stack* stack) {
   const auto arguments = torch::jit::pop(*stack, 3);
   const at::Tensor& x = arguments[0].toTensor();
@@ -28,7 +28,8 @@ void drop_out(const c10::OperatorHandle&, torch::jit::Stack* stack) {
   torch::jit::push(*stack, x * kept / (1 - p), kept.to(at::kBool));
 }
 
-// Calls pass here first, on threads that include the key. No part of LibTorch uses these keys.
+// Each override has a dispatch key that LibTorch doesn't use. On threads that enable the key,
+// operator calls are intercepted first.
 struct Generator {
   static constexpr auto kKey = c10::DispatchKey::TESTING_ONLY_GenericMode;
   static constexpr const char* kArgument = "generator";
@@ -60,7 +61,7 @@ void call_with_own(const c10::OperatorHandle& call, c10::DispatchKeySet keys,
                        stack);
 }
 
-// Of all of LibTorch's operators that have the argument.
+// Registers the override for every LibTorch operator that has the argument.
 template <class Argument>
 class Interception {
  public:
@@ -90,7 +91,7 @@ class Interception {
 
 }  // namespace
 
-OwnRandom::OwnRandom(std::uint64_t seed, at::Device device)
+GeneratorGuard::GeneratorGuard(std::uint64_t seed, at::Device device)
     : guard_(Interception<Generator>::key()) {
   CONSIM_ASSERT(!own_generator.defined());
   own_was_used = false;
@@ -102,10 +103,10 @@ OwnRandom::OwnRandom(std::uint64_t seed, at::Device device)
   own_generator.set_current_seed(seed);
 }
 
-OwnRandom::~OwnRandom() { own_generator = {}; }
+GeneratorGuard::~GeneratorGuard() { own_generator = {}; }
 
-bool OwnRandom::was_used() const { return own_was_used; }
+bool GeneratorGuard::was_used() const { return own_was_used; }
 
-WholeStatistics::WholeStatistics() : guard_(Interception<Momentum>::key()) {}
+BatchStatisticsGuard::BatchStatisticsGuard() : guard_(Interception<Momentum>::key()) {}
 
 }  // namespace consim::models

@@ -1,16 +1,16 @@
-// Arguments that LibTorch's operators get from their thread.
+// Scope guards that override arguments of LibTorch operators on the calling thread.
 //
-// Dropout, initial values and all other random operators draw from one generator of the whole
-// process, so what a thread gets depends on what others draw. While an OwnRandom lives, those of
-// its thread draw from a generator of their own, given by the seed:
+// By default, dropout, initialization and all other random operators share one process-wide
+// generator, so a thread's random numbers depend on other threads. Within the scope of a
+// GeneratorGuard, the thread's operators use a private, seeded generator instead:
 //
-//   const OwnRandom random(seed, device);
+//   const GeneratorGuard random(seed, device);
 //   at::dropout(x, 0.5, true);        // the same for any number of threads
 //
-// While a WholeStatistics lives, a forward pass in training sets the running statistics of batch
-// norms to those of the mini-batch, whatever their momentum is.
+// Within the scope of a BatchStatisticsGuard, batch norms use a momentum of 1, so a forward pass in
+// training mode sets their running statistics to those of the mini-batch.
 //
-// This holds for any module, TorchScript included. Calls of other operators cost nothing more.
+// Both work for any module, including TorchScript, and add no cost to other operators.
 #pragma once
 
 #include <c10/core/Device.h>
@@ -20,23 +20,23 @@
 
 namespace consim::models {
 
-class OwnRandom {
+class GeneratorGuard {
  public:
-  /// Requires that the thread has no other.
-  explicit OwnRandom(std::uint64_t seed, at::Device device = at::kCPU);
-  ~OwnRandom();
-  /// Whether an operator has drawn from it.
+  /// Guards can't be nested on one thread.
+  explicit GeneratorGuard(std::uint64_t seed, at::Device device = at::kCPU);
+  ~GeneratorGuard();
+  /// Whether any operator has drawn from the generator.
   bool was_used() const;
-  OwnRandom(const OwnRandom&) = delete;
-  OwnRandom& operator=(const OwnRandom&) = delete;
+  GeneratorGuard(const GeneratorGuard&) = delete;
+  GeneratorGuard& operator=(const GeneratorGuard&) = delete;
 
  private:
   c10::impl::IncludeDispatchKeyGuard guard_;
 };
 
-class WholeStatistics {
+class BatchStatisticsGuard {
  public:
-  WholeStatistics();
+  BatchStatisticsGuard();
 
  private:
   c10::impl::IncludeDispatchKeyGuard guard_;

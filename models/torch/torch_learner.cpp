@@ -45,7 +45,7 @@ TorchLearner::TorchLearner(const NetworkLearnerConfig& config, Dataset data)
       test_assembler_(data_.test, data_.statistics),
       loss_(loss_of(config, data_)) {
   use_fast_convolutions();
-  let_norms_take_bfloat16();
+  enable_bfloat16_norms();
   if (!config.device.empty()) require_precision(config.precision, at::Device(devices_.front()));
   if (devices_.front() != "cpu") set_up_gpus(config.precision == Precision::kTf32);
   const Model model = make_model(config.network, data_.shape(), config.seed);
@@ -66,9 +66,9 @@ std::vector<sim::OperatorWork> TorchLearner::work_of(std::int64_t samples) const
       {parameters, layout().blocks});
 }
 
-// Each operator's work is a + b · samples, so that of 2 and of 3 samples gives that of any number,
-// exactly: all are whole numbers. One sample is too few for some batch norms. Texts differ in
-// length, and the networks of others may do anything.
+// Each operator's work is a + b · samples with integers a and b, so batches of 2 and 3 samples
+// determine it exactly. (Some batch norms reject a single sample.) This doesn't hold for text,
+// whose lengths vary, or for custom models.
 sim::StepWork TorchLearner::work() const {
   const std::int64_t samples = batch_size();
   const bool is_linear =

@@ -1,12 +1,12 @@
-// The learner that trains a network: gradients by LibTorch, everything else as model_learner.h
-// says.
+// The learner that computes gradients with LibTorch. Everything else is in model_learner.h.
 //
-// Guarantees: a worker's result is a function of its arguments; the same bits for any worker,
-// thread and order of calls (each worker's thread is held to one intra-op thread), on a GPU as far
-// as LibTorch can (compute_device.h). The data set is held once, by the learner. Memory: a worker
-// holds one mini-batch, its activations and one gradient; parameters are read where they lie. A
-// worker on a GPU has copies there: in each step, a mini-batch and the parameters go to the GPU,
-// and a gradient comes back.
+// Guarantees: a worker's results depend only on its arguments. They are bitwise the same for any
+// worker, thread and order of calls (each worker uses one intra-op thread); on a GPU this holds as
+// far as LibTorch is deterministic (compute_device.h).
+//
+// Memory: the learner holds the only copy of the dataset. A worker holds one mini-batch, its
+// activations and one gradient, and reads parameters in place. A GPU worker copies the mini-batch
+// and the parameters to the GPU in each step, and copies the gradient back.
 #pragma once
 
 #include <memory>
@@ -26,29 +26,29 @@ class TorchLearner final : public ModelLearner {
   const Loss& loss() const { return loss_; }
   const BatchAssembler& assembler(sim::Split split) const;
 
-  /// Runs one step of node 0 under LibTorch's hooks.
+  /// Counts the work of one step by running it for node 0 under LibTorch's profiling hooks.
   sim::StepWork work() const override;
   sim::Library library() const override;
-  /// "cuda:0, cuda:1" if there are several.
+  /// Returns the device name, or a list such as "cuda:0, cuda:1".
   std::string device() const override;
-  /// Holds the calling thread to one intra-op thread and lets the process keep freed memory. On
-  /// machines with several GPUs, the workers of all learners are spread over them. The worker
-  /// refers to this learner, which must live longer.
+  /// Creates a worker, limits the calling thread to one intra-op thread, and calls
+  /// keep_freed_memory. With several GPUs, the workers of all learners are spread over them. The
+  /// learner must outlive the worker.
   std::unique_ptr<sim::LearnerWorker> make_worker() const override;
 
  private:
-  /// Of a step with the first samples of a mini-batch.
+  /// Counts the operators of a step that uses only the first `samples` samples of a mini-batch.
   std::vector<sim::OperatorWork> work_of(std::int64_t samples) const;
 
-  std::vector<std::string> devices_;  ///< workers take turns
+  std::vector<std::string> devices_;  ///< assigned to workers round-robin
   Dataset data_;
   BatchAssembler train_assembler_;
   BatchAssembler test_assembler_;
   Loss loss_;
 };
 
-/// The same without touching the settings of thread and process. With a `batch_size`, mini-batches
-/// have only their first samples.
+/// Creates a worker without changing thread or allocator settings. A positive `batch_size`
+/// truncates each mini-batch to that many samples.
 std::unique_ptr<sim::LearnerWorker> make_torch_worker(const TorchLearner& learner,
                                                       const std::string& device,
                                                       std::int64_t batch_size = 0);

@@ -27,9 +27,9 @@
 namespace consim::models {
 namespace {
 
-// The smallest numbers of float16 are 6e-8, and gradients within a network may be smaller. So the
-// loss is multiplied by this, and its gradient divided by it. If a gradient gets too large for
-// float16, the step is taken again with a smaller factor.
+// Initial loss scale for float16, whose smallest positive value is 6e-8: intermediate gradients may
+// be smaller. The loss is multiplied by the scale, and the gradient divided by it. On overflow, the
+// step is repeated with a smaller scale.
 constexpr float kLossScale = 1024;
 
 template <class T>
@@ -43,8 +43,8 @@ at::Tensor tensor_of(const std::vector<std::int64_t>& values, const Shape& shape
   return tensor;
 }
 
-// Inputs and targets of a mini-batch, in memory that is kept; text has new tensors each time, as
-// its length changes. Cross-entropy takes classes as whole numbers, the squared error vectors.
+// Inputs and targets of a mini-batch. The tensors are reused, except for text, whose length varies.
+// Targets are integer labels for cross-entropy, and vectors for squared error.
 struct BatchTensors {
   BatchTensors(std::int64_t samples, const TorchLearner& learner)
       : text(learner.data().shape().text), shape(learner.data().shape().input) {
@@ -71,19 +71,19 @@ struct BatchTensors {
       assembler.targets(indices, span_of<float>(targets));
   }
 
-  // Each token of a text has one.
+  // Returns the number of targets in the first `samples` samples. Text has one per token.
   std::int64_t targets_of_first(std::int64_t samples) const {
     if (!text) return samples;
     return (texts_of(inputs).narrow(0, 0, samples) != kPadding).sum().item<std::int64_t>();
   }
 
   bool text;
-  Shape shape;  ///< of the inputs
+  Shape shape;  ///< shape of `inputs`
   at::Tensor inputs;
   at::Tensor targets;
 };
 
-// The sum over samples or their mean. Each predicted token of a text counts as one.
+// Returns the summed or mean loss. For text, each predicted token counts as a sample.
 at::Tensor loss_of(const Loss& loss, const at::Tensor& outputs, const at::Tensor& targets,
                    at::Reduction::Reduction reduction) {
   if (const auto* entropy = std::get_if<CrossEntropy>(&loss))
@@ -108,34 +108,34 @@ class TorchWorker final : public sim::LearnerWorker {
     if (device.is_cpu()) return;
     model_.move_to(device);
     gradient_ = at::empty({learner.layout().dimension}, device);
-    repeated_loss_ = at::empty({}, device);
+    replayed_loss_ = at::empty({}, device);
     if (learner.config().precision == Precision::kFloat16) loss_scale_ = at::empty({}, device);
-    // Texts differ in length, and others' networks may do anything.
-    is_repeated_ = step_.can_record() && !batch_.text &&
+    // Graph replay needs fixed shapes, which text lacks and custom models don't guarantee.
+    is_replayed_ = step_.can_record() && !batch_.text &&
                    !std::holds_alternative<TorchScript>(learner.config().network);
-    if (is_repeated_)
-      repeated_ = {at::empty_like(batch_.inputs, device), at::empty_like(batch_.targets, device)};
+    if (is_replayed_)
+      replayed_ = {at::empty_like(batch_.inputs, device), at::empty_like(batch_.targets, device)};
   }
 
   void end_early_if(sim::IsStopped is_stopped) override { is_stopped_ = std::move(is_stopped); }
 
   double loss_and_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
                            sim::Row gradient) override {
-    return train(place, parameters, buffers, {batch_size_, gradient});
+    return train(place, parameters, buffers, batch_size_, gradient);
   }
 
   void half_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
                      sim::Row gradient) override {
-    train(place, parameters, buffers, {learner_.half_batch_size(), gradient});
+    train(place, parameters, buffers, learner_.half_batch_size(), gradient);
   }
 
   void statistics(std::int64_t part, sim::ConstRow parameters, sim::Row buffers) override {
     const BatchTensors batch = evaluated(sim::Split::kTrain, part);
     place(parameters, buffers, /*training=*/true);
-    const OwnRandom random = random_of({0, part});
-    const WholeStatistics replace_running_ones;
+    const GeneratorGuard random = random_of({0, part});
+    const BatchStatisticsGuard replace_running_ones;
     const at::NoGradGuard without_gradients;
-    forward(there(batch.inputs));
+    forward(to_device(batch.inputs));
     buffers_.write(buffers);
   }
 
@@ -163,14 +163,14 @@ class TorchWorker final : public sim::LearnerWorker {
     const BatchTensors batch = assembled(sim::Split::kTrain, samples);
     place(parameters, buffers, /*training=*/false);
     const at::AutoGradMode with_gradients(true);
-    const at::Tensor outputs = forward(there(batch.inputs));
-    loss_of(learner_.loss(), outputs, there(batch.targets), at::Reduction::Sum).backward();
+    const at::Tensor outputs = forward(to_device(batch.inputs));
+    loss_of(learner_.loss(), outputs, to_device(batch.targets), at::Reduction::Sum).backward();
     take_gradient(gradient);
     return batch.targets.size(0);
   }
 
-  // H v is the gradient of ∇f·v, for which the first backward pass is recorded too. It has 32 bits:
-  // 16 are too few for eigenvalues, and LibTorch 1 can't differentiate 16-bit convolutions twice.
+  // Computes H v as the gradient of ∇f·v, by double backward. This always uses float32: 16 bits are
+  // too few for eigenvalues, and LibTorch 1 can't differentiate 16-bit convolutions twice.
   std::int64_t hessian_product(std::int64_t part, sim::ConstRow parameters, sim::ConstRow buffers,
                                sim::Row vector) override {
     const BatchTensors batch =
@@ -179,39 +179,36 @@ class TorchWorker final : public sim::LearnerWorker {
     const at::AutoGradMode with_gradients(true);
     std::vector<at::Tensor> tensors;
     for (const NamedTensor& parameter : model_.parameters) tensors.push_back(parameter.tensor);
-    const at::Tensor outputs = model_.forward(there(batch.inputs)).to(at::kFloat);
+    const at::Tensor outputs = model_.forward(to_device(batch.inputs)).to(at::kFloat);
     const at::Tensor loss =
-        loss_of(learner_.loss(), outputs, there(batch.targets), at::Reduction::Sum);
+        loss_of(learner_.loss(), outputs, to_device(batch.targets), at::Reduction::Sum);
     const auto gradients =
         torch::autograd::grad({loss}, tensors, {}, /*retain_graph=*/true, /*create_graph=*/true,
                               /*allow_unused=*/true);
-    at::Tensor slope = at::zeros({}, device_);
+    at::Tensor grad_dot_v = at::zeros({}, device_);
     float* v = vector.as<float>().data();
     for (std::size_t i = 0; i < tensors.size(); v += tensors[i++].numel())
       if (gradients[i].defined())
-        slope = slope + (gradients[i] * there(at::from_blob(v, tensors[i].sizes()).clone())).sum();
-    if (slope.requires_grad()) slope.backward();
+        grad_dot_v = grad_dot_v +
+                     (gradients[i] * to_device(at::from_blob(v, tensors[i].sizes()).clone())).sum();
+    if (grad_dot_v.requires_grad()) grad_dot_v.backward();
     take_gradient(vector);
     return batch.targets.size(0);
   }
 
  private:
-  /// Of the mean loss of a mini-batch's first samples.
-  struct Wanted {
-    std::int64_t samples;
-    sim::Row gradient;
-  };
-
+  // Computes the mean loss over the first `samples` samples of a mini-batch, and its gradient.
   double train(sim::BatchPlace batch, sim::ConstRow parameters, sim::Row buffers,
-               const Wanted& wanted) {
+               std::int64_t samples, sim::Row gradient) {
     assemble(batch);
-    if (!needs_autograd() && wanted.samples == batch_size_)
+    if (!needs_autograd() && samples == batch_size_)
       return model_.differentiate(
           {span_of<float>(batch_.inputs), span_of<std::int64_t>(batch_.targets),
            std::get<CrossEntropy>(learner_.loss())},
-          parameters.as<float>().data(), wanted.gradient.as<float>().data());
-    const double loss = loss_scale_.defined() ? scaled_step(batch, parameters, buffers, wanted)
-                                              : step(batch, parameters, buffers, wanted);
+          parameters.as<float>().data(), gradient.as<float>().data());
+    const double loss = loss_scale_.defined()
+                            ? scaled_step(batch, parameters, buffers, samples, gradient)
+                            : step(batch, parameters, buffers, samples, gradient);
     buffers_.write(buffers);
     return loss;
   }
@@ -222,32 +219,32 @@ class TorchWorker final : public sim::LearnerWorker {
            is_counting_work();
   }
 
-  // Repeated with smaller factors until the gradient fits into 16 bits.
+  // Runs a step with loss scaling, and lowers the scale until the gradient is finite.
   double scaled_step(sim::BatchPlace batch, sim::ConstRow parameters, sim::ConstRow buffers,
-                     const Wanted& wanted) {
+                     std::int64_t samples, sim::Row gradient) {
     for (float scale = kLossScale;; scale /= 4) {
       loss_scale_.fill_(scale);
-      const double loss = step(batch, parameters, buffers, wanted);
-      const std::span<float> gradient = wanted.gradient.as<float>();
-      for (float& slope : gradient) slope /= scale;
-      const bool fits = std::ranges::all_of(gradient, [](float g) { return std::isfinite(g); });
+      const double loss = step(batch, parameters, buffers, samples, gradient);
+      const std::span<float> values = gradient.as<float>();
+      for (float& value : values) value /= scale;
+      const bool fits = std::ranges::all_of(values, [](float g) { return std::isfinite(g); });
       if (fits || scale <= 1 || !std::isfinite(loss)) return loss;
     }
   }
 
   double step(sim::BatchPlace batch, sim::ConstRow parameters, sim::ConstRow buffers,
-              const Wanted& wanted) {
+              std::int64_t samples, sim::Row gradient) {
     place(parameters, buffers, /*training=*/true);
-    const OwnRandom random = random_of(batch);
+    const GeneratorGuard random = random_of(batch);
     at::Tensor loss;
-    if (is_repeated_ && wanted.samples == batch_size_) {
-      loss = repeat_step();
-      hand_over(wanted.gradient);
+    if (is_replayed_ && samples == batch_size_) {
+      loss = replay_step();
+      copy_gradient_to(gradient);
     } else {
-      loss = differentiate({there(batch_.inputs), there(batch_.targets)}, wanted.samples);
-      take_gradient(wanted.gradient);
+      loss = differentiate({to_device(batch_.inputs), to_device(batch_.targets)}, samples);
+      take_gradient(gradient);
     }
-    is_repeated_ = is_repeated_ && !random.was_used();  // it would repeat the same numbers
+    is_replayed_ = is_replayed_ && !random.was_used();  // a replay would reuse random numbers
     return static_cast<double>(loss.item<float>());
   }
 
@@ -255,9 +252,9 @@ class TorchWorker final : public sim::LearnerWorker {
     at::Tensor inputs, targets;
   };
 
-  // Returns the first samples' mean loss and leaves its gradient in the parameters' tensors. All of
-  // the mini-batch goes through the network. A view of all outputs would change the gradient's last
-  // bits.
+  // Returns the mean loss of the first `samples` samples and leaves its gradient in the parameters'
+  // `grad`. The forward pass always uses the whole mini-batch. Outputs are narrowed only if
+  // necessary, because even a full-size view changes the gradient's rounding.
   at::Tensor differentiate(Batch batch, std::int64_t samples) {
     const at::AutoGradMode with_gradients(true);
     at::Tensor outputs = forward(batch.inputs);
@@ -271,15 +268,15 @@ class TorchWorker final : public sim::LearnerWorker {
     return loss.detach();
   }
 
-  // Returns the loss and leaves the gradient in `gradient_`.
-  at::Tensor repeat_step() {
-    repeated_.inputs.copy_(batch_.inputs);
-    repeated_.targets.copy_(batch_.targets);
+  // Runs the step as a captured graph. Returns the loss and leaves the gradient in `gradient_`.
+  at::Tensor replay_step() {
+    replayed_.inputs.copy_(batch_.inputs);
+    replayed_.targets.copy_(batch_.targets);
     step_.run([&] {
-      repeated_loss_.copy_(differentiate(repeated_, batch_size_));
+      replayed_loss_.copy_(differentiate(replayed_, batch_size_));
       collect_gradient();
     });
-    return repeated_loss_;
+    return replayed_loss_;
   }
 
   void place(sim::ConstRow parameters, sim::ConstRow buffers, bool training) {
@@ -288,35 +285,35 @@ class TorchWorker final : public sim::LearnerWorker {
     model_.set_training(training);
   }
 
-  at::Tensor there(const at::Tensor& tensor) const { return tensor.to(device_); }
+  at::Tensor to_device(const at::Tensor& tensor) const { return tensor.to(device_); }
 
   at::Tensor forward(const at::Tensor& inputs) {
     const LowerPrecision lower = precision();
     return model_.forward(inputs).to(at::kFloat);
   }
 
-  // In pieces whose activations fit into a processor's cache. Others' networks get all at once:
-  // their outputs may depend on the whole batch.
+  // Runs the forward pass in chunks whose activations fit into the CPU cache. Custom models get the
+  // whole batch, since their outputs may depend on it.
   at::Tensor forward_in_pieces(const BatchTensors& batch) {
     constexpr std::int64_t kNumbers = 50 * 3 * 32 * 32, kFewestSamples = 16;
     if (!device_.is_cpu() || batch.text ||
         std::holds_alternative<TorchScript>(learner_.config().network))
-      return forward(there(batch.inputs));
+      return forward(to_device(batch.inputs));
     std::vector<at::Tensor> pieces =
         batch.inputs.split(std::max(kFewestSamples, kNumbers / batch.inputs[0].numel()));
     for (at::Tensor& piece : pieces) piece = forward(piece);
     return at::cat(pieces);
   }
 
-  // Work is counted in float32: the models of devices know what a lower precision saves.
+  // Work is counted in float32; the simulated devices account for the savings of mixed precision.
   LowerPrecision precision() const {
     return {is_counting_work() ? Precision::kFloat32 : learner_.config().precision, device_};
   }
 
-  OwnRandom random_of(sim::BatchPlace batch) const {
+  GeneratorGuard random_of(sim::BatchPlace batch) const {
     const base::DrawPlace at{static_cast<std::uint64_t>(batch.node),
                              static_cast<std::uint64_t>(batch.step)};
-    return OwnRandom(
+    return GeneratorGuard(
         base::RandomStream(learner_.config().seed, base::Purpose::kNetwork, at).bits64(), device_);
   }
 
@@ -324,7 +321,7 @@ class TorchWorker final : public sim::LearnerWorker {
     const std::int64_t count = learner_.translated(part);
     if (count == 0) return {};
     const LowerPrecision lower = precision();
-    const at::Tensor sources = there(batch.inputs.select(1, 0).narrow(0, 0, count));
+    const at::Tensor sources = to_device(batch.inputs.select(1, 0).narrow(0, 0, count));
     const at::Tensor found = model_.translate(sources, is_stopped_).cpu().contiguous();
     return learner_.compare_translations(part, span_of<std::int64_t>(found));
   }
@@ -355,7 +352,7 @@ class TorchWorker final : public sim::LearnerWorker {
     CONSIM_ASSERT(out.size() == learner_.layout().dimension, out.size());
     if (!device_.is_cpu()) {
       collect_gradient();
-      hand_over(out);
+      copy_gradient_to(out);
       return;
     }
     float* to = out.as<float>().data();
@@ -372,9 +369,9 @@ class TorchWorker final : public sim::LearnerWorker {
     at::cat_out(gradient_, parts);
   }
 
-  void hand_over(sim::Row out) const { tensor_in(out).copy_(gradient_); }
+  void copy_gradient_to(sim::Row out) const { tensor_in(out).copy_(gradient_); }
 
-  // The backward pass's own tensor. A parameter without one had no part in the loss.
+  // Takes the parameter's `grad` without copying, and resets it. Unused parameters get zeros.
   static at::Tensor taken_gradient(const NamedTensor& parameter) {
     at::Tensor& slot = const_cast<at::Tensor&>(parameter.tensor).mutable_grad();
     at::Tensor gradient = slot.defined() ? slot : at::zeros_like(parameter.tensor);
@@ -391,13 +388,13 @@ class TorchWorker final : public sim::LearnerWorker {
   std::vector<std::int64_t> indices_;
   BatchTensors batch_;
   sim::IsStopped is_stopped_ = sim::never_stopped;
-  // On a GPU.
+  // The remaining members are used only on a GPU.
   at::Tensor gradient_;
   RecordedStep step_;
-  bool is_repeated_ = false;
-  Batch repeated_;
-  at::Tensor repeated_loss_;
-  at::Tensor loss_scale_;  ///< with float16
+  bool is_replayed_ = false;
+  Batch replayed_;
+  at::Tensor replayed_loss_;
+  at::Tensor loss_scale_;  ///< defined only with float16
 };
 
 }  // namespace

@@ -16,13 +16,13 @@ namespace {
 
 struct Frame {
   OperatorCall call;
-  std::unordered_set<const void*> storages;  // of the inputs, to recognise views
+  std::unordered_set<const void*> storages;  // input storages, to recognize views
   bool covered = false;                      // inside a canonical operator
-  bool has_counted = false;                  // something inside was counted
+  bool has_counted = false;                  // whether a nested operator was counted
   std::int64_t first_node = 0;  // the sequence number of the first autograd node made inside
 };
 
-// The autograd nodes that a recurrent operator has made, which count as one backward operator.
+// The autograd nodes created by a recurrent operator, which count as one backward operator.
 struct RecurrentNodes {
   std::int64_t first = 0, end = 0;  // sequence numbers
   sim::OperatorWork work = {};
@@ -35,9 +35,9 @@ struct Counter {
   NamedRow parameters = {};
   std::vector<Frame> open = {};
   std::vector<sim::OperatorWork> work = {};
-  std::string layer = "input";                      // of the operators that are called now
+  std::string layer = "input";                      // layer of the current operators
   std::map<std::int64_t, std::string> layers = {};  // by sequence number
-  int backward_depth = 0;  // functions of the backward pass that are running
+  int backward_depth = 0;                           // number of running backward functions
   std::vector<RecurrentNodes> recurrent = {};
   bool in_recurrent = false;  // until the next node starts: autograd adds gradients in between
 
@@ -73,7 +73,7 @@ struct Counter {
   }
 };
 
-// RecordFunction takes plain functions, so the counter of this thread has to be found from here.
+// RecordFunction accepts only plain function pointers, so they find the thread's counter here.
 thread_local Counter* active = nullptr;
 
 TensorShape shape_of(const at::Tensor& tensor) {
@@ -138,10 +138,10 @@ std::unique_ptr<at::ObserverContext> on_start(const at::RecordFunction& function
     const Frame& outer = active->open.back();
     frame.covered = outer.covered || is_canonical(outer.call.name);
   }
-  // The engine's own frame around a node opens before the node tells whether it is recurrent.
+  // The autograd engine opens its frame for a node before we know whether the node is recurrent.
   frame.covered |= active->in_recurrent && frame.call.name.starts_with("aten::");
   if (!frame.covered) {
-    std::unordered_set<const void*> read;  // one that is given twice is read once
+    std::unordered_set<const void*> read;  // a tensor passed twice is read once
     for (const c10::IValue& value : inputs_of(function))
       for_each_tensor(value, [&](const at::Tensor& tensor) {
         frame.call.inputs.push_back(shape_of(tensor));
@@ -162,7 +162,7 @@ bool makes_empty_memory(const std::string& name) {
          name == "aten::resize_";
 }
 
-// Operators whose result is no tensor, shares its operand's memory or is uninitialised do no work.
+// An operator does no work if it returns no tensor, a view, or uninitialized memory.
 bool does_work(const Frame& frame, bool makes_views) {
   return !frame.call.outputs.empty() && !makes_views && !makes_empty_memory(frame.call.name);
 }
@@ -193,7 +193,7 @@ void on_end(const at::RecordFunction& function, at::ObserverContext*) {
   if (frame.has_counted && !active->open.empty()) active->open.back().has_counted = true;
 }
 
-// The hook is taken away and the thread's counter forgotten even when `run` throws.
+// Scope guard that removes the hook and resets the thread's counter, even if `run` throws.
 class Recording {
  public:
   explicit Recording(Counter& counter)

@@ -1,11 +1,11 @@
-// Counts the work of LibTorch operators while they run, by its RecordFunction hooks.
+// Counts the FLOP and memory traffic of running LibTorch operators, through RecordFunction hooks.
 //
-// The outermost canonical operators are counted (operator_work.h) and not descended into. An
-// operator that isn't canonical and has none inside counts as elementwise, unless it only makes a
-// view or empty memory. The backward pass of a recurrent operator is one operator too.
+// Only the outermost canonical operators (operator_work.h) are counted. An operator that isn't
+// canonical and calls no canonical one counts as elementwise, unless it only creates a view or
+// uninitialized memory. The backward pass of a recurrent operator also counts as one operator.
 //
-// An operator belongs to the layer whose parameters it reads; without any, to the layer before it.
-// In the backward pass it belongs to the layer of the operator that it is the gradient of.
+// An operator is attributed to the layer whose parameters it reads, or else to the preceding layer.
+// A backward operator is attributed to the layer of its forward operator.
 #pragma once
 
 #include <functional>
@@ -16,17 +16,17 @@
 
 namespace consim::models {
 
-/// A row of parameters and the named blocks that it consists of.
+/// A flat parameter vector and its named blocks.
 struct NamedRow {
   std::span<const float> numbers = {};
   std::span<const sim::ParameterBlock> blocks = {};
 };
 
-/// The operators that `run` calls on this thread (backward passes on the CPU included), in order of
-/// execution. Their layers are named after the parameters, which `run` must use in place.
+/// Returns the operators that `run` calls on this thread, including CPU backward passes, in order
+/// of execution. Layers are identified by `parameters`, which `run` must use in place.
 std::vector<sim::OperatorWork> count_work(const std::function<void()>& run,
                                           const NamedRow& parameters = {});
-/// On this thread.
+/// Whether count_work is active on this thread.
 bool is_counting_work();
 
 }  // namespace consim::models

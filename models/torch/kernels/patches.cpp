@@ -1,9 +1,9 @@
-// With a row of P for each pixel of y, and a column of F for each of its channels:
+// Convolution as an implicit im2col. P has a row per pixel of y, and F a column per output channel:
 //
 //   y = P F,     dF = Pᵀ dy,     dP = dy Fᵀ
 //
-// A row of P is a patch of x: r lines of r × C numbers, each of which lies in one piece. So P is
-// never written down. For a line of y, it is r blocks of a picture that has its zeros around it.
+// A row of P is a patch of x: r lines of r × C contiguous elements each. P is therefore never
+// materialized. For one line of y, it consists of r strided blocks of the zero-padded image.
 #include "models/torch/kernels/vectors.h"
 
 namespace consim::models::kernels::CONSIM_INSTRUCTIONS {
@@ -11,7 +11,7 @@ namespace {
 
 std::int64_t in_whole_groups(std::int64_t count) { return (count + kGroup - 1) / kGroup * kGroup; }
 
-// How many numbers things have, or are apart.
+// Sizes and strides, in elements.
 struct Sizes {
   explicit Sizes(const Layer& layer)
       : line(layer.size * layer.x.channels),
@@ -21,12 +21,12 @@ struct Sizes {
         padded((layer.x.height + 2 * layer.padding) * padded_line + kGroup),
         filters(layer.size * in_whole_groups(line) * layer.y.channels) {}
 
-  std::int64_t line, terms, to_next_patch;  ///< of patches
-  std::int64_t padded_line, padded;         ///< of a picture with zeros; a vector may overshoot
-  std::int64_t filters;                     ///< in any order
+  std::int64_t line, terms, to_next_patch;  ///< patch geometry
+  std::int64_t padded_line, padded;         ///< padded image, with slack for one vector
+  std::int64_t filters;                     ///< space for the filters in any packing
 };
 
-// Calls each(index in the layer's filters, line of the patch, place in that line, channel of y).
+// Calls each(index in the layer's filters, line of the patch, offset in that line, output channel).
 template <class Each>
 void for_each_weight(const Layer& layer, const Each& each) {
   std::int64_t index = 0;
@@ -36,26 +36,26 @@ void for_each_weight(const Layer& layer, const Each& each) {
         for (std::int64_t j = 0; j < layer.size; ++j) each(index++, i, j * layer.x.channels + c, k);
 }
 
-// Calls each(index in x, index in the padded picture, count of numbers) for the lines of a picture.
+// Calls each(index in x, index in the padded image, length) for each line of an image.
 template <class Each>
-void for_each_line(const Layer& layer, std::int64_t picture, const Each& each) {
+void for_each_line(const Layer& layer, std::int64_t image, const Each& each) {
   const std::int64_t length = layer.x.width * layer.x.channels, step = Sizes(layer).padded_line;
   for (std::int64_t top = 0; top < layer.x.height; ++top)
-    each(Place{picture, top}.index(layer.x),
+    each(Place{image, top}.index(layer.x),
          (top + layer.padding) * step + layer.padding * layer.x.channels, length);
 }
 
-// Requires that `memory` has the zeros.
-const float* padded(const Layer& layer, const float* x, std::int64_t picture, float* memory) {
-  if (layer.padding == 0) return x + Place{picture}.index(layer.x);
-  for_each_line(layer, picture, [=](std::int64_t from, std::int64_t to, std::int64_t count) {
+// Returns the zero-padded image. Requires that the border in `memory` is already zero.
+const float* padded(const Layer& layer, const float* x, std::int64_t image, float* memory) {
+  if (layer.padding == 0) return x + Place{image}.index(layer.x);
+  for_each_line(layer, image, [=](std::int64_t from, std::int64_t to, std::int64_t count) {
     copy(x + from, count, memory + to);
   });
   return memory;
 }
 
-// These two aren't inlined, so that their loops can use all registers. Their assignments change no
-// value: they tell the compiler which step is 1.
+// These two functions aren't inlined, so that their loops can use all registers. The assignments
+// change no value; they tell the compiler which step is 1.
 [[gnu::noinline]] void multiply_lines(const Product& product, std::int64_t columns) {
   Product p = product;
   p.left.first.step = 1;
@@ -73,14 +73,14 @@ void convolve_patches(const Layer& layer, const float* x, float* y, float* memor
     memory[in_panels(i * n.line + j, k, n.terms)] = layer.filters[index];
   });
   clear(memory + n.filters, n.padded);
-  for (std::int64_t picture = 0; picture < layer.y.count; ++picture) {
-    const float* pixels = padded(layer, x, picture, memory + n.filters);
+  for (std::int64_t image = 0; image < layer.y.count; ++image) {
+    const float* pixels = padded(layer, x, image, memory + n.filters);
     for (std::int64_t top = 0; top < layer.y.height; ++top) {
       const Factor first{pixels + top * layer.stride * n.padded_line, layer.y.width, n.line,
                          n.to_next_patch};
       multiply_lines({.left = {first, layer.size, n.padded_line},
                       .right = {memory, kGroup, n.terms * kGroup},
-                      .out = {y + Place{picture, top}.index(layer.y), layer.y.channels}},
+                      .out = {y + Place{image, top}.index(layer.y), layer.y.channels}},
                      layer.y.channels);
     }
   }
@@ -89,10 +89,10 @@ void convolve_patches(const Layer& layer, const float* x, float* y, float* memor
 void gradient_of_filters(const Layer& layer, const float* x, const Gradients& d, float* memory) {
   const Sizes n(layer);
   const std::int64_t outputs = layer.y.channels, down = layer.stride * n.padded_line;
-  const std::int64_t band = 64 / layer.y.width + 1;  // lines of dy that stay in the first cache
+  const std::int64_t band = 64 / layer.y.width + 1;  // lines of dy that fit into the L1 cache
   clear(memory, n.filters + n.padded);
-  for (std::int64_t picture = 0; picture < layer.y.count; ++picture) {
-    const float* pixels = padded(layer, x, picture, memory + n.filters);
+  for (std::int64_t image = 0; image < layer.y.count; ++image) {
+    const float* pixels = padded(layer, x, image, memory + n.filters);
     for (std::int64_t top = 0; top < layer.y.height; top += band)
       for (std::int64_t i = 0; i < layer.size; ++i) {
         const Factor first{pixels + top * down + i * n.padded_line, layer.y.width, n.line,
@@ -100,7 +100,7 @@ void gradient_of_filters(const Layer& layer, const float* x, const Gradients& d,
         float* sums = memory + i * n.line * outputs;
         multiply_transposed(
             {.left = {first.transposed(), smaller(band, layer.y.height - top), down},
-             .right = {d.y + Place{picture, top}.index(layer.y), outputs},
+             .right = {d.y + Place{image, top}.index(layer.y), outputs},
              .out = {sums, outputs},
              .added = {sums, outputs}},
             outputs);
@@ -119,11 +119,11 @@ void gradient_of_x(const Layer& layer, const Gradients& d, float* memory) {
     memory[in_panels(k, i * columns + j, outputs)] = layer.filters[index];
   });
   float* pixels = memory + n.filters;
-  for (std::int64_t picture = 0; picture < layer.y.count; ++picture) {
+  for (std::int64_t image = 0; image < layer.y.count; ++image) {
     clear(pixels, n.padded);
     for (std::int64_t i = 0; i < layer.size; ++i)
       for (std::int64_t top = 0; top < layer.y.height; ++top) {
-        const Factor dy{d.y + Place{picture, top}.index(layer.y), layer.y.width, outputs, outputs};
+        const Factor dy{d.y + Place{image, top}.index(layer.y), layer.y.width, outputs, outputs};
         float* lines = pixels + (top * layer.stride + i) * n.padded_line;
         multiply_lines({.left = {dy},
                         .right = {memory + i * columns * outputs, kGroup, outputs * kGroup},
@@ -131,7 +131,7 @@ void gradient_of_x(const Layer& layer, const Gradients& d, float* memory) {
                         .added = {lines, n.to_next_patch}},
                        columns);
       }
-    for_each_line(layer, picture, [=](std::int64_t to, std::int64_t from, std::int64_t count) {
+    for_each_line(layer, image, [=](std::int64_t to, std::int64_t from, std::int64_t count) {
       copy(pixels + from, count, d.x + to);
     });
   }

@@ -5,19 +5,19 @@
 namespace consim::models::kernels::CONSIM_INSTRUCTIONS {
 namespace {
 
-// Blocks of both factors stay in the second-level cache, and a panel in the first.
+// Block sizes that keep both factors in the L2 cache, and one panel in the L1 cache.
 constexpr std::int64_t kRows = 96, kTerms = 256, kColumns = 128;
 
-Factor rows_of(Factor all, std::int64_t first, std::int64_t most) {
+Factor rows_of(Factor all, std::int64_t first, std::int64_t limit) {
   all.first += first * all.row_step;
-  all.rows = smaller(most, all.rows - first);
+  all.rows = smaller(limit, all.rows - first);
   return all;
 }
-Factor columns_of(const Factor& all, std::int64_t first, std::int64_t most) {
-  return rows_of(all.transposed(), first, most).transposed();
+Factor columns_of(const Factor& all, std::int64_t first, std::int64_t limit) {
+  return rows_of(all.transposed(), first, limit).transposed();
 }
 
-// Four rows of four numbers become four columns of a panel.
+// Transposes a 4 × 4 block into a panel.
 void transpose(const float* from, std::int64_t step, float* to) {
   using Four = float __attribute__((vector_size(16), aligned(alignof(float)), may_alias));
   Four a[4], b[4];
@@ -55,7 +55,8 @@ void copy_to_panels(const Factor right, float* panels) {
   }
 }
 
-// Columns that lie far apart would push each other out of the cache.
+// Packs a transposed left factor, because widely spaced columns would evict each other from the
+// cache.
 Factor close_together(const Factor left, float* memory) {
   constexpr std::int64_t kAhead = 8;  // columns
   if (left.step <= kRows || left.rows % kGroup != 0) return left;
@@ -67,8 +68,8 @@ Factor close_together(const Factor left, float* memory) {
   return {memory, left.rows, left.columns, 1, kRows};
 }
 
-// Inlined, its loops would have too few registers and take a fifth longer. The assignments change
-// no value: they tell the compiler the constants, which saves registers.
+// If inlined, its loops would run out of registers and take 20 % longer. The assignments change no
+// value; they tell the compiler the constants, which saves registers.
 [[gnu::noinline]] void multiply_panels(const Product& product, std::int64_t columns) {
   Product p = product;
   p.left.count = 1;
@@ -81,7 +82,7 @@ Factor close_together(const Factor left, float* memory) {
   }
 }
 
-// Any number of columns.
+// Like multiply_panels, for any number of columns.
 void multiply_block(const Product& product, std::int64_t columns) {
   const std::int64_t rest = columns % kGroup;
   multiply_panels(product, columns - rest);

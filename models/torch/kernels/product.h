@@ -1,9 +1,9 @@
-// The product of two matrices, for the sizes of small networks' layers.
+// Matrix multiplication for the layer sizes of small models.
 //
 //   avx2::product({x, 32, 784, 784}, Factor{w, 64, 784, 784}.transposed(), bias, y);
 //
-// OpenBLAS clears the result and copies both factors before it multiplies, which takes a fifth
-// of its time at these sizes. This reads the left factor where it lies, unless it is transposed.
+// OpenBLAS clears the result and packs both factors before multiplying, which takes a fifth of its
+// time at these sizes. This kernel reads the left factor in place, unless it is transposed.
 #pragma once
 
 #include <cstdint>
@@ -12,7 +12,7 @@ namespace consim::models::kernels {
 
 inline constexpr std::int64_t kGroup = 16;  ///< columns or channels that are computed at once
 
-/// A matrix whose number (i, k) is first[i · row_step + k · step]. One of the steps is 1.
+/// A strided matrix whose element (i, k) is first[i · row_step + k · step]. One of the steps is 1.
 struct Factor {
   const float* first;
   std::int64_t rows, columns, row_step, step = 1;
@@ -21,8 +21,8 @@ struct Factor {
   }
 };
 
-/// out = left · right, row by row, plus `bias` in each row unless it is null. Requires that no
-/// factor is empty. Takes 230 KiB of the stack.
+/// Computes out = left · right in row-major order, and adds `bias` to each row unless it is null.
+/// Requires nonempty factors. Uses 230 KiB of stack.
 using Multiply = void (*)(const Factor& left, const Factor& right, const float* bias, float* out);
 
 namespace avx2 {
@@ -32,7 +32,7 @@ namespace avx512 {
 void product(const Factor& left, const Factor& right, const float* bias, float* out);
 }
 
-/// For a right factor with more numbers, OpenBLAS is as fast.
+/// Maximum number of elements in the right factor. Beyond this size, OpenBLAS is equally fast.
 inline constexpr std::int64_t kLargestFactor = 1 << 18;
 
 }  // namespace consim::models::kernels

@@ -1,8 +1,8 @@
-// The processor's vectors, and a product of small matrices that keeps its sums in them.
+// SIMD vector types, and a matrix multiplication microkernel that accumulates in registers.
 //
-// The sources of this folder are compiled once for AVX2 and once for AVX-512, each time into a
-// namespace of its own. They call no inline function from elsewhere, not even std::min: the linker
-// might give their copy of it to code that runs on any processor.
+// The sources in this folder are compiled once for AVX2 and once for AVX-512, into separate
+// namespaces. They must not call inline functions from elsewhere, not even std::min: the linker
+// might use their AVX copy in code that has to run on any CPU.
 #pragma once
 
 #include "models/torch/kernels/convolution.h"
@@ -17,7 +17,7 @@
 
 namespace consim::models::kernels::CONSIM_INSTRUCTIONS {
 
-/// The largest vector, anywhere in an array of numbers.
+/// The widest SIMD vector of floats. It may be unaligned.
 using Vector =
     float __attribute__((vector_size(CONSIM_VECTOR_BYTES), aligned(alignof(float)), may_alias));
 inline constexpr int kLanes = sizeof(Vector) / sizeof(float), kVectors = kGroup / kLanes;
@@ -34,8 +34,8 @@ inline void copy(const float* from, std::int64_t count, float* to) {
   for (std::int64_t i = 0; i < count; ++i) to[i] = from[i];
 }
 
-/// Rows of kGroup numbers that begin `step` numbers apart. The panel with the next kGroup columns
-/// begins `across` numbers further on.
+/// A panel of kGroup columns whose rows are `step` elements apart. The next panel starts `across`
+/// elements later.
 template <class Number>
 struct Panel {
   Number* first;
@@ -49,18 +49,19 @@ struct Panel {
   }
 };
 
-/// The index of (row, column) in a matrix that is stored as panels of kGroup columns.
+/// Returns the index of (row, column) in a matrix that is stored as panels of kGroup columns.
 inline std::int64_t in_panels(std::int64_t row, std::int64_t column, std::int64_t rows) {
   return (column / kGroup * rows + row) * kGroup + column % kGroup;
 }
 
-/// A left factor in `count` blocks of columns, which begin `step` numbers apart.
+/// A left factor that consists of `count` column blocks, `step` elements apart.
 struct Blocks {
   Factor first;
   std::int64_t count = 1, step = 0;
 };
 
-/// out = left · right, plus `added` if it is given. `added` may be `out`, and its rows may overlap.
+/// Operands of out = left · right + added. `added` is optional, may alias `out`, and may have
+/// overlapping rows.
 struct Product {
   Blocks left;
   Panel<const float> right;
@@ -72,8 +73,8 @@ struct Product {
   }
 };
 
-/// Three quarters of the registers hold sums. AVX2 has too few for more than one panel.
-inline constexpr int kSums = kVectors == 1 ? 24 : 12, kMostPanels = kVectors == 1 ? 4 : 1;
+/// Accumulators take three quarters of the registers. With AVX2 that is enough for only one panel.
+inline constexpr int kSums = kVectors == 1 ? 24 : 12, kMaxPanels = kVectors == 1 ? 4 : 1;
 
 template <int Rows, int Width>
 [[gnu::always_inline]] inline void add_terms(const Blocks& left, Panel<const float> right,
@@ -90,7 +91,8 @@ template <int Rows, int Width>
   }
 }
 
-/// The first `Width` vectors of each row, `Rows` rows at a time; the last ones take fewer.
+/// Computes the first `Width` vectors of each row, `Rows` rows at a time, with smaller blocks for
+/// the remainder.
 template <int Rows, int Width>
 [[gnu::always_inline]] inline void multiply_rows(Product p) {
   for (Factor& left = p.left.first; left.rows >= Rows; left.rows -= Rows) {
@@ -113,32 +115,32 @@ template <int Rows, int Width>
   if constexpr (Rows > 1) multiply_rows<(Rows > 12 ? Rows / 2 : Rows - 1), Width>(p);
 }
 
-/// Computes `columns` columns, a multiple of kGroup. The more panels it takes at once, the fewer
-/// numbers it loads for a multiplication. Each row needs a register for its address, unless the
-/// compiler knows the left factor's `row_step`: only then should `MostRows` be above 8.
-template <int MostRows, int Panels>
+/// Computes `columns` columns, a multiple of kGroup. Processing more panels at once reduces the
+/// loads per multiplication. Each row needs an address register unless the compiler knows the left
+/// factor's `row_step`, so only then should `MaxRows` exceed 8.
+template <int MaxRows, int Panels>
 [[gnu::always_inline]] inline void multiply(Product p, std::int64_t columns) {
-  constexpr int kPanels = Panels < kMostPanels ? Panels : kMostPanels, kWidth = kPanels * kVectors;
+  constexpr int kPanels = Panels < kMaxPanels ? Panels : kMaxPanels, kWidth = kPanels * kVectors;
   for (; columns >= kPanels * kGroup; columns -= kPanels * kGroup) {
-    multiply_rows<(MostRows < kSums / kWidth ? MostRows : kSums / kWidth), kWidth>(p);
+    multiply_rows<(MaxRows < kSums / kWidth ? MaxRows : kSums / kWidth), kWidth>(p);
     p = p.from_column(kPanels * kGroup);
   }
-  if constexpr (kPanels > 1) multiply<MostRows, kPanels / 2>(p, columns);
+  if constexpr (kPanels > 1) multiply<MaxRows, kPanels / 2>(p, columns);
 }
 
-/// Where a square of pixels begins. It may reach beyond the picture.
+/// The top-left corner of a square tile, which may extend beyond the image.
 struct Place {
-  std::int64_t picture = 0, top = 0, left = 0;
+  std::int64_t image = 0, top = 0, left = 0;
 
-  /// To the next of the squares of this size that cover the pictures, row by row.
-  void advance(const Pictures& pictures, std::int64_t size) {
+  /// Advances to the next tile of this size, row by row and then image by image.
+  void advance(const BatchShape& images, std::int64_t size) {
     left += size;
-    if (left >= pictures.width) *this = {picture, top + size, 0};
-    if (top >= pictures.height) *this = {picture + 1, 0, 0};
+    if (left >= images.width) *this = {image, top + size, 0};
+    if (top >= images.height) *this = {image + 1, 0, 0};
   }
-  /// Of its first number.
-  std::int64_t index(const Pictures& pictures) const {
-    return ((picture * pictures.height + top) * pictures.width + left) * pictures.channels;
+  /// Returns the index of the tile's first element.
+  std::int64_t index(const BatchShape& images) const {
+    return ((image * images.height + top) * images.width + left) * images.channels;
   }
 };
 

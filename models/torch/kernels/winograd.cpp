@@ -5,23 +5,23 @@ namespace {
 
 constexpr int kPoints = 6;  // α
 constexpr std::int64_t kAllPoints = kPoints * kPoints;
-constexpr std::int64_t kTiles = 48;  // that are computed at once
-constexpr int kPanels = kMostPanels > 1 ? 2 : 1;
-constexpr std::int64_t kOutputs = kPanels * kGroup;  // channels of y that are computed at once
+constexpr std::int64_t kTiles = 48;  // tiles per block
+constexpr int kPanels = kMaxPanels > 1 ? 2 : 1;
+constexpr std::int64_t kOutputs = kPanels * kGroup;  // output channels per block
 
-// A row for each point.
+// A transform matrix with one row per interpolation point.
 template <int Terms>
 struct Matrix {
   static constexpr int kTerms = Terms;
   float numbers[kPoints][Terms];
 };
 
-// The finite points; the sixth is ∞. These give small errors.
+// The finite interpolation points, chosen for small rounding errors. The sixth point is ∞.
 constexpr int kFinite = kPoints - 1;
 constexpr double kPlaces[kFinite] = {0, 0.625, -0.625, 1.5, -1.5};
 
-// A or G: in row i the powers 1, tᵢ, tᵢ², … of a point. In G they are divided by Π (tᵢ − tⱼ) over
-// the other finite points.
+// Builds A or G. Row i has the powers 1, tᵢ, tᵢ², … of point i. In G they are divided by Π (tᵢ −
+// tⱼ) over the other finite points.
 template <int Terms>
 constexpr Matrix<Terms> values(bool is_divided) {
   Matrix<Terms> result{};
@@ -36,7 +36,7 @@ constexpr Matrix<Terms> values(bool is_divided) {
   return result;
 }
 
-// Bᵀ: in row i the coefficients of Π (t − tⱼ) over all finite points but the i-th.
+// Builds Bᵀ. Row i has the coefficients of Π (t − tⱼ) over all finite points except the i-th.
 constexpr Matrix<kPoints> products() {
   Matrix<kPoints> result{};
   for (int i = 0; i < kPoints; ++i) {
@@ -87,7 +87,7 @@ struct FromPoints {
   }
 };
 
-// Applies the map to the columns of a square, and then to its rows: for kGroup channels.
+// Applies the transform to the columns of a tile and then to its rows, for kGroup channels.
 template <class Map, class From, class To>
 [[gnu::always_inline]] inline void on_both_sides(const From x, const To y) {
   Vector half[kVectors][Map::kFrom][Map::kTo];
@@ -113,7 +113,7 @@ template <class Map, class From, class To>
     }
 }
 
-// A square of groups, `step` numbers apart.
+// A square tile whose entries are groups of kGroup channels, `step` elements apart.
 struct Square {
   float* first;
   std::int64_t columns, step;
@@ -121,23 +121,23 @@ struct Square {
   float* operator()(int i, int j) const { return first + (i * columns + j) * step; }
 };
 
-// A square of pixels, as far as it lies in its picture.
+// A square tile of pixels, clipped to its image.
 template <class Number>
 class Pixels {
  public:
-  Pixels(const Pictures& pictures, Number* numbers, const Place& place)
+  Pixels(const BatchShape& images, Number* numbers, const Place& place)
       : numbers_(numbers),
-        first_(place.index(pictures)),
-        down_(pictures.width * pictures.channels),
-        across_(pictures.channels),
-        rows_(inside(place.top, pictures.height)),
-        columns_(inside(place.left, pictures.width)) {}
+        first_(place.index(images)),
+        down_(images.width * images.channels),
+        across_(images.channels),
+        rows_(inside(place.top, images.height)),
+        columns_(inside(place.left, images.width)) {}
 
   bool has(int i, int j) const { return (columns_ >> j & 1) != 0 && (rows_ >> i & 1) != 0; }
   Number* operator()(int i, int j) const { return numbers_ + (first_ + i * down_ + j * across_); }
 
-  /// Prefetches the `tile` × `tile` pixels below this square into the second-level cache, for a
-  /// later row of tiles. They may lie beyond the pictures: a prefetch is only a hint.
+  /// Prefetches the `tile` × `tile` pixels below this square into the L2 cache, for a later row of
+  /// tiles. They may be out of bounds, since a prefetch is only a hint.
   [[gnu::always_inline]] void prefetch_below(int tile) const {
     for (int i = kPoints; i < kPoints + tile; ++i)
       for (int j = 0; j < tile; ++j) __builtin_prefetch((*this)(i, j), /*write*/ 0, /*locality*/ 2);
@@ -154,7 +154,7 @@ class Pixels {
   int rows_, columns_;
 };
 
-// A panel for each point. A gap keeps them out of each other's way in the cache.
+// Transformed values, with one panel per point. A gap between panels avoids cache conflicts.
 struct Values {
   float* numbers;
   std::int64_t rows;
@@ -166,7 +166,7 @@ struct Values {
     return {at_point(point) + row * kGroup, kGroup, size()};
   }
   Square of(std::int64_t row) const { return {numbers + row * kGroup, kPoints, step()}; }
-  /// The groups of channels follow each other in memory. This is the one c channels further on.
+  /// Returns the values that start c channels later. Channel groups are consecutive in memory.
   Values group(std::int64_t c) const { return {numbers + c / kGroup * size(), rows}; }
 };
 
@@ -174,7 +174,7 @@ struct Values {
 template <int Size>
 class Pass {
  public:
-  /// `is_reversed`: the filters are turned by half a circle, with K and C swapped.
+  /// With `is_reversed`, the filters are rotated by 180°, and K and C are swapped.
   Pass(const Layer& layer, bool is_reversed, float* memory)
       : layer_(layer), is_reversed_(is_reversed), memory_(memory) {}
 
@@ -185,10 +185,10 @@ class Pass {
     });
   }
 
-  /// Moves on to the next tiles, if there are any.
+  /// Transforms the next block of input tiles. Returns false if there are none left.
   bool read_tiles(const float* x) {
-    for (count_ = 0; count_ < kTiles && next_.picture < layer_.y.count; ++count_) {
-      const Place in_x{next_.picture, next_.top - layer_.padding, next_.left - layer_.padding};
+    for (count_ = 0; count_ < kTiles && next_.image < layer_.y.count; ++count_) {
+      const Place in_x{next_.image, next_.top - layer_.padding, next_.left - layer_.padding};
       for (std::int64_t c = 0; c < layer_.x.channels; c += kGroup) {
         const Pixels pixels(layer_.x, x + c, in_x);
         pixels.prefetch_below(kTile<Size>);
@@ -234,10 +234,11 @@ class Pass {
  private:
   static constexpr int kTaps = Size * Size;
 
-  // Both have a row for each tile. of_y holds kOutputs channels; of_x(c) begins at channel c.
+  // Transformed outputs and inputs, with one row per tile. of_y holds kOutputs channels; of_x(c)
+  // starts at channel c.
   Values of_y() const { return {memory_, kTiles}; }
   Values of_x(std::int64_t c) const { return of_y().group(kOutputs + c); }
-  // Of the group of outputs that begins with k.
+  // Returns the transformed filters for the group of output channels that starts at k.
   Values filters(std::int64_t k) const {
     return Values{of_x(layer_.x.channels).numbers, layer_.x.channels}.group(k);
   }
@@ -251,7 +252,7 @@ class Pass {
     return smaller(kOutputs, layer_.y.channels - k);
   }
 
-  // Calls each(values, pixels) for all tiles, and the groups of the outputs from k on.
+  // Calls each(values, pixels) for every tile and every channel group of the output block at k.
   template <class Number, class Each>
   [[gnu::always_inline]] void for_each_output(std::int64_t k, Number* y, const Each& each) const {
     for (std::int64_t tile = 0; tile < count_; ++tile)
@@ -262,7 +263,7 @@ class Pass {
       }
   }
 
-  // These two aren't inlined, so that their loops can use all registers.
+  // These two functions aren't inlined, so that their loops can use all registers.
   [[gnu::noinline]] void multiply_with_filters(std::int64_t k) const {
     for (std::int64_t point = 0; point < kAllPoints; ++point)
       multiply<24, kPanels>({.left = {tiles(0, point), layer_.x.channels / kGroup, of_y().size()},
@@ -307,7 +308,7 @@ class Pass {
   std::int64_t count_ = 0;
 };
 
-// Enough for a Pass in either direction.
+// Returns the number of scratch floats for a forward or backward Pass.
 std::int64_t memory_of_pass(const Layer& layer) {
   const std::int64_t inputs = layer.x.channels, outputs = layer.y.channels;
   return kAllPoints * ((kTiles + 3) * (inputs + outputs + kOutputs) + 2 * inputs * outputs);
