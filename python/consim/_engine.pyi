@@ -1,4 +1,4 @@
-"""Types of the engine, python/engine/module.cpp. `help(consim.Outbox)` and its like explain it."""
+"""Type stubs of the C++ extension module, which python/engine/module.cpp defines."""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -11,10 +11,29 @@ gradient: Variable
 columns: dict[str, list[str]]
 
 class InputError(ValueError): ...
-class Variable: ...
-class Term: ...
+
+class Variable:
+    """Handle of a per-node buffer of the model's size, such as `Rule.x` or one of `Rule.variables`."""
+
+class Term:
+    """A weighted variable for `Outbox.combine`, as `Message.term` returns it."""
 
 class Step:
+    """Read-only information about a node's current step.
+
+    Attributes:
+        node: Index of the node, from 0.
+        number: Index of the step in the run, from 0.
+        first: Whether this is the first step of its phase.
+        periodic: Whether this is the last of `Rule.period` steps.
+        learning_rate: Learning rate η of this step.
+        last_learning_rate: Learning rate of the previous step; η in the first step of a phase.
+        progress: Completed fraction of the phase, `done / steps`.
+        done: Number of steps of the phase so far, including this one.
+        steps: Total number of steps of the phase.
+        weight: Push-sum weight of `x`, if `Rule.mixing` is `"push_sum"`.
+    """
+
     node: int
     number: int
     first: bool
@@ -25,28 +44,77 @@ class Step:
     done: int
     steps: int
     weight: float
-    def per_rate(self, part: float = 1) -> float: ...
-    def per_last_rate(self, part: float = 1) -> float: ...
-    def change_of_rate(self) -> float: ...
-    def random(self, k: int = 0) -> float: ...
-    def common_random(self, k: int = 0) -> float: ...
+    def div_lr(self, part: float = 1) -> float:
+        """Returns `part` / η, which turns a parameter difference into a gradient; 0 if η = 0."""
+    def div_last_lr(self, part: float = 1) -> float:
+        """Like `div_lr`, with the learning rate of the previous step."""
+    def lr_ratio(self) -> float:
+        """Returns η divided by the learning rate of the previous step; 0 if that is 0."""
+    def random(self, k: int = 0) -> float:
+        """Returns the k-th random number of this node and step, uniform on [0, 1). Repeated calls agree."""
+    def shared_random(self, k: int = 0) -> float:
+        """Like `random`, but identical on all nodes."""
+    # Former names.
+    per_rate = div_lr
+    per_last_rate = div_last_lr
+    change_of_rate = lr_ratio
+    common_random = shared_random
 
 class Message:
+    """A neighbor's message, as `Rule.receive` gets it.
+
+    Attributes:
+        sender: Index of the sending node.
+        index: Position of the sender among the node's senders in ascending order, from 0.
+        weight: Mixing weight w_ij of the sender.
+    """
+
     sender: int
-    place: int
+    index: int
     weight: float
-    def term(self, variable: Variable, weight: float = 1) -> Term: ...
+    place: int  # former name of index
+    def term(self, variable: Variable, weight: float = 1) -> Term:
+        """Returns the sender's `variable` times `weight`, as a term for `Outbox.combine`."""
 
 class Outbox:
-    def apply(self, direction: Variable = ...) -> None: ...
-    def combine(self, out: Variable, *terms: Variable | tuple[Variable, float] | Term) -> None: ...
-    def forget(self, variable: Variable) -> None: ...
-    def compress(self, variable: Variable, factors: Variable = ...) -> None: ...
-    def product(self, out: Variable, a: Variable, b: Variable) -> None: ...
+    """Queue of operations on one node's variables, which the engine later executes in order."""
+
+    def apply(self, direction: Variable = ...) -> None:
+        """Takes an optimizer step on `x`, with `direction` as the gradient; by default `Rule.gradient`."""
+    def combine(self, out: Variable, *terms: Variable | tuple[Variable, float] | Term) -> None:
+        """Sets `out` to a linear combination: `combine(v, (v, 0.9), gradient)` is v ← 0.9 v + g.
+
+        Args:
+            out: The variable to write. It may also be among the terms.
+            *terms: Variables, pairs of a variable and its weight, or terms of a message.
+
+        Raises:
+            ValueError: If `out` is the gradient, which is read-only.
+            TypeError: If a term has another type.
+        """
+    def zero(self, variable: Variable) -> None:
+        """Sets `variable` to zero and releases its memory."""
+    def compress(self, variable: Variable, factors: Variable = ...) -> None:
+        """Compresses `variable` in place, with the compressor that `Rule.variables` gives it.
+
+        Low-rank compression keeps its factors in the variable `factors`.
+        """
+    def multiply(self, out: Variable, a: Variable, b: Variable) -> None:
+        """Multiplies elementwise: out ← a · b."""
+    def maximum(self, out: Variable, a: Variable, b: Variable, floor: float = 0) -> None:
+        """Takes the elementwise maximum: out ← max(a, b, floor)."""
+    def div_sqrt(self, out: Variable, a: Variable, b: Variable, floor: float = 0) -> None:
+        """Divides by a square root elementwise: out ← a / √max(b, floor)."""
+    def sign(self, out: Variable, a: Variable) -> None:
+        """Takes the elementwise sign: out ← sign(a)."""
+    def normalize(self, out: Variable, a: Variable) -> None:
+        """Scales to unit norm: out ← a / ‖a‖₂."""
+    # Former names.
+    forget = zero
+    product = multiply
+    unit = normalize
     def greatest(self, out: Variable, a: Variable, b: Variable, least: float = 0) -> None: ...
     def over_root(self, out: Variable, a: Variable, b: Variable, least: float = 0) -> None: ...
-    def sign(self, out: Variable, a: Variable) -> None: ...
-    def unit(self, out: Variable, a: Variable) -> None: ...
 
 def analyze(topology: str | dict[str, Any], eigenvalues: bool) -> dict[str, Any]: ...
 def weights(topology: str | dict[str, Any], round: int) -> tuple[list[int], list[int], list[float]]: ...

@@ -1,51 +1,54 @@
-"""Algorithms of one's own: what papers print, as a class.
+"""Custom decentralized algorithms, written as update rules.
 
-D², whose correction C takes away the bias of different data, with the local step X̃:
-
-    X ← W (X̃ + C),   C ← X − X̃
-
-    class D2(consim.Rule):
-        variables = ("correction",)
-
-        def adapt(self, step, out):
-            out.apply()                                                      # x̃
-            out.combine(self.x, self.x, self.correction)                     # x̃ + c
-            out.combine(self.correction, self.correction, (self.x, -1))      # −x̃
-
-        def mixed(self, step, exchange, out):
-            out.combine(self.correction, self.correction, self.x)
-
-    consim.run("ring.toml", rule=D2)
-
-A step is one gradient and some exchanges, in which every node mixes variables with its neighbours', v ← Σ w_ij v_j. The
-methods are called for each node. They only say what is to be done; the engine does it later, in this order, in C++. So
-a rule keeps nothing that changes: all that a node remembers is in its variables, which are 0 at first.
-
-Settings are attributes that `__init__` sets: consim.run("ring.toml", rule=LocalSgd(period=8)).
+A step consists of one gradient and any number of exchanges. In an exchange, every node mixes variables with those of
+its neighbors: v_i ← Σ_j w_ij v_j. A subclass of `Rule` defines what is exchanged and what happens before and after.
 """
 
 from __future__ import annotations
 
 import dataclasses
 import difflib
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Mapping, Sequence
+from typing import Union
 
 from consim import _engine
 from consim._engine import Message, Outbox, Step, Variable
 
 __all__ = ["Exchange", "Message", "Outbox", "Rule", "Step", "Variable"]
 
+Settings = Mapping[str, Union[str, float, bool]]  # a table of scenario keys, such as {"kind": "top_k", "fraction": 0.1}
+
+# The only names that a rule can't use for its own variables and methods. Never add to them: existing rules may use any
+# other name, which must win over attributes that Rule gains.
+_RESERVED = (
+    *("x", "gradient", "variables", "period", "mixing", "needs"),
+    *("fixed_exchanges", "decays_parameters", "needs_new_statistics"),
+    *("exchanges", "leaves_out", "prepare", "adapt", "receive", "mixed"),
+)
+# Hooks added since. Each resembles a reserved name so closely that Rule.__init_subclass__ has always rejected it as a
+# typo, so no existing subclass has such a method for another purpose.
+_NEW_HOOKS = ("skip_exchanges",)
+
 
 @dataclasses.dataclass(frozen=True)
 class Exchange:
-    """What every node gives to an exchange, and when in the step.
+    """One communication of a step: which variables every node sends, and when.
 
-    variables: that are sent and mixed.
-    order:     "adapt_then_combine": after the gradient and `adapt`; "combine_then_adapt": while the gradient is
-               computed; "combine_then_compute": before it, so that it is taken at the mixed x.
-    exact:     an all-reduce gives all nodes the mean, in place of gossip.
-    late:      of the variables, those that are mixed with the matrices of the step before.
+    Args:
+        variables: The variables to send and mix. By default, the parameters.
+        order: When the exchange happens. `"adapt_then_combine"`: after the gradient and `Rule.adapt`.
+            `"combine_then_adapt"`: while the gradient is computed. `"combine_then_compute"`: before the gradient,
+            which is then evaluated at the mixed parameters.
+        exact: Whether to average over all nodes with an all-reduce instead of gossiping.
+        late: The subset of `variables` to mix with the mixing matrices of the previous step. This matters only for
+            time-varying topologies.
+
+    Example:
+        >>> import consim
+        >>> class AllReduce(consim.Rule):
+        ...     def exchanges(self, first, periodic):
+        ...         return [consim.Exchange([self.x], exact=True)]
+        >>> result = consim.run("quadratic-ring", rule=AllReduce, set={"run.steps": 10})
     """
 
     variables: Sequence[Variable] = (_engine.x,)
@@ -55,90 +58,181 @@ class Exchange:
 
 
 class Rule:
-    """An algorithm. Without any method it is decentralized SGD.
+    """Base class of custom algorithms. Without overrides, it is decentralized SGD.
 
-    A subclass changes what it needs. Methods say what is to be done (`help(consim.Outbox)`), and keep nothing that
-    changes: what a node remembers is in its variables.
+    Pass a subclass, or an instance of one, to `consim.run(rule=...)`. Hyperparameters are ordinary attributes that
+    `__init__` sets. The hooks are called for each node. They don't compute anything themselves, but queue operations in
+    an `Outbox`, which the engine later executes in order. A rule must therefore not change its attributes during a
+    run: all state of a node lives in its `variables`.
 
-    x, gradient           the node's parameters, and its last gradient, which can only be read
-    variables             names of its own rows, as long as the parameters, 0 at first. Each becomes an attribute. A
-                          dict says how a row is sent, with the scenario's keys, and `out.compress` compresses it:
-                          {"change": {"kind": "top_k", "fraction": 0.01}, "sum": None}
-    period                every so many steps a step is periodic
-    mixing                how a node combines what it has with what it receives: "weights", v ← Σ w_ij v_j;
-                          "push_sum", for directed graphs, where step.weight goes with x; "relay_sums" over a tree, of
-                          the variable `relayed_sum`; or a robust mean of x: {"kind": "trimmed_mean", "trimmed": 1}
-    needs                 what scenarios must have, else they are refused: "fixed_w", "doubly_stochastic_w",
-                          "connected_graph", and "no_momentum" of the optimizer
-    fixed_exchanges       the keys gossip_rounds, control and mixing_scale make no sense with it
-    decays_parameters     weight decay is no part of the gradient: `out.apply` does x ← (1 − ηλ) x too
-    needs_new_statistics  x at the end of a step isn't near the points where gradients were taken, so evaluations
-                          measure batch norm's statistics
+    Attributes:
+        x: The node's model parameters.
+        gradient: The node's latest gradient. It is read-only.
+        variables: Names of additional per-node buffers, each of the size of the parameters and initially zero. Each
+            name becomes an attribute. A dict also gives the compressor that `Outbox.compress` applies to a variable,
+            with the keys of `algorithm.compression`: `{"change": {"kind": "top_k", "fraction": 0.01}, "sum": None}`.
+        period: Every `period`-th step is periodic; see `exchanges` and `Step.periodic`.
+        mixing: How a node combines its variables with those it receives. `"weights"`: v_i ← Σ_j w_ij v_j.
+            `"push_sum"`: for directed graphs, with the push-sum weight in `Step.weight`. `"relay_sums"`: RelaySum over
+            a tree, whose messages carry the variable `relayed_sum`. A dict selects robust aggregation of `x`, such as
+            `{"kind": "trimmed_mean", "trimmed": 1}`.
+        needs: Requirements that a scenario must meet, or it is rejected: `"fixed_w"`, `"doubly_stochastic_w"`,
+            `"connected_graph"`, and `"no_momentum"` in the optimizer.
+        fixed_exchanges: Whether the rule is incompatible with the keys `gossip_rounds`, `control` and `mixing_scale`.
+        decays_parameters: Whether weight decay is decoupled: it isn't added to the gradient, and `Outbox.apply` also
+            performs x ← (1 − ηλ) x.
+        needs_new_statistics: Whether evaluations recompute batch-norm statistics. Set it if `x` at the end of a step is
+            far from the points at which gradients were evaluated.
 
-        class LocalSgd(consim.Rule):
-            def __init__(self, period):
-                self.period = period
+    Raises:
+        InputError: When a subclass defines a method whose name looks like a misspelled hook. `consim.run` raises it if
+            `variables` repeats a name or uses a reserved one, or if the scenario doesn't meet `needs`.
 
-            def exchanges(self, first, periodic):
-                return [consim.Exchange()] if periodic else []
+    Example:
+        D² removes the bias of non-IID data with a correction C. With the local step X̃, it computes X ← W (X̃ + C) and
+        C ← X − X̃:
+
+        >>> import consim
+        >>> class D2(consim.Rule):
+        ...     variables = ("correction",)
+        ...
+        ...     def adapt(self, step, out):
+        ...         out.apply()  # x̃
+        ...         out.combine(self.x, self.x, self.correction)  # x̃ + c
+        ...         out.combine(self.correction, self.correction, (self.x, -1))  # −x̃
+        ...
+        ...     def mixed(self, step, exchange, out):
+        ...         out.combine(self.correction, self.correction, self.x)
+        >>> result = consim.run("quadratic-ring", rule=D2, set={"run.steps": 10})
+
+        Local SGD has a hyperparameter, and communicates only in periodic steps:
+
+        >>> class LocalSgd(consim.Rule):
+        ...     def __init__(self, period):
+        ...         self.period = period
+        ...
+        ...     def exchanges(self, first, periodic):
+        ...         return [consim.Exchange()] if periodic else []
+        >>> result = consim.run("quadratic-ring", rule=LocalSgd(period=5), set={"run.steps": 10})
     """
 
     x: Variable = _engine.x
     gradient: Variable = _engine.gradient
-    variables: Sequence[str] | Mapping[str, Any] = ()
+    variables: Sequence[str] | Mapping[str, Settings | str | None] = ()
     period: int = 1
-    mixing: str | Mapping[str, Any] = "weights"
+    mixing: str | Settings = "weights"
     needs: Sequence[str] = ()
     fixed_exchanges: bool = False
     decays_parameters: bool = False
     needs_new_statistics: bool = False
 
     def exchanges(self, first: bool, periodic: bool) -> Sequence[Exchange]:
-        """The exchanges of a step, in their order: of a phase's first step, and of its periodic ones."""
+        """Lists the exchanges of a step. It is called once for each combination of arguments, not in every step.
+
+        Args:
+            first: Whether the step is the first of its phase.
+            periodic: Whether the step is the last of `period` steps.
+
+        Returns:
+            The exchanges in order; empty for a step without communication. By default, one gossip exchange of `x`.
+        """
         return (Exchange(),)
 
+    def skip_exchanges(self, step: Step) -> bool:
+        """Decides whether all nodes skip the exchanges of a step, which then cost no time or traffic.
+
+        It is called once per step, not per node. Override it in the subclass of `Rule` itself, not in a mixin.
+
+        Args:
+            step: The current step. Use `step.shared_random()` for a random decision.
+
+        Returns:
+            True to skip the exchanges. By default, False.
+        """
+        return self.leaves_out(step)
+
     def leaves_out(self, step: Step) -> bool:
-        """Whether all nodes leave out the exchanges of this step, which then cost nothing. Asked once a step."""
+        """Former name of `skip_exchanges`. Overrides of it are still called."""
         return False
 
     def prepare(self, step: Step, out: Outbox) -> None:
-        """The node is about to compute its gradient, at x."""
+        """Runs before the node computes its gradient. It may move `x`, at which the gradient is evaluated.
+
+        Args:
+            step: The node's current step.
+            out: The queue of operations on the node's variables.
+        """
 
     def adapt(self, step: Step, out: Outbox) -> None:
-        """The gradient is there. By default: x ← x − η·(the optimizer's update)."""
+        """Runs when the gradient is ready. By default, it takes an optimizer step with `out.apply()`.
+
+        Args:
+            step: The node's current step.
+            out: The queue of operations on the node's variables.
+        """
         out.apply()
 
     def receive(self, step: Step, message: Message, out: Outbox) -> None:
-        """For rules that combine messages themselves, in place of `mixing`: called for each neighbour, by number. It
-        must use message.term(variable, weight) once. Such a rule has fixed_exchanges."""
+        """Combines one neighbor's message with the node's variables. Overriding it replaces `mixing`.
+
+        It is called for each neighbor in ascending order, and must use `message.term(variable, weight)` exactly once.
+        A rule that overrides it must set `fixed_exchanges`.
+
+        Args:
+            step: The node's current step.
+            message: The neighbor's message.
+            out: The queue of operations on the node's variables.
+        """
 
     def mixed(self, step: Step, exchange: int, out: Outbox) -> None:
-        """The variables of an exchange, 0 being the step's first, have been mixed."""
+        """Runs after the variables of an exchange have been mixed.
+
+        Args:
+            step: The step in which the exchange began.
+            exchange: The index of the exchange within its step, from 0.
+            out: The queue of operations on the node's variables.
+        """
 
     def __init_subclass__(cls) -> None:
         super().__init_subclass__()
-        known = [name for name in vars(Rule) if not name.startswith("_")]
+        known = [*_RESERVED, *_NEW_HOOKS]
         for name, value in vars(cls).items():
-            meant = difflib.get_close_matches(name, known, 1, 0.75) if callable(value) and name not in known else []
-            if meant:
-                raise _engine.InputError(f"{cls.__name__}.{name}: unknown method; did you mean {meant[0]!r}?")
+            if callable(value) and name not in known and difflib.get_close_matches(name, _RESERVED, 1, 0.75):
+                meant = difflib.get_close_matches(name, known, 1, 0.75)[0]
+                raise _engine.InputError(f"{cls.__name__}.{name}: unknown method; did you mean {meant!r}?")
 
-    def _declared(self) -> dict[str, Any]:
-        """How each variable is sent, by its name."""
+    def _declared(self) -> dict[str, Settings | str | None]:
+        """Maps the name of each variable to the settings with which it is sent."""
         if isinstance(self.variables, str):
-            raise _engine.InputError(f"variables: found a text; expected a tuple: ({self.variables!r},)")
+            raise _engine.InputError(f"variables: found a string; expected a tuple: ({self.variables!r},)")
         if isinstance(self.needs, str):
-            raise _engine.InputError(f"needs: found a text; expected a tuple: ({self.needs!r},)")
+            raise _engine.InputError(f"needs: found a string; expected a tuple: ({self.needs!r},)")
         declared = dict(self.variables) if isinstance(self.variables, Mapping) else dict.fromkeys(self.variables)
-        taken = [name for name in declared if hasattr(Rule, name)]
+        taken = [name for name in declared if name in _RESERVED or (name.startswith("_") and hasattr(Rule, name))]
         if taken or len(declared) < len(self.variables):
             raise _engine.InputError(
-                f"variables: {taken[0] if taken else 'a name'} is taken already; choose another name"
+                f"variables: {taken[0] if taken else 'a name'} is already in use; choose another name"
             )
         return declared
 
     def _name(self) -> str:
-        """The class and its simple attributes, for the name of the rule in a result."""
+        """Returns the rule's name in a result: its class, and its attributes that are numbers or strings."""
         simple = {key: value for key, value in vars(self).items() if isinstance(value, (int, float, str))}
         settings = ", ".join(f"{key}={value}" for key, value in simple.items())
         return type(self).__name__ + (f"({settings})" if settings else "")
+
+
+def _skip_hook(rule: Rule) -> Callable[[Step], bool] | None:
+    """Returns the most derived override of `skip_exchanges` or `leaves_out`, or None. The engine calls this.
+
+    A variable, an attribute or a mixin's method that happens to be called `skip_exchanges` is not a hook."""
+    for kind in type(rule).__mro__:
+        if kind is Rule:
+            break
+        method = vars(kind).get("skip_exchanges")
+        if callable(method) and issubclass(kind, Rule):
+            hook: Callable[[Step], bool] = method.__get__(rule) if hasattr(method, "__get__") else method
+            return hook
+        if "leaves_out" in vars(kind):
+            return rule.leaves_out
+    return None

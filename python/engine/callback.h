@@ -1,9 +1,9 @@
-// Calls of Python from the engine.
+// Calls from the engine into Python.
 //
-//   call(gradient, seed, …);          // throws CallbackError in place of nb::python_error
+//   call(gradient, seed, …);          // throws CallbackError instead of nb::python_error
 //
-// An error there ends the run. Its result tells it in a line, "ValueError: out of ideas", and
-// consim.run raises it again as it was.
+// A Python exception ends the run. The result file records it in one line, such as "ValueError: bad
+// shape", and consim.run re-raises the original exception.
 #pragma once
 
 #include <nanobind/nanobind.h>
@@ -20,7 +20,7 @@ namespace nb = nanobind;
 
 class CallbackError final : public base::CallerError {
  public:
-  /// Requires Python's lock.
+  /// Requires the GIL.
   explicit CallbackError(nb::python_error error)
       : base::CallerError(text_of(error)),
         error_(std::make_shared<nb::python_error>(std::move(error))) {}
@@ -35,7 +35,7 @@ class CallbackError final : public base::CallerError {
   std::shared_ptr<nb::python_error> error_;
 };
 
-/// Requires Python's lock.
+/// Calls `function`, and wraps a Python exception in CallbackError. Requires the GIL.
 template <class... Arguments>
 nb::object call(const nb::object& function, const Arguments&... arguments) {
   try {

@@ -1,11 +1,11 @@
-// Signals that ask a run to stop, while Python isn't there to answer them.
+// Catches stop signals while the engine runs, when Python's own handlers can't.
 //
 //   std::optional<CaughtSignals> caught(std::in_place);
 //   run.execute();                     // options.stop = CaughtSignals::stop()
-//   caught.reset();                    // Ctrl-C has its usual effect now, a KeyboardInterrupt
+//   caught.reset();                    // a caught Ctrl-C now raises KeyboardInterrupt
 //
-// The first signal stops the runs of all threads with their checkpoints; one that comes again later
-// has its usual effect at once. Those that the process ignores stay ignored.
+// The first signal makes the runs of all threads write a checkpoint and stop. A second one, some
+// time later, has its usual effect at once. Signals that the process ignores stay ignored.
 #pragma once
 
 #include <atomic>
@@ -15,13 +15,13 @@ namespace consim::python {
 class CaughtSignals {
  public:
   CaughtSignals();
-  /// The last one restores what had been set, and raises the signal that was caught.
+  /// The last live instance restores the previous handlers, and re-raises the caught signal.
   ~CaughtSignals();
   CaughtSignals(const CaughtSignals&) = delete;
   CaughtSignals& operator=(const CaughtSignals&) = delete;
 
   static const std::atomic<bool>* stop();
-  /// Whether runs are stopping for a signal that Python hasn't seen yet.
+  /// Returns whether runs are stopping for a signal that Python hasn't seen yet.
   static bool is_pending();
 };
 

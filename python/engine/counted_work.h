@@ -1,4 +1,4 @@
-// The work of the operators that python/consim/operators.py has observed.
+// Converts the operator calls that python/consim/operators.py has traced into FLOPs and bytes.
 #pragma once
 
 #include <nanobind/nanobind.h>
@@ -9,7 +9,7 @@
 
 namespace consim::python {
 
-/// `calls`: a list of operators.Call. Requires Python's lock.
+/// Returns the work of each element of `calls`, a list of operators.Call. Requires the GIL.
 std::vector<sim::OperatorWork> counted_work(nanobind::handle calls);
 
 void bind_counted_work(nanobind::module_& module);

@@ -38,7 +38,7 @@ nb::object array_of(std::vector<T> values, const Shape& shape) {
 using Place = std::pair<base::NodeId, std::int64_t>;  // a node and its step
 
 using Indices =
-    nb::ndarray<const std::int64_t, nb::ndim<1>, nb::c_contig, nb::device::cpu>;  // of samples
+    nb::ndarray<const std::int64_t, nb::ndim<1>, nb::c_contig, nb::device::cpu>;  // sample indices
 
 class Data {
  public:
@@ -61,7 +61,7 @@ class Data {
     return hash.value();
   }
 
-  // Inputs and targets. Pictures of a training step are augmented, if its place is given.
+  // Returns inputs and targets. Images are augmented if the node and step are given.
   nb::tuple batch(bool of_training, const Indices& indices,
                   const std::optional<Place>& place) const {
     const std::span chosen(indices.data(), indices.size());
@@ -104,7 +104,7 @@ class Data {
 
 models::Dataset read(const nb::dict& given, std::uint64_t seed) {
   const auto format =
-      description::all_parts<models::DatasetConfig>("name", "the data set").format({});
+      description::all_parts<models::DatasetConfig>("name", "the dataset").format({});
   const auto config = read_as(format, given, "dataset");
   const nb::gil_scoped_release others;
   return models::load(config, seed);
@@ -115,7 +115,7 @@ std::pair<std::vector<double>, std::vector<double>> statistics(const Data& data)
   return {inputs.mean, inputs.deviation};
 }
 
-// A network's name and all of its keys, for samples that it suits.
+// Checks that a model suits the data's shape, and returns its name and all of its keys.
 nb::object network_keys(const nb::dict& given, const models::DataShape& data) {
   const auto network = read_as(models::network_format(), given, "model");
   if (auto problems = check(network, data); !problems.empty())
@@ -125,7 +125,7 @@ nb::object network_keys(const nb::dict& given, const models::DataShape& data) {
 
 using Images = nb::ndarray<float, nb::ndim<4>, nb::c_contig, nb::device::cpu>;
 
-// The caller's images, in place. They are padded with 0, since their normalization is unknown.
+// Augments the caller's images in place. Pads with 0, since their normalization is unknown.
 void augment_images(const Images& images, std::uint64_t seed, const Place& place) {
   const auto size = [&](std::size_t axis) { return static_cast<std::int64_t>(images.shape(axis)); };
   models::augment({}, seed, {place.first, place.second},
@@ -176,8 +176,7 @@ void bind_data(nb::module_& module) {
       .def_prop_ro("outputs", [](const Data& data) { return data.all().outputs; })
       .def_prop_ro("text", [](const Data& data) { return data.all().shape().text; })
       .def_prop_ro("statistics", &statistics)
-      .def_prop_ro("has_pictures",
-                   [](const Data& data) { return data.all().train.has_pictures(); });
+      .def_prop_ro("has_pictures", [](const Data& data) { return data.all().train.has_images(); });
   module.def("augment", &augment_images, "images"_a.noconvert(), "seed"_a, "place"_a);
   module.def(
       "network_keys",

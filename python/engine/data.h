@@ -1,11 +1,11 @@
-// Built-in data sets, networks and losses for PyTorch of Python: python/consim/built_in.py has the
-// other side.
+// Built-in datasets, models and losses for training with Python's PyTorch. The Python side is
+// python/consim/built_in.py.
 //
 //   data = _engine.Data({"name": "cifar10", "data_dir": "data"}, 1)
 //   inputs, targets = data.batch(True, indices, None)
 //
-// The engine reads the data and makes mini-batches of them; Python has the same networks as C++,
-// and trains them with its own PyTorch.
+// The engine reads the data and assembles mini-batches. Python defines the same models as the C++
+// code, and trains them with the installed PyTorch.
 #pragma once
 
 #include <nanobind/nanobind.h>
@@ -20,8 +20,8 @@ namespace consim::python {
 
 namespace nb = nanobind;
 
-/// The learner of a scenario that names its network and its data. `make_task`: makes a
-/// training.Task of them. Requires Python's lock.
+/// Creates the learner of a scenario with a built-in model and dataset. `make_task` builds their
+/// training.Task. Requires the GIL.
 std::unique_ptr<sim::Learner> make_built_in(const nb::object& make_task,
                                             const models::NetworkLearnerConfig& config,
                                             models::Dataset data);

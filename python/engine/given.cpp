@@ -24,54 +24,56 @@ namespace {
 using scenarios::NetworkWorkload;
 using scenarios::Scenario;
 
-constexpr const char* kOfDict = "scenario";  // its name in messages of the engine
+constexpr const char* kDictFile = "scenario";  // the file name of a dict scenario in messages
 
 void warn(const std::string& text) { nb::module_::import_("warnings").attr("warn")(text); }
 
-// The keys as the caller wrote them, without defaults.
-description::Value document_of(const Wanted& wanted, const std::vector<std::string>& settings) {
-  description::Value root = description::parse_document(wanted.text, wanted.file);
+// Returns the keys as the caller wrote them, without defaults.
+description::Value document_of(const RunRequest& request,
+                               const std::vector<std::string>& settings) {
+  description::Value root = description::parse_document(request.text, request.file);
   std::vector<std::string> sources(settings.size() + 1);
   description::Report ignored(std::move(sources));  // parse_scenario() reports all problems
   description::apply_overrides(root, settings, ignored);
   return root;
 }
 
-// Empty unless the key is there and has a string.
+// Returns the string at `key`, or "" if there is none.
 std::string string_at(const description::Value& root, const std::string& key) {
   const description::Value* found = description::find_value(root, key);
   const std::string* text = found == nullptr ? nullptr : found->get<std::string>();
   return text == nullptr ? "" : *text;
 }
 
-void refuse_other_algorithm(const description::Value& root) {
+void reject_other_algorithm(const description::Value& root) {
   const std::string kind = string_at(root, "algorithm.kind");
   if (!kind.empty() && kind != "given")
     throw base::InputError({.key = "algorithm.kind",
-                            .what = "found \"" + kind + "\" beside a rule",
-                            .allowed = "give one of them"});
+                            .what = "found \"" + kind + "\" although rule= is given",
+                            .allowed = "remove one of them"});
 }
 
-// "--resume continues it" becomes "resume=True continues it".
+// Rewrites command-line flags as Python arguments: "--resume" becomes "resume=True".
 void as_arguments(std::string& text) {
   for (const std::string option : {"resume", "overwrite"})
     for (std::size_t at = 0; (at = text.find("--" + option, at)) != std::string::npos;)
       text.replace(at, option.size() + 2, option + "=True");
 }
 
-// The first `train_samples` of the caller's samples, or all of them.
+// Selects the first `train_samples` of the caller's samples, or all of them.
 models::GivenData given_data(const NetworkWorkload& workload, std::int64_t all) {
   const auto* data = std::get_if<models::GivenData>(&workload.dataset);
-  const std::int64_t wanted = data == nullptr ? all : data->train_samples.value_or(all);
-  if (wanted > all)
-    warn(fmt::format("workload.train_samples: {} has no effect, since train has only {}", wanted,
+  const std::int64_t requested = data == nullptr ? all : data->train_samples.value_or(all);
+  if (requested > all)
+    warn(fmt::format("workload.train_samples: {} has no effect, since train has only {}", requested,
                      all));
-  return {std::min(wanted, all)};
+  return {std::min(requested, all)};
 }
 
 constexpr const char* kModelIsReplaced = "workload.model has no effect, since model= replaces it";
 
-// `augment` was written for the named dataset. The caller's may have transforms of its own.
+// Warns about keys that model= and train= replace. Disables `augment` if it was meant for a
+// built-in dataset, since the caller's may have its own transforms.
 void drop_replaced(NetworkWorkload& workload) {
   if (!std::holds_alternative<models::GivenData>(workload.dataset)) {
     warn("workload.dataset and its keys have no effect, since train= and test= replace them");
@@ -81,8 +83,9 @@ void drop_replaced(NetworkWorkload& workload) {
   if (!std::holds_alternative<models::GivenNetwork>(workload.model)) warn(kModelIsReplaced);
 }
 
-// The workload's keys apply to a custom model too, so a scenario needn't name a dataset or a model.
-// Those of a quadratic objective don't, so its whole table is replaced.
+// Returns the overrides that complete a workload for a custom model, so that a scenario needn't
+// name a dataset or a model. The keys of a quadratic objective don't apply, so its whole table is
+// replaced.
 std::vector<std::string> missing_workload(const description::Value& root) {
   if (string_at(root, "workload.dataset") == "quadratic") {
     std::vector<std::string> keys;
@@ -101,12 +104,12 @@ std::vector<std::string> missing_workload(const description::Value& root) {
   return {"workload.dataset=\"given\"", "workload.model=\"given\""};
 }
 
-// The caller's settings, and those that complete the workload: before them, and again after them,
-// since they may replace its table.
-std::vector<std::string> settings_with_workload(const Wanted& wanted) {
-  std::vector<std::string> settings = given_workload(wanted.text, wanted.file);
-  settings.insert(settings.end(), wanted.settings.begin(), wanted.settings.end());
-  for (std::string& setting : missing_workload(document_of(wanted, settings)))
+// Returns the caller's overrides, surrounded by those that complete the workload. These are
+// repeated afterwards because the caller's may replace the workload table.
+std::vector<std::string> settings_with_workload(const RunRequest& request) {
+  std::vector<std::string> settings = given_workload(request.text, request.file);
+  settings.insert(settings.end(), request.settings.begin(), request.settings.end());
+  for (std::string& setting : missing_workload(document_of(request, settings)))
     settings.push_back(std::move(setting));
   return settings;
 }
@@ -123,26 +126,26 @@ base::InputError for_python(const base::InputError& error) {
     as_arguments(problem.what);
     as_arguments(problem.allowed);
     const bool is_setting = problem.file.starts_with("--set[");
-    if (!is_setting && problem.file != kOfDict) continue;
+    if (!is_setting && problem.file != kDictFile) continue;
     problem.file = is_setting ? "set" : "";
     problem.line = problem.column = 0;
   }
   return base::InputError(std::move(problems));
 }
 
-Scenario scenario_of(const Wanted& wanted) {
-  const bool has_model = !wanted.given.task.is_none();
+Scenario scenario_of(const RunRequest& request) {
+  const bool has_model = !request.given.task.is_none();
   const std::vector<std::string> settings =
-      has_model ? settings_with_workload(wanted) : wanted.settings;
-  const std::string file = wanted.file.empty() ? kOfDict : wanted.file;
+      has_model ? settings_with_workload(request) : request.settings;
+  const std::string file = request.file.empty() ? kDictFile : request.file;
   Scenario scenario = scenarios::parse_scenario(
-      wanted.text, {.file = file, .directory = std::filesystem::path(file).parent_path()},
+      request.text, {.file = file, .directory = std::filesystem::path(file).parent_path()},
       settings);
-  const description::Value written = document_of(wanted, settings);
-  if (!wanted.given.rule.is_none()) refuse_other_algorithm(written);
+  const description::Value written = document_of(request, settings);
+  if (!request.given.rule.is_none()) reject_other_algorithm(written);
   if (has_model && !scenario.run.timing_only && string_at(written, "output.models") == "none")
     warn("output.models = \"none\" has no effect, since state_dict() needs the averaged model");
-  put(wanted.given, scenario);
+  put(request.given, scenario);
   return scenario;
 }
 

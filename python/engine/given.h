@@ -1,4 +1,4 @@
-// A scenario as Python gives it, with the network, the data and the algorithm that the caller has.
+// Combines a scenario with the custom model, data and rule that a Python caller passes.
 //
 //   const Wanted wanted{.text = toml, .given = {task, rule}};
 //   const Scenario scenario = scenario_of(wanted);       // dataset = "given", …
@@ -22,9 +22,9 @@ namespace nb = nanobind;
 struct Given {
   nb::object task;  ///< a training.Task of python/consim, or None
   nb::object rule;  ///< an instance of consim.Rule, or None
-  nb::object make_task =
-      {};                  ///< of a network and data that the scenario names: python/engine/data.h
-  nb::object labels = {};  ///< a function from the path of a result to its Labels
+  /// Builds the task of a built-in model and dataset (python/engine/data.h).
+  nb::object make_task = {};
+  nb::object labels = {};  ///< maps the path of a result to its Labels
 };
 
 /// The name and the identity of the model, then those of the rule; empty where there is none.
@@ -32,24 +32,26 @@ using Labels = std::array<std::string, 4>;
 /// Reads the labels from the text of a stored scenario.
 Labels labels_in(const std::string& text);
 
-struct Wanted {
-  std::string text;                   ///< of the scenario
-  std::string file;                   ///< empty: the text is made of a dict
-  std::vector<std::string> settings;  ///< "key=value", as --set takes them
+struct RunRequest {
+  std::string text;                   ///< the scenario as TOML
+  std::string file;                   ///< empty if the text was generated from a dict
+  std::vector<std::string> settings;  ///< "key=value" overrides, as for --set
   Given given;
 };
 
-/// The keys with which a scenario gets a network of the caller's; none if it has one already.
+/// Returns the overrides that prepare a scenario for a custom model; none if it names a dataset and
+/// a model.
 std::vector<std::string> given_workload(const std::string& text, const std::string& file);
-/// Throws InputError. Requires Python's lock, as put() does.
-scenarios::Scenario scenario_of(const Wanted& wanted);
-/// In place of what the scenario names. Requires a scenario that trains a network, if there is one.
+/// Parses the scenario and inserts the caller's objects. Throws InputError. Requires the GIL.
+scenarios::Scenario scenario_of(const RunRequest& request);
+/// Replaces the scenario's model, data and rule by the caller's. Requires the GIL, and for a custom
+/// model a scenario with a neural network workload.
 void put(const Given& given, scenarios::Scenario& scenario);
-/// What is trained: the caller's, or what the scenario names.
+/// Returns the training task: the caller's model, or else the scenario's built-in one.
 run::Task task_of(const scenarios::Scenario& scenario, const Given& given,
                   const std::string& device);
 
-/// Without places in texts that the user hasn't written.
+/// Adapts an error to Python callers: removes positions in generated text, and rewrites flags.
 base::InputError for_python(const base::InputError& error);
 
 }  // namespace consim::python

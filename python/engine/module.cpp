@@ -1,4 +1,4 @@
-// The module consim._engine: what the Python package calls. Users import consim.
+// The extension module consim._engine, which is private to the Python package consim.
 #include <nanobind/nanobind.h>
 #include <nanobind/stl/array.h>
 #include <nanobind/stl/optional.h>
@@ -43,17 +43,17 @@ namespace {
 using namespace nb::literals;
 using scenarios::Scenario;
 
-// A scenario that is a dict becomes a text, so that both are read alike.
+// Converts a dict scenario to TOML, so that dicts and files share one parser.
 std::string text_of(nb::handle scenario) {
   if (nb::isinstance<nb::str>(scenario)) return nb::cast<std::string>(scenario);
   return description::print_document(*value_of(scenario).get<description::Table>());
 }
 
-/// Tells the caller how far the run is.
-class Watcher final : public record::RowSink {
+/// Reports the progress of a run to a Python callback.
+class ProgressSink final : public record::RowSink {
  public:
-  /// `progress`: called with the steps done and the last one, a few times a second; or None.
-  explicit Watcher(nb::object progress) : progress_(std::move(progress)) {}
+  /// `progress` is None, or is called a few times per second with the finished and the total steps.
+  explicit ProgressSink(nb::object progress) : progress_(std::move(progress)) {}
 
   void expect(std::int64_t steps) { steps_ = steps; }
 
@@ -88,16 +88,16 @@ nb::dict to_dict(const run::RunSummary& summary) {
   return result;
 }
 
-nb::dict run_scenario(const Wanted& wanted, run::RunOptions options, nb::object progress,
+nb::dict run_scenario(const RunRequest& request, run::RunOptions options, nb::object progress,
                       const std::string& marker) try {
-  const Scenario scenario = scenario_of(wanted);
+  const Scenario scenario = scenario_of(request);
   const std::string device = options.device;
-  Watcher watcher(std::move(progress));
+  ProgressSink watcher(std::move(progress));
   std::vector<std::string> notes;
   options.note = [&](const std::string& note) { notes.push_back(note); };
-  const auto task = [&] { return task_of(scenario, wanted.given, device); };
+  const auto task = [&] { return task_of(scenario, request.given, device); };
   const auto execute = [&](const Scenario& one, const run::RunOptions& its) {
-    run::Run run(one, its, task_of(one, wanted.given, device));
+    run::Run run(one, its, task_of(one, request.given, device));
     watcher.expect(run.parts().plan.steps);
     for (const std::string& note : notes_on(one, run.parts())) notes.push_back(note);
     return run.execute(&watcher);
@@ -130,7 +130,7 @@ NB_MODULE(_engine, module) {
   using namespace consim;
   using namespace consim::python;
 
-  nb::set_leak_warnings(false);  // Python may end with objects of a run that it has stopped
+  nb::set_leak_warnings(false);  // Python may exit while an interrupted run holds objects
   module.attr("__version__") = run::program_version();
   const nb::exception<base::InputError> input_error(module, "InputError", PyExc_ValueError);
   input_error.attr("__module__") = "consim";

@@ -23,7 +23,7 @@
 namespace consim::python {
 namespace {
 
-nb::handle g_parts;  // as long as the program runs
+nb::handle g_parts;  // valid while the command runs
 
 std::string consim_version() { return run::program_version(); }
 
@@ -31,7 +31,7 @@ base::InputError as_input_error(const nb::python_error& error) {
   return base::InputError(base::Problem{.what = nb::cast<std::string>(nb::str(error.value()))});
 }
 
-// Python's errors are told like the engine's own.
+// Calls a function of `g_parts`, and converts its exceptions to InputError.
 template <class Result, class... Arguments>
 Result from_python(const char* part, Arguments&&... arguments) {
   const nb::gil_scoped_acquire lock;
@@ -109,14 +109,14 @@ const models::SubwordsModule kSubwords = {
         },
 };
 
-// Of a picture as SVG, in another format.
+// Converts an SVG figure to another format.
 std::string converted(const char* part, const std::string& svg) {
   const nb::gil_scoped_acquire lock;
   const auto bytes = from_python<nb::bytes>(part, svg);
   return {bytes.c_str(), bytes.size()};
 }
 
-const analysis::SvgModule kPictures = {
+const analysis::SvgModule kSvgModule = {
     .consim_version = consim_version,
     .to_pdf = [](const std::string& svg) { return converted("to_pdf", svg); },
     .to_png = [](const std::string& svg) { return converted("to_png", svg); },
@@ -127,7 +127,7 @@ int run_program(std::vector<std::string> words, std::vector<std::string> itself,
   models::provide_module("consim_torch_module", &kTorch);
   models::provide_module("consim_download_module", &kDownloads);
   models::provide_module("consim_subwords_module", &kSubwords);
-  models::provide_module("consim_svg_module", &kPictures);
+  models::provide_module("consim_svg_module", &kSvgModule);
   apps::own_program() = {.file = itself[0], .words = std::move(itself)};
   std::vector<char*> arguments;
   for (std::string& word : words) arguments.push_back(word.data());

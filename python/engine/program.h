@@ -1,9 +1,9 @@
-// The program consim inside of Python's package, as the command `consim` that pip installs.
+// The `consim` command that pip installs, which runs inside the Python package.
 //
 //   code = _engine.main([b"consim", b"run", b"ring.toml"], ["python3", "-m", "consim"], parts)
 //
-// What the program of its own opens as modules comes from Python here: `parts`, which is
-// python/consim/program.py, has PyTorch, downloads, subwords, and PDF and PNG.
+// The native build loads optional features from shared libraries. Here `parts`, the module
+// python/consim/program.py, provides them: PyTorch, downloads, subword tokenizers, and PDF and PNG.
 #pragma once
 
 #include <nanobind/nanobind.h>

@@ -26,7 +26,7 @@ std::vector<T> numbers(nb::handle array) {
   return {view.data(), view.data() + view.size()};
 }
 
-// Names and shapes, in the order of the row.
+// Converts (name, shape) pairs to the layout of a flat parameter vector.
 std::vector<sim::ParameterBlock> blocks_of(nb::handle tensors) {
   std::vector<sim::ParameterBlock> blocks;
   std::int64_t offset = 0;
@@ -47,7 +47,7 @@ sim::ModelInputs custom_inputs(nb::handle inputs) {
           .deviation = nb::cast<std::vector<double>>(inputs.attr("deviation"))};
 }
 
-// Python checks every copy against the array's size, so no model can reach beyond a row.
+// Wraps memory as a NumPy array. NumPy checks every copy's size, so a model can't write beyond it.
 template <class T>
 nb::object view_of(const T* data, std::size_t size) {
   static T nothing{};  // NumPy would allocate for a null pointer
@@ -68,7 +68,7 @@ bool is_custom(const models::NetworkLearnerConfig& config) {
   return std::holds_alternative<models::GivenNetwork>(config.network);
 }
 
-// The keys of the scenario that Python applies: batches.Settings.
+// Returns the scenario keys that Python applies, as arguments of batches.Settings.
 nb::dict python_keys(const models::NetworkLearnerConfig& config) {
   nb::dict settings;
   settings["seed"] = config.seed;
@@ -92,7 +92,8 @@ nb::dict python_keys(const models::NetworkLearnerConfig& config) {
   return settings;
 }
 
-// Nodes keep whatever state the model of `start_from` has stored, so that it gets those values.
+// Starts training. Nodes keep all state that the `start_from` model has stored, so it can be
+// loaded.
 nb::object start_training(const nb::object& task, const models::NetworkLearnerConfig& config) {
   nb::dict shapes;
   for (const base::NamedArray& tensor : config.start.tensors)
@@ -104,7 +105,7 @@ nb::object start_training(const nb::object& task, const models::NetworkLearnerCo
 
 class PythonWorker final : public sim::LearnerWorker {
  public:
-  /// Requires Python's lock.
+  /// Requires the GIL.
   PythonWorker(const PythonLearner& learner, const nb::object& worker)
       : learner_(learner),
         gradient_(worker.attr("gradient")),
@@ -135,7 +136,7 @@ class PythonWorker final : public sim::LearnerWorker {
   void statistics(std::int64_t part, sim::ConstRow parameters, sim::Row buffers) override {
     const auto samples = learner_.samples().evaluation_samples(sim::Split::kTrain, part);
     const nb::gil_scoped_acquire lock;
-    ask(statistics_, {parameters, buffers, {}}, seed({0, part}), view_of(samples));
+    invoke_method(statistics_, {parameters, buffers, {}}, seed({0, part}), view_of(samples));
   }
   sim::Score evaluate(sim::Split split, std::int64_t part, sim::ConstRow parameters,
                       sim::ConstRow buffers) override {
@@ -149,11 +150,12 @@ class PythonWorker final : public sim::LearnerWorker {
     const std::uint64_t own_seed = seed({of_training ? 0 : 1, part}, base::Purpose::kValidation);
     const nb::gil_scoped_acquire lock;
     const auto [loss, weight, correct, among_5, scored, log_loss] = nb::cast<std::array<double, 6>>(
-        ask(evaluate_, rows, own_seed, view_of(samples), of_training));
+        invoke_method(evaluate_, rows, own_seed, view_of(samples), of_training));
     base::BleuCounts translations;
     if (const auto count = learner_.translated(part); split == sim::Split::kTest && count > 0)
       translations = learner_.compare_translations(
-          part, numbers<std::int64_t>(ask(translate_, rows, own_seed, view_of(samples), count)));
+          part, numbers<std::int64_t>(
+                    invoke_method(translate_, rows, own_seed, view_of(samples), count)));
     return {.score = {.loss = loss,
                       .correct = correct,
                       .among_5 = among_5,
@@ -177,24 +179,26 @@ class PythonWorker final : public sim::LearnerWorker {
   };
 
   template <class... Arguments>
-  static nb::object ask(const nb::object& method, const Rows& rows, const Arguments&... arguments) {
+  static nb::object invoke_method(const nb::object& method, const Rows& rows,
+                                  const Arguments&... arguments) {
     return call(method,
                 nb::make_tuple(view_of(rows.parameters), view_of(rows.buffers), view_of(rows.out)),
                 arguments...);
   }
 
-  // Of what the network and the samples draw: a function of the place alone.
+  // Returns the seed for the randomness of the model and the dataset; it depends on node and step
+  // only.
   std::uint64_t seed(sim::BatchPlace place, base::Purpose use = base::Purpose::kNetwork) const {
     const base::DrawPlace at{static_cast<std::uint64_t>(place.node),
                              static_cast<std::uint64_t>(place.step)};
     return base::RandomStream(learner_.config().seed, use, at).bits64() >> 1;
   }
 
-  double train(sim::BatchPlace place, std::int64_t wanted, const Rows& rows) {
+  double train(sim::BatchPlace place, std::int64_t count, const Rows& rows) {
     learner_.samples().batch(place, batch_);
     const nb::gil_scoped_acquire lock;
-    const nb::object step = ask(gradient_, rows, seed(place), view_of(batch_),
-                                nb::make_tuple(place.node, place.step), wanted);
+    const nb::object step = invoke_method(gradient_, rows, seed(place), view_of(batch_),
+                                          nb::make_tuple(place.node, place.step), count);
     const nb::object change = step[2];
     effects_ = {.idle = nb::cast<std::vector<std::int32_t>>(step[1])};
     if (!change.is_none()) effects_.change = numbers<float>(change);
@@ -206,7 +210,7 @@ class PythonWorker final : public sim::LearnerWorker {
     const auto samples = learner_.samples().gradient_samples(part);
     const nb::gil_scoped_acquire lock;
     return nb::cast<std::int64_t>(
-        ask(method, rows, seed({0, part}, base::Purpose::kSharpness), view_of(samples)));
+        invoke_method(method, rows, seed({0, part}, base::Purpose::kSharpness), view_of(samples)));
   }
 
   const PythonLearner& learner_;
@@ -232,12 +236,12 @@ PythonLearner::PythonLearner(nb::object task, models::NetworkLearnerConfig confi
   } else {
     labels_ = numbers<std::int32_t>(training_.attr("labels"));
     const CustomData custom{
-        .deck = {.seed = this->config().seed,
-                 .nodes = nodes(),
-                 .samples = nb::cast<std::int64_t>(training_.attr("train_samples")),
-                 .labels = labels_,
-                 .classes = nb::cast<int>(training_.attr("classes")),
-                 .least = batch_size()},
+        .partition_input = {.seed = this->config().seed,
+                            .nodes = nodes(),
+                            .samples = nb::cast<std::int64_t>(training_.attr("train_samples")),
+                            .labels = labels_,
+                            .classes = nb::cast<int>(training_.attr("classes")),
+                            .least = batch_size()},
         .test_samples = nb::cast<std::int64_t>(training_.attr("test_samples")),
         .inputs = custom_inputs(training_.attr("inputs")),
         .fingerprint = nb::cast<std::uint64_t>(task_.attr("fingerprint"))};
@@ -264,7 +268,7 @@ PythonLearner::InitialModel PythonLearner::initial_model() const {
   return model;
 }
 
-// Later checkpoints of the run have these rows too, so they keep the fingerprint.
+// Adopts an older checkpoint's layout. Later checkpoints keep that layout and its fingerprint.
 void PythonLearner::use_layout_of(std::uint64_t fingerprint) {
   if (fingerprint != counting_fingerprint_) return;
   const nb::gil_scoped_acquire lock;

@@ -1,15 +1,14 @@
-// A learner whose gradients a Python program computes: python/consim/training.py has the other
-// side.
+// A learner whose gradients are computed in Python. The Python side is python/consim/training.py.
 //
-// `Task` is a Python object that says what is trained. Its start() applies the scenario's keys and
-// returns a `Training`, whose make_worker() gives a worker for the calling thread. The engine
-// partitions the samples; Python gets their indices, and the rows as NumPy arrays of float32 that
-// are valid only during the call.
+// `Task` is a Python object that defines the model, the loss and the data. Its start() applies the
+// scenario's keys and returns a `Training`, whose make_worker() creates a worker for the calling
+// thread. The engine partitions the samples. Python receives their indices, and a node's
+// parameters, buffers and gradient as float32 NumPy arrays that are valid only during the call.
 //
 //   PythonLearner learner(task, run::network_learner_config(scenario, workload));
 //
-// Everything here may be called without Python's lock, and takes it where it needs it. An exception
-// of Python passes through the engine as nb::python_error.
+// The methods may be called without the GIL, and acquire it as needed. A Python exception
+// propagates through the engine, from a worker as CallbackError and otherwise as nb::python_error.
 #pragma once
 
 #include <nanobind/nanobind.h>
@@ -28,8 +27,8 @@ namespace nb = nanobind;
 
 class PythonLearner final : public models::ModelLearner {
  public:
-  /// `data`: those of a built-in model, which the task owns; null for a custom model. Requires
-  /// Python's lock. Throws InputError if the samples can't be partitioned as requested.
+  /// `data` is the dataset of a built-in model, owned by the task, or null for a custom model.
+  /// Requires the GIL. Throws InputError if the samples can't be partitioned as requested.
   PythonLearner(nb::object task, models::NetworkLearnerConfig config,
                 const models::Dataset* data = nullptr);
   ~PythonLearner() override;
@@ -50,7 +49,8 @@ class PythonLearner final : public models::ModelLearner {
 
   nb::object task_, training_;
   std::vector<std::int32_t> labels_;
-  /// A built-in model's fingerprint in release 5e45d5a9, whose rows held batch norm's counters.
+  /// A built-in model's fingerprint in release 5e45d5a9, whose buffers included batch-norm
+  /// counters.
   std::optional<std::uint64_t> counting_fingerprint_;
   sim::Library library_;
   std::string device_;

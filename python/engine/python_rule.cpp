@@ -20,12 +20,12 @@ using namespace nb::literals;
 using sim::Outbox;
 using sim::RuleStep;
 
-/// A variable as Python sees it; enumerations can't be bound without a list of their values.
+/// Wraps sim::Variable for Python, since an enum can't be bound without listing its values.
 struct Variable {
   sim::Variable id = sim::kModel;
 };
 
-// A term, a variable, or a pair of one and its weight.
+// Converts a Term, a variable, or a pair (variable, weight).
 sim::Term term_of(nb::handle value) {
   if (nb::isinstance<sim::Term>(value)) return nb::cast<sim::Term>(value);
   if (nb::isinstance<Variable>(value)) return sim::own(nb::cast<Variable>(value).id);
@@ -33,11 +33,12 @@ sim::Term term_of(nb::handle value) {
   if (nb::isinstance<nb::tuple>(value) && nb::len(value) == 2 &&
       nb::isinstance<Variable>(value[0]) && nb::try_cast(value[1], weight))
     return sim::own(nb::cast<Variable>(value[0]).id, weight);
-  throw nb::type_error("a term is a variable, or a pair of one and its weight: (self.x, 0.5)");
+  throw nb::type_error(
+      "a term must be a variable or a pair (variable, weight), such as (self.x, 0.5)");
 }
 
 void combine(Outbox& outbox, Variable out, const nb::args& terms) {
-  if (out.id == sim::kGradient) throw nb::value_error("the gradient can only be read");
+  if (out.id == sim::kGradient) throw nb::value_error("the gradient is read-only");
   std::vector<sim::Term> all;
   all.reserve(terms.size());
   for (nb::handle term : terms) all.push_back(term_of(term));
@@ -48,7 +49,7 @@ sim::VariableSet set_of(nb::handle variables) {
   sim::VariableSet set;
   for (nb::handle one : variables) {
     if (!nb::isinstance<Variable>(one))
-      throw nb::type_error("an exchange is of variables: consim.Exchange([self.x])");
+      throw nb::type_error("an exchange takes a list of variables: consim.Exchange([self.x])");
     set = set | nb::cast<Variable>(one).id;
   }
   return set;
@@ -66,11 +67,12 @@ sim::Exchange exchange_of(nb::handle one) {
           .late = set_of(one.attr("late"))};
 }
 
-// Compressions of two built-in algorithms, which scenarios don't name.
+// The compressors of power_gossip and event_triggered, which scenarios can't select by name.
 description::Fields<sim::LowRank> low_rank_fields() {
   using namespace description;
   return Fields<sim::LowRank>()
-      .add(&sim::LowRank::rank, whole<int>(1, 1000), {.name = "rank", .doc = "r"})
+      .add(&sim::LowRank::rank, whole<int>(1, 1000),
+           {.name = "rank", .doc = "rank of the approximation"})
       .add(&sim::LowRank::side,
            choice<sim::Side>({{"right", sim::Side::kRight}, {"left", sim::Side::kLeft}}),
            {.name = "side", .doc = "which factor is sent"});
@@ -79,7 +81,9 @@ description::Fields<sim::LowRank> low_rank_fields() {
 description::Fields<sim::Threshold> threshold_fields() {
   return description::Fields<sim::Threshold>().add(
       &sim::Threshold::least, description::number({.least = 0}),
-      {.name = "least", .doc = "the norm above which all is sent"});
+      {.name = "threshold",
+       .doc = "the variable is sent only if its norm exceeds this",
+       .former = {description::spelled("least")}});
 }
 
 sim::Compression compression_of(const nb::dict& settings, const std::string& key) {
@@ -108,17 +112,17 @@ using Needs = std::optional<sim::Refusal> (*)(const topologies::Topology&);
 
 const std::map<std::string, Needs>& needs() {
   static const std::map<std::string, Needs> kAll = {
-      {"fixed_w", sim::changing_w},
-      {"doubly_stochastic_w", sim::not_doubly_stochastic},
-      {"connected_graph", sim::disconnected},
-      {"no_momentum", nullptr}};  // of the optimizer
+      {"fixed_w", sim::check_fixed_w},
+      {"doubly_stochastic_w", sim::check_doubly_stochastic},
+      {"connected_graph", sim::check_connected},
+      {"no_momentum", nullptr}};  // checked against the optimizer instead
   return kAll;
 }
 
-class Made final : public sim::Rule {
+class RuleAdapter final : public sim::Rule {
  public:
-  Made(nb::handle pattern, sim::Variables& variables)
-      : rule_(nb::module_::import_("copy").attr("copy")(pattern)) {
+  RuleAdapter(nb::handle prototype, sim::Variables& variables)
+      : rule_(nb::module_::import_("copy").attr("copy")(prototype)) {
     declare_all(variables);
     period_ = nb::cast<std::uint32_t>(rule_.attr("period"));
     decays_parameters_ = nb::cast<bool>(rule_.attr("decays_parameters"));
@@ -127,26 +131,27 @@ class Made final : public sim::Rule {
     for (nb::handle need : rule_.attr("needs")) {
       const auto name = nb::cast<std::string>(need);
       if (!needs().contains(name))
-        throw base::InputError({.key = "needs", .what = "unknown need \"" + name + "\""});
+        throw base::InputError({.key = "needs", .what = "unknown requirement \"" + name + "\""});
       needs_.push_back(name);
     }
     for (const bool is_first : {false, true})
       for (const bool is_periodic : {false, true})
         for (nb::handle one : rule_.attr("exchanges")(is_first, is_periodic))
           exchanges_[place({is_first, is_periodic})].push_back(exchange_of(one));
-    prepare_ = own_method("prepare");
+    prepare_ = overridden_hook("prepare");
     adapt_ = rule_.attr("adapt");
-    receive_ = own_method("receive");
-    mixed_ = own_method("mixed");
-    leaves_out_ = own_method("leaves_out");
+    receive_ = overridden_hook("receive");
+    mixed_ = overridden_hook("mixed");
+    const nb::object hook = nb::module_::import_("consim.rule").attr("_skip_hook")(rule_);
+    if (!hook.is_none()) skip_exchanges_ = hook;
   }
-  ~Made() override {
+  ~RuleAdapter() override {
     const nb::gil_scoped_acquire lock;
-    for (nb::object* one : {&leaves_out_, &mixed_, &receive_, &adapt_, &prepare_, &rule_})
+    for (nb::object* one : {&skip_exchanges_, &mixed_, &receive_, &adapt_, &prepare_, &rule_})
       one->reset();
   }
-  Made(const Made&) = delete;
-  Made& operator=(const Made&) = delete;
+  RuleAdapter(const RuleAdapter&) = delete;
+  RuleAdapter& operator=(const RuleAdapter&) = delete;
 
   sim::VariableSet variables() const override { return variables_; }
   std::uint32_t period() const override { return period_; }
@@ -166,13 +171,13 @@ class Made final : public sim::Rule {
   }
   std::optional<sim::Refusal> refused_optimizer(const sim::Optimizer& optimizer) const override {
     if (std::ranges::count(needs_, "no_momentum") == 0) return {};
-    return sim::own_momentum(optimizer);
+    return sim::check_no_momentum(optimizer);
   }
   std::function<bool(const RuleStep&)> leaves_out() const override {
-    if (!leaves_out_) return {};
+    if (!skip_exchanges_) return {};
     return [this](const RuleStep& step) {
       const nb::gil_scoped_acquire lock;
-      return nb::cast<bool>(nb::bool_(call(leaves_out_, step)));
+      return nb::cast<bool>(nb::bool_(call(skip_exchanges_, step)));
     };
   }
 
@@ -224,8 +229,8 @@ class Made final : public sim::Rule {
     return sim::RelaySums{carried};
   }
 
-  // Null if the class hasn't changed it, so that it needn't be called.
-  nb::object own_method(const char* name) const {
+  // Returns a hook, or null if the class does not override it, so that the call can be skipped.
+  nb::object overridden_hook(const char* name) const {
     const nb::object base = nb::module_::import_("consim.rule").attr("Rule").attr(name);
     return rule_.type().attr(name).is(base) ? nb::object() : nb::object(rule_.attr(name));
   }
@@ -237,7 +242,7 @@ class Made final : public sim::Rule {
     call(method, step, more..., nb::cast(&outbox, nb::rv_policy::reference));
   }
 
-  nb::object rule_, prepare_, adapt_, receive_, mixed_, leaves_out_;
+  nb::object rule_, prepare_, adapt_, receive_, mixed_, skip_exchanges_;
   sim::VariableSet variables_;
   std::uint32_t period_ = 1;
   bool decays_parameters_ = false, needs_new_statistics_ = false;
@@ -248,114 +253,146 @@ class Made final : public sim::Rule {
 
 }  // namespace
 
-PythonRule::PythonRule(nb::object pattern)
-    : pattern_(std::move(pattern)),
-      name_(nb::cast<std::string>(pattern_.attr("_name")())),
-      fixed_exchanges_(nb::cast<bool>(pattern_.attr("fixed_exchanges"))) {}
+PythonRule::PythonRule(nb::object prototype)
+    : prototype_(std::move(prototype)),
+      name_(nb::cast<std::string>(prototype_.attr("_name")())),
+      fixed_exchanges_(nb::cast<bool>(prototype_.attr("fixed_exchanges"))) {}
 
 PythonRule::~PythonRule() {
   const nb::gil_scoped_acquire lock;
-  pattern_.reset();
+  prototype_.reset();
 }
 
 std::unique_ptr<const sim::Rule> PythonRule::make(sim::Variables& variables) const {
   const nb::gil_scoped_acquire lock;
-  return std::make_unique<Made>(pattern_, variables);
+  return std::make_unique<RuleAdapter>(prototype_, variables);
 }
 
 namespace {
 
-void bind_outbox(nb::module_& module) {
+// Binds former names as aliases of the current ones.
+void keep_former_names(nb::handle type,
+                       std::initializer_list<std::pair<const char*, const char*>> names) {
+  for (const auto& [former, now] : names) nb::setattr(type, former, nb::getattr(type, now));
+}
+
+void bind_elementwise(nb::class_<Outbox>& type) {
   using sim::Function;
-  const auto of_two = [](Function function) {
-    return [function](Outbox& outbox, Variable out, Variable a, Variable b, double least) {
-      outbox.map(out.id, {function, a.id, b.id, least});
+  const auto binary = [](Function function) {
+    return [function](Outbox& outbox, Variable out, Variable a, Variable b, double lowest) {
+      outbox.map(out.id, {function, a.id, b.id, lowest});
     };
   };
-  const auto of_one = [](Function function) {
+  const auto unary = [](Function function) {
     return [function](Outbox& outbox, Variable out, Variable a) {
       outbox.map(out.id, {function, a.id, a.id});
     };
   };
-  nb::class_<Outbox>(module, "Outbox", "What a rule asks for: done later, in this order.")
-      .def(
+  type.def(
+          "multiply",
+          [](Outbox& outbox, Variable out, Variable a, Variable b) {
+            outbox.map(out.id, {Function::kMultiply, a.id, b.id});
+          },
+          "out"_a, "a"_a, "b"_a, "Multiplies elementwise: out ← a · b.")
+      .def("maximum", binary(Function::kMaximum), "out"_a, "a"_a, "b"_a, "floor"_a = 0.0,
+           "Takes the elementwise maximum: out ← max(a, b, floor).")
+      .def("div_sqrt", binary(Function::kDivSqrt), "out"_a, "a"_a, "b"_a, "floor"_a = 0.0,
+           "Divides by a square root elementwise: out ← a / √max(b, floor).")
+      .def("sign", unary(Function::kSign), "out"_a, "a"_a,
+           "Takes the elementwise sign: out ← sign(a).")
+      .def("normalize", unary(Function::kNormalize), "out"_a, "a"_a,
+           "Scales to unit norm: out ← a / ‖a‖₂.")
+      // These two are not plain aliases, since their keyword has its former name too.
+      .def("greatest", binary(Function::kMaximum), "out"_a, "a"_a, "b"_a, "least"_a = 0.0,
+           "Former name of `maximum`.")
+      .def("over_root", binary(Function::kDivSqrt), "out"_a, "a"_a, "b"_a, "least"_a = 0.0,
+           "Former name of `div_sqrt`.");
+}
+
+void bind_outbox(nb::module_& module) {
+  nb::class_<Outbox> type(
+      module, "Outbox",
+      "Queue of operations on one node's variables, which the engine later executes in order.");
+  type.def(
           "apply", [](Outbox& outbox, Variable direction) { outbox.apply(direction.id); },
           "direction"_a = Variable{sim::kGradient},
-          "x <- x - η·(the optimizer's update along the direction, by default the gradient)")
+          "Takes an optimizer step on x, with `direction` as the gradient.")
       .def("combine", &combine,
-           "out <- the sum of terms: variables, or pairs (variable, weight)\n\n"
-           "    out.combine(self.v, (self.v, 0.9), self.gradient)      # v <- 0.9 v + g")
+           "Sets the first argument to the sum of the others: variables, pairs (variable, weight) "
+           "or terms of a message.\n\n"
+           "    out.combine(self.v, (self.v, 0.9), self.gradient)      # v ← 0.9 v + g")
       .def(
-          "forget", [](Outbox& outbox, Variable variable) { outbox.forget(variable.id); },
-          "variable <- 0; it takes no memory any more")
+          "zero", [](Outbox& outbox, Variable variable) { outbox.zero(variable.id); },
+          "Sets a variable to zero and releases its memory.")
       .def(
           "compress",
           [](Outbox& outbox, Variable variable, Variable factors) {
             outbox.compress(variable.id, factors.id);
           },
           "variable"_a, "factors"_a = Variable{sim::kModel},
-          "variable <- Q(variable), as it is declared")
-      .def(
-          "product",
-          [](Outbox& outbox, Variable out, Variable a, Variable b) {
-            outbox.map(out.id, {Function::kProduct, a.id, b.id});
-          },
-          "out"_a, "a"_a, "b"_a, "out <- a·b, number by number")
-      .def("greatest", of_two(Function::kGreatest), "out"_a, "a"_a, "b"_a, "least"_a = 0.0,
-           "out <- max(a, b, least)")
-      .def("over_root", of_two(Function::kOverRoot), "out"_a, "a"_a, "b"_a, "least"_a = 0.0,
-           "out <- a / √max(b, least)")
-      .def("sign", of_one(Function::kSign), "out"_a, "a"_a, "out <- sign(a)")
-      .def("unit", of_one(Function::kUnit), "out"_a, "a"_a, "out <- a / ‖a‖₂");
+          "Compresses a variable in place, with the compressor that `Rule.variables` gives it. "
+          "Low-rank compression keeps its factors in the variable `factors`.");
+  bind_elementwise(type);
+  keep_former_names(type, {{"forget", "zero"}, {"product", "multiply"}, {"unit", "normalize"}});
+}
+
+void bind_step(nb::module_& module) {
+  nb::class_<RuleStep> type(module, "Step", "Read-only information about a node's current step.");
+  type.def_ro("node", &RuleStep::node, "Index of the node, from 0.")
+      .def_ro("number", &RuleStep::number, "Index of the step in the run, from 0.")
+      .def_prop_ro(
+          "first", [](const RuleStep& step) { return step.kind.first; },
+          "Whether this is the first step of its phase.")
+      .def_prop_ro(
+          "periodic", [](const RuleStep& step) { return step.kind.periodic; },
+          "Whether this is the last of `Rule.period` steps.")
+      .def_ro("learning_rate", &RuleStep::learning_rate, "Learning rate η of this step.")
+      .def_ro("last_learning_rate", &RuleStep::last_rate, "Learning rate of the previous step.")
+      .def_ro("done", &RuleStep::done, "Number of steps of the phase so far, including this one.")
+      .def_ro("steps", &RuleStep::steps, "Total number of steps of the phase.")
+      .def_ro("progress", &RuleStep::progress, "Completed fraction of the phase: done / steps.")
+      .def_ro("weight", &RuleStep::weight, "Push-sum weight of x, if `Rule.mixing` is push_sum.")
+      .def("div_lr", &RuleStep::div_lr, "part"_a = 1.0,
+           "Returns part / η, which turns a parameter difference into a gradient; 0 if η = 0.")
+      .def("div_last_lr", &RuleStep::div_last_lr, "part"_a = 1.0,
+           "Like `div_lr`, with the learning rate of the previous step.")
+      .def("lr_ratio", &RuleStep::lr_ratio,
+           "Returns η divided by the learning rate of the previous step; 0 if that is 0.")
+      .def("random", &RuleStep::random, "k"_a = 0,
+           "Returns the k-th random number of this node and step, uniform on [0, 1). Repeated "
+           "calls return the same number.")
+      .def("shared_random", &RuleStep::shared_random, "k"_a = 0,
+           "Like `random`, but identical on all nodes.");
+  keep_former_names(type, {{"per_rate", "div_lr"},
+                           {"per_last_rate", "div_last_lr"},
+                           {"change_of_rate", "lr_ratio"},
+                           {"common_random", "shared_random"}});
 }
 
 }  // namespace
 
 void bind_rules(nb::module_& module) {
-  nb::class_<Variable>(module, "Variable").def("__repr__", [](Variable variable) {
-    return "<variable " + std::to_string(sim::index_of(variable.id)) + ">";
-  });
-  const nb::class_<sim::Term> term(module, "Term");
+  nb::class_<Variable>(module, "Variable", "Handle of a per-node buffer of the model's size.")
+      .def("__repr__", [](Variable variable) {
+        return "<variable " + std::to_string(sim::index_of(variable.id)) + ">";
+      });
+  const nb::class_<sim::Term> term(module, "Term", "A weighted variable for `Outbox.combine`.");
   module.attr("x") = Variable{sim::kModel};
   module.attr("gradient") = Variable{sim::kGradient};
+  bind_step(module);
 
-  nb::class_<RuleStep>(
-      module, "Step",
-      "What a rule sees of a node's step.\n\n"
-      "node, number        the node, and the step of the run, both from 0\n"
-      "first, periodic     whether it is the phase's first step, and the last of `period` steps\n"
-      "learning_rate       η; last_learning_rate is that of the step before\n"
-      "done, steps         steps of the phase, with this one, and all; progress is their quotient\n"
-      "weight              that goes with x, where mixing is \"push_sum\"")
-      .def_prop_ro("first", [](const RuleStep& step) { return step.kind.first; })
-      .def_prop_ro("periodic", [](const RuleStep& step) { return step.kind.periodic; })
-      .def_ro("learning_rate", &RuleStep::learning_rate)
-      .def_ro("last_learning_rate", &RuleStep::last_rate)
-      .def_ro("progress", &RuleStep::progress)
-      .def_ro("done", &RuleStep::done)
-      .def_ro("steps", &RuleStep::steps)
-      .def_ro("weight", &RuleStep::weight)
-      .def_ro("node", &RuleStep::node)
-      .def_ro("number", &RuleStep::number)
-      .def("per_rate", &RuleStep::per_rate, "part"_a = 1.0,
-           "part / η, which turns differences of parameters into gradients; 0 if η = 0")
-      .def("per_last_rate", &RuleStep::per_last_rate, "part"_a = 1.0,
-           "the same for what x has moved in the step before")
-      .def("change_of_rate", &RuleStep::change_of_rate, "η divided by that of the step before")
-      .def("random", &RuleStep::random, "k"_a = 0,
-           "the k-th random number of the node's step, uniform on [0, 1); the same each time")
-      .def("common_random", &RuleStep::common_random, "k"_a = 0, "the same for all nodes");
-
-  nb::class_<sim::Received>(module, "Message")
-      .def_ro("sender", &sim::Received::from)
-      .def_ro("place", &sim::Received::place)
-      .def_ro("weight", &sim::Received::weight)
+  nb::class_<sim::Received>(module, "Message", "A neighbor's message, as `Rule.receive` gets it.")
+      .def_ro("sender", &sim::Received::from, "Index of the sending node.")
+      .def_ro("index", &sim::Received::place, "Position among the node's senders, from 0.")
+      .def_ro("place", &sim::Received::place, "Former name of `index`.")
+      .def_ro("weight", &sim::Received::weight, "Mixing weight w_ij of the sender.")
       .def(
           "term",
           [](const sim::Received& message, Variable variable, double weight) {
             return sim::Term{message.version, weight, variable.id};
           },
-          "variable"_a, "weight"_a = 1.0);
+          "variable"_a, "weight"_a = 1.0,
+          "Returns the sender's variable times `weight`, as a term for `Outbox.combine`.");
   bind_outbox(module);
 }
 

@@ -1,4 +1,4 @@
-// An algorithm that is a class in Python: python/consim/rule.py shows how users write one.
+// Adapts a Python subclass of consim.Rule (python/consim/rule.py) to the engine's Rule interface.
 //
 //   auto rule = std::make_shared<PythonRule>(pattern);      // an instance of consim.Rule
 //   scenario.algorithm.rule = sim::GivenRule::Config{rule->name(), rule};
@@ -18,8 +18,8 @@ namespace nb = nanobind;
 
 class PythonRule final : public sim::AnyRule {
  public:
-  /// Each phase gets a copy of the pattern. Requires Python's lock.
-  explicit PythonRule(nb::object pattern);
+  /// Each phase gets its own shallow copy of `prototype`. Requires the GIL.
+  explicit PythonRule(nb::object prototype);
   ~PythonRule() override;
   PythonRule(const PythonRule&) = delete;
   PythonRule& operator=(const PythonRule&) = delete;
@@ -36,12 +36,12 @@ class PythonRule final : public sim::AnyRule {
   }
 
  private:
-  nb::object pattern_;
+  nb::object prototype_;
   std::string name_;
   bool fixed_exchanges_;
 };
 
-/// The classes that rules in Python use: Variable, Term, Step, Message and Outbox.
+/// Binds the classes that Python rules use: Variable, Term, Step, Message and Outbox.
 void bind_rules(nb::module_& module);
 
 }  // namespace consim::python

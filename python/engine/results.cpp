@@ -21,17 +21,17 @@ namespace {
 
 using namespace nb::literals;
 
-// Keys that only name the run or its files.
+// Returns false for the keys that only name the run or its files.
 bool is_setting(const std::string& key) { return key != "name" && !key.starts_with("output."); }
 
-// How a run ended, in the words of `consim table`.
+// Returns how a run ended, in the terms of `consim table`.
 std::string status_of(const results::ResultSummary& summary) {
   if (run::is_paused(summary)) return "paused";
   const std::string outcome = analysis::outcome_of(summary);
   return outcome.empty() ? "complete" : outcome;
 }
 
-// Skips the files that a run is writing, and those that can't be read.
+// Returns a warning if the results have different numerics. Skips unreadable and open files.
 std::string mixed_numerics(const std::vector<std::string>& paths) {
   std::vector<results::ResultSummary> summaries;
   base::AllProblems ignored;
@@ -44,7 +44,7 @@ std::string mixed_numerics(const std::vector<std::string>& paths) {
   return run::mixed_numerics(all);
 }
 
-/// A dict for each result: the keys in which the scenarios differ, then the values.
+/// Returns a dict per result: the keys in which the scenarios differ, then the requested values.
 nb::list compare(const std::vector<std::string>& paths, const std::vector<std::string>& values) {
   const std::vector<analysis::Quantity> quantities = analysis::parse_quantities(values);
   std::vector<results::ResultFile> files;
@@ -61,14 +61,20 @@ nb::list compare(const std::vector<std::string>& paths, const std::vector<std::s
         if (is_setting(key) && known.insert(key).second) keys.push_back(key);
     });
   problems.throw_if_any();
-  // What only some scenarios have follows from other keys, such as a torus's rows from its family.
-  // But "given" says of the caller's own algorithms and networks nothing else.
+  // Drop keys that only some scenarios have, since they follow from others, as a torus's rows do
+  // from its family. Keep the names of custom rules and models, which are otherwise all just
+  // "given".
   std::erase_if(keys, [&](const std::string& key) {
     std::set<std::string> found;
     for (const scenarios::Scenario& one : all) found.insert(scenarios::value_of(one, key));
     const bool is_own = key == "algorithm.name" || key == "workload.model.type";
     return found.size() == 1 || (found.contains(scenarios::kNotGiven) && !is_own);
   });
+  // A renamed key keeps its former column too, which existing scripts may read.
+  for (const description::Spelling& one : scenarios::scenario_spellings())
+    if (!one.is_value && std::ranges::count(keys, one.key) > 0 &&
+        scenarios::value_of(all.front(), one.former_key()) != scenarios::kNotGiven)
+      keys.push_back(one.former_key());
   nb::list rows;
   for (std::size_t i = 0; i < files.size(); ++i) {
     nb::dict row;
@@ -98,7 +104,7 @@ nb::dict columns_of() {
 
 void bind_results(nb::module_& module) {
   using namespace results;
-  // The names of each table's columns in the order of docs/result-file.md. Files list them by name.
+  // Each table's columns in the order of docs/result-file.md; the files list them alphabetically.
   module.attr("columns") = columns_of<StepRow, EvaluationRow, PhaseRow, NodeRow, EventRow>();
   module.def("compare", &compare, "paths"_a, "values"_a);
   module.def("mixed_numerics", &mixed_numerics, "paths"_a);

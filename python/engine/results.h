@@ -1,4 +1,4 @@
-// What Python needs of results beside h5py: the order of columns, and several side by side.
+// Python bindings for result files: column order, run status, and the comparison of several runs.
 #pragma once
 
 #include <nanobind/nanobind.h>

@@ -12,7 +12,8 @@ namespace {
 
 constexpr std::chrono::milliseconds kPollingInterval{100};
 
-// A passing error of a network file system stops nothing.
+// Only a definite "not found" counts, so a transient network file system error doesn't stop the
+// run.
 bool is_removed(const std::filesystem::path& file) {
   std::error_code ignored;
   return std::filesystem::status(file, ignored).type() == std::filesystem::file_type::not_found;

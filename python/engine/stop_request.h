@@ -16,7 +16,7 @@ namespace consim::python {
 
 class StopRequest {
  public:
-  /// `marker`: empty if only signals stop the run. Requires a CaughtSignals that outlives this.
+  /// `marker` is empty if only signals stop the run. Requires a CaughtSignals that outlives this.
   explicit StopRequest(const std::filesystem::path& marker);
 
   const std::atomic<bool>* flag() const;

@@ -29,7 +29,7 @@ using scenarios::SweepPoint;
 
 void require_fit(const run::Batch& batch) {
   base::AllProblems problems;
-  std::set<std::string> reported;  // keys, each once, with the first result that differs
+  std::set<std::string> reported;  // each key is reported for the first result that differs
   for (const run::PlannedRun& one : batch.runs) {
     for (const base::Problem& problem : one.problems) problems.add(problem);
     for (const scenarios::Difference& other : one.state.differences)
@@ -37,7 +37,7 @@ void require_fit(const run::Batch& batch) {
         problems.add({.file = one.output.string(),
                       .key = other.key,
                       .what = "is " + other.first + " there, but " + other.second + " here",
-                      .allowed = "overwrite=True makes these runs again; or choose another "
+                      .allowed = "overwrite=True repeats these runs; or choose another "
                                  "output_dir"});
   }
   problems.throw_if_any();
@@ -60,14 +60,14 @@ std::set<std::string> varied_keys(const std::vector<SweepPoint>& points) {
   return keys;
 }
 
-// A run reports its own problems: check_points() would load data and build learners here.
+// Replaces check_points(), which would load data and build learners. Each run validates itself.
 std::vector<std::string> notes_on_points(const run::Batch& batch) {
   std::vector<std::string> notes = {note_on_unused_graphs(batch)};
   std::erase(notes, "");
   return notes;
 }
 
-/// The stages of a sweep: those of its trials, if it tunes, and then its points.
+/// A sweep in stages: the trial runs, if it tunes hyperparameters, and then its points.
 class Sweep {
  public:
   Sweep(scenarios::SweepRequest sweep, Given given, const run::Existing& existing) try
@@ -98,14 +98,15 @@ class Sweep {
     remove_unfit_branches(stage().runs);
     return runs_of(stage());
   }
-  /// Takes the result of the equal pilot; false if the run is to be made after all.
+  /// Copies the result of an identical pilot run. Returns false if the run must be executed after
+  /// all.
   bool copy(std::size_t i) {
     std::vector<run::PlannedRun>& runs = stage().runs;
     copy_equal_pilot(runs.at(i), runs);
     return !runs[i].will_run();
   }
   void tidy_up() { remove_branches(stage().runs); }
-  /// After a stage of trials; false if one of them has failed.
+  /// Moves on after a stage of trials. Returns false if one of them has failed.
   bool advance() try {
     reload_trials(plan_);
     return run::advance(plan_);

@@ -1,4 +1,4 @@
-// The runs of a sweep, for Python, which has them made: python/consim/sweeps.py.
+// Plans the runs of a sweep, which python/consim/sweeps.py then executes.
 #pragma once
 
 #include <nanobind/nanobind.h>

@@ -59,7 +59,7 @@ nb::dict analyze(nb::handle given, const topologies::AnalyzeOptions& options) {
   return result;
 }
 
-// The weights of a round that aren't 0: rows, columns, weights.
+// Returns the nonzero entries of a round's mixing matrix as rows, columns and weights.
 nb::tuple weights(nb::handle given, std::int64_t round) {
   const topologies::Topology topology = make_topology(spec_of(given));
   const topologies::MixingMatrix drawn = topology.mixing.draw(round);

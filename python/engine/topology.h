@@ -1,4 +1,4 @@
-// Topologies for Python: what `consim topology` tells, and the matrices W.
+// Python bindings for topologies: the report of `consim topology`, and the mixing matrices.
 #pragma once
 
 #include <nanobind/nanobind.h>

@@ -20,7 +20,7 @@ description::Table table_of(const nb::dict& entries, const std::string& key) {
   description::Table table;
   for (auto [name, entry] : entries) {
     if (!nb::isinstance<nb::str>(name))
-      throw base::InputError({.key = key, .what = "keys of a dict are texts"});
+      throw base::InputError({.key = key, .what = "the keys of a dict must be strings"});
     const auto text = nb::cast<std::string>(name);
     table.set(text, value_of(entry, child(key, text)));
   }

@@ -1,11 +1,11 @@
-// Values of Python as a scenario has them, and back: dicts, lists, numbers and texts, also of
-// NumPy.
+// Converts between scenario values and Python objects: dicts, lists, numbers, strings, paths and
+// NumPy values.
 //
 //   value_of(settings)                                       // { kind = "top_k", fraction = 0.1 }
 //   read_as(sim::compression_format(), settings, "change")   // sim::TopK{0.1}
 //
-// Errors: InputError, which names the key, for types that no scenario has and for wrong settings.
-// Require Python's lock.
+// Errors: InputError with the key's name, for unsupported types and invalid settings. All functions
+// require the GIL.
 #pragma once
 
 #include <nanobind/nanobind.h>
@@ -22,13 +22,13 @@ namespace consim::python {
 
 namespace nb = nanobind;
 
-/// What isn't given becomes None.
+/// Converts a scenario value to Python. An unset value becomes None.
 nb::object to_python(const description::Value& value);
 
-/// `key`: for messages.
+/// Converts a Python object to a scenario value. `key` is used in error messages.
 description::Value value_of(nb::handle object, const std::string& key = "");
 
-/// "key=value" for each entry, as --set takes them.
+/// Returns a "key=value" override for each entry, as for --set.
 std::vector<std::string> settings_of(const nb::dict& set);
 
 template <class T>

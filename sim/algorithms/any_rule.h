@@ -1,4 +1,4 @@
-// Algorithms from shared libraries: what a library exports, and how scenarios name it.
+// Custom algorithms from shared libraries: what a library exports, and how a scenario refers to it.
 //
 //   class Mine final : public Rule { … struct Config { … }; };     // as in sim/algorithms/rules/
 //   CONSIM_ALGORITHM(Mine)                                         // in the library's source
@@ -8,8 +8,8 @@
 //   file = "./libmine.so"
 //   settings = { momentum = 0.9 }                                  # keys of Mine::Config
 //
-// docs/adding-an-algorithm.md shows all of it. The library links consim::algorithms, and must be
-// built with the same version of consim that opens it.
+// docs/adding-an-algorithm.md has a complete example. The library links consim::algorithms, and
+// must be built against the version of consim that loads it.
 #pragma once
 
 #include <memory>
@@ -25,7 +25,7 @@
 
 namespace consim::sim {
 
-/// The configuration of a rule, with its type left out. Immutable.
+/// The type-erased, immutable configuration of a rule.
 class AnyRule {
  public:
   virtual ~AnyRule() = default;
@@ -34,20 +34,20 @@ class AnyRule {
   virtual std::vector<description::KeyDoc> keys() const = 0;
   virtual bool has_fixed_exchanges() const = 0;
   virtual std::unique_ptr<const Rule> make(Variables& variables) const = 0;
-  /// All keys with their values.
+  /// Returns all keys with their values.
   virtual description::Value write() const = 0;
-  /// The same rule with the settings of a table; null if some are wrong, which is reported.
+  /// Returns the same rule with the given settings. Reports invalid ones, and then returns null.
   virtual std::shared_ptr<const AnyRule> read(const description::Value& settings,
                                               const description::At& at) const = 0;
 };
 
-/// What a library exports as `consim_algorithm`.
+/// The entry points that a library exports as `consim_algorithm`.
 struct AlgorithmLibrary {
   std::string (*consim_version)();
   std::shared_ptr<const AnyRule> (*defaults)();
 };
 
-/// Of this library; a part of what CONSIM_ALGORITHM exports.
+/// Returns the version of consim::algorithms, which CONSIM_ALGORITHM exports.
 std::string algorithms_version();
 
 template <class Config>
@@ -85,12 +85,12 @@ std::shared_ptr<const AnyRule> rule_by_default() {
   return std::make_shared<KnownRule<Config>>();
 }
 
-/// Opens a library. Throws InputError if it has no algorithm, or belongs to another version.
+/// Loads a library. Throws InputError if it has no algorithm, or was built for another version.
 std::shared_ptr<const AnyRule> rule_in(const std::string& file);
 
 }  // namespace consim::sim
 
-/// Exports an algorithm, in the only source of its library.
+/// Exports an algorithm from a shared library. Use it once per library.
 #define CONSIM_ALGORITHM(Type)                                                             \
   extern "C" {                                                                             \
   __attribute__((                                                                          \

@@ -9,7 +9,7 @@ namespace consim::sim {
 
 namespace {
 
-/// Requires that the node has any.
+/// Draws a neighbor uniformly. Requires that the node has one.
 NodeId random_neighbour(const Neighbours& graph, std::uint64_t seed, NodeId node,
                         std::uint32_t step) {
   const auto all = graph.receivers(node);
@@ -34,14 +34,14 @@ void PairExchanges::receive(NodeId node, const MessageReceived& message, Outbox&
     outbox.combine(difference, {{message.version, 0.5}, own(kModel, -0.5)});
     outbox.combine(kModel, {own(kModel), own(difference)});
     outbox.send(message.from, {message.tag.step, kAnswer}, difference);
-    outbox.forget(difference);
+    outbox.zero(difference);
     return;
   }
   if (answers)
     outbox.combine(kModel, {own(kModel), {message.version, -1, difference}});
-  else  // the two have offered at the same time
+  else  // both nodes have sent to each other simultaneously
     outbox.combine(kModel, {own(kModel), {message.version, 0.5}, own(offered, -0.5)});
-  outbox.forget(offered);
+  outbox.zero(offered);
   partner(node) = kNobody;
 }
 
@@ -54,7 +54,7 @@ void LatestExchanges::offer(NodeId node, std::uint32_t step, Outbox& outbox) {
   for (const NodeId to : graph_.receivers(node)) outbox.send(to, {step, 0});
 }
 
-// With a jitter in the network, an older message may come after a newer one.
+// With network jitter, an older message may arrive after a newer one.
 void LatestExchanges::receive(NodeId node, const MessageReceived& message, Outbox& outbox) {
   if (!outbox.learning()) return;
   const auto senders = graph_.senders(node);
@@ -108,7 +108,7 @@ void PieceExchanges::send(NodeId node, std::uint32_t step, Outbox& outbox) {
                           {static_cast<std::uint64_t>(node), step});
   receivers_.assign(all.begin(), all.end());
   for (std::uint32_t piece = 0; piece < pieces_.count; ++piece)
-    for (std::size_t copy = 0; copy < copies; ++copy) {  // a beginning of a random permutation
+    for (std::size_t copy = 0; copy < copies; ++copy) {  // partial Fisher-Yates shuffle
       std::swap(receivers_[copy], receivers_[copy + draw.below(all.size() - copy)]);
       outbox.send({.to = receivers_[copy], .tag = {step, piece}, .parts = pieces_.count});
     }
@@ -116,7 +116,7 @@ void PieceExchanges::send(NodeId node, std::uint32_t step, Outbox& outbox) {
 
 void PieceExchanges::receive(NodeId node, const MessageReceived& message, Outbox& outbox) {
   if (!outbox.learning()) return;
-  std::vector<Piece>& came = came_[static_cast<std::size_t>(node)];
+  std::vector<Piece>& came = received_[static_cast<std::size_t>(node)];
   Piece piece{message.tag.round, message.from, message.tag.step, message.version};
   const auto same = std::ranges::find_if(came, [&](const Piece& other) {
     return other.number == piece.number && other.from == piece.from;
@@ -126,9 +126,9 @@ void PieceExchanges::receive(NodeId node, const MessageReceived& message, Outbox
   outbox.drop(piece.version);
 }
 
-// In the order of their senders, whatever the order of arrival.
+// Sums fragments in the order of their senders, independently of the order of arrival.
 void PieceExchanges::mix(NodeId node, Outbox& outbox) {
-  std::vector<Piece>& came = came_[static_cast<std::size_t>(node)];
+  std::vector<Piece>& came = received_[static_cast<std::size_t>(node)];
   std::ranges::sort(came, {}, [](const Piece& one) { return std::pair(one.number, one.from); });
   for (auto piece = came.begin(); piece != came.end();) {
     const auto next =
@@ -143,8 +143,8 @@ void PieceExchanges::mix(NodeId node, Outbox& outbox) {
   came.clear();
 }
 
-// A node goes on to its next period if the mean that it has joined hasn't begun yet, or if it still
-// waits for the last one of this part.
+// A node skips this period's contribution if the average that it joined last hasn't started yet, or
+// if it still awaits the previous average of this fragment.
 void MeanExchanges::offer(NodeId node, std::uint32_t step, Outbox& outbox) {
   Joined& last = joined_[static_cast<std::size_t>(node)];
   if (step == 0 || step % period_ != 0 || last.round > round_) return;
@@ -159,7 +159,7 @@ void MeanExchanges::offer(NodeId node, std::uint32_t step, Outbox& outbox) {
                .quorum = quorum_,
                .grace = means_.grace,
                .weight = steps});
-  outbox.forget(means_.moved);
+  outbox.zero(means_.moved);
   last.step = step;
   last.round = round_ + 1;
 }
@@ -172,7 +172,7 @@ std::size_t MeanExchanges::take(NodeId node, const CollectiveDone& done, Outbox&
 
 namespace {
 
-/// The round in the tag of the average with which nodes begin together.
+/// The round in the tag of the initial exact average.
 constexpr std::uint32_t kTogether = 1;
 
 std::variant<PairExchanges, LatestExchanges, AgedExchanges, PieceExchanges, MeanExchanges>

@@ -1,34 +1,32 @@
-// Carries out a rule (sim/algorithms/rule.h) whose nodes never wait for each other: each takes
-// steps as fast as it can, and mixes with what has arrived.
+// Executes an asynchronous rule (sim/algorithms/rule.h). Nodes never wait for each other: each
+// takes steps as fast as it can, and mixes with whatever has arrived.
 //
-// In a step a node sends its x, computes a gradient, and takes the rule's local step. There are
-// five ways to mix.
+// In a step, a node sends its x, computes a gradient, and takes the rule's local step. There are
+// five mixing schemes.
 //
-//   PairAverages   A node sends x_i to a random neighbour j, unless its last such exchange is still
-//                  under way. j takes half the difference at once, the node when the answer is
-//                  there:  d = (x_i − x_j)/2,  x_j <- x_j + d,  x_i <- x_i − d.  If both send to
-//                  each other at the same time, each takes the other's x as the answer. This
-//                  conserves Σx, whatever happens to x_i and x_j in between, without locks.
-//   LatestModels   A node sends x_i to all neighbours. Once the gradient is there,
-//                  x_i <- Σ_j w_ij x_j  with the latest x_j that has arrived, and x_i itself in
-//                  place of one that hasn't.
-//   AgedModels     A node sends x_i and its age a_i to a random neighbour j, which mixes at once:
+//   PairAverages   Node i sends x_i to a random neighbor j, unless its previous exchange is still
+//                  in progress. j applies half the difference at once, and i when the reply
+//                  arrives:  d = (x_i − x_j)/2,  x_j <- x_j + d,  x_i <- x_i − d.  If two nodes
+//                  send to each other simultaneously, each treats the other's x as the reply. This
+//                  conserves Σx without locks, however x_i and x_j change in the meantime.
+//   LatestModels   Node i sends x_i to all neighbors. When its gradient is ready, it computes
+//                  x_i <- Σ_j w_ij x_j  with the latest x_j received, or x_i if there is none yet.
+//   AgedModels     Node i sends x_i and its age a_i to a random neighbor j, which mixes at once:
 //                  x_j <- (a_j x_j + a_i x_i) / (a_j + a_i),  a_j <- max(a_j, a_i).  A local step
 //                  adds 1 to the age. Σx isn't conserved.
-//   RandomPieces   A node sends each piece k of x_i to random neighbours. When it begins its next
-//                  step, x_i[k] <- the mean of x_i[k] and of the pieces k that have come.
-//   QuorumMeans    After every `period` steps a node joins the next mean: of what it has moved, in
-//                  one part of x. The mean begins when enough nodes have joined; each counts with
-//                  the steps that it has taken since it joined the last one. All nodes take it when
-//                  it is there. The first step begins with an exact average of x.
+//   RandomPieces   Node i sends each fragment k of x_i to random neighbors. At the start of its
+//                  next step, x_i[k] becomes the mean of x_i[k] and the received fragments k.
+//   QuorumMeans    Every `period` steps, a node contributes the pseudo-gradient of one fragment
+//                  to the next average, which starts once a quorum has joined. Each node is
+//                  weighted by its steps since its last contribution, and all nodes apply the
+//                  result when it arrives. The first step begins with an exact average of x.
 //
-// If the network is slower than the nodes compute, models and pieces of them queue up in it, and
-// nodes mix with old models.
+// If the network is slower than the computation, messages queue up and nodes mix with stale models.
 //
 //   AsyncGossip run(std::make_unique<AdPsgd>(variables), w, {.steps = 1000, .seed = 7});
 //
-// Requires one W for all rounds. Random neighbours are drawn from its graph, whatever the weights.
-// Complexity: O(degree) a step; 16 bytes an edge and node.
+// Requires a fixed W. Random neighbors are drawn uniformly from its graph, ignoring the weights.
+// Complexity: O(degree) per step; 16 bytes per edge and node.
 #pragma once
 
 #include <algorithm>
@@ -46,7 +44,7 @@
 
 namespace consim::sim {
 
-/// A node's exchanges with one random neighbour at a time.
+/// Implements PairAverages: each node averages with one random neighbor at a time.
 class PairExchanges {
  public:
   PairExchanges(const Neighbours& graph, const PairAverages& variables, std::uint64_t seed)
@@ -65,7 +63,7 @@ class PairExchanges {
   }
 
  private:
-  static constexpr std::uint32_t kAnswer = 1;  ///< the round of an answer's tag
+  static constexpr std::uint32_t kAnswer = 1;  ///< the round in the tag of a reply
   static constexpr NodeId kNobody = -1;
 
   NodeId& partner(NodeId node) { return partners_[static_cast<std::size_t>(node)]; }
@@ -73,10 +71,10 @@ class PairExchanges {
   const Neighbours& graph_;
   PairAverages variables_;
   std::uint64_t seed_;
-  std::vector<NodeId> partners_;  ///< by node: whose answer it waits for
+  std::vector<NodeId> partners_;  ///< per node: the neighbor whose reply it awaits
 };
 
-/// The latest models that a node has received from its neighbours.
+/// Implements LatestModels: each node keeps the latest model received from each neighbor.
 class LatestExchanges {
  public:
   explicit LatestExchanges(const Neighbours& graph);
@@ -101,11 +99,11 @@ class LatestExchanges {
   };
 
   const Neighbours& graph_;
-  std::vector<std::vector<Latest>> latest_;  ///< by node and sender
+  std::vector<std::vector<Latest>> latest_;  ///< indexed by node and sender
   std::vector<Term> terms_;                  ///< scratch
 };
 
-/// Models that a random neighbour has sent, weighted by their ages.
+/// Implements AgedModels: received models are weighted by their ages.
 class AgedExchanges {
  public:
   AgedExchanges(const Neighbours& graph, std::uint64_t seed)
@@ -123,17 +121,17 @@ class AgedExchanges {
  private:
   const Neighbours& graph_;
   std::uint64_t seed_;
-  std::vector<std::uint32_t> ages_;  ///< by node; a message's is the round of its tag
+  std::vector<std::uint32_t> ages_;  ///< per node; a message carries it as its tag's round
 };
 
-/// Pieces of models that random neighbours have sent, until the node's next step.
+/// Implements RandomPieces: each node buffers received fragments until its next step.
 class PieceExchanges {
  public:
   PieceExchanges(const Neighbours& graph, const RandomPieces& pieces, std::uint64_t seed)
       : graph_(graph),
         pieces_(pieces),
         seed_(seed),
-        came_(static_cast<std::size_t>(graph.nodes())) {}
+        received_(static_cast<std::size_t>(graph.nodes())) {}
 
   void offer(NodeId node, std::uint32_t step, Outbox& outbox);
   void receive(NodeId node, const MessageReceived& message, Outbox& outbox);
@@ -141,7 +139,7 @@ class PieceExchanges {
 
   template <class Archive>
   void persist(Archive& archive) {
-    archive.in_place(came_);
+    archive.in_place(received_);
   }
 
  private:
@@ -157,12 +155,12 @@ class PieceExchanges {
   const Neighbours& graph_;
   RandomPieces pieces_;
   std::uint64_t seed_;
-  std::vector<std::vector<Piece>> came_;  ///< by node
-  std::vector<NodeId> receivers_;         ///< scratch
+  std::vector<std::vector<Piece>> received_;  ///< received fragments, per node
+  std::vector<NodeId> receivers_;             ///< scratch
   std::vector<Term> terms_;
 };
 
-/// Means that a part of the nodes is enough for. Their rounds are counted for all nodes together.
+/// Implements QuorumMeans. The averaging rounds are numbered globally, not per node.
 class MeanExchanges {
  public:
   MeanExchanges(int nodes, const QuorumMeans& means, std::uint32_t period)
@@ -174,7 +172,7 @@ class MeanExchanges {
   void offer(NodeId node, std::uint32_t step, Outbox& outbox);
   void receive(NodeId, const MessageReceived&, Outbox&) {}
   void end_step(NodeId, const StepKind&, Outbox&) {}
-  /// Returns the number of the part.
+  /// Applies a finished average, and returns the index of its fragment.
   std::size_t take(NodeId node, const CollectiveDone& done, Outbox& outbox);
   void has_begun(Tag tag) { round_ = tag.step + 1; }
 
@@ -186,21 +184,21 @@ class MeanExchanges {
 
  private:
   struct Joined {
-    std::uint32_t step = 0;   ///< its own, when it joined last
-    std::uint32_t round = 0;  ///< the first that it can join
-    std::uint32_t taken = 0;  ///< how many means it has taken
+    std::uint32_t step = 0;   ///< the node's step when it last joined
+    std::uint32_t round = 0;  ///< the earliest round that it can join
+    std::uint32_t taken = 0;  ///< number of averages that it has applied
   };
 
   QuorumMeans means_;
   std::uint32_t period_, quorum_;
-  std::uint32_t round_ = 0;  ///< that nodes can join now
+  std::uint32_t round_ = 0;  ///< the round that nodes can currently join
   std::vector<Joined> joined_;
 };
 
 class AsyncGossip final : public Algorithm {
  public:
   struct Config {
-    std::uint32_t steps = 1;  ///< logical ones
+    std::uint32_t steps = 1;  ///< number of logical steps
     OptimizerChange optimizer = {};
     std::uint64_t seed = 0;
   };
@@ -234,7 +232,7 @@ class AsyncGossip final : public Algorithm {
   Config config_;
   Neighbours graph_;
   Exchanges exchanges_;
-  std::int64_t ended_ = 0;  ///< steps, by all nodes together
+  std::int64_t ended_ = 0;  ///< finished steps, summed over all nodes
 };
 
 }  // namespace consim::sim

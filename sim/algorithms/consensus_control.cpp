@@ -57,19 +57,19 @@ double target_of(const TargetRule& rule, TargetState& state, const StepInPhase& 
 
 namespace {
 
-// By which a prediction must be below the target, in units of the numbers' resolution.
+// Margin by which a prediction must be below the target, in units of the floating-point resolution.
 constexpr double kMargin = 16;
 
-using Matrix = std::vector<double>;  // row by row
+using Matrix = std::vector<double>;  // row-major
 
-// a I + b W.
+// The matrix a I + b W.
 struct Combination {
   const Neighbours& w;
   double identity = 0;
   double weight = 1;
 
   std::size_t nodes() const { return static_cast<std::size_t>(w.nodes()); }
-  // Row i of it times A, of which `out` is as long as a row.
+  // Multiplies its row i with A. `out` has the length of a row of A.
   void row_times(base::NodeId i, const Matrix& a, std::span<double> out) const {
     const auto add = [&](base::NodeId j, double factor) {
       const double* from = a.data() + static_cast<std::size_t>(j) * out.size();
@@ -85,7 +85,7 @@ struct Combination {
 Combination mixing(const Neighbours& w, double scale) { return {w, 1 - scale, scale}; }
 Combination moving(const Neighbours& w, double scale) { return {w, -scale, scale}; }
 
-// (M A)ᵀ of an n × n matrix A.
+// Returns (M A)ᵀ for an n × n matrix A.
 Matrix times_transposed(const Combination& m, const Matrix& a) {
   const std::size_t n = m.nodes();
   Matrix result(n * n);
@@ -97,7 +97,7 @@ Matrix times_transposed(const Combination& m, const Matrix& a) {
   return result;
 }
 
-// M A Mᵀ of symmetric A.
+// Returns M A Mᵀ for a symmetric A.
 Matrix congruent(const Combination& m, const Matrix& a) {
   return times_transposed(m, times_transposed(m, a));
 }
@@ -108,7 +108,7 @@ double trace(const Matrix& a, std::size_t n) {
   return sum;
 }
 
-// What isn't a number stays so.
+// Clamps negative rounding errors to 0, and propagates NaN.
 double root(double square) { return square < 0 ? 0 : std::sqrt(square); }
 
 struct ExactView {
@@ -124,7 +124,7 @@ struct ExactView {
   }
 };
 
-// Θ of the state before the last round, over what makes it a bound of Ξ.
+// Bounds Ξ by Θ of the state before the last round, divided by scale · σ.
 struct ThetaView {
   Matrix gram;
   std::size_t n;
@@ -139,7 +139,7 @@ struct ThetaView {
   double distance() const { return bound; }
 };
 
-// Lower triangular L with L Lᵀ = A, for a semidefinite A of rounded numbers.
+// Returns a lower triangular L with L Lᵀ = A, for an A that is semidefinite up to rounding.
 Matrix cholesky(const Matrix& a, std::size_t n) {
   double largest = 0;
   for (std::size_t i = 0; i < n; ++i) largest = std::max(largest, a[i * n + i]);
@@ -158,7 +158,7 @@ Matrix cholesky(const Matrix& a, std::size_t n) {
   return l;
 }
 
-// The sketches R x_i less what is common to all of them, row by row.
+// The sketches R x_i, one per row, up to an offset that is common to all nodes.
 struct SketchView {
   Matrix sketches;
   std::size_t n;

@@ -1,35 +1,36 @@
-// Consensus control: how many gossip rounds bring the nodes as near to each other as is wanted.
+// Consensus control: finds the number of gossip rounds needed to reach a target consensus distance.
 //
-//   k = least k >= least_rounds with Ξ_k <= target,  Ξ_k² = tr((I − J) P_k G P_kᵀ (I − J)) / n
+//   smallest k >= rounds.least with Ξ_k <= target,  Ξ_k² = tr((I − J) P_k G P_kᵀ (I − J)) / n
 //
-// where P_k = W_{k−1} ⋯ W_0 are the rounds of the step and G is the Gram matrix of the centred rows
-// (sim/learning/measurement.h), so that all k are known from one pass over the parameters. W's rows
-// must sum to 1; it needn't be doubly stochastic or symmetric.
+// where P_k = W_{k−1} ⋯ W_0 is the product of the step's rounds, and G is the Gram matrix of the
+// centered parameters (sim/learning/measurement.h). One pass over the parameters thus gives Ξ_k for
+// all k. W must be row-stochastic, but needn't be doubly stochastic or symmetric.
 //
-// Nodes that can't see Ξ test something else, in k = least_rounds, least_rounds + every, …, and
-// stop at the first test that passes:
+// Real nodes can't observe Ξ. With an estimator, they test after k = rounds.least, rounds.least +
+// every, … rounds, and stop at the first test that passes:
 //
 //   theta    Θ_{k−1} <= σ · target, with Θ_k² = (1/n) Σ ‖(W x)_i − x_i‖² after k rounds and σ the
 //            smallest singular value of I − W on the complement of 1 (1 − λ₂ of symmetric W). Then
-//            Ξ_{k−1} <= target, and Ξ_k too. One number a test; safe, and more rounds than needed.
+//            Ξ_{k−1} <= target, and Ξ_k too. One scalar per test; safe, but uses extra rounds.
 //   sketch   (1/n) Σ ‖R x_i‖² − ‖mean R x_i‖² <= target², R an r × d matrix of N(0, 1/r) that all
-//            nodes share. r + 1 numbers a test. The left side is Ξ_k² on average, with a standard
-//            deviation of sqrt(2 tr(G_k²) / r) / n, at most sqrt(2/r) Ξ_k²; what comes out may be
-//            above the target by as much.
+//            nodes share. r + 1 scalars per test. The left side is an unbiased estimate of Ξ_k²
+//            with standard deviation sqrt(2 tr(G_k²) / r) / n <= sqrt(2/r) Ξ_k², so the true
+//            distance may exceed the target by about that much.
 //
-// R isn't formed: its product with the centred rows has independent rows of the law N(0, G/r), from
-// which it is drawn, once a step (base::Purpose::kSketch); rounds act on it as on the parameters.
+// R is never formed. Its product with the centered parameters has independent rows distributed as
+// N(0, G/r), so that product is sampled directly, once per step (base::Purpose::kSketch), and mixed
+// like the parameters.
 //
-// The rounds themselves are carried out in the parameters' numbers, whose rounding moves Ξ by
-// about their resolution: a target counts as met where the prediction is below it by kMargin
-// resolutions, so that the state that follows meets it too. A target below resolution · ‖x̄‖ can't
-// be met by any number of rounds, and more than most_rounds aren't made: `reached` is false then.
+// The actual rounds run in the parameters' floating-point type, whose rounding perturbs Ξ by about
+// its resolution. A target therefore counts as met only if the prediction is below it by kMargin
+// resolutions. `reached` is false if the target is below resolution · ‖x̄‖, which no number of
+// rounds achieves, or if it needs more than rounds.most rounds.
 //
 //   const RoundsNeeded found = rounds_needed(measured, {.distance = 2.5}, {w_of_round});
 //   found.rounds;  found.distance;
 //
 // Source: kong2021consensus (control, theta), docs/consensus-control.md.
-// Complexity: O(n² degree) a round, with a sketch O(n² r) a step and O(n degree r) a round.
+// Complexity: O(n² degree) per round; with a sketch, O(n² r) per step and O(n degree r) per round.
 #pragma once
 
 #include <cstdint>
@@ -43,13 +44,13 @@
 
 namespace consim::sim {
 
-// What the consensus distance is to be, step by step.
+// The target consensus distance of each step.
 //
 //   fixed      distance
 //   schedule   a function of the step: linear between its epochs, constant before the first and
 //              after the last
 //   critical   fraction · Γ_t, the critical consensus distance (sim/learning/measurement.h)
-//              as it is estimated from the phase's first step on; none before there is an estimate
+//              estimated since the phase's first step; no target until there is an estimate
 //   adaptive   fraction · φ̄_t, a moving average of the local gradient norm from the phase's first
 //              step s on: φ̄_s = φ_s, φ̄_t = decay · φ̄_{t−1} + (1 − decay) · φ_t
 //
@@ -57,20 +58,20 @@ namespace consim::sim {
 //   TargetState state;
 //   double target = target_of(rule, state, {step, phase_start}, measured);
 //
-// Each rule is also what a scenario's `control` table says (sim/algorithms/control.h).
+// Each rule corresponds to a kind of the scenario's `control` table (sim/algorithms/control.h).
 // Source: kong2021consensus. Complexity: O(epochs of the schedule).
 
 struct TargetDistance {
-  double distance = 0;  ///< > 0; a scenario may say 0, which is an exact average
+  double distance = 0;  ///< > 0; in a scenario, 0 means exact averaging
   bool operator==(const TargetDistance&) const = default;
 };
 
 struct TargetSchedule {
-  std::vector<double> epochs = {0};     ///< of the run, ascending
-  std::vector<double> distances = {1};  ///< > 0, as many
+  std::vector<double> epochs = {0};     ///< epochs of the run, ascending
+  std::vector<double> distances = {1};  ///< > 0, one per epoch
   bool operator==(const TargetSchedule&) const = default;
 
-  /// Of two epochs that begin with the same step, the later one counts from there on.
+  /// Returns the target at a step. If two epochs begin at the same step, the later one applies.
   double at(std::uint32_t step, const RunLength& run = {}) const;
 };
 
@@ -82,13 +83,13 @@ struct AdaptiveTarget {
 
 struct CriticalTarget {
   double fraction = 1;  ///< > 0
-  double decay = 0.9;   ///< in [0, 1), of the estimates' averages
+  double decay = 0.9;   ///< decay rate of the moving averages, in [0, 1)
   bool operator==(const CriticalTarget&) const = default;
 };
 
 using TargetRule = std::variant<TargetDistance, TargetSchedule, AdaptiveTarget, CriticalTarget>;
 
-/// What a rule remembers of the steps of its phase.
+/// The moving averages that a target rule keeps during its phase.
 struct TargetState {
   double gradient_norm = 0;  ///< φ̄
   CriticalDistance critical;
@@ -100,30 +101,31 @@ struct TargetState {
 
 struct StepInPhase {
   std::uint32_t step = 0;
-  std::uint32_t start = 0;  ///< the phase's first
+  std::uint32_t start = 0;  ///< first step of the phase
   RunLength run = {};
 };
 
-/// Called once for each step of a phase, in order; at its first the state begins anew. A target
-/// of 0 is returned as the smallest positive number, which no run reaches. NaN: no target.
+/// Returns a step's target, or NaN if there is none. Call it once per step, in order; a phase's
+/// first step resets `state`. A target of 0 becomes the smallest positive number, which no run
+/// reaches.
 double target_of(const TargetRule& rule, TargetState& state, const StepInPhase& at,
                  const Measurement& measured);
 
-/// Sees Ξ, at no cost.
+/// Observes Ξ exactly, at no cost.
 struct Oracle {
   bool operator==(const Oracle&) const = default;
 };
 
 struct Theta {
   std::uint32_t every = 1;
-  double smallest = 0;  ///< σ, > 0, which the run finds; requires one doubly stochastic W
+  double smallest = 0;  ///< σ > 0, set by the run; requires a fixed doubly stochastic W
   bool operator==(const Theta&) const = default;
 };
 
 struct Sketch {
   std::uint32_t rows = 256;  ///< r
   std::uint32_t every = 1;
-  std::uint64_t seed = 0;  ///< of R, which is the run's
+  std::uint64_t seed = 0;  ///< seed of R, set to the run's seed
   bool operator==(const Sketch&) const = default;
 };
 
@@ -134,46 +136,47 @@ struct RoundLimits {
   std::uint32_t most = 1000;
 };
 
-/// In each step as many rounds as its target needs.
+/// Runs as many rounds in each step as its target requires.
 struct ConsensusControl {
   TargetRule target;
   RoundLimits rounds = {};
   Estimator estimator = Oracle{};
 };
 
+/// The target of one step, and how it is tested.
 struct Wanted {
   double distance = 0;  ///< the step's target, > 0
   RoundLimits rounds = {};
   Estimator estimator = Oracle{};
-  std::uint32_t step = 0;  ///< of the draws of a sketch
+  std::uint32_t step = 0;  ///< selects the random numbers of a sketch
 };
 
 struct RoundsNeeded {
   std::uint32_t rounds = 0;
-  double distance = 0;  ///< Ξ as it is seen after them, or when the last test failed
+  double distance = 0;  ///< estimated Ξ after these rounds, or at the last failed test
   bool reached = false;
-  bool resolved = true;  ///< false: the target is below what the parameters' numbers resolve
+  bool resolved = true;  ///< false if the target is below the floating-point resolution
 };
 
-/// Round k of the step: W_k as neighbours, of which I + scale (W_k − I) is carried out.
+/// The matrices W_k of a step's rounds. Round k mixes with I + scale (W_k − I).
 struct StepRounds {
   std::function<const Neighbours&(std::uint32_t k)> round;
   double scale = 1;
 };
 
-/// The number of rounds between two tests; 1 with an oracle.
+/// Returns the number of rounds between two tests; 1 for an oracle.
 std::uint32_t every(const Estimator& estimator);
-/// How many rounds of a step are made when the nodes are measured for it.
+/// Returns the number of rounds that a step has run when the nodes are measured.
 std::uint32_t rounds_before_measurement(const Estimator& estimator, const RoundLimits& rounds);
-/// Whether nodes test when they have made so many rounds of a step. Never with an oracle.
+/// Returns whether the nodes test after `made` rounds of a step. An oracle never tests.
 bool tests_after(const Estimator& estimator, const RoundLimits& rounds, std::uint32_t made);
-/// How many times they have tested in a step that ended after so many rounds.
+/// Returns the number of tests in a step that ended after `made` rounds.
 std::uint32_t tests_in(const Estimator& estimator, const RoundLimits& rounds, std::uint32_t made);
-/// What each node offers to a test, numbers of 8 bytes each; 0 with an oracle.
+/// Returns the bytes that each node contributes to a test, 8 per scalar; 0 for an oracle.
 std::int64_t bytes_of_test(const Estimator& estimator);
 
-/// `round` is called in order, from rounds_before_measurement on, and for no k that isn't needed.
-/// Requires 1 <= least <= most, distance > 0.
+/// Predicts the rounds that a step needs. Calls `rounds.round(k)` in order, starting at
+/// rounds_before_measurement, and only as far as needed. Requires 1 <= least <= most, distance > 0.
 RoundsNeeded rounds_needed(const Measurement& measured, const Wanted& wanted,
                            const StepRounds& rounds);
 

@@ -20,18 +20,20 @@ description::Format<MixingScale> MixingScale::format() {
   Fields<MixingScale> fields;
   fields
       .add(&MixingScale::value, number({.above = 0, .most = 1}),
-           {.name = "value", .doc = "γ, in all steps if `from_epoch` isn't given"})
+           {.name = "value", .doc = "consensus step size γ; constant unless `from_epoch` is set"})
       .add(
           &MixingScale::from_epoch,
           optional(number({.least = 0, .most = 1e9}), "γ is `value` in all steps"),
           {.name = "from_epoch",
            .doc =
-               "γ is 1 before this epoch of the run, then `least` + (1 − `least`) (learning rate / "
-               "learning rate at this epoch)^`power`"})
+               "epoch from which γ follows the learning rate: γ is 1 before it, and then `minimum` "
+               "+ (1 − `minimum`) (learning rate / learning rate at this epoch)^`power`"})
       .add(&MixingScale::least, number({.least = 0, .most = 1}),
-           {.name = "least", .doc = "γ where the learning rate is 0"})
+           {.name = "minimum",
+            .doc = "value of γ at a learning rate of 0",
+            .former = {spelled("least")}})
       .add(&MixingScale::power, number({.least = 0, .most = 100}),
-           {.name = "power", .doc = "how strongly γ follows the learning rate"});
+           {.name = "power", .doc = "exponent with which γ follows the learning rate"});
   return table(fields, {.section = false, .shorthand = "value"});
 }
 
@@ -76,21 +78,23 @@ struct Text {
 template <class Test>
 Fields<Test> tests() {
   return Fields<Test>().add(&Test::every, whole<std::uint32_t>(1, 1'000'000),
-                            {.name = "every", .doc = "test after every so many rounds"});
+                            {.name = "every", .doc = "number of gossip rounds between two tests"});
 }
 
 Format<Estimator> estimator_format() {
   Fields<Sketch> sketch = tests<Sketch>();
   sketch.add(&Sketch::rows, whole<std::uint32_t>(1, 65536),
              {.name = "rows",
-              .doc = "size r of the sketch: a test misses the distance by a standard deviation of "
-                     "at most sqrt(1/(2r)) of it"});
-  Tagged<Estimator> tagged("kind", "how the nodes know their consensus distance");
-  tagged.option("oracle", Fields<Oracle>(), "exactly, at no cost")
+              .doc = "sketch size r; the relative standard deviation of the estimated distance is "
+                     "at most sqrt(1/(2r))"});
+  Tagged<Estimator> tagged("kind", "how the nodes estimate the consensus distance");
+  tagged.option("oracle", Fields<Oracle>(), "the exact distance, at no simulated cost")
       .option("theta", tests<Theta>(),
-              "from how far a round moves the nodes; never stops too early, but needs more rounds; "
-              "a test costs 8 bytes per node; needs a single doubly stochastic W")
-      .option("sketch", sketch, "from random projections; a test costs 8 (r + 1) bytes per node");
+              "an upper bound from how far a gossip round moves the nodes; never stops too early, "
+              "but uses more rounds; each test costs 8 bytes per node; requires a fixed doubly "
+              "stochastic W")
+      .option("sketch", sketch,
+              "an estimate from random projections; each test costs 8 (r + 1) bytes per node");
   return tagged.format({.section = false, .default_tag = "oracle", .bare = true});
 }
 
@@ -98,11 +102,11 @@ Fields<TargetDistance> distance() {
   return Fields<TargetDistance>().add(
       &TargetDistance::distance, number({.least = 0}),
       {.name = "distance",
-       .doc = "largest consensus distance after the mixing of each step; 0: exact averages",
+       .doc = "maximum consensus distance after each step's mixing; 0: exact averaging",
        .required = true});
 }
 
-// "pilot" and "arm:NAME" are no paths, which would become absolute. "./pilot" is one.
+// "pilot" and "arm:NAME" must not be made absolute like paths. "./pilot" is a path.
 Format<std::string> reference() {
   Format<std::string> format = path("the path of a result file, \"pilot\" or \"arm:NAME\"");
   const auto read = [plain = format.read](const Value& value, const At& at, std::string& out) {
@@ -122,13 +126,13 @@ Fields<FractionOfMax> fraction_of_max() {
   fields
       .add(&FractionOfMax::fraction, number({.least = 0, .most = 1e6}),
            {.name = "fraction",
-            .doc = "the target is this fraction of the largest consensus distance that the "
-                   "reference run has in the same phase; 0: exact averages"})
+            .doc = "the target as a fraction of the reference run's maximum consensus distance in "
+                   "the same phase; 0: exact averaging"})
       .add(&FractionOfMax::reference, reference(),
            {.name = "reference",
-            .doc = "result file of the same run without control in this phase; `{seed}` in the "
-                   "path stands for the seed; `pilot`: `consim run` makes that run first; "
-                   "`arm:NAME`: another arm of a sweep",
+            .doc = "result file of the same run without control in this phase, where `{seed}` "
+                   "stands for the seed; `pilot`: `consim run` makes that run first; `arm:NAME`: "
+                   "another arm of a sweep",
             .required = true});
   return fields;
 }
@@ -138,12 +142,12 @@ Fields<TargetSchedule> schedule() {
   fields
       .add(&TargetSchedule::epochs, list_of(number({.least = 0, .most = 1e9})),
            {.name = "epochs",
-            .doc = "epochs of the run for which `distances` has a target, ascending",
+            .doc = "epochs of the run at which `distances` gives the target, in ascending order",
             .required = true})
       .add(&TargetSchedule::distances, list_of(number({.above = 0})),
            {.name = "distances",
-            .doc = "target at each of the `epochs`; linear in between, constant before the first "
-                   "and after the last",
+            .doc = "target distance at each of the `epochs`; interpolated linearly between them, "
+                   "and constant before the first and after the last",
             .required = true});
   return fields;
 }
@@ -153,13 +157,13 @@ Fields<AdaptiveTarget> adaptive() {
   fields
       .add(&AdaptiveTarget::fraction, number({.above = 0, .most = 1e6}),
            {.name = "fraction",
-            .doc = "the target is this fraction of the moving average of sqrt((1/n) Σ ‖g_i‖²), "
-                   "where g_i are the nodes' gradients",
+            .doc = "the target as a fraction of the moving average of sqrt((1/n) Σ ‖g_i‖²), where "
+                   "g_i are the nodes' gradients",
             .required = true})
       .add(&AdaptiveTarget::decay, number({.least = 0, .below = 1}),
            {.name = "decay",
-            .doc = "how much of the moving average a step keeps; 0: only the gradients of this "
-                   "step count"});
+            .doc = "decay rate of the exponential moving average; 0: use only the current step's "
+                   "gradients"});
   return fields;
 }
 
@@ -168,9 +172,9 @@ Fields<CriticalTarget> critical() {
   fields
       .add(&CriticalTarget::fraction, number({.above = 0, .most = 1e6}),
            {.name = "fraction",
-            .doc = "the target is this fraction of the estimated critical consensus distance Γ"})
+            .doc = "the target as a fraction of the estimated critical consensus distance Γ"})
       .add(&CriticalTarget::decay, number({.least = 0, .below = 1}),
-           {.name = "decay", .doc = "how much of the estimates' moving averages a step keeps"});
+           {.name = "decay", .doc = "decay rate of the estimates' exponential moving averages"});
   return fields;
 }
 
@@ -178,10 +182,11 @@ Fields<RoundBudget> budget() {
   Fields<RoundBudget> fields;
   fields
       .add(&RoundBudget::bytes, optional(bytes(), "time is given instead"),
-           {.name = "bytes", .doc = "most bytes that a node sends in a step, on average"})
+           {.name = "bytes",
+            .doc = "maximum number of bytes that a node sends per step, on average"})
       .add(&RoundBudget::time, optional(duration(Zero::kRefused), "bytes are given instead"),
            {.name = "time",
-            .doc = "longest time of a step's gossip, if all nodes are equal and begin together"});
+            .doc = "maximum gossip time per step, assuming identical nodes that start together"});
   return fields;
 }
 
@@ -192,18 +197,18 @@ Option<Control> kind(const std::string& name, const Fields<Kind>& keys, const st
                                      &Control::by);
 }
 
-// With the keys that all controls with a target have.
+// Adds the keys that all controls with a target share.
 template <class Rule>
 Option<Control> target_kind(const std::string& name, const Fields<Rule>& keys,
                             const std::string& doc) {
   Option<Control> option = kind(name, keys, doc);
   option.fields
       .add(&Control::estimator, estimator_format(),
-           {.name = "estimator", .doc = "how the nodes know whether they have reached the target"})
+           {.name = "estimator", .doc = "how the nodes test whether they have reached the target"})
       .add(&Control::max_rounds, whole<std::uint32_t>(1, 1'000'000),
            {.name = "max_rounds",
-            .doc = "largest number of rounds in a step; if a target needs more, the run ends as "
-                   "failed, with the reason `target_unreachable`"});
+            .doc = "maximum number of gossip rounds per step; if the target needs more, the run "
+                   "fails with the reason `target_unreachable`"});
   return option;
 }
 
@@ -221,20 +226,18 @@ std::string Control::text() const {
 }
 
 Format<Control> Control::format() {
-  Tagged<Control> tagged("kind", "how many gossip rounds a step has");
-  tagged.option(kind("none", Fields<NoControl>(), "`gossip_rounds`"))
+  Tagged<Control> tagged("kind", "how the number of gossip rounds per step is chosen");
+  tagged.option(kind("none", Fields<NoControl>(), "always `gossip_rounds`"))
       .option(target_kind("target", distance(),
-                          "as many as needed to keep the consensus distance at or below "
+                          "enough rounds to keep the consensus distance at or below "
                           "`distance`"))
       .option(target_kind("fraction_of_max", fraction_of_max(),
-                          "the same, with a fraction of another run's largest consensus distance"))
-      .option(target_kind("schedule", schedule(),
-                          "the same, with a distance that depends on the epoch"))
-      .option(
-          target_kind("adaptive", adaptive(), "the same, with a fraction of the gradients' norm"))
+                          "target a fraction of another run's maximum consensus distance"))
+      .option(target_kind("schedule", schedule(), "target a distance that depends on the epoch"))
+      .option(target_kind("adaptive", adaptive(), "target a fraction of the gradient norm"))
       .option(target_kind("critical", critical(),
-                          "the same, with a fraction of the estimated critical consensus distance"))
-      .option(kind("budget", budget(), "as many as fit into a budget of bytes or time"));
+                          "target a fraction of the estimated critical consensus distance"))
+      .option(kind("budget", budget(), "as many rounds as fit into a budget of bytes or time"));
   return tagged.format({.default_tag = "none"});
 }
 

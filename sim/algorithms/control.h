@@ -1,9 +1,9 @@
-// The `control` table of an algorithm that gossips: how many gossip rounds a step has.
+// The `control` table of a gossip algorithm, which sets the number of gossip rounds per step.
 //
 //   none             gossip_rounds
-//   a target         as many as keep the consensus distance Ξ at or below it, from gossip_rounds to
-//                    max_rounds (sim/algorithms/consensus_control.h)
-//   fraction_of_max  the same, with a fraction of another run's greatest Ξ as the target
+//   a target         enough to keep the consensus distance Ξ at or below the target, between
+//                    gossip_rounds and max_rounds (sim/algorithms/consensus_control.h)
+//   fraction_of_max  likewise, with a fraction of another run's maximum Ξ as the target
 //   budget           as many as fit into a budget of bytes or time
 //
 //   const Control control{.by = TargetDistance{2.5}, .estimator = Sketch{.rows = 512}};
@@ -24,20 +24,20 @@
 
 namespace consim::sim {
 
-// How much of the mixing is carried out, and the scenario's keys for it: x <- x + γ_t (W − I) x,
-// which is mixing with I + γ_t (W − I).
+// The consensus step size γ_t and its scenario keys. A gossip round computes
+// x <- x + γ_t (W − I) x, so the effective mixing matrix is I + γ_t (W − I).
 //
 //   γ_t = value                                          without `from_epoch`
 //   γ_t = 1                                              before the first step E of that epoch
-//   γ_t = least + (1 − least) (η_t / η_E)^power          from there on, η the learning rate
+//   γ_t = least + (1 − least) (η_t / η_E)^power          from then on; η is the learning rate
 //
-// Consensus control only keeps the nodes from drifting apart. Less mixing keeps them apart. Source:
-// DSGD-AC's rule is the last one, with power = 3 and combine then adapt.
+// `least` is the key `minimum`. Consensus control can only reduce the consensus distance, whereas a
+// smaller γ increases it. Source: the last line, with power = 3 and combine then adapt, is DSGD-AC.
 //
 //   const MixingScale scale{.from_epoch = 5, .least = 0.1};
 //   scale.at(300, rate);
 //
-// Requires η_E > 0. O(decays of the learning rate).
+// Requires η_E > 0. Complexity: O(number of learning rate decays).
 
 struct MixingScale {
   double value = 1;  ///< in (0, 1]
@@ -46,7 +46,7 @@ struct MixingScale {
   double power = 3;    ///< ≥ 0
   bool operator==(const MixingScale&) const = default;
 
-  /// γ_t.
+  /// Returns γ_t.
   double at(std::uint32_t step, const LearningRate& rate) const {
     return from_epoch ? decayed(step, rate) : value;
   }
@@ -60,18 +60,18 @@ struct NoControl {
   bool operator==(const NoControl&) const = default;
 };
 
-/// The target is `fraction` of the greatest consensus distance of another run, in the phase of the
-/// same number: one with this phase's control off and all else equal.
+/// Targets a fraction of the maximum consensus distance that a reference run has in the same phase.
+/// The reference has no control in that phase, and is otherwise identical.
 struct FractionOfMax {
-  /// References that aren't files: a run that is made first, and an arm of a sweep by its name.
+  /// References other than files: a pilot run that is made first, and a named arm of a sweep.
   static constexpr std::string_view kPilot = "pilot", kArm = "arm:";
 
   double fraction = 1;    ///< 0: exact averages
-  std::string reference;  ///< a result file, absolute; "{seed}" stands for the scenario's seed
+  std::string reference;  ///< absolute path of a result; "{seed}" stands for the seed
   bool operator==(const FractionOfMax&) const = default;
 };
 
-/// As many rounds as a step may cost, in bytes that a node sends or in time; one of both.
+/// Limits the rounds of a step by the bytes that a node sends or by time. Exactly one is set.
 struct RoundBudget {
   std::optional<base::Bytes> bytes;
   std::optional<base::Duration> time;
@@ -82,21 +82,21 @@ struct Control {
   std::variant<NoControl, TargetDistance, FractionOfMax, TargetSchedule, AdaptiveTarget,
                CriticalTarget, RoundBudget>
       by = NoControl{};
-  Estimator estimator = Oracle{};  ///< of controls with a target
+  Estimator estimator = Oracle{};  ///< used by the controls that have a target
   std::uint32_t max_rounds = 1000;
   bool operator==(const Control&) const = default;
 
-  /// Null if it is another kind.
+  /// Returns the control as `Kind`, or null if it is of another kind.
   template <class Kind>
   const Kind* get() const {
     return std::get_if<Kind>(&by);
   }
-  /// The number of rounds is fixed.
+  /// Returns whether the number of rounds is fixed.
   bool none() const { return get<NoControl>() != nullptr; }
-  /// The rule that gives the target of each step; nothing if the control has no target. `distance`
-  /// is the target of a FractionOfMax, which only the run knows.
+  /// Returns the rule for each step's target, or nothing if the control has no target. `distance`
+  /// is the target of a FractionOfMax, which is known only once its reference has been read.
   std::optional<TargetRule> target(double distance = 0) const;
-  /// "fraction_of_max 0.5 by theta"; empty without control.
+  /// Returns a summary such as "fraction_of_max 0.5 by theta"; empty without control.
   std::string text() const;
 
   static description::Format<Control> format();

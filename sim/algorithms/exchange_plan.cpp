@@ -27,7 +27,7 @@ RoundPolicy::RoundPolicy(const Agreement& agreement, std::uint32_t start)
   CONSIM_ASSERT(averages_ || least_ >= 1, least_);
 }
 
-// Who tests can't stop before a test.
+// With an estimator that tests, nodes can stop only right after a test.
 bool RoundPolicy::stops_after(std::uint32_t made) const {
   return (decides_first() || tests_after(made)) && made >= decided_;
 }
@@ -36,7 +36,7 @@ std::uint32_t RoundPolicy::tests() const {
   return controlled_ ? tests_in(control()->estimator, control()->rounds, decided_) : 0;
 }
 
-// The first test of a step decides on its rounds, so the later ones only cost what they cost.
+// The first test of a step decides its rounds, so later tests are only charged for their time.
 Join RoundPolicy::test(Tag tag, std::uint32_t made) const {
   const bool decides = decides_first() || made == control()->rounds.least;
   return {.tag = tag,
@@ -110,7 +110,7 @@ ExchangePlan::Step planned(ExchangePlan::Step step, const RoundPolicy& policy) {
 
 ExchangePlan::ExchangePlan(const Rule& rule, StepRange steps, const RoundPolicy& policy,
                            Options options)
-    : begin_(steps.begin), period_(rule.period()), left_out_(std::move(options.left_out)) {
+    : begin_(steps.begin), period_(rule.period()), skipped_(std::move(options.left_out)) {
   const Mixing mixing = rule.mixing();
   if (const auto* by_pieces = std::get_if<ByPieces>(&mixing)) pieces_ = by_pieces->count;
   CONSIM_ASSERT(pieces_ == 1 || policy.most() == 1, pieces_);
@@ -119,7 +119,7 @@ ExchangePlan::ExchangePlan(const Rule& rule, StepRange steps, const RoundPolicy&
     for (const bool periodic : {false, true})
       steps_[index({first, periodic})] =
           planned(parts_of(rule.exchanges({first, periodic}), options.fixed, pieces_), policy);
-  nothing_ = planned(parts_of({}, options.fixed, pieces_), policy);
+  skipped_step_ = planned(parts_of({}, options.fixed, pieces_), policy);
   gossips_ = steps_[index({false, false})].gossips();
   gossips_at_period_ = steps_[index({false, true})].gossips();
   CONSIM_ASSERT(steps_[index({true, false})].gossips() == gossips_ &&
@@ -130,11 +130,11 @@ ExchangePlan::ExchangePlan(const Rule& rule, StepRange steps, const RoundPolicy&
       is_late_ |= exchange.late.size() > 0;
       has_delays_ |= exchange.delay > 0;
     }
-  same_ = left_out_.empty() && std::ranges::all_of(steps_, [&](const Step& step) {
+  same_ = skipped_.empty() && std::ranges::all_of(steps_, [&](const Step& step) {
             return step.exchanges == steps_.front().exchanges;
           });
   if (same_ && steps_.front().size() == 1) rounds_of_one_ = steps_.front().first.back();
-  if (left_out_.empty()) return;
+  if (skipped_.empty()) return;
   gossips_before_ = {0};
   for (std::uint32_t step = steps.begin; step < steps.end; ++step)
     gossips_before_.push_back(gossips_before_.back() + (of(step).gossips() ? 1 : 0));

@@ -1,16 +1,16 @@
 // The exchanges of each step of a phase, and the rounds that they consist of.
 //
-// The rounds of a step are numbered through its exchanges, so that a Tag says which round of which
-// exchange it is. An exact average counts as one round. Of the exchanges that gossip, the last has
-// as many rounds as the round policy decides, the others its least number. Room is left for the
-// greatest number, so that rounds have their numbers before they are decided on.
+// The rounds of a step are numbered consecutively across its exchanges, so a Tag identifies both
+// the exchange and the round. An exact average counts as one round. The last gossip exchange has as
+// many rounds as the round policy decides, and the others have the policy's minimum. Numbers are
+// reserved for the maximum, so that tags are known before the decision is made.
 //
 //   const ExchangePlan plan(rule, {0, 1000}, policy);
 //   plan.place({7, 2});             // {.exchange = 0, .round = 2}
 //   plan.first({7, 0}, 1);          // the tag with which exchange 1 of step 7 begins
 //
-// Complexity: O(exchanges of a step), at most 3, a call; O(1) where the variables are cut into
-// pieces.
+// Complexity: O(exchanges per step) per call, of which there are at most 3; O(1) if the variables
+// are split into fragments.
 #pragma once
 
 #include <array>
@@ -26,16 +26,16 @@
 
 namespace consim::sim {
 
-// Decides how many gossip rounds a step has: a fixed number, none because the nodes average
-// exactly, or as many as bring the nodes close enough to each other (consensus control).
+// Decides the number of gossip rounds of a step: a fixed number, none because the nodes average
+// exactly, or enough to reach a target consensus distance (consensus control).
 //
-// With control the rounds of a step are decided once for all nodes. An oracle decides before the
-// first round, at no cost. Other estimators test after rounds: for each test all nodes wait for a
-// collective that is charged; the first test of a step is the one that decides.
+// With control, the decision is made once per step for all nodes. An oracle decides before the
+// first round, at no cost. Other estimators test after rounds, each time with a collective that all
+// nodes wait for and that takes simulated time. The first test of a step makes the decision.
 //
 //   RoundPolicy policy({.by = ConsensusControl{TargetDistance{2.5}}}, phase_start);
 //   Decision decision = policy.decide(step, measured, rounds);
-//   policy.rounds();                       // of the step that was decided on last
+//   policy.rounds();                       // of the most recently decided step
 
 /// Every exchange has this many rounds.
 struct FixedRounds {
@@ -44,47 +44,49 @@ struct FixedRounds {
 /// No gossip: the exact average of all nodes, by an all-reduce.
 struct ExactAverage {};
 
-/// How the nodes of a phase agree.
+/// How the nodes of a phase communicate to reach consensus.
 struct Agreement {
   std::variant<FixedRounds, ExactAverage, ConsensusControl> by = FixedRounds{};
-  MixingScale scale = {};  ///< of gossip; exact averages are whole
-  LearningRate rate = {};  ///< of the run; `scale` and schedules need it
+  MixingScale scale = {};  ///< applies to gossip only, not to exact averages
+  LearningRate rate = {};  ///< the run's schedule, for `scale` and target schedules
 };
 
 class RoundPolicy {
  public:
-  /// `start`: the first step with an exchange. Running averages for targets begin there.
+  /// `start` is the first step with an exchange, where the moving averages of targets begin.
   RoundPolicy(const Agreement& agreement, std::uint32_t start);
 
   bool averages_exactly() const { return averages_; }
-  /// The rounds of a step are decided on, from step to step.
+  /// Returns whether the number of rounds is decided in each step.
   bool is_decided() const { return controlled_; }
-  /// All nodes wait for a decision before the first round.
+  /// Returns whether all nodes wait for the decision before the first round.
   bool decides_first() const { return controlled_ && estimates<Oracle>(); }
-  /// What a test sees is the state before the round that it follows.
+  /// Returns whether a test measures the state before the round that it follows.
   bool tests_before_mixing() const { return controlled_ && estimates<Theta>(); }
 
-  /// The least number of rounds in an exchange; without control every exchange has this many.
+  /// Returns the minimum number of rounds per exchange, which is the actual number without control.
   std::uint32_t least() const { return least_; }
-  /// The greatest number of rounds in an exchange.
+  /// Returns the maximum number of rounds per exchange.
   std::uint32_t most() const { return controlled_ ? control()->rounds.most : least_; }
-  /// Rounds of a controlled exchange in the step that was decided on last.
+  /// Returns the rounds of the controlled exchange in the most recently decided step.
   std::uint32_t rounds() const { return controlled_ ? decided_ : least_; }
-  /// So many rounds of a controlled exchange have been made: do the nodes test, do they stop?
+  /// Returns whether the nodes run a test after `made` rounds of the controlled exchange.
   bool tests_after(std::uint32_t made) const {
     return controlled_ && sim::tests_after(control()->estimator, control()->rounds, made);
   }
+  /// Returns whether the controlled exchange ends after `made` rounds.
   bool is_over_after(std::uint32_t made) const {
     return controlled_ ? stops_after(made) : made >= least_;
   }
-  /// How often the nodes have tested in that step.
+  /// Returns the number of tests in the most recently decided step.
   std::uint32_t tests() const;
-  /// What a node joins for the test after so many rounds; 0: for an oracle's decision.
+  /// Returns the collective for the test after `made` rounds, or for an oracle's decision if it is
+  /// 0.
   Join test(Tag tag, std::uint32_t made) const;
-  /// γ of x <- x + γ (W − I) x.
+  /// Returns the consensus step size γ in x <- x + γ (W − I) x.
   double scale(std::uint32_t step) const { return agreement_.scale.at(step, agreement_.rate); }
 
-  /// `rounds` gives W_k of the step's round k.
+  /// Makes a step's decision. `rounds` provides the matrix W_k of its round k.
   Decision decide(std::uint32_t step, const Measurement& measured, const StepRounds& rounds);
 
   template <class Archive>
@@ -107,7 +109,7 @@ class RoundPolicy {
 
   Agreement agreement_;
   std::uint32_t start_;
-  // What the agreement says, at hand for every message.
+  // Cached from agreement_, since every message reads them.
   bool averages_, controlled_;
   std::uint32_t least_;
   std::uint32_t decided_ = 0;
@@ -118,27 +120,28 @@ class ExchangePlan {
  public:
   static constexpr std::size_t kNone = std::numeric_limits<std::size_t>::max();
 
-  /// Of one kind of steps.
+  /// The plan for one kind of step.
   struct Step {
     std::vector<Exchange> exchanges;
-    /// Which of the rule's exchanges ends with each; kNone if another part of it follows.
+    /// For each exchange, the index of the rule's exchange that it completes; kNone if more parts
+    /// follow.
     std::vector<std::size_t> of_rule;
-    std::vector<std::uint32_t> first;  ///< round of each exchange, then the one after the last
+    std::vector<std::uint32_t> first;  ///< first round of each exchange, then the end
     std::size_t controlled = kNone;    ///< the last exchange that gossips
-    std::size_t measured = kNone;      ///< the last exchange of x, or the first if none is
+    std::size_t measured = kNone;      ///< the last exchange of x, or else the first
     bool gossips() const { return controlled != kNone; }
     std::size_t size() const { return exchanges.size(); }
   };
   struct Place {
     std::size_t exchange = 0;  ///< size() after the last one
-    std::uint32_t round = 0;   ///< of this exchange
+    std::uint32_t round = 0;   ///< counted within the exchange
   };
 
   struct Options {
-    /// The neighbours are the same in all rounds. Else an exchange of which only some variables are
-    /// late becomes two, since these go to other nodes than the rest.
+    /// Whether the graph is the same in all rounds. If not, an exchange with both late and current
+    /// variables is split in two, since they go to different neighbors.
     bool fixed = true;
-    /// For each step whether it has no exchanges; empty if all have theirs.
+    /// For each step, whether its exchanges are skipped; empty if none are.
     std::vector<bool> left_out = {};
   };
 
@@ -151,7 +154,7 @@ class ExchangePlan {
   }
   const Step& of(std::uint32_t step) const {
     if (same_) return steps_.front();
-    return !left_out_.empty() && left_out_[step - begin_] ? nothing_ : steps_[index(kind(step))];
+    return !skipped_.empty() && skipped_[step - begin_] ? skipped_step_ : steps_[index(kind(step))];
   }
   Place place(Tag tag) const {
     if (rounds_of_one_ > tag.round) [[likely]]
@@ -162,17 +165,17 @@ class ExchangePlan {
     while (exchange < step.size() && tag.round >= step.first[exchange + 1]) ++exchange;
     return {exchange, tag.round - step.first[exchange]};
   }
-  /// Whether some variables are mixed with the matrices of the step before.
+  /// Returns whether any variables are mixed with the previous step's matrices.
   bool is_late() const { return is_late_; }
-  /// Into which the variables are cut, each with a matrix of its own.
+  /// Returns the number of fragments, each of which is mixed with its own matrix.
   std::uint32_t pieces() const { return pieces_; }
-  /// Whether nodes go on before some averages are there.
+  /// Returns whether any average is applied with a delay.
   bool has_delays() const { return has_delays_; }
-  /// Requires an exchange of the step, or the place after the last one.
+  /// Returns the tag of an exchange's first round. `exchange` may be one past the last.
   Tag first(std::uint32_t step, std::size_t exchange) const {
     return {step, of(step).first[exchange]};
   }
-  /// Steps of the phase that gossip, before this one.
+  /// Returns the number of steps with gossip that precede `step` in the phase.
   std::int64_t gossips_before(std::uint32_t step) const {
     if (!gossips_before_.empty()) return gossips_before_[step - begin_];
     const std::int64_t before = step - begin_, periods = before / period_;
@@ -186,12 +189,12 @@ class ExchangePlan {
 
   std::uint32_t begin_, period_;
   std::array<Step, 4> steps_;
-  bool same_;     ///< all steps
-  Step nothing_;  ///< of a step that is left out
-  std::vector<bool> left_out_;
-  std::vector<std::uint32_t>
-      gossips_before_;               ///< where steps are left out, of each, and of the end
-  std::uint32_t rounds_of_one_ = 0;  ///< if all steps have one exchange, its rounds
+  bool same_;          ///< whether all steps have the same plan
+  Step skipped_step_;  ///< the plan of a step whose exchanges are skipped
+  std::vector<bool> skipped_;
+  /// If steps are skipped: gossips_before() of each step, and of the end.
+  std::vector<std::uint32_t> gossips_before_;
+  std::uint32_t rounds_of_one_ = 0;  ///< rounds per step, if every step has one exchange
   std::uint32_t pieces_ = 1;
   bool gossips_, gossips_at_period_, is_late_ = false, has_delays_ = false;
 };

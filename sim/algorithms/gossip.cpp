@@ -7,10 +7,10 @@
 namespace consim::sim {
 namespace {
 
-// The round in the tag of a message that hands the model on to the next client.
-constexpr std::uint32_t kHandedOver = 0xffffffff;
-/// And of one with which a node enters the run.
-constexpr std::uint32_t kWelcome = kHandedOver - 1;
+// The round in the tag of a message that transfers the model to a newly sampled client.
+constexpr std::uint32_t kClientTransfer = 0xffffffff;
+// The round in the tag of a message that initializes a node that joins the run.
+constexpr std::uint32_t kWelcome = kClientTransfer - 1;
 
 std::uint32_t first_gossip(const Rule& rule, StepRange steps, const std::vector<bool>& left_out) {
   const auto gossips = [](const Exchange& exchange) { return !exchange.exact; };
@@ -26,7 +26,8 @@ std::uint32_t first_gossip(const Rule& rule, StepRange steps, const std::vector<
 
 Gossip::Gossip(std::unique_ptr<const Rule> rule, const topologies::MixingSequence& mixing,
                const Config& config)
-    : Gossip{left_out(*rule, config), std::move(rule), mixing, config} {}  // in this order
+    : Gossip{left_out(*rule, config), std::move(rule), mixing, config} {
+}  // braces guarantee left-to-right evaluation
 
 Gossip::Gossip(const std::vector<bool>& left_out, std::unique_ptr<const Rule> rule,
                const topologies::MixingSequence& mixing, const Config& config)
@@ -89,7 +90,7 @@ std::int64_t Gossip::rounds_before(std::uint32_t step) const {
   return plan_.gossips_before(step) * matrices_a_step();
 }
 
-// Of the matrix that a round mixes with.
+// Returns the index of the matrix that a round mixes with.
 std::int64_t Gossip::place_in_sequence(Tag tag) const {
   const auto [place, round] = plan_.place(tag);
   const Exchange& what = plan_.of(tag.step).exchanges[place];
@@ -103,9 +104,9 @@ void Gossip::load(base::Loader& loader) {
   persist(loader);
   if (!knows_late_) plan_ = ExchangePlan(*rule_, config_.steps, policy_);
   base::require_loaded(awaits_model_.size() == (config_.clients_take_turns ? nodes_.size() : 0),
-                       "who awaits a model");
+                       "the pending client transfers");
   base::require_loaded(averages_.size() == (plan_.has_delays() ? nodes_.size() : 0),
-                       "averages under way");
+                       "the pending averages");
   std::vector<std::int64_t> rounds;
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
     const auto& members = config_.members;
@@ -120,7 +121,7 @@ void Gossip::load(base::Loader& loader) {
   rounds_.resume_at(rounds);
 }
 
-// Rounds of the phase that the node has ended.
+// Returns the number of rounds that the node has finished in this phase.
 std::int64_t Gossip::rounds_behind(const NodeState& node) const {
   const auto [step, round] = node.now;
   const bool is_counted = !policy_.is_decided() || step <= counted_[0].step;
@@ -135,7 +136,7 @@ std::int64_t Gossip::rounds_behind(const NodeState& node) const {
   return before + (place > controlled ? policy_.rounds() : 0);
 }
 
-// When the first node comes to a step, the rounds of the one before have been decided on.
+// By the time the first node reaches a step, the previous step's rounds have been decided.
 void Gossip::count_rounds_before(std::uint32_t step) {
   if (step <= counted_[0].step) return;
   counted_[1] = counted_[0];
@@ -148,7 +149,7 @@ void Gossip::begin_step(NodeId node, std::uint32_t step, Outbox& outbox) {
                 step);
   if (step == config_.steps.begin) welcome(node, outbox);
   if (has_new_clients(step))
-    hand_over(node, outbox);
+    send_to_next_client(node, outbox);
   else
     enter_step(node, outbox);
 }
@@ -158,17 +159,17 @@ bool Gossip::has_new_clients(std::uint32_t step) const {
   return step == config_.steps.begin || plan_.kind(step - 1).periodic;
 }
 
-// The model may have come before the node was ready for it.
-void Gossip::hand_over(NodeId node, Outbox& outbox) {
+// The model may have arrived before the node was ready for it.
+void Gossip::send_to_next_client(NodeId node, Outbox& outbox) {
   outbox.send((node + 1) % static_cast<NodeId>(std::ssize(nodes_)),
-              {at(node).now.step, kHandedOver});
+              {at(node).now.step, kClientTransfer});
   if (++awaits_model_[static_cast<std::size_t>(node)] <= 0) enter_step(node, outbox);
 }
 
-void Gossip::take_over(NodeId node, const MessageReceived& message, Outbox& outbox) {
+void Gossip::receive_as_client(NodeId node, const MessageReceived& message, Outbox& outbox) {
   if (message.version != kNoVersion) outbox.drop(message.version);
-  const bool is_there = --awaits_model_[static_cast<std::size_t>(node)] == 0;
-  if (is_there && config_.steps.contains(at(node).now.step)) enter_step(node, outbox);
+  const bool has_arrived = --awaits_model_[static_cast<std::size_t>(node)] == 0;
+  if (has_arrived && config_.steps.contains(at(node).now.step)) enter_step(node, outbox);
 }
 
 void Gossip::welcome(NodeId sponsor, Outbox& outbox) {
@@ -196,7 +197,7 @@ void Gossip::enter_step(NodeId node, Outbox& outbox) {
 
 void Gossip::on(NodeId node, const Payload& event, Outbox& outbox) {
   if (const auto* message = std::get_if<MessageReceived>(&event)) {
-    if (message->tag.round == kHandedOver) return take_over(node, *message, outbox);
+    if (message->tag.round == kClientTransfer) return receive_as_client(node, *message, outbox);
     if (message->tag.round == kWelcome) return enter_run(node, *message, outbox);
     receive(node, {message->tag, message->from, message->version});
   } else if (const auto* done = std::get_if<CollectiveDone>(&event)) {
@@ -259,13 +260,13 @@ void Gossip::begin_exchange(NodeId node, Outbox& outbox) {
       send_to_all(node, plan_.first(state.now.step, next), outbox);
   if (what.delay == 0) return;
   state.joined = false;
-  averages_[static_cast<std::size_t>(node)].under_way.push_back({state.now});
+  averages_[static_cast<std::size_t>(node)].pending.push_back({state.now});
   end_exchange(node, outbox);
 }
 
-// When the others come to the first average of a phase, a node may still be in the phase before, or
-// wait for its first parameters, if they haven't begun with an average. A node that comes too late
-// waits for the mean of the others.
+// The first average of a phase ignores the quorum unless the phase began with an average: a node
+// may still be in the previous phase, or be waiting for its initial parameters. A node that misses
+// a quorum waits for the mean of the others.
 void Gossip::join_average(NodeId node, const Exchange& what, Outbox& outbox) {
   const Tag now = at(node).now;
   if (now.step < averaged_) return;
@@ -281,7 +282,7 @@ void Gossip::join_average(NodeId node, const Exchange& what, Outbox& outbox) {
                .grace = config_.quorum.grace});
 }
 
-// The others have averaged without the node.
+// Advances a straggler to an average that the others have completed without it.
 void Gossip::catch_up(NodeId node, Tag average, Outbox& outbox) {
   NodeState& state = at(node);
   CONSIM_ASSERT(state.now <= average, node, state.now.step, average.step);
@@ -290,14 +291,13 @@ void Gossip::catch_up(NodeId node, Tag average, Outbox& outbox) {
   begin_exchange(node, outbox);
 }
 
-// The parts of an exchange don't depend on each other: their messages leave at the same time.
+// The parts of an exchange are independent, so their messages are sent at the same time.
 bool Gossip::sends_next(const ExchangePlan::Step& plan, std::size_t place) const {
   return plan.of_rule[place] == ExchangePlan::kNone && !plan.exchanges[place].exact &&
          !(policy_.decides_first() && place + 1 == plan.controlled);
 }
 
-// The rounds are of the exchange that all nodes are about to enter, or of the one that their test
-// follows.
+// Decides the rounds of the exchange that all nodes are about to enter, or have just tested in.
 Decision Gossip::decide(Tag tag, const Measurement& measured) {
   return policy_.decide(tag.step, measured,
                         {[&](std::uint32_t k) -> const Neighbours& {
@@ -307,7 +307,7 @@ Decision Gossip::decide(Tag tag, const Measurement& measured) {
 }
 
 void Gossip::collective_done(NodeId node, const CollectiveDone& done, Outbox& outbox) {
-  if (exchange(done.tag).delay > 0) return average_came(node, done, outbox);
+  if (exchange(done.tag).delay > 0) return on_delayed_average(node, done, outbox);
   NodeState& state = at(node);
   if (!state.joined) catch_up(node, done.tag, outbox);
   CONSIM_ASSERT(state.joined && state.now == done.tag, node, done.tag.step);
@@ -324,32 +324,33 @@ void Gossip::collective_done(NodeId node, const CollectiveDone& done, Outbox& ou
   }
 }
 
-void Gossip::average_came(NodeId node, const CollectiveDone& done, Outbox& outbox) {
-  auto& [under_way, are_awaited] = averages_[static_cast<std::size_t>(node)];
-  const auto found = std::ranges::find(under_way, done.tag, &Average::tag);
-  CONSIM_ASSERT(found != under_way.end(), node, done.tag.step);
+void Gossip::on_delayed_average(NodeId node, const CollectiveDone& done, Outbox& outbox) {
+  auto& [pending, is_blocking] = averages_[static_cast<std::size_t>(node)];
+  const auto found = std::ranges::find(pending, done.tag, &Average::tag);
+  CONSIM_ASSERT(found != pending.end(), node, done.tag.step);
   found->version = done.version;
-  found->is_there = 1;
-  if (std::exchange(are_awaited, false)) end_step(node, outbox);
+  found->has_arrived = 1;
+  if (std::exchange(is_blocking, false)) end_step(node, outbox);
 }
 
-// Those that are due at the end of the node's step. False if one isn't there yet.
+// Applies the delayed averages that are due at the end of this step. Returns false if one is
+// pending.
 bool Gossip::take_averages(NodeId node, Outbox& outbox) {
-  auto& [under_way, are_awaited] = averages_[static_cast<std::size_t>(node)];
+  auto& [pending, is_blocking] = averages_[static_cast<std::size_t>(node)];
   const std::uint32_t step = at(node).now.step;
   const bool ends_phase = step + 1 == config_.steps.end;
-  while (!under_way.empty()) {
-    const auto [tag, version, is_there] = under_way.front();
+  while (!pending.empty()) {
+    const auto [tag, version, has_arrived] = pending.front();
     const Exchange& what = exchange(tag);
     if (!ends_phase && step < tag.step + what.delay) break;
-    are_awaited = is_there == 0;
-    if (are_awaited) return false;
+    is_blocking = has_arrived == 0;
+    if (is_blocking) return false;
     what.variables.for_each(
         [&, version = version](Variable one) { outbox.combine(one, {{version, 1.0, one}}); });
     if (outbox.learning())
       rule_->mixed(rule_step(node, tag.step), plan_.of(tag.step).of_rule[plan_.place(tag).exchange],
                    outbox);
-    under_way.erase(under_way.begin());
+    pending.erase(pending.begin());
   }
   return true;
 }
@@ -398,7 +399,7 @@ void Gossip::leave_round(NodeId node, Outbox& outbox) {
   const std::uint32_t made = plan_.place(now).round + 1;
   const bool controlled = is_controlled(now);
   if (fixed_ == nullptr && (controlled || plan_.pieces() > 1)) {
-    const bool again = knows_late_ && plan_.is_late();  // by the late variables of the next step
+    const bool again = knows_late_ && plan_.is_late();  // the next step's late variables reuse it
     const std::int64_t left = place_in_sequence(now) - (again ? policy_.least() : 0);
     if (left >= 0) rounds_.leave(left);
   }
@@ -435,7 +436,7 @@ void Gossip::end_exchange(NodeId node, Outbox& outbox) {
 void Gossip::mix(NodeId node, Outbox& outbox) {
   if (!outbox.learning()) return;
   NodeState& state = at(node);
-  std::ranges::sort(state.kept);  // this round's first, by sender
+  std::ranges::sort(state.kept);  // this round's messages first, by sender
   const auto end = std::ranges::upper_bound(state.kept, state.now, {}, &Message::tag);
   const std::span<const Message> received(state.kept.begin(), end);
   const std::uint32_t step = state.now.step;

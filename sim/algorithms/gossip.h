@@ -1,50 +1,51 @@
-// Carries out a rule (sim/algorithms/rule.h) on mixing matrices that may change, asynchronously in
-// time: a node waits only for its neighbours.
+// Executes a synchronous rule (sim/algorithms/rule.h) on fixed or time-varying mixing matrices.
+// There is no global barrier: a node waits only for its neighbors.
 //
-// The gossip rounds of step t are K in each exchange. With V the matrix of a variable of all nodes
-// and s the phase's first step,
+// Each exchange of step t has K gossip rounds. With V the matrix of one variable on all nodes, and
+// s the first step of the phase,
 //
 //   V <- W_{r+K−1} ⋯ W_{r+1} W_r V,   r = (gossiping steps before t, from s on)·K
 //
-// all exchanges of a step with the same matrices. Variables that a rule calls late have the last K
-// matrices of the step before. How many rounds there are, and whether there is an exact average J V
-// in their place, is the round policy's (sim/algorithms/exchange_plan.h).
-// Gossip may be carried out in part, V <- V + γ_t (W − I) V (sim/algorithms/control.h).
+// and all exchanges of a step use the same matrices. Variables that a rule marks as late use the
+// last K matrices of the previous step. The round policy (sim/algorithms/exchange_plan.h) decides
+// K, and whether an exact average J V replaces the rounds. A consensus step size can weaken each
+// round to V <- V + γ_t (W − I) V (sim/algorithms/control.h).
 //
-// Messages of one round go to the receivers in the order of their distance (receiver − sender mod
-// n), so that on circulant graphs with sharing = nic every port gets one message at a time and a
-// round costs α + δm/B for degree δ. A neighbour may be rounds ahead; its early messages are kept.
-// Received variables are summed in the order of the columns of W, whatever the order of arrival, so
-// the trajectory doesn't depend on times.
+// A node sends a round's messages in the order of distance, (receiver − sender) mod n. On circulant
+// graphs with sharing = nic, every port then receives one message at a time, and a round costs
+// α + δm/B for degree δ. Messages of a neighbor that is rounds ahead are buffered. Received
+// variables are summed in the order of W's columns, not of arrival, so the trajectory doesn't
+// depend on timing.
 //
-// An exact average may come later than the step that asks for it (Exchange::delay). A node then
-// goes on, and takes it at the end of a later step.
+// Delays: an exact average may overlap with later steps (Exchange::delay). The node keeps training,
+// and applies the result at the end of a later step.
 //
-// An exact average after the gradient may have a quorum. When so many nodes have joined it, the
-// others give up the step that they are in, and those up to the average, and take its mean.
+// Quorums: an exact average after the gradient may start once a quorum has joined. The stragglers
+// then abandon their current step and all steps up to the average, and adopt its result.
 //
-// In place of a message that was lost (sim/cluster/disturbances.h) a node mixes its own variables.
+// Message loss (sim/cluster/disturbances.h): a node substitutes its own variables for a lost
+// message.
 //
-// When nodes come late or leave (sim/learning/members.h), the others begin a new phase, with a
-// graph for those that are there. Before it begins, another node sends each newcomer x, and the
-// variables that are equal on all nodes.
+// Churn (sim/learning/members.h): when nodes join or leave, a new phase begins, with a graph on the
+// current members. Each new node first receives x and the rule's common variables from another
+// node.
 //
-// Where clients take turns on the nodes (models/clients.h), a client begins when the model has come
-// to it. To charge this, each node sends its model to the next one by number; the variables
-// themselves stay. The clients of a round take the steps up to a periodic one.
+// Client sampling (models/clients.h): a sampled client starts when it has received the model. To
+// charge for this transfer, node i sends a message of the model's size to node i + 1; the variables
+// themselves don't move. The clients of a round take all steps up to the next periodic one.
 //
-// Whatever the graphs, all nodes go through all rounds: round r waits for messages that were sent
-// on entering round r, hence for rounds below r alone. A node without senders goes on at once. In
-// a round of a graph that isn't strongly connected a sender needn't wait for its receivers, and may
-// get ahead of them by as many rounds as no path leads back.
+// On any graph, every node goes through every round, and there is no deadlock: round r waits for
+// messages that were sent on entering round r, and thus only for earlier rounds. A node without
+// senders continues immediately. If a round's graph isn't strongly connected, a sender needn't wait
+// for its receivers, and can run ahead of them for as long as no path leads back to it.
 //
 //   auto dsgd = std::make_unique<Dsgd>();
 //   Gossip run(std::move(dsgd), w, {.steps = {0, 1000}});
 //   const Agreement near{.by = ConsensusControl{TargetDistance{2.5}}};
 //   Gossip tight(std::make_unique<Dsgd>(), w, {.steps = {0, 1000}, .agreement = near});
 //
-// Complexity: O(degree) a round and node (degree · log degree where something is learned); state of
-// about 100 bytes a node, 16 bytes a message that waits, and that of the rounds.
+// Complexity: O(degree) per round and node, or O(degree · log degree) with training. Memory: about
+// 100 bytes per node, 16 bytes per buffered message, and the cached rounds.
 #pragma once
 
 #include <array>
@@ -61,15 +62,15 @@
 
 namespace consim::sim {
 
-/// How many nodes an exact average waits for.
+/// The share of the nodes that an exact average waits for.
 struct Quorum {
   double fraction = 1;
-  base::Duration grace = {};  ///< how long an average then waits for the others
+  base::Duration grace = {};  ///< extra wait for the others once the quorum is met
 };
 
 class Gossip final : public Algorithm {
  public:
-  /// A node that takes part from the first step on, and who sends it the parameters.
+  /// A node that joins at the first step, and the node that sends it the parameters.
   struct Newcomer {
     NodeId node = 0, sponsor = 0;
   };
@@ -77,16 +78,16 @@ class Gossip final : public Algorithm {
   struct Config {
     StepRange steps;
     Agreement agreement = {};
-    OptimizerChange optimizer = {};  ///< in force in these steps; rules see its learning rate
-    std::vector<OptimizerChange> changes = {};  ///< those that come later in these steps
-    std::uint64_t seed = 0;                     ///< of what rules draw
-    bool clients_take_turns = false;            ///< on the nodes, from round to round
-    std::vector<NodeId> members = {};           ///< who takes part; empty: all nodes
+    OptimizerChange optimizer = {};             ///< in effect at the first step; rules see its rate
+    std::vector<OptimizerChange> changes = {};  ///< later changes within these steps
+    std::uint64_t seed = 0;                     ///< seed of the rule's random numbers
+    bool clients_take_turns = false;            ///< whether clients are sampled for each round
+    std::vector<NodeId> members = {};           ///< participating nodes; empty: all
     std::vector<Newcomer> newcomers = {};
-    bool begins_with_others = false;  ///< others take part than in the phase before
-    /// Schedules of the rule run over these steps; empty: over `steps`.
+    bool begins_with_others = false;  ///< whether the members differ from the last phase's
+    /// The steps that the rule's schedules span; by default `steps`.
     std::optional<StepRange> schedule = {};
-    Quorum quorum = {};  ///< requires that the nodes only average exactly if it is below 1
+    Quorum quorum = {};  ///< a fraction below 1 requires a rule that never gossips
   };
 
   Gossip(std::unique_ptr<const Rule> rule, const topologies::MixingSequence& mixing,
@@ -112,34 +113,34 @@ class Gossip final : public Algorithm {
   using Message = RelaySum::Received;
   struct NodeState {
     Tag now;                     ///< the round that the node is in or enters next, or the end
-    std::uint32_t received = 0;  ///< messages of that round
-    bool exchanging = false;     ///< its variables have entered this step's exchanges
-    bool joined = false;         ///< and it waits there for all others
+    std::uint32_t received = 0;  ///< number of messages received in that round
+    bool exchanging = false;     ///< whether it is in one of this step's exchanges
+    bool joined = false;         ///< whether it is waiting for a collective
     bool computing = false;
-    std::vector<Message> kept;  ///< of later rounds, and those of this one that carry a version
+    std::vector<Message> kept;  ///< messages of later rounds, and of this one if they carry data
     template <class Archive>
     void persist(Archive& archive) {
       archive(now, received, exchanging, joined, computing, kept);
     }
   };
-  /// An average that a node hasn't waited for.
+  /// A delayed average that a node hasn't applied yet.
   struct Average {
     Tag tag;
     VersionId version = kNoVersion;
-    std::int32_t is_there = 0;
+    std::int32_t has_arrived = 0;
   };
   struct Averages {
-    std::vector<Average> under_way;  ///< in the order of their steps
-    bool are_awaited = false;        ///< the node can't end its step without the first one
+    std::vector<Average> pending;  ///< in step order
+    bool is_blocking = false;      ///< the first one blocks the end of the node's step
     template <class Archive>
     void persist(Archive& archive) {
-      archive(under_way, are_awaited);
+      archive(pending, is_blocking);
     }
   };
-  /// Of a step in which nodes gossip.
+  /// The number of gossip rounds that precede a step with gossip.
   struct RoundCount {  // no padding, since it is saved as bytes
     std::int64_t step = 0;
-    std::int64_t before = 0;  ///< rounds of the steps before it
+    std::int64_t before = 0;  ///< total over all earlier steps
   };
 
   Gossip(const std::vector<bool>& left_out, std::unique_ptr<const Rule> rule,
@@ -173,8 +174,8 @@ class Gossip final : public Algorithm {
 
   double push_weight(NodeId node, std::uint32_t step);
 
-  /// Of the sequence of matrices, in a step: pieces take the next ones, but of matrices that repeat
-  /// each piece goes through all.
+  /// Returns how far a step advances in the sequence of matrices. Each fragment consumes its own
+  /// matrices, unless the sequence is periodic, in which case every fragment cycles through all.
   std::int64_t matrices_a_step() const {
     return rounds_.repeat() ? policy_.least() : std::int64_t{policy_.least()} * plan_.pieces();
   }
@@ -187,8 +188,8 @@ class Gossip final : public Algorithm {
   }
 
   bool has_new_clients(std::uint32_t step) const;
-  void hand_over(NodeId node, Outbox& outbox);
-  void take_over(NodeId node, const MessageReceived& message, Outbox& outbox);
+  void send_to_next_client(NodeId node, Outbox& outbox);
+  void receive_as_client(NodeId node, const MessageReceived& message, Outbox& outbox);
   void welcome(NodeId sponsor, Outbox& outbox);
   void enter_run(NodeId node, const MessageReceived& message, Outbox& outbox);
   void enter_step(NodeId node, Outbox& outbox);
@@ -208,7 +209,7 @@ class Gossip final : public Algorithm {
   void mix_by_weights(NodeId node, std::span<const Message> received, Outbox& outbox);
   void test(NodeId node, Outbox& outbox);
   void collective_done(NodeId node, const CollectiveDone& done, Outbox& outbox);
-  void average_came(NodeId node, const CollectiveDone& done, Outbox& outbox);
+  void on_delayed_average(NodeId node, const CollectiveDone& done, Outbox& outbox);
   bool take_averages(NodeId node, Outbox& outbox);
   void leave_round(NodeId node, Outbox& outbox);
   void end_exchange(NodeId node, Outbox& outbox);
@@ -221,20 +222,21 @@ class Gossip final : public Algorithm {
   RoundPolicy policy_;
   Mixing mixing_;
   MixingRounds rounds_;
-  const Neighbours* fixed_;  ///< in all rounds, if they never change
+  const Neighbours* fixed_;  ///< null if the graph varies between rounds
   ExchangePlan plan_;
-  /// False in a run that an older program began: all variables have the matrices of their step.
+  /// False when resuming an older version's checkpoint, where late variables used the current
+  /// matrices.
   bool knows_late_ = true;
-  std::optional<RelaySum> relay_;  ///< if that is how the nodes mix
+  std::optional<RelaySum> relay_;  ///< set if the rule mixes by RelaySums
 
   std::vector<NodeState> nodes_;
-  /// Where clients take turns, by node: models that it still has to be sent; −1: one came early.
+  /// With client sampling, per node: models it has yet to receive; −1 if one arrived early.
   std::vector<std::int32_t> awaits_model_;
-  std::vector<Averages> averages_;  ///< by node, if some have a delay
-  std::uint32_t quorum_;            ///< nodes; 0: all
-  std::uint32_t averaged_ = 0;      ///< steps up to the last average with a quorum that has begun
-  /// The last two steps that some node has gossiped in, the later one first: with decided rounds
-  /// no node is farther behind.
+  std::vector<Averages> averages_;  ///< per node, if any exchange has a delay
+  std::uint32_t quorum_;            ///< number of nodes; 0: all
+  std::uint32_t averaged_ = 0;      ///< one past the step of the last started quorum average
+  /// The last two steps in which any node has gossiped, the later one first. Under consensus
+  /// control, no node is farther behind.
   std::array<RoundCount, 2> counted_;
   std::vector<Term> terms_;  ///< scratch
 };

@@ -5,7 +5,7 @@
 namespace consim::sim {
 namespace {
 
-// A user's own; null for others.
+// Returns the custom rule, or null for a built-in one.
 const AnyRule* own_rule(const RuleConfig& config) {
   if (const auto* library = std::get_if<FromLibrary::Config>(&config))
     return library->settings.get();

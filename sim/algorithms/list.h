@@ -1,8 +1,8 @@
-// All algorithms that are rules, by the names that scenarios give them.
+// The list of all built-in algorithms.
 //
-// A new one is a header and a source of its name, its line among the #includes below, from which
-// the build takes the source too, and its configuration in RuleConfig. The scenario's keys, their
-// checks, the reference and the JSON Schema follow from Config::part().
+// To add one, write a header and a source file with its name, add the header to the #includes below
+// (the build derives its list of sources from them), and add its Config to RuleConfig. The scenario
+// keys, their validation, the reference and the JSON Schema all follow from Config::part().
 //
 //   const RuleConfig config = LocalSgd::Config{.period = 4};
 //   Variables variables;
@@ -67,20 +67,22 @@ using RuleConfig =
 inline std::unique_ptr<const Rule> make_rule(const RuleConfig& config, Variables& variables) {
   return std::visit([&](const auto& one) { return one.make(variables); }, config);
 }
-/// "dsgd", as scenarios call it; users' own algorithms have their own names.
+/// Returns the algorithm's name in scenarios, such as "dsgd", or the name of a custom rule.
 std::string rule_name(const RuleConfig& config);
-/// For questions about a rule that has no run yet.
+/// Creates a rule outside of a run, to query its properties.
 inline std::unique_ptr<const Rule> rule_of(const RuleConfig& config) {
   Variables variables;
   return make_rule(config, variables);
 }
-/// Whether it is a user's own, whose code may change while its name stays.
+/// Returns whether the rule is a custom one, whose code may change while its name stays the same.
 bool is_users_own(const RuleConfig& config);
-/// Whether it can't gossip more often, or in part.
+/// Returns whether the rule is incompatible with gossip_rounds, control and mixing_scale.
 bool has_fixed_exchanges(const RuleConfig& config);
-/// In which messages carry a model; 1 if each has all of it.
+/// Returns the number of fragments that gossip splits the model into; 1 if messages carry all of
+/// it.
 std::uint16_t pieces_of(const RuleConfig& config);
-/// The last gossip of a step, whose rounds can be controlled; nothing if the nodes never gossip.
+/// Returns the last gossip exchange of a step, which consensus control acts on; nothing if there is
+/// none.
 std::optional<Exchange> last_gossip(const RuleConfig& config);
 
 }  // namespace consim::sim

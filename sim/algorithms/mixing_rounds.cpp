@@ -39,7 +39,7 @@ Neighbours::Neighbours(const topologies::MixingMatrix& w) {
   for (NodeId i = 0; i < n; ++i) sort_receivers(i);
 }
 
-// They were filled in ascending order, so the order of distance is a rotation.
+// Receivers were added in ascending order, so sorting them by distance is a rotation.
 void Neighbours::sort_receivers(NodeId node) {
   const auto begin = receivers_.begin();
   const First& first = first_[static_cast<std::size_t>(node)];
@@ -72,7 +72,7 @@ namespace {
 using topologies::MixingMatrix;
 using topologies::MixingWeight;
 
-// P w.
+// Returns P w.
 std::vector<double> pushed(const MixingMatrix& p, const std::vector<double>& weights) {
   std::vector<double> result(weights.size());
   for (base::NodeId i = 0; i < p.nodes(); ++i)
@@ -114,7 +114,7 @@ const PushSumRounds::Round& PushSumRounds::made(std::int64_t round) {
   return open_[static_cast<std::size_t>(round - first_)];
 }
 
-// The nodes leave rounds in order, so that the first one is the first that all have left.
+// Nodes leave rounds in order, so the oldest round is the first to be left by all of them.
 void PushSumRounds::leave(std::int64_t round) {
   made(round);
   if (++open_[static_cast<std::size_t>(round - first_)].left < members_) return;
@@ -136,7 +136,7 @@ void PushSumRounds::resume_at(std::span<const std::int64_t> rounds) {
 
 namespace {
 
-// The nodes within distance 1, 2, …
+// Returns the number of nodes within distance 1, 2, … of `node`.
 std::vector<double> nodes_within(const Neighbours& tree, NodeId node) {
   struct Visit {
     NodeId node, from;
@@ -175,7 +175,7 @@ void RelaySum::send(NodeId node, Tag tag, Outbox& outbox) {
     outbox.combine(outgoing_, terms);
     outbox.send(to, tag, outgoing_, 1);
   }
-  outbox.forget(outgoing_);
+  outbox.zero(outgoing_);
   for (const Received& one : last) outbox.drop(one.version);
   last.clear();
 }

@@ -1,15 +1,15 @@
-// The mixing matrices W_0, W_1, … of a phase as neighbours, round by round.
+// The mixing matrices W_0, W_1, … of a phase as neighbor lists, round by round.
 //
-// A fixed W and the rounds of a period are turned into neighbours once; rounds that never repeat
-// when the first node comes to them, until the last has left (DrawnRounds). So are all rounds of
-// push-sum (PushSumRounds).
+// A fixed or periodic sequence is converted once. A round of a non-repeating sequence (DrawnRounds)
+// or of push-sum (PushSumRounds) is converted when the first node reaches it, and freed when the
+// last node has left it.
 //
 //   MixingRounds rounds(sequence);
 //   rounds.at(7).senders(node);
-//   rounds.leave(7);              // each node, when it needs the round no more
+//   rounds.leave(7);              // once per node, when it is done with the round
 //
-// Requires that every node goes through all rounds in order. Complexity: O(1) a call; memory: that
-// of the class Neighbours for each round of the period and each open round.
+// Requires that every node goes through all rounds in order. Complexity: O(1) per call. Memory: one
+// neighbor list per round of the period and per open round.
 #pragma once
 
 #include <compare>
@@ -27,16 +27,17 @@
 
 namespace consim::sim {
 
-// Who sends to whom under a mixing matrix W: j sends to i where w_ij is stored and j != i.
+// The senders and receivers of each node under a mixing matrix W: j sends to i if w_ij is stored
+// and j != i.
 //
-// A node's receivers are in the order of their distance, receiver − node mod n, so that on
-// circulant graphs every node sends to another one at the same time.
+// Receivers are sorted by distance, (receiver − node) mod n, so that on circulant graphs no two
+// nodes send to the same receiver at the same time.
 //
 //   Neighbours neighbours(w);
 //   neighbours.senders(i);      // columns ascending, with weights
-//   neighbours.receivers(i);    // the first is the next node round the circle, if i sends to it
+//   neighbours.receivers(i);    // node i + 1 first, if i sends to it
 //
-// Complexity: built in O(nonzeros · log(degree)); 24 bytes a node and 20 bytes a stored weight.
+// Complexity: built in O(nonzeros · log(degree)); 24 bytes per node, 20 per stored weight.
 
 class Neighbours {
  public:
@@ -69,36 +70,36 @@ class Neighbours {
   };
   void sort_receivers(base::NodeId node);
 
-  std::vector<First> first_;                       ///< n + 1
+  std::vector<First> first_;                       ///< n + 1 offsets
   std::vector<topologies::MixingWeight> senders_;  ///< rows of W without the diagonal
   std::vector<base::NodeId> receivers_;
   std::vector<double> self_weight_;
 };
 
-// The rounds of a sequence of mixing matrices that never repeats, as the nodes go through them.
+// Caches the rounds of a non-repeating sequence of mixing matrices while nodes use them.
 //
-// Every node goes through rounds 0, 1, 2, … and leaves each once. A round is made when the first
-// node asks for it and dropped when the n-th has left it, so as many rounds are held as lie between
-// the slowest node and the fastest.
+// Every node goes through rounds 0, 1, 2, … and leaves each once. A round is built when the first
+// node requests it and freed when the last has left it, so the cache spans the rounds between the
+// slowest node and the fastest.
 //
 //   DrawnRounds rounds(sequence);           // sequence.period() == 0
-//   rounds.at(7).senders(node);             // the first one to ask pays for making it
+//   rounds.at(7).senders(node);             // the first request builds the round
 //   rounds.leave(7);                        // once for each node
 //
-// What a round is follows from its number, so nothing of this is saved: a run that resumes makes
-// the rounds again that it asks for. Those that some nodes had left before are dropped with the
-// next one that all leave. Complexity: O(log open), but for making a round.
+// A round is determined by its index, so checkpoints don't store the cache: a resumed run rebuilds
+// rounds on demand. Those that some nodes had left before the checkpoint are freed with the next
+// round that all nodes leave. Complexity: O(log(open rounds)), plus building a round.
 
 class DrawnRounds {
  public:
-  /// `members`: how many nodes go through the rounds; 0: all.
+  /// `members` is the number of participating nodes; 0 means all.
   explicit DrawnRounds(topologies::MixingSequence sequence, int members = 0);
 
-  /// Requires round >= 0, which not all nodes have left.
+  /// Returns a round's neighbor lists. Requires round >= 0, and that not all nodes have left it.
   const Neighbours& at(std::int64_t round);
-  /// One more node has left this round. Nothing happens to one that isn't held.
+  /// Records that one more node has left the round. Does nothing if the round isn't cached.
   void leave(std::int64_t round);
-  /// Rounds that are held.
+  /// Returns the number of cached rounds.
   std::size_t open() const { return open_.size(); }
 
  private:
@@ -112,25 +113,26 @@ class DrawnRounds {
   std::map<std::int64_t, Round> open_;
 };
 
-// The rounds of push-sum, as gossip on its estimates of the mean.
+// The rounds of push-sum, expressed as gossip on the nodes' estimates of the mean.
 //
 // Push-sum averages over directed and irregular graphs, with matrices P_r whose columns sum to 1.
-// Each node keeps a numerator x and a weight w, which is 1 at first, and estimates the mean by
+// Each node keeps a numerator x and a weight w, initially 1, and estimates the mean by
 // z = x/w:
 //
 //   x <- P_r x,   w <- P_r w        equivalent to   z <- A_r z,   a_ij = p_ij w_j / w_i⁺
 //
-// The rows of A_r sum to 1. The weights follow from the graphs alone, so that they are computed
-// here, once for all nodes.
+// The rows of A_r sum to 1. The weights depend only on the graphs, so they are computed here, once
+// for all nodes.
 //
 //   PushSumRounds rounds(sequence);
 //   rounds.at(7).senders(node);      // A_7
 //   rounds.weight(7, node);          // w before round 7
-//   rounds.leave(7);                 // each node, when it needs the round no more
+//   rounds.leave(7);                 // once per node, when it is done with the round
 //
-// Requires columns that sum to 1, and that every node goes through all rounds in order. Where rows
-// sum to 1 too, weights stay exactly 1 and A_r = P_r. Complexity: O(weights · log(degree)) a round;
-// as many rounds are held as lie between the slowest node and the fastest. Source: kempe2003gossip.
+// Requires column-stochastic matrices, and that every node goes through all rounds in order. If P_r
+// is doubly stochastic, the weights stay exactly 1 and A_r = P_r. Complexity: O(nonzeros ·
+// log(degree)) per round; the rounds between the slowest node and the fastest are cached.
+// Source: kempe2003gossip.
 
 class PushSumRounds {
  public:
@@ -146,7 +148,7 @@ class PushSumRounds {
   }
   void leave(std::int64_t round);
 
-  /// What later rounds follow from: the weights before the first one that not all nodes have left.
+  /// Saves or loads the weights before the oldest open round, which determine all later rounds.
   template <class Archive>
   void persist(Archive& archive) {
     std::vector<double> weights = open_.empty() ? weights_ : open_.front().weights;
@@ -156,28 +158,28 @@ class PushSumRounds {
       open_.clear();
     }
   }
-  /// To be called after loading, with the round that each node is in or enters next. Throws
-  /// ArchiveError if the state doesn't fit.
+  /// Call after loading, with the round that each node is in or enters next. Throws ArchiveError if
+  /// the loaded state is inconsistent with them.
   void resume_at(std::span<const std::int64_t> rounds);
 
  private:
   struct Round {
     Neighbours neighbours;
-    std::vector<double> weights;  ///< before it
+    std::vector<double> weights;  ///< push-sum weights before the round
     int left = 0;                 ///< nodes that have left it
   };
   const Round& made(std::int64_t round);
 
   topologies::MixingSequence sequence_;
   int members_;
-  std::int64_t first_ = 0;  ///< round that open_ begins with
+  std::int64_t first_ = 0;  ///< index of the first round in open_
   std::deque<Round> open_;
-  std::vector<double> weights_;  ///< before the first round that isn't made
+  std::vector<double> weights_;  ///< weights before the first round not yet built
 };
 
 class MixingRounds {
  public:
-  /// The sequence is read here and not referred to afterwards.
+  /// The sequence needn't outlive this object.
   explicit MixingRounds(const topologies::MixingSequence& mixing, bool push_sum = false,
                         int members = 0) {
     if (push_sum) {
@@ -188,17 +190,17 @@ class MixingRounds {
     for (const topologies::MixingMatrix& w : mixing.rounds()) period_.emplace_back(w);
   }
 
-  /// The neighbours in all rounds, if they never change; else null.
+  /// Returns the neighbor lists if they are the same in all rounds, or else null.
   const Neighbours* fixed() const { return period_.size() == 1 ? period_.data() : nullptr; }
 
-  /// Whether they repeat after a period.
+  /// Returns whether the rounds are periodic.
   bool repeat() const { return !drawn_ && !pushed_; }
 
   const Neighbours& at(std::int64_t round) {
     if (pushed_) return pushed_->at(round);
     return drawn_ ? drawn_->at(round) : period_[static_cast<std::size_t>(round) % period_.size()];
   }
-  /// Push-sum's weight of a node before a round; else 1.
+  /// Returns a node's push-sum weight before a round; 1 without push-sum.
   double weight(std::int64_t round, base::NodeId node) {
     return pushed_ ? pushed_->weight(round, node) : 1;
   }
@@ -210,31 +212,31 @@ class MixingRounds {
   void persist(Archive& archive) {
     if (pushed_) archive(*pushed_);
   }
-  /// After loading: the round that each node is in or enters next.
+  /// Call after loading, with the round that each node is in or enters next.
   void resume_at(std::span<const std::int64_t> rounds) {
     if (pushed_) pushed_->resume_at(rounds);
   }
 
  private:
   std::vector<Neighbours> period_;
-  std::optional<DrawnRounds> drawn_;     ///< if there is no period
-  std::optional<PushSumRounds> pushed_;  ///< in place of both
+  std::optional<DrawnRounds> drawn_;     ///< set if the sequence doesn't repeat
+  std::optional<PushSumRounds> pushed_;  ///< set for push-sum, instead of the two above
 };
 
-// The messages of RelaySGD on a tree: each carries a sum over all nodes behind its sender.
+// The messages of RelaySGD on a tree: each carries the sum over the subtree of its sender.
 //
-//   m_ij = x_i + Σ_{k≠j} m′_ki        to neighbour j; ′ is what came in the round before
+//   m_ij = x_i + Σ_{k≠j} m′_ki        to neighbor j; m′ is from the previous round
 //   x_i⁺ = (x_i + Σ_j m_ji) / N_i     N_i: number of nodes in the sum, which are those within
-//                                     distance r + 1 in round r = 0, 1, …, and in the end all
+//                                     distance r + 1 in round r = 0, 1, …, and eventually all
 //
-// A node keeps what it received last, one version for each neighbour. The counts N_i follow from
-// the tree, so they are computed here. Each message is still charged 8 bytes for its count.
+// A node keeps the last message from each neighbor. The counts N_i depend only on the tree, so they
+// are computed here. Each message is still charged 8 bytes for its count.
 //
-//   RelaySum relay(neighbours, variables.declare("outgoing"));    // which the messages carry
+//   RelaySum relay(neighbours, variables.declare("outgoing"));    // carried by the messages
 //   relay.send(node, tag, outbox);
 //   relay.mix(node, {.round = r, .received = messages}, outbox);
 //
-// Complexity: O(degree²) a node and round; memory O(diameter) a node.
+// Complexity: O(degree²) per node and round; memory O(diameter) per node.
 
 class RelaySum {
  public:
@@ -245,12 +247,12 @@ class RelaySum {
     auto operator<=>(const Received&) const = default;
   };
   struct Round {
-    std::int64_t round = 0;  ///< of the phase
-    bool is_last = false;    ///< nothing is kept for a next one
+    std::int64_t round = 0;  ///< counted from the start of the phase
+    bool is_last = false;    ///< if true, no messages are kept for a next round
     std::span<const Received> received;
   };
 
-  /// Requires a tree, which must outlive it.
+  /// Requires a tree, which must outlive this object.
   RelaySum(const Neighbours& tree, Variable outgoing);
 
   void send(NodeId node, Tag tag, Outbox& outbox);
@@ -260,14 +262,14 @@ class RelaySum {
   void persist(Archive& archive) {
     archive(last_);
     if constexpr (Archive::kLoading)
-      base::require_loaded(last_.size() == reached_.size(), "what nodes relay");
+      base::require_loaded(last_.size() == reached_.size(), "the relayed messages");
   }
 
  private:
   const Neighbours& tree_;
   Variable outgoing_;
-  std::vector<std::vector<double>> reached_;  ///< by node: N_i of each round, until it is n
-  std::vector<std::vector<Received>> last_;   ///< by node
+  std::vector<std::vector<double>> reached_;  ///< per node: N_i of each round, until it is n
+  std::vector<std::vector<Received>> last_;   ///< per node: the last messages received
 };
 
 }  // namespace consim::sim

@@ -31,8 +31,8 @@ double RuleStep::random(std::uint32_t k) const {
   return drawn(*this, static_cast<std::uint64_t>(node), k);
 }
 
-double RuleStep::common_random(std::uint32_t k) const {
-  constexpr std::uint64_t kAll = 0xffffffffu;  // no node's number
+double RuleStep::shared_random(std::uint32_t k) const {
+  constexpr std::uint64_t kAll = 0xffffffffu;  // not a valid node index
   return drawn(*this, kAll, k);
 }
 
@@ -46,29 +46,29 @@ std::vector<StepKind> step_kinds(const Rule& rule) {
   return {{}, {.periodic = true}};
 }
 
-std::optional<Refusal> own_momentum(const Optimizer& optimizer) {
+std::optional<Refusal> check_no_momentum(const Optimizer& optimizer) {
   if (states(optimizer).empty()) return {};
   return Refusal{"an optimizer that has a momentum of its own",
                  "\"sgd\" with optimizer.momentum = 0"};
 }
 
-std::optional<Refusal> changing_w(const topologies::Topology& topology) {
+std::optional<Refusal> check_fixed_w(const topologies::Topology& topology) {
   if (topology.mixing.fixed()) return {};
   return Refusal{"a W that changes from round to round", "a topology with one graph"};
 }
 
-std::optional<Refusal> not_doubly_stochastic(const topologies::Topology& topology) {
+std::optional<Refusal> check_doubly_stochastic(const topologies::Topology& topology) {
   if (topologies::check_mixing(topology).doubly_stochastic()) return {};
   return Refusal{"a W that isn't doubly stochastic", "another mixing, such as \"metropolis\""};
 }
 
-std::optional<Refusal> disconnected(const topologies::Topology& topology) {
+std::optional<Refusal> check_connected(const topologies::Topology& topology) {
   if (topologies::check_mixing(topology).connected) return {};
-  return Refusal{"a graph on which some nodes don't hear of others", "a strongly connected graph"};
+  return Refusal{"a graph in which some nodes can't reach others", "a strongly connected graph"};
 }
 
-std::optional<Refusal> other_than_mean(const topologies::Topology& topology) {
-  if (auto refusal = changing_w(topology)) return refusal;
+std::optional<Refusal> check_uniform_w(const topologies::Topology& topology) {
+  if (auto refusal = check_fixed_w(topology)) return refusal;
   const topologies::MixingMatrix& w = topology.mixing.at(0);
   const double equal = 1.0 / w.nodes();
   for (NodeId node = 0; node < w.nodes(); ++node)

@@ -1,17 +1,18 @@
-// What an algorithm does with its variables in a step: the part that papers print.
+// The update rule of an algorithm: what a node does with its variables in one step.
 //
-// A step is one gradient and some exchanges. In an exchange every node sends variables to its
-// neighbours and mixes what it receives with its own, v <- Σ_j w_ij v_j, or an all-reduce gives all
-// nodes the mean. Gossip (sim/algorithms/gossip.h) does this, whatever the graph, the number of
-// rounds, exact averages in place of gossip or control of the consensus distance. A rule only says
-// what is exchanged, and what happens before and after. It has no state but its variables, so
-// nothing of it is saved. They are 0 at first; a later phase takes over those that it declares too.
+// A step consists of one gradient and any number of exchanges. In an exchange, every node sends
+// variables to its neighbors and mixes them, v_i <- Σ_j w_ij v_j, or an all-reduce gives all nodes
+// the mean. Gossip (sim/algorithms/gossip.h) handles the graph, the number of rounds, exact
+// averages and consensus control. A rule defines only what is exchanged, and what happens before
+// and after. All of its state is in its variables, so a rule needs no checkpoint code. Variables
+// start at zero; a later phase inherits those that it also declares. The hooks run in one of three
+// orders:
 //
 //   adapt then combine      gradient;  adapt;  exchange, mixed(0), exchange, mixed(1), …
 //   combine then adapt      gradient and exchanges at the same time, each mixed(k);  adapt
 //   combine then compute    exchanges, each mixed(k);  gradient at the new x;  adapt
 //
-// Before each gradient comes prepare, which may change x: the gradient is taken there.
+// prepare runs before each gradient. It may move x, at which the gradient is evaluated.
 //
 // Example, D²:  X <- W(X̃ + C),  C <- X − X̃  with the local step X̃:
 //
@@ -24,10 +25,10 @@
 //     outbox.combine(correction_, {own(correction_), own(kModel)});
 //   }
 //
-// A new algorithm is a class with these functions, its configuration with the description of its
-// keys, and a line in sim/algorithms/list.h. Algorithms that gossip have the keys gossip_rounds,
-// control and mixing_scale too, unless the configuration says `kFixedExchanges`. Those whose nodes
-// may only average exactly have quorum and grace if it says `kHasQuorum`.
+// To add an algorithm, write a class with these hooks and a Config that describes its keys, and add
+// it to sim/algorithms/list.h. Algorithms that gossip also get the keys gossip_rounds, control and
+// mixing_scale, unless Config declares `kFixedExchanges`. Algorithms that can run with exact
+// averages only get the keys quorum and grace if Config declares `kHasQuorum`.
 #pragma once
 
 #include <cstdint>
@@ -48,93 +49,110 @@ struct Topology;
 namespace consim::sim {
 
 enum class Order : std::uint8_t { kCombineThenCompute, kCombineThenAdapt, kAdaptThenCombine };
-/// The key `order` of algorithms that leave the choice.
+/// Returns the format of the key `order`, for algorithms that offer the choice.
 description::Format<Order> order_format();
 
-/// What every node gives to an exchange, and when in the step.
+/// One communication of a step: which variables every node sends, and when.
 struct Exchange {
   VariableSet variables = kModel;
   Order order = Order::kAdaptThenCombine;
-  bool exact = false;  ///< an all-reduce gives all nodes the mean, in place of gossip
-  /// Of the variables, those that are mixed with the matrices of the step before, as x was in that
-  /// step. The phase's first step uses its own.
+  bool exact = false;  ///< average with an all-reduce instead of gossiping
+  /// The subset of `variables` that is mixed with the previous step's matrices, as x was in that
+  /// step. The first step of a phase uses its own matrices.
   VariableSet late = {};
-  /// Each message carries one of `count` parts. For an exact average, the rule chooses the part.
+  /// The fragment that each message carries. For an exact average, the rule chooses which one.
   Slice slice = {};
-  /// Of an exact average: the nodes don't wait for it, but take it at the end of the step that
-  /// comes so many later, or of the phase.
+  /// Delay of an exact average in steps: nodes keep training, and apply the result at the end of
+  /// the step that many steps later, or at the end of the phase.
   std::uint32_t delay = 0;
   bool operator==(const Exchange&) const = default;
 };
 
-/// Which step of its phase it is. Phases in a row that change neither the algorithm nor the
-/// topology are one phase here.
+/// The position of a step in its phase. Consecutive phases that change neither the algorithm nor
+/// the topology count as one phase here.
 struct StepKind {
   bool first = false;
   bool periodic = false;  ///< the last of Rule::period() steps
 };
 
+/// Read-only information about a node's current step.
 struct RuleStep {
   StepKind kind = {};
   double learning_rate = 0;
-  double progress = 0;                ///< part of the phase that is done with this step, up to 1
-  double weight = 1;                  ///< w that goes with the node's x, with PushSum
-  double last_rate = 0;               ///< η′, of the step before; in the phase's first step its own
-  std::uint32_t done = 1, steps = 1;  ///< of the phase's steps, with this one; and all
+  double progress = 0;                ///< completed fraction of the phase, with this step
+  double weight = 1;                  ///< push-sum weight of the node's x
+  double last_rate = 0;               ///< previous learning rate η′; η in a phase's first step
+  std::uint32_t done = 1, steps = 1;  ///< steps of the phase: so far (with this one), and total
   NodeId node = 0;
-  std::uint32_t number = 0;  ///< of the run's steps, from 0
-  std::uint64_t seed = 0;    ///< of the run
+  std::uint32_t number = 0;  ///< index of the step in the run, from 0
+  std::uint64_t seed = 0;    ///< the run's seed
 
-  /// part / η, which turns differences of parameters into gradients; 0 if η = 0, since x doesn't
-  /// follow the gradient then.
-  double per_rate(double part) const { return learning_rate == 0 ? 0 : part / learning_rate; }
-  /// The same for what x has moved in the step before.
-  double per_last_rate(double part) const { return last_rate == 0 ? 0 : part / last_rate; }
-  /// η/η′, with which a momentum that moved x in the step before goes on.
-  double change_of_rate() const { return per_last_rate(learning_rate); }
+  /// Returns part / η, which turns a parameter difference into a gradient. Returns 0 if η = 0,
+  /// since x then doesn't depend on the gradient.
+  double div_lr(double part) const { return learning_rate == 0 ? 0 : part / learning_rate; }
+  /// Like div_lr, with the previous step's learning rate η′.
+  double div_last_lr(double part) const { return last_rate == 0 ? 0 : part / last_rate; }
+  /// Returns η/η′, which rescales a momentum that is stored as the previous step's displacement.
+  double lr_ratio() const { return div_last_lr(learning_rate); }
 
-  /// Random numbers of the node's step, uniform on [0, 1): the k-th one is always the same.
+  /// Returns the k-th random number of this node and step, uniform on [0, 1). Repeated calls agree.
   double random(std::uint32_t k = 0) const;
-  /// The same for all nodes.
-  double common_random(std::uint32_t k = 0) const;
+  /// Like random, but identical on all nodes.
+  double shared_random(std::uint32_t k = 0) const;
+
+  double per_rate(double part) const { return div_lr(part); }                   // former name
+  double per_last_rate(double part) const { return div_last_lr(part); }         // former name
+  double change_of_rate() const { return lr_ratio(); }                          // former name
+  double common_random(std::uint32_t k = 0) const { return shared_random(k); }  // former name
 };
 
-/// How nodes combine what they have with what they receive: v <- W v, as the rule does itself, a
-/// robust mean of x in place of W, or sums of x. With PushSum and RelaySums a step has a single
-/// exchange; with RelaySums it comes after the gradient.
+// Synchronous mixing schemes, which define how a node combines its variables with those it
+// receives. Aggregation, a robust mean of x, is one too. With PushSum and RelaySums, a step has a
+// single exchange; with RelaySums, it comes after the gradient.
+
+/// Weighted average: v <- W v.
 struct ByWeights {};
-struct ByPieces {  ///< the same with a W for each of `count` equal parts, all at once
+/// Weighted average of `count` equal fragments, concurrently and each with its own W.
+struct ByPieces {
   std::uint16_t count = 1;
 };
-struct ByEdge {};    ///< Rule::mix_with
-struct PushSum {};   ///< sim/algorithms/mixing_rounds.h
-struct RelaySums {   ///< sim/algorithms/mixing_rounds.h
-  Variable carried;  ///< by the messages
+/// The rule combines each message itself, in Rule::mix_with.
+struct ByEdge {};
+/// Push-sum for directed graphs (sim/algorithms/mixing_rounds.h).
+struct PushSum {};
+/// Sums relayed over a tree (sim/algorithms/mixing_rounds.h).
+struct RelaySums {
+  Variable carried;  ///< the variable that messages carry
 };
-/// Asynchronous ones, in which nodes never wait for each other and exchange x alone
-/// (sim/algorithms/async_gossip.h): averages with one random neighbour; W with the latest models
-/// that have arrived, in periodic steps; what a random neighbour sends, weighted by age; pieces of
-/// what random neighbours have; means over those nodes that are ready.
+
+// Asynchronous mixing schemes, in which nodes never wait for each other and exchange only x
+// (sim/algorithms/async_gossip.h).
+
+/// Pairwise averaging with one random neighbor.
 struct PairAverages {
-  Variable offered;     ///< x as a node has sent it, while it waits for the answer
-  Variable difference;  ///< carried by answers
+  Variable offered;     ///< the x that a node has sent, kept until the reply arrives
+  Variable difference;  ///< the variable that replies carry
 };
+/// Weighted average of the latest models that have arrived, in periodic steps.
 struct LatestModels {};
+/// Average with the model that a random neighbor sends, weighted by age.
 struct AgedModels {};
+/// Average with the model fragments that random neighbors send.
 struct RandomPieces {
-  std::uint32_t count = 1;
-  std::uint32_t copies = 1;  ///< of each, to different neighbours
+  std::uint32_t count = 1;   ///< number of fragments
+  std::uint32_t copies = 1;  ///< number of neighbors that receive each fragment
 };
-/// Means over those nodes that are ready, of one part of x at a time: of what x has moved from
-/// `anchor`. Rule::mixed is called with the number of the part, and finds the mean in `moved`.
+/// Average of the pseudo-gradients (displacements of x from `anchor`) over the nodes that are
+/// ready, one fragment at a time. Rule::mixed gets the index of the fragment, and the mean is in
+/// `moved`.
 struct QuorumMeans {
   Variable anchor, moved;
   std::uint32_t parts = 1;
-  double quorum = 1;  ///< fraction of the nodes that it waits for
+  double quorum = 1;  ///< fraction of the nodes that an average waits for
   base::Duration grace = {};
 };
 
-/// How many nodes a part of them is, at least one.
+/// Returns `fraction` of `nodes`, rounded up and at least 1.
 std::uint32_t nodes_of(double fraction, std::size_t nodes);
 
 using Mixing = std::variant<ByWeights, ByPieces, ByEdge, Aggregation, PushSum, RelaySums,
@@ -148,7 +166,7 @@ inline bool is_asynchronous(const Mixing& mixing) {
          std::holds_alternative<QuorumMeans>(mixing);
 }
 
-/// Numbers in a message, beside the variables: a weight, a count or an age.
+/// Returns the number of scalars in a message besides its variables: a weight, a count or an age.
 inline std::uint32_t extra_numbers(const Mixing& mixing) {
   const bool any = std::holds_alternative<PushSum>(mixing) ||
                    std::holds_alternative<RelaySums>(mixing) ||
@@ -156,66 +174,91 @@ inline std::uint32_t extra_numbers(const Mixing& mixing) {
   return any ? 1 : 0;
 }
 
-/// What has come from a neighbour in a round, for rules that mix ByEdge.
+/// A neighbor's message in one round, for rules that mix ByEdge.
 struct Received {
   NodeId node = 0, from = 0;
-  std::size_t place = 0;  ///< among the senders of the node, by number
+  std::size_t place = 0;  ///< position among the node's senders, in ascending order
   double weight = 0;      ///< w_ij
   VersionId version = kNoVersion;
 };
 
 class Rule;
-/// The kinds of steps that a phase has after its first step.
+/// Returns the kinds of steps that a phase has after its first step.
 std::vector<StepKind> step_kinds(const Rule& rule);
 
-/// What an algorithm can't go with, and what it needs.
+/// The reason why an algorithm rejects a topology or an optimizer.
 struct Refusal {
-  std::string what;      ///< "a W that …"
-  std::string expected;  ///< "a fixed topology"
+  std::string what;      ///< what was found: "a W that …"
+  std::string expected;  ///< what is required: "a strongly connected graph"
 };
-/// Where the algorithm's own momentum must be the only one.
-std::optional<Refusal> own_momentum(const Optimizer& optimizer);
-std::optional<Refusal> changing_w(const topologies::Topology& topology);
-std::optional<Refusal> not_doubly_stochastic(const topologies::Topology& topology);
-std::optional<Refusal> disconnected(const topologies::Topology& topology);
-/// A W that isn't J, the mean of all nodes.
-std::optional<Refusal> other_than_mean(const topologies::Topology& topology);
 
+// Common requirements of rules. Each returns a Refusal if it isn't met.
+
+/// Requires a stateless optimizer, for algorithms that have their own momentum.
+std::optional<Refusal> check_no_momentum(const Optimizer& optimizer);
+std::optional<Refusal> check_fixed_w(const topologies::Topology& topology);
+std::optional<Refusal> check_doubly_stochastic(const topologies::Topology& topology);
+std::optional<Refusal> check_connected(const topologies::Topology& topology);
+/// Requires W = J, the uniform average of all nodes.
+std::optional<Refusal> check_uniform_w(const topologies::Topology& topology);
+
+inline std::optional<Refusal> own_momentum(const Optimizer& optimizer) {  // former name
+  return check_no_momentum(optimizer);
+}
+inline std::optional<Refusal> changing_w(const topologies::Topology& topology) {  // former name
+  return check_fixed_w(topology);
+}
+inline std::optional<Refusal> not_doubly_stochastic(const topologies::Topology& t) {  // former name
+  return check_doubly_stochastic(t);
+}
+inline std::optional<Refusal> disconnected(const topologies::Topology& topology) {  // former name
+  return check_connected(topology);
+}
+inline std::optional<Refusal> other_than_mean(const topologies::Topology& t) {  // former name
+  return check_uniform_w(t);
+}
+
+/// Base class of update rules. The defaults gossip x once per step, after adapt.
 class Rule {
  public:
   virtual ~Rule() = default;
-  /// All variables that it declares: a later phase finds them as they are if it has them too, and
-  /// else they are forgotten.
+  /// Returns all variables that the rule declares. A later phase inherits those that it also
+  /// declares; the others are released.
   virtual VariableSet variables() const { return {}; }
-  /// Of these, those that are equal on all nodes. Newcomers receive them. All others are reset when
-  /// a node comes or leaves.
+  /// Returns the variables that are equal on all nodes. A node that joins the run receives them; a
+  /// membership change resets all others.
   virtual VariableSet common_variables() const { return {}; }
-  /// The exchanges of a step, in the order of Order. Nodes gossip in all steps of a phase, in all
-  /// but the periodic ones, or in these alone. Consensus control acts on the last gossip of a step,
-  /// which must have x then.
+  /// Returns the exchanges of a step, sorted by Order. Nodes must gossip in every step of a phase,
+  /// only in the periodic steps, or only in the others. Consensus control acts on the last gossip
+  /// exchange of a step, which must then include x.
   virtual std::vector<Exchange> exchanges(const StepKind&) const { return {{}}; }
+  /// Returns the number of steps from one periodic step to the next.
   virtual std::uint32_t period() const { return 1; }
-  /// For nodes that leave out the exchanges of some steps, which then cost nothing: says of which.
-  /// It is asked once a step for all nodes. Not for asynchronous rules.
+  /// Returns a predicate that selects the steps whose exchanges are skipped, at no cost, or null.
+  /// It is called once per step for all nodes. Asynchronous rules don't support it.
   virtual std::function<bool(const RuleStep&)> leaves_out() const { return {}; }
   virtual Mixing mixing() const { return ByWeights{}; }
-  /// Why its nodes can't gossip with these matrices.
+  /// Returns why the rule can't run on this topology, or nothing if it can.
   virtual std::optional<Refusal> refused_topology(const topologies::Topology&) const { return {}; }
-  /// Why it can't go with this optimizer.
+  /// Returns why the rule can't run with this optimizer, or nothing if it can.
   virtual std::optional<Refusal> refused_optimizer(const Optimizer&) const { return {}; }
-  /// The node is about to compute its gradient, at x.
+  /// Runs before the node computes its gradient at x.
   virtual void prepare(const RuleStep&, Outbox&) const {}
-  /// The gradient is there, and no exchange is under way.
+  /// Runs when the gradient is ready and no exchange is in progress.
   virtual void adapt(const RuleStep& step, Outbox& outbox) const = 0;
-  /// With ByEdge: called for all neighbours, by number. It must use the version exactly once,
-  /// without keeping it. Requires a configuration with kFixedExchanges: there is no mixing_scale.
+  /// With ByEdge, runs for each neighbor in ascending order. It must use the received version
+  /// exactly once, without keeping it. Requires a Config with kFixedExchanges, since mixing_scale
+  /// can't apply.
   virtual void mix_with(const RuleStep&, const Received&, Outbox&) const {}
-  /// The variables of an exchange have been mixed. `step` is the one that it began in.
+  /// Runs after the variables of an exchange have been mixed. The step is the one in which it
+  /// began.
   virtual void mixed(const RuleStep&, std::size_t /*exchange*/, Outbox&) const {}
-  /// Weight decay is no part of the gradient: its one apply() in a step does x <- (1 − ηλ) x too.
+  /// Returns whether weight decay is decoupled: it isn't added to the gradient, and the single
+  /// apply() of a step also performs x <- (1 − ηλ) x.
   virtual bool decays_parameters() const { return false; }
-  /// x at the end of a step isn't near the points at which gradients were taken. So the running
-  /// statistics of batch norm aren't its own, and evaluations take new ones.
+  /// Returns whether evaluations must recompute batch-norm statistics, because x at the end of a
+  /// step is far from the points at which gradients, and thus the running statistics, were
+  /// computed.
   virtual bool needs_new_statistics() const { return false; }
 };
 

@@ -53,7 +53,7 @@ class MeanGradients(Rule):
     def mixed(self, step, exchange, out):
         if not (step.first and exchange == 0):
             out.apply(self.mean)
-            out.forget(self.mean)
+            out.zero(self.mean)
 
 
 class D2(Rule):
@@ -101,12 +101,12 @@ class QgDsgdm(Rule):
         out.combine(self.update, (self.momentum, self.beta), self.gradient)
         out.combine(self.last, self.x)
         out.apply(self.update)
-        out.forget(self.update)
+        out.zero(self.update)
 
     def mixed(self, step, exchange, out):
-        part = step.per_rate(1 - self.beta)
+        part = step.div_lr(1 - self.beta)
         out.combine(self.momentum, (self.momentum, self.beta), (self.last, part), (self.x, -part))
-        out.forget(self.last)
+        out.zero(self.last)
 
 
 class DecentLaM(Rule):
@@ -116,14 +116,14 @@ class DecentLaM(Rule):
 
     def adapt(self, step, out):
         if not step.first:
-            part = self.momentum * step.change_of_rate()
+            part = self.momentum * step.lr_ratio()
             out.combine(self.inertia, (self.x, part), (self.last, -part))
         out.combine(self.last, self.x)
         out.apply()
 
     def mixed(self, step, exchange, out):
         out.combine(self.x, self.x, self.inertia)
-        out.forget(self.inertia)
+        out.zero(self.inertia)
 
 
 class MomentumTracking(Rule):
@@ -156,8 +156,8 @@ class MomentumTracking(Rule):
             return
         out.apply(self.update)
         out.combine(self.correction, self.tracked, (self.mixed_update, -1))
-        out.forget(self.update)
-        out.forget(self.mixed_update)
+        out.zero(self.update)
+        out.zero(self.mixed_update)
 
 
 class GtNsgdm(Rule):
@@ -175,9 +175,9 @@ class GtNsgdm(Rule):
 
     def mixed(self, step, exchange, out):
         if exchange == 0:
-            out.unit(self.direction, self.tracker)
+            out.normalize(self.direction, self.tracker)
             out.apply(self.direction)
-            out.forget(self.direction)
+            out.zero(self.direction)
 
 
 class DAmsgrad(Rule):
@@ -190,13 +190,13 @@ class DAmsgrad(Rule):
 
     def adapt(self, step, out):
         out.combine(self.first, (self.first, self.beta1), (self.gradient, 1 - self.beta1))
-        out.product(self.direction, self.gradient, self.gradient)
+        out.multiply(self.direction, self.gradient, self.gradient)
         out.combine(self.second, (self.second, self.beta2), (self.direction, 1 - self.beta2))
-        out.over_root(self.direction, self.first, self.tracked, least=self.epsilon)
+        out.div_sqrt(self.direction, self.first, self.tracked, floor=self.epsilon)
         out.apply(self.direction)
-        out.forget(self.direction)
+        out.zero(self.direction)
         out.combine(self.tracked, self.tracked, (self.maximum, -1))
-        out.greatest(self.maximum, self.maximum, self.second, least=self.epsilon)
+        out.maximum(self.maximum, self.maximum, self.second, floor=self.epsilon)
         out.combine(self.tracked, self.tracked, self.maximum)
 
 
@@ -210,7 +210,7 @@ class GlobalUpdateTracking(Rule):
         return [Exchange(order="combine_then_compute", exact=True), gossip] if first else [gossip]
 
     def adapt(self, step, out):
-        s, beta, rate = self.scaling, self.momentum, step.per_last_rate()
+        s, beta, rate = self.scaling, self.momentum, step.div_last_lr()
         out.combine(self.difference, self.gradient, (self.now, rate), (self.x, -rate))
         out.combine(
             self.update,
@@ -227,14 +227,14 @@ class GlobalUpdateTracking(Rule):
         out.apply(self.update)
         out.combine(self.x, self.x, self.now, (self.mixed_last, -1))
         out.combine(self.now, self.x)
-        out.forget(self.difference)
+        out.zero(self.difference)
 
     def mixed(self, step, exchange, out):
         if step.first and exchange == 0:
             for variable in (self.now, self.last, self.mixed_last):
                 out.combine(variable, self.x)
-            out.forget(self.last_difference)
-            out.forget(self.update)
+            out.zero(self.last_difference)
+            out.zero(self.update)
 
 
 class Dpa(Rule):
@@ -247,7 +247,7 @@ class Dpa(Rule):
         b = 0.3 * (0.1 / 0.3) ** min(step.progress / 0.15, 1)
         if step.first:
             out.combine(self.fast, self.x)
-            out.forget(self.momentum)
+            out.zero(self.momentum)
         out.combine(self.average, self.x)
         out.combine(self.x, (self.fast, b), (self.average, 1 - b))
 
@@ -256,19 +256,19 @@ class Dpa(Rule):
         out.combine(self.last, self.fast)
         out.combine(self.x, self.fast)
         out.apply(self.update)
-        out.forget(self.update)
+        out.zero(self.update)
         out.combine(self.fast, self.x)
         out.combine(self.x, self.average)
-        out.forget(self.average)
+        out.zero(self.average)
 
     def exchanges(self, first, periodic):
         return [Exchange([self.fast]), Exchange()]
 
     def mixed(self, step, exchange, out):
         if exchange == 0:
-            part = step.per_rate(self.tracking)
+            part = step.div_lr(self.tracking)
             out.combine(self.momentum, (self.momentum, 1 - self.tracking), (self.last, part), (self.fast, -part))
-            out.forget(self.last)
+            out.zero(self.last)
             a = 5e-3 * (1e-4 / 5e-3) ** min(step.progress, 1)
             out.combine(self.x, (self.x, 1 - a), (self.fast, a))
 
@@ -283,7 +283,7 @@ class Sgp(Rule):
         out.apply()
         if step.weight != 1:
             out.combine(self.x, (self.x, 1 / step.weight), (self.last, 1 - 1 / step.weight))
-        out.forget(self.last)
+        out.zero(self.last)
 
 
 class RelaySgd(Rule):
@@ -311,8 +311,8 @@ class Choco(Rule):
 
     def adapt(self, step, out):
         if step.first:
-            out.forget(self.estimate)
-            out.forget(self.mixed_estimate)
+            out.zero(self.estimate)
+            out.zero(self.mixed_estimate)
         out.apply()
         out.combine(self.change, self.x, (self.estimate, -1))
         out.compress(self.change)
@@ -321,7 +321,7 @@ class Choco(Rule):
     def mixed(self, step, exchange, out):
         out.combine(self.mixed_estimate, self.mixed_estimate, self.change)
         out.combine(self.x, self.x, (self.mixed_estimate, self.gamma), (self.estimate, -self.gamma))
-        out.forget(self.change)
+        out.zero(self.change)
 
 
 class DeepSqueeze(Rule):
@@ -341,8 +341,8 @@ class DeepSqueeze(Rule):
 
     def mixed(self, step, exchange, out):
         out.combine(self.x, self.x, (self.mixture, self.gamma), (self.sent, -self.gamma))
-        out.forget(self.sent)
-        out.forget(self.mixture)
+        out.zero(self.sent)
+        out.zero(self.mixture)
 
 
 class PowerGossip(Rule):
@@ -361,7 +361,7 @@ class PowerGossip(Rule):
     def adapt(self, step, out):
         if step.first:
             for k in range(self.neighbours):
-                out.forget(getattr(self, f"factors_{k}"))
+                out.zero(getattr(self, f"factors_{k}"))
         out.apply()
         out.combine(self.left if step.periodic else self.right, self.x)
 
@@ -369,17 +369,17 @@ class PowerGossip(Rule):
         difference = self.left if step.periodic else self.right
         sign = 1 if step.node < message.sender else -1
         out.combine(difference, (self.x, sign), message.term(difference, -sign))
-        out.compress(difference, getattr(self, f"factors_{message.place}"))
+        out.compress(difference, getattr(self, f"factors_{message.index}"))
         out.combine(self.change, self.change, (difference, -sign * message.weight))
 
     def mixed(self, step, exchange, out):
         out.combine(self.x, self.x, self.change)
-        out.forget(self.change)
-        out.forget(self.left if step.periodic else self.right)
+        out.zero(self.change)
+        out.zero(self.left if step.periodic else self.right)
 
 
 class Demo(Rule):
-    variables = {"sent": {"kind": "cosine_top_k", "kept": 8, "side": 16}, "residual": None, "direction": None}
+    variables = {"sent": {"kind": "dct_top_k", "k": 8, "block_size": 16}, "residual": None, "direction": None}
     needs = ("fixed_w", "no_momentum")
     fixed_exchanges = decays_parameters = True
     decay = 0.999
@@ -398,8 +398,8 @@ class Demo(Rule):
         if not (step.first and exchange == 0):
             out.sign(self.direction, self.sent)
             out.apply(self.direction)
-            out.forget(self.direction)
-            out.forget(self.sent)
+            out.zero(self.direction)
+            out.zero(self.sent)
 
 
 class SlowMo(Rule):
@@ -417,7 +417,7 @@ class SlowMo(Rule):
         begins = step.first and exchange == 0
         ends = step.periodic and exchange == (2 if step.first else 1)
         if ends:
-            part = step.per_rate()
+            part = step.div_lr()
             out.combine(self.momentum, (self.momentum, self.beta), (self.anchor, part), (self.x, -part))
             out.combine(self.x, self.anchor, (self.momentum, -self.alpha * step.learning_rate))
         if begins or ends:
@@ -462,5 +462,5 @@ class Gasloc(Rule):
 
     def mixed(self, step, exchange, out):
         out.combine(self.x, self.x, self.inertia)
-        out.forget(self.inertia)
+        out.zero(self.inertia)
         out.combine(self.anchor, self.x)

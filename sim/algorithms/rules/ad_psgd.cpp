@@ -10,12 +10,12 @@ namespace consim::sim {
 
 description::Part<AdPsgd::Config> AdPsgd::Config::part() {
   return {"ad_psgd",
-          "asynchronous: nodes never wait, and average with one random neighbour in a step"};
+          "AD-PSGD, asynchronous: in each step, a node averages with one random neighbor"};
 }
 
 std::optional<Refusal> AdPsgd::refused_topology(const topologies::Topology& topology) const {
-  if (auto refusal = changing_w(topology)) return refusal;
-  if (auto refusal = disconnected(topology)) return refusal;
+  if (auto refusal = check_fixed_w(topology)) return refusal;
+  if (auto refusal = check_connected(topology)) return refusal;
   const Neighbours graph(topology.mixing.at(0));
   for (NodeId node = 0; node < graph.nodes(); ++node)
     for (const NodeId to : graph.receivers(node))

@@ -1,15 +1,15 @@
-// AD-PSGD, asynchronous decentralized SGD: nodes never wait, so that slow ones hold up nobody.
+// AD-PSGD, asynchronous decentralized SGD. Nodes never wait, so stragglers don't delay the others.
 //
-//   in each step     x_i, x_j <- (x_i + x_j)/2     with a random neighbour j
-//                    x_i <- x_i − ηu_i             u_i made from the gradient at x_i as it was when
-//                                                  the node began to compute it
+//   in each step     x_i, x_j <- (x_i + x_j)/2     with a random neighbor j
+//                    x_i <- x_i − ηu_i             u_i: the update from a stale gradient, taken at
+//                                                  x_i when its computation started
 //
-// The two happen at the same time, in any order (sim/algorithms/async_gossip.h). Sends one model
-// and receives one in a step. Σx, with what is on its way, changes by the gradients alone.
+// The two updates run concurrently, in any order (sim/algorithms/async_gossip.h). Traffic: one
+// model sent and one received per step. Only the gradients change Σx, counting messages in flight.
 //
 //   AsyncGossip run(std::make_unique<AdPsgd>(variables), w, {.steps = 1000});
 //
-// Source: lian2018asynchronous; there, locks make each average a single act.
+// Source: lian2018asynchronous, which uses locks to make each average atomic.
 #pragma once
 
 #include <memory>
@@ -39,7 +39,7 @@ class AdPsgd final : public Rule {
   void adapt(const RuleStep&, Outbox& outbox) const override { outbox.apply(); }
 
  private:
-  Variable offered_, difference_;  ///< of PairAverages
+  Variable offered_, difference_;  ///< see PairAverages
 };
 
 }  // namespace consim::sim

@@ -6,15 +6,16 @@ namespace consim::sim {
 
 description::Part<Centralized::Config> Centralized::Config::part() {
   using namespace description;
-  return {"allreduce", "all nodes average over all nodes in each step, with an all-reduce",
-          Fields<Config>().add(
-              &Config::average,
-              choice<Average>(
-                  {{"parameters", Average::kParameters}, {"gradients", Average::kGradients}}),
-              {.name = "average",
-               .doc = "`parameters`: after each local step; `gradients`: before it, as PyTorch's "
-                      "DistributedDataParallel does. The same for SGD, not for Adam. "
-                      "`clip_norm` acts on each node's gradient, before the average"})};
+  return {
+      "allreduce", "synchronous data-parallel training, with an all-reduce in every step",
+      Fields<Config>().add(
+          &Config::average,
+          choice<Average>(
+              {{"parameters", Average::kParameters}, {"gradients", Average::kGradients}}),
+          {.name = "average",
+           .doc = "what is averaged; `parameters`: after each local step; `gradients`: before it, "
+                  "like PyTorch's DistributedDataParallel. The two are equivalent for SGD, but not "
+                  "for Adam. `clip_norm` applies to each node's gradient, before averaging"})};
 }
 
 std::vector<Exchange> Centralized::exchanges(const StepKind& kind) const {
@@ -33,7 +34,7 @@ void Centralized::adapt(const RuleStep&, Outbox& outbox) const {
 void Centralized::mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const {
   if (averaged_ == kModel || (step.kind.first && exchange == 0)) return;
   outbox.apply(averaged_);
-  outbox.forget(averaged_);
+  outbox.zero(averaged_);
 }
 
 }  // namespace consim::sim

@@ -1,14 +1,14 @@
-// Centralized training with an all-reduce: all nodes keep the same parameters. The baseline of
-// every comparison.
+// Synchronous data-parallel training with an all-reduce: all nodes keep identical parameters. This
+// is the usual baseline.
 //
 //   parameters    X <- J (X − ηU)          J averages over all nodes
-//   gradients     X <- X − ηU(J G)         as DistributedDataParallel does; the first step begins
-//                                          with X <- J X, as it does too
+//   gradients     X <- X − ηU(J G)         like DistributedDataParallel, including its initial
+//                                          synchronization, here X <- J X
 //
-// From equal parameters both are the same for an optimizer that is linear in the gradient, such as
-// SGD with momentum. Adam isn't: with gradients it takes the steps that one machine takes with all
-// data, with parameters each node scales its own gradients. Traffic: an all-reduce of d numbers a
-// step. The topology plays no part.
+// Starting from equal parameters, the two are equivalent if the optimizer is linear in the
+// gradient, like SGD with momentum. Adam isn't: averaging gradients reproduces large-batch training
+// on one machine, whereas averaging parameters lets each node precondition its own gradients.
+// Traffic: one all-reduce of the model per step. The topology is ignored.
 //
 //   Variables variables;
 //   Gossip run(std::make_unique<Centralized>(Centralized::Average::kGradients, variables), w, …);

@@ -10,13 +10,13 @@ namespace consim::sim {
 
 description::Part<D2::Config> D2::Config::part() {
   return {"d2",
-          "D²: D-SGD with a correction that takes away the bias of different data; needs a fixed "
+          "D²: D-SGD with a correction that removes the bias of non-IID data; needs a fixed "
           "symmetric W with smallest eigenvalue >= −1/3, such as those of `mixing = "
           "\"lazy_metropolis\"`"};
 }
 
 std::optional<Refusal> D2::refused_topology(const topologies::Topology& topology) const {
-  if (const auto changing = changing_w(topology)) return changing;
+  if (const auto changing = check_fixed_w(topology)) return changing;
   const topologies::MixingMatrix& w = topology.mixing.at(0);
   const std::string expected = "mixing = \"lazy_metropolis\", or smallest eigenvalue >= −1/3";
   if (!topologies::check_mixing(w).symmetric())

@@ -1,15 +1,14 @@
-// D²: D-SGD with a correction C of each node's own, which takes away the bias that differences of
-// their data cause.
+// D²: D-SGD with a per-node correction C that removes the bias caused by non-IID data.
 //
 //   X̃ = X − ηU,   X⁺ = W (X̃ + C),   C⁺ = X⁺ − X̃,   C_0 = 0
 //
-// Keeps C; sends one variable. Unlike the published W (2X − X′ − η (G − G′)) it stays exact when
-// the learning rate changes. Guarantee: the mean of X is that of SGD, step by step.
+// State: C. Traffic: one variable. Unlike the published form W (2X − X′ − η (G − G′)), this one
+// stays exact when the learning rate changes. Guarantee: the mean of X follows SGD in every step.
 //
 //   Variables variables;
 //   Gossip run(std::make_unique<D2>(variables), w, {.steps = {0, 1000}});
 //
-// Requires a fixed symmetric W with λ_n >= −1/3; (I + W)/2, exact diffusion, always is one.
+// Requires a fixed symmetric W with λ_n >= −1/3. The matrix (I + W)/2 of exact diffusion qualifies.
 // Source: tang2018d2, yuan2019exact.
 #pragma once
 

@@ -7,15 +7,15 @@ namespace consim::sim {
 description::Part<DecentLaM::Config> DecentLaM::Config::part() {
   using namespace description;
   return {"decentlam",
-          "DecentLaM: D-SGD with a momentum of the parameters, for large batches; needs a fixed W "
+          "DecentLaM: D-SGD with momentum on the parameters, for large batches; needs a fixed W "
           "and an optimizer without momentum",
           Fields<Config>().add(&Config::momentum, number({.least = 0, .below = 1}),
-                               {.name = "momentum", .doc = "μ"})};
+                               {.name = "momentum", .doc = "momentum coefficient μ"})};
 }
 
 void DecentLaM::adapt(const RuleStep& step, Outbox& outbox) const {
   if (!step.kind.first) {
-    const double part = momentum_ * step.change_of_rate();
+    const double part = momentum_ * step.lr_ratio();
     outbox.combine(inertia_, {own(kModel, part), own(last_, -part)});
   }
   outbox.combine(last_, {own(kModel)});
@@ -24,7 +24,7 @@ void DecentLaM::adapt(const RuleStep& step, Outbox& outbox) const {
 
 void DecentLaM::mixed(const RuleStep&, std::size_t, Outbox& outbox) const {
   outbox.combine(kModel, {own(kModel), own(inertia_)});
-  outbox.forget(inertia_);
+  outbox.zero(inertia_);
 }
 
 }  // namespace consim::sim

@@ -1,15 +1,15 @@
-// DecentLaM: D-SGD with a momentum of the parameters, whose bias doesn't grow with the momentum.
+// DecentLaM: D-SGD with momentum on the parameters, whose bias doesn't grow with the momentum.
 //
-//   X⁺ = W (X − ηG) + μ (η/η′) (X − X′)        ′ of the step before, X′_0 = X_0
+//   X⁺ = W (X − ηG) + μ (η/η′) (X − X′)        ′ marks the previous step; X′_0 = X_0
 //
-// X_0 is that of the phase's first step. Keeps X′; sends one variable. The momentum is the
-// algorithm's, so the optimizer must have none. Requires a fixed W: on changing graphs it can
-// diverge.
+// X_0 is X at the first step of the phase. State: X′. Traffic: one variable. The algorithm has its
+// own momentum, so the optimizer must have none. Requires a fixed W, since it can diverge on
+// time-varying graphs.
 //
 //   Variables variables;
 //   Gossip run(std::make_unique<DecentLaM>(0.9, variables), w, {.steps = {0, 1000}});
 //
-// On quadratics it is stable for c = ηh < 2 (1 + μ), and the nodes tend to the fixed point of D-SGD
+// On quadratics it is stable for c = ηh < 2 (1 + μ), and it converges to the fixed point of D-SGD
 // without momentum. Source: yuan2021decentlam.
 #pragma once
 
@@ -39,10 +39,10 @@ class DecentLaM final : public Rule {
 
   VariableSet variables() const override { return {last_, inertia_}; }
   std::optional<Refusal> refused_topology(const topologies::Topology& topology) const override {
-    return changing_w(topology);
+    return check_fixed_w(topology);
   }
   std::optional<Refusal> refused_optimizer(const Optimizer& optimizer) const override {
-    return own_momentum(optimizer);
+    return check_no_momentum(optimizer);
   }
   void adapt(const RuleStep& step, Outbox& outbox) const override;
   void mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const override;

@@ -8,18 +8,23 @@ description::Part<DecoupledDiLoCo::Config> DecoupledDiLoCo::Config::part() {
   using namespace description;
   return {
       "decoupled_diloco",
-      "Decoupled DiLoCo, asynchronous: nodes never wait, and average one part of the model at a "
-      "time as soon as enough of them are ready",
+      "Decoupled DiLoCo, asynchronous: nodes average one model fragment at a time, as soon as a "
+      "quorum is ready",
       outer_steps_with_momentum<Config>()
           .add(&Config::parts, whole<int>(1, 1000),
-               {.name = "parts", .doc = "P, parts of the model that are averaged in turn"})
+               {.name = "fragments",
+                .doc = "number of model fragments P, which are averaged in turn",
+                .former = {spelled("parts")}})
           .add(&Config::kept, number({.least = 0, .below = 1}),
-               {.name = "kept",
-                .doc = "κ, how much of a node's own parameters stays when it takes an average"})
+               {.name = "local_weight",
+                .doc = "weight κ of a node's local parameters when it merges an average",
+                .former = {spelled("kept")}})
           .add(&Config::quorum, number({.above = 0, .most = 1}),
                {.name = "quorum", .doc = "fraction of the nodes that an average waits for"})
-          .add(&Config::grace, duration(Zero::kAllowed),
-               {.name = "grace", .doc = "how long it then waits for the others"})};
+          .add(
+              &Config::grace, duration(Zero::kAllowed),
+              {.name = "grace",
+               .doc = "how long an average waits for the remaining nodes once the quorum is met"})};
 }
 
 DecoupledDiLoCo::DecoupledDiLoCo(const Config& config, Variables& variables)

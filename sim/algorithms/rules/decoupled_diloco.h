@@ -1,16 +1,16 @@
-// Decoupled DiLoCo: Streaming DiLoCo whose nodes never wait for each other.
+// Decoupled DiLoCo: an asynchronous Streaming DiLoCo, whose nodes never wait for each other.
 //
-// After every H of its own steps a node joins the next average, of one of P parts of what it has
-// moved. The average begins when a quorum of the nodes has joined and a time of grace is over, or
-// when all have joined. Each node counts with the steps that it has taken since it joined the last
-// one. When the mean is there, all nodes take the outer step of streaming_diloco.h with it, also
-// those that are slow or were away.
+// Every H local steps, a node contributes the pseudo-gradient of one of P model fragments to the
+// next average. The average starts when all nodes have joined, or when a quorum has joined and the
+// grace period is over. Each node is weighted by the steps that it has taken since its last
+// contribution. When the mean arrives, all nodes apply the outer step of streaming_diloco.h,
+// including stragglers and nodes that were offline.
 //
 //   Variables variables;
 //   AsyncGossip run(DecoupledDiLoCo::Config{.quorum = 0.5}.make(variables), w, {.steps = 1000});
 //
-// Traffic: an all-reduce of 1/P of the model every H steps. The published method has a server that
-// adds up, and finds out by itself how long it can wait. Source: douillard2026decoupled.
+// Traffic: an all-reduce of 1/P of the model every H steps. The published method aggregates on a
+// server, and adapts the grace period automatically. Source: douillard2026decoupled.
 #pragma once
 
 #include <memory>
@@ -28,8 +28,8 @@ class DecoupledDiLoCo final : public Rule {
     int period = 25;                   ///< H
     double outer_learning_rate = 0.7;  ///< α
     double outer_momentum = 0.9;       ///< μ
-    int parts = 4;                     ///< P
-    double kept = 0.5;                 ///< κ
+    int parts = 4;                     ///< P, the key `fragments`
+    double kept = 0.5;                 ///< κ, the key `local_weight`
     double quorum = 0.5;               ///< fraction of the nodes
     base::Duration grace = {};
     bool operator==(const Config&) const = default;
@@ -48,7 +48,7 @@ class DecoupledDiLoCo final : public Rule {
                        config_.quorum, config_.grace};
   }
   std::optional<Refusal> refused_topology(const topologies::Topology& topology) const override {
-    return changing_w(topology);
+    return check_fixed_w(topology);
   }
   bool needs_new_statistics() const override { return true; }
   void prepare(const RuleStep& step, Outbox& outbox) const override {

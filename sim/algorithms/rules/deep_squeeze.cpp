@@ -6,13 +6,13 @@ namespace consim::sim {
 
 description::Part<DeepSqueeze::Config> DeepSqueeze::Config::part() {
   using namespace description;
-  return {"deepsqueeze", "DeepSqueeze: D-SGD with compressed parameters and an error memory",
+  return {"deepsqueeze", "DeepSqueeze: D-SGD with compressed parameters and error feedback",
           Fields<Config>()
               .add(&Config::compression, compression_format(),
-                   {.name = "compression", .doc = "what is sent of the parameters"})
+                   {.name = "compression", .doc = "compressor of the parameters"})
               .add(&Config::consensus_step, number({.above = 0, .most = 1}),
                    {.name = "consensus_step",
-                    .doc = "γ, how far nodes move towards what their neighbours sent"})};
+                    .doc = "consensus step size γ toward the neighbors' compressed parameters"})};
 }
 
 void DeepSqueeze::adapt(const RuleStep&, Outbox& outbox) const {
@@ -26,8 +26,8 @@ void DeepSqueeze::adapt(const RuleStep&, Outbox& outbox) const {
 
 void DeepSqueeze::mixed(const RuleStep&, std::size_t, Outbox& outbox) const {
   outbox.combine(kModel, {own(kModel), own(mixed_, gamma_), own(sent_, -gamma_)});
-  outbox.forget(sent_);
-  outbox.forget(mixed_);
+  outbox.zero(sent_);
+  outbox.zero(mixed_);
 }
 
 }  // namespace consim::sim

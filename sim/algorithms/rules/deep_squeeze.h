@@ -1,14 +1,15 @@
-// DeepSqueeze: D-SGD with compressed parameters, and an error memory for what compression left out.
+// DeepSqueeze: D-SGD with compressed parameters and error feedback.
 //
 //   V = X̃ + R,   R⁺ = V − Q(V),   X⁺ = X̃ + γ (W − I) Q(V)        X̃ = X − ηU,  R_0 = 0
 //
-// Q is any of sim/learning/compression.h. Keeps R; sends Q's output.
+// Q is any compressor of sim/learning/compression.h. State: the compression error R. Traffic: Q's
+// output.
 //
 //   Variables variables;
 //   Gossip run(std::make_unique<DeepSqueeze>(DeepSqueeze::Config{}, variables), w, …);
 //
-// Guarantee: with doubly stochastic W the mean of X is that of SGD, step by step. Unlike CHOCO-SGD,
-// X itself doesn't come to rest. Source: tang2019deepsqueeze.
+// Guarantee: with a doubly stochastic W, the mean of X follows SGD in every step. Unlike in
+// CHOCO-SGD, X itself doesn't converge to a fixed point. Source: tang2019deepsqueeze.
 #pragma once
 
 #include <memory>
@@ -45,7 +46,7 @@ class DeepSqueeze final : public Rule {
  private:
   double gamma_;
   Variable error_;         ///< R
-  Variable sent_, mixed_;  ///< Q(V) and WQ(V), within a step
+  Variable sent_, mixed_;  ///< Q(V) and WQ(V); temporary
 };
 
 }  // namespace consim::sim

@@ -7,13 +7,13 @@ namespace consim::sim {
 description::Part<Demo::Config> Demo::Config::part() {
   using namespace description;
   return {"demo",
-          "DeMo: nodes send the largest parts of their momentum to all others, and take steps by "
-          "signs; needs a complete graph and an optimizer without momentum",
+          "DeMo: nodes send a top-k sparsified momentum to all others, and take sign-descent "
+          "steps; needs a complete graph and an optimizer without momentum",
           Fields<Config>()
               .add(&Config::decay, number({.least = 0, .most = 1}),
-                   {.name = "decay", .doc = "β, of the momentum"})
+                   {.name = "decay", .doc = "decay rate β of the momentum"})
               .add(&Config::compression, table(cosine_top_k_fields()),
-                   {.name = "compression", .doc = "which parts are sent"})};
+                   {.name = "compression", .doc = "top-k sparsification in the DCT basis"})};
 }
 
 std::vector<Exchange> Demo::exchanges(const StepKind& kind) const {
@@ -32,8 +32,8 @@ void Demo::mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) con
   if (step.kind.first && exchange == 0) return;
   outbox.map(direction_, {Function::kSign, sent_, sent_});
   outbox.apply(direction_);
-  outbox.forget(direction_);
-  outbox.forget(sent_);
+  outbox.zero(direction_);
+  outbox.zero(sent_);
 }
 
 }  // namespace consim::sim

@@ -1,19 +1,18 @@
-// DeMo, decoupled momentum: nodes send only the largest parts of their momentum, and take steps by
-// signs.
+// DeMo, decoupled momentum: nodes send a top-k sparsified momentum, and take sign-descent steps.
 //
-//   R = βR′ + ηG,   Q = the largest numbers of R's cosine transform,   R⁺ = R − Q
+//   R = βR′ + ηG,   Q = top-k of R in the DCT basis,   R⁺ = R − Q
 //   X⁺ = (1 − ηλ) X − η sign(J Q)        λ: weight decay
 //
-// J averages over all nodes, so that these take the same steps from the same point: the first step
-// begins with X <- J X. What isn't sent stays in R and is sent later. Sends Q's output to all
-// others, a few percent of a model (sim/learning/cosine_blocks.h).
+// J averages over all nodes. The first step begins with X <- J X, so all nodes take the same steps
+// from the same point. Coefficients that aren't sent stay in R (error feedback). Traffic: Q's
+// output, a few percent of the model, to every other node (sim/learning/cosine_blocks.h).
 //
 //   Gossip run(Demo::Config{}.make(variables), complete, {.steps = {0, 1000}});
 //
 // Requires the complete graph and an optimizer without momentum.
 //
-// Source: peng2024decoupled. Their program averages each number of the transform over the nodes
-// that have sent it, where the paper averages over all.
+// Source: peng2024decoupled. The authors' code averages each DCT coefficient over the nodes that
+// sent it, whereas the paper averages over all nodes.
 #pragma once
 
 #include <memory>
@@ -44,12 +43,12 @@ class Demo final : public Rule {
 
   VariableSet variables() const override { return {residual_, sent_, direction_}; }
   std::vector<Exchange> exchanges(const StepKind& kind) const override;
-  /// Nothing else brings the nodes together.
+  /// Requires W = J, since nothing else keeps the nodes' parameters equal.
   std::optional<Refusal> refused_topology(const topologies::Topology& topology) const override {
-    return other_than_mean(topology);
+    return check_uniform_w(topology);
   }
   std::optional<Refusal> refused_optimizer(const Optimizer& optimizer) const override {
-    return own_momentum(optimizer);
+    return check_no_momentum(optimizer);
   }
   bool decays_parameters() const override { return true; }
   void adapt(const RuleStep& step, Outbox& outbox) const override;
@@ -58,7 +57,7 @@ class Demo final : public Rule {
  private:
   double decay_;
   Variable residual_;          ///< R
-  Variable sent_, direction_;  ///< Q and the signs, within a step
+  Variable sent_, direction_;  ///< Q and the signs; temporary
 };
 
 }  // namespace consim::sim

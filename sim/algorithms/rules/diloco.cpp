@@ -8,11 +8,10 @@ description::Part<DiLoCo::Config> DiLoCo::Config::part() {
   using namespace description;
   return {
       "diloco",
-      "DiLoCo: `period` local steps, then an outer step with Nesterov momentum along the mean of "
-      "what the nodes have moved",
+      "DiLoCo: `period` local steps, then an outer Nesterov step on the averaged pseudo-gradients",
       outer_steps_with_momentum<Config>().add(
           &Config::outer_nesterov, flag(),
-          {.name = "outer_nesterov", .doc = "Nesterov momentum, not the heavy ball's"})};
+          {.name = "outer_nesterov", .doc = "use Nesterov instead of heavy-ball outer momentum"})};
 }
 
 std::vector<Exchange> DiLoCo::exchanges(const StepKind& kind) const {

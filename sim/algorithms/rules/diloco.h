@@ -1,11 +1,11 @@
-// DiLoCo: many local steps, then one step of all nodes together with Nesterov momentum.
+// DiLoCo: H local steps, then an outer Nesterov step on the averaged pseudo-gradient Δ.
 //
 //   x_i = x after H local steps,   Δ = x − mean x_i
 //   v⁺ = μv + Δ,   x⁺ = x − α (Δ + μv⁺)    or  x − αv⁺ without `outer_nesterov`
 //
-// The local optimizer is usually AdamW; what it keeps lives on through the rounds. Keeps the
-// round's first x (`anchor`) and v. Traffic: an all-reduce every H steps. The topology plays no
-// part. The first step begins with an exact average, so that all nodes begin with the same x.
+// The inner optimizer is usually AdamW, and its state persists across rounds. State: x at the start
+// of the round (`anchor`), and v. Traffic: an all-reduce every H steps. The topology is ignored.
+// The first step begins with an exact average, so that all nodes start from the same x.
 //
 //   Variables variables;
 //   Gossip run(std::make_unique<DiLoCo>(DiLoCo::Config{.period = 50}, variables), w, …);

@@ -7,19 +7,21 @@ namespace consim::sim {
 description::Part<DivShare::Config> DivShare::Config::part() {
   using namespace description;
   return {"divshare",
-          "DivShare, asynchronous: nodes never wait, and send each piece of their models to random "
-          "neighbours",
+          "DivShare, asynchronous: nodes send each fragment of their models to random neighbors",
           Fields<Config>()
               .add(&Config::pieces, whole<int>(1, 1000),
-                   {.name = "pieces", .doc = "K, pieces of a model"})
+                   {.name = "fragments",
+                    .doc = "number of model fragments K",
+                    .former = {spelled("pieces")}})
               .add(&Config::copies, whole<int>(1, 1000),
                    {.name = "copies",
-                    .doc = "J, neighbours that a piece is sent to in a step; at most all"})};
+                    .doc = "number of neighbors J that receive each fragment in a step; capped at "
+                           "the degree"})};
 }
 
 std::optional<Refusal> DivShare::refused_topology(const topologies::Topology& topology) const {
-  if (auto refusal = changing_w(topology)) return refusal;
-  return disconnected(topology);
+  if (auto refusal = check_fixed_w(topology)) return refusal;
+  return check_connected(topology);
 }
 
 }  // namespace consim::sim

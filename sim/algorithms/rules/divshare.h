@@ -1,17 +1,18 @@
-// DivShare: nodes never wait, and send their models in pieces to random nodes.
+// DivShare: asynchronous nodes send fragments of their models to random neighbors.
 //
-//   in each step     each of the K pieces of x_i is sent to J random neighbours
-//                    x_i[k] <- the mean of x_i[k] and of the pieces k that have come since the last
-//                    step, and then the gradient at x_i is computed
+//   in each step     each of the K fragments of x_i is sent to J random neighbors
+//                    x_i[k] <- the mean of x_i[k] and the fragments k received since the last
+//                    step; then the gradient at x_i is computed
 //                    x_i <- x_i − ηu_i
 //
-// Slow links bring at least some pieces in time. Sends J models in a step. If two pieces of one
-// sender wait for the same step, the newer one counts.
+// Even slow links deliver some fragments in time. Traffic: J models per step. If a sender's
+// fragment arrives twice before the same step, the newer one is used.
 //
 //   AsyncGossip run(std::make_unique<DivShare>(DivShare::Config()), w, {.steps = 1000});
 //
-// On a complete graph this is the published method, which takes J = ⌈log₂ n⌉ and drops what it has
-// still to send when newer pieces are ready; here all is sent. Source: biswas2025divshare.
+// On a complete graph, this is the published method, except that it uses J = ⌈log₂ n⌉ and drops
+// queued fragments when newer ones are ready, whereas consim sends them all. Source:
+// biswas2025divshare.
 #pragma once
 
 #include <memory>
@@ -25,7 +26,7 @@ class DivShare final : public Rule {
  public:
   struct Config {
     static constexpr bool kFixedExchanges = true;
-    int pieces = 10;  ///< K
+    int pieces = 10;  ///< K, the key `fragments`
     int copies = 1;   ///< J
     bool operator==(const Config&) const = default;
     static description::Part<Config> part();

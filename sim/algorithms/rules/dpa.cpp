@@ -12,8 +12,7 @@ double geometric(double from, double to, double progress) {
   return from * std::pow(to / from, std::min(progress, 1.0));
 }
 
-/// Part of the phase that is done with this step, and with so many steps without a gradient that
-/// follow it at once.
+/// Returns the completed fraction of the phase after this step and `following` gradient-free steps.
 double part_done(const RuleStep& step, std::uint32_t period, int following = 0) {
   if (period == 1) return step.progress;
   const std::uint32_t done = step.done + (step.done - 1) / period + following;
@@ -27,26 +26,33 @@ description::Part<Dpa::Config> Dpa::Config::part() {
   using namespace description;
   const Format<double> part = number({.above = 0, .most = 1});
   return {"dpa",
-          "DPA: gradients between fast parameters and slow averages of them, for data that differ "
-          "much; needs an optimizer without momentum",
+          "decentralized primal averaging: gradients are evaluated between a fast iterate and its "
+          "slow moving average, for strongly non-IID data; needs an optimizer without momentum",
           Fields<Config>()
               .add(&Config::momentum, number({.least = 0, .below = 1}),
-                   {.name = "momentum", .doc = "β₁"})
+                   {.name = "momentum", .doc = "momentum coefficient β₁"})
               .add(&Config::tracking, part,
-                   {.name = "tracking", .doc = "β₂, how fast the momentum follows the parameters"})
+                   {.name = "tracking",
+                    .doc = "rate β₂ at which the momentum tracks the parameter updates"})
               .add(&Config::average_from, part,
-                   {.name = "average_from", .doc = "a at the beginning of the phase"})
-              .add(&Config::average_to, part, {.name = "average_to", .doc = "a at its end"})
+                   {.name = "average_from",
+                    .doc = "rate a of the moving average at the start of the phase"})
+              .add(&Config::average_to, part,
+                   {.name = "average_to",
+                    .doc = "rate a of the moving average at the end of the phase"})
               .add(&Config::ahead_from, part,
-                   {.name = "ahead_from", .doc = "b at the beginning of the phase"})
+                   {.name = "ahead_from",
+                    .doc = "weight b of the fast iterate in the gradient's evaluation point, at "
+                           "the start of the phase"})
               .add(&Config::ahead_to, part,
-                   {.name = "ahead_to", .doc = "b after the part `ahead_until`"})
+                   {.name = "ahead_to",
+                    .doc = "weight b after the fraction `ahead_until` of the phase"})
               .add(&Config::ahead_until, part,
-                   {.name = "ahead_until", .doc = "part of the phase in which b changes"})
+                   {.name = "ahead_until", .doc = "fraction of the phase in which b changes"})
               .add(&Config::period, whole<std::uint32_t>(1, 1'000'000),
                    {.name = "period",
-                    .doc = "mix the averages after so many gradients; above 1, in a step without a "
-                           "gradient"})};
+                    .doc = "number of gradient steps between two mixings of the averages; above 1, "
+                           "the mixing is an extra step without a gradient"})};
 }
 
 void Dpa::prepare(const RuleStep& step, Outbox& outbox) const {
@@ -54,7 +60,7 @@ void Dpa::prepare(const RuleStep& step, Outbox& outbox) const {
   const double b = geometric(config_.ahead_from, config_.ahead_to, done / config_.ahead_until);
   if (step.kind.first) {
     outbox.combine(fast_, {own(kModel)});
-    outbox.forget(momentum_);
+    outbox.zero(momentum_);
   }
   outbox.combine(average_, {own(kModel)});
   outbox.combine(kModel, {own(fast_, b), own(average_, 1 - b)});
@@ -65,18 +71,18 @@ void Dpa::adapt(const RuleStep&, Outbox& outbox) const {
   outbox.combine(last_, {own(fast_)});
   outbox.combine(kModel, {own(fast_)});
   outbox.apply(update_);
-  outbox.forget(update_);
+  outbox.zero(update_);
   outbox.combine(fast_, {own(kModel)});
   outbox.combine(kModel, {own(average_)});
-  outbox.forget(average_);
+  outbox.zero(average_);
 }
 
 void Dpa::mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const {
   if (exchange != 0) return;
-  const double part = step.per_rate(config_.tracking);
+  const double part = step.div_lr(config_.tracking);
   outbox.combine(momentum_,
                  {own(momentum_, 1 - config_.tracking), own(last_, part), own(fast_, -part)});
-  outbox.forget(last_);
+  outbox.zero(last_);
   follow(part_done(step, config_.period), outbox);
   if (config_.period > 1 && step.kind.periodic) follow(part_done(step, config_.period, 1), outbox);
 }

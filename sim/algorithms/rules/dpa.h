@@ -1,18 +1,18 @@
-// Decentralized primal averaging, for nodes whose data differ much: gradients are taken between
-// fast parameters Y and slow averages X of them. X is the model that is evaluated.
+// Decentralized primal averaging, for strongly non-IID data. Gradients are evaluated at a point Z
+// between the fast iterate Y and its slow moving average X. Evaluations use X.
 //
 //   Z = bY + (1 − b) X
 //   Y⁺ = W (Y − η(β₁U + G(Z))),   U⁺ = (1 − β₂) U + β₂ (Y − Y⁺)/η,   Y_0 = X_0, U_0 = 0
 //   X⁺ = W ((1 − a) X + aY⁺)
 //
-// a and b change geometrically: a from the beginning of the phase to its end, b in its first part.
-// With a `period` H > 1, steps with a gradient don't mix X, X⁺ = (1 − a) X + aY⁺. After H of them
-// comes one without, X⁺ = W ((1 − a) X + aY). Here it belongs to the step before it, and has the
-// same W; a and b count it. Keeps Y and U; sends 1 + 1/H variables. The momentum is the
-// algorithm's, so the optimizer must have none.
+// a and b follow geometric schedules: a over the whole phase, and b over its first part. With a
+// `period` H > 1, gradient steps don't mix X: X⁺ = (1 − a) X + aY⁺. Every H of them are followed by
+// a step without a gradient, X⁺ = W ((1 − a) X + aY). consim merges it into the preceding step,
+// with the same W, but the schedules of a and b count it. State: Y and U. Traffic: 1 + 1/H
+// variables. The algorithm has its own momentum, so the optimizer must have none.
 //
-// With the default a, X follows Y slowly, so the learning rate must be large: the authors take 5
-// after a warm-up over a quarter of the training, and 0.1 for D-SGD.
+// With the default a, X follows Y slowly, so the learning rate must be large: the authors use 5,
+// after a warm-up over a quarter of the training, compared with 0.1 for D-SGD.
 //
 //   Variables variables;
 //   Gossip run(std::make_unique<Dpa>(Dpa::Config{}, variables), w, {.steps = {0, 1000}});
@@ -35,7 +35,7 @@ class Dpa final : public Rule {
     double tracking = 0.8;                          ///< β₂
     double average_from = 5e-3, average_to = 1e-4;  ///< a
     double ahead_from = 0.3, ahead_to = 0.1;        ///< b
-    double ahead_until = 0.15;                      ///< part of the phase in which b changes
+    double ahead_until = 0.15;                      ///< fraction of the phase in which b changes
     std::uint32_t period = 1;
     bool operator==(const Config&) const = default;
     static description::Part<Config> part();
@@ -59,7 +59,7 @@ class Dpa final : public Rule {
   }
   std::uint32_t period() const override { return config_.period; }
   std::optional<Refusal> refused_optimizer(const Optimizer& optimizer) const override {
-    return own_momentum(optimizer);
+    return check_no_momentum(optimizer);
   }
   bool needs_new_statistics() const override { return true; }
   void prepare(const RuleStep& step, Outbox& outbox) const override;
@@ -67,12 +67,12 @@ class Dpa final : public Rule {
   void mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const override;
 
  private:
-  /// X <- (1 − a) X + aY, with a at this part of the phase.
+  /// Computes X <- (1 − a) X + aY, with a evaluated at the fraction `done` of the phase.
   void follow(double done, Outbox& outbox) const;
 
   Config config_;
   Variable fast_, momentum_;          ///< Y, U
-  Variable update_, last_, average_;  ///< β₁U + G, Y and X, within a step
+  Variable update_, last_, average_;  ///< β₁U + G, Y and X; temporary
 };
 
 }  // namespace consim::sim

@@ -1,17 +1,17 @@
-// Decentralized SGD (D-PSGD): a local step and gossip with the neighbours.
+// Decentralized SGD (D-PSGD): each step is a local update and gossip with the neighbors.
 //
 //   adapt then combine    X <- W (X − ηU)    local step, then gossip
 //   combine then adapt    X <- W X − ηU      gossip while the gradient at the old X is being
 //                                            computed, then the local step
 //   combine then compute  Z = W X,  X <- Z − ηU(Z)    gossip, then the gradient at the mixed point
 //
-// U are the optimizer's updates of the nodes, made from their gradients; momentum stays local. With
-// exact averages in place of W it is all-reduce SGD: from equal states, and for an update that is
-// linear in the gradient, adapt then combine then equals averaging gradients (DDP).
+// U holds the optimizer updates that the nodes compute from their gradients; momentum stays local.
+// With exact averages instead of W, this is all-reduce SGD: from equal states, and for an update
+// that is linear in the gradient, adapt then combine is equivalent to averaging gradients (DDP).
 //
 //   Gossip run(std::make_unique<Dsgd>(Order::kAdaptThenCombine), w, {.steps = {0, 1000}});
 //
-// Source: lian2017can, kong2021consensus; with changing matrices koloskova2020unified.
+// Source: lian2017can, kong2021consensus; for time-varying matrices, koloskova2020unified.
 #pragma once
 
 #include <memory>

@@ -2,19 +2,20 @@
 //
 //   x̂_i⁺ = x̃_i  where ‖x̃_i − x̂_i‖ > θ, else x̂_i;    X⁺ = X̃ + γ (W − I) X̂⁺      X̃ = X − ηU
 //
-// θ is a number, or one times η: then the nodes come closer to each other as the learning rate
-// falls, and send as often as before.
+// θ is either constant or proportional to η. In the second case, the consensus distance shrinks
+// with the learning rate, while nodes keep sending at the same rate.
 //
-// X̂ is what the neighbours know of each other: this is CHOCO-SGD (sim/algorithms/rules/choco.h)
-// that sends all or nothing. Requires a fixed W.
+// X̂ holds the parameters that each node last sent. This is CHOCO-SGD (sim/algorithms/rules/choco.h)
+// with an all-or-nothing compressor. Requires a fixed W.
 //
 //   Gossip run(EventTriggered::Config{.threshold = 0.5}.make(variables), w, {.steps = {0, 1000}});
 //
-// Neighbours wait for a message in each step, which has no bytes if nothing is sent. Time waits for
-// tensors here, since the size of a message depends on them; a timing-only run sends all.
+// Neighbors wait for a message in every step; it is empty if nothing is sent. Since message sizes
+// depend on the parameters, the time simulation has to wait for the training. A timing-only run
+// always sends the full model.
 //
-// Guarantee: with doubly stochastic W the mean of X is that of SGD, step by step. Source:
-// singh2020sparq.
+// Guarantee: with a doubly stochastic W, the mean of X follows SGD in every step.
+// Source: singh2020sparq.
 #pragma once
 
 #include <memory>

@@ -7,10 +7,10 @@ namespace consim::sim {
 description::Part<FedAvg::Config> FedAvg::Config::part() {
   using namespace description;
   return {"fedavg",
-          "federated averaging: `period` local steps, then the mean of all nodes; cluster.clients "
-          "says how many clients there are",
+          "federated averaging: `period` local steps, then the mean over all nodes; "
+          "`cluster.clients` enables client sampling",
           Fields<Config>().add(&Config::period, whole<int>(1, 1'000'000),
-                               {.name = "period", .doc = "local steps of a round"})};
+                               {.name = "period", .doc = "number of local steps per round"})};
 }
 
 std::vector<Exchange> FedAvg::exchanges(const StepKind& kind) const {

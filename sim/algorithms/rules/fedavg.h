@@ -1,13 +1,13 @@
-// Federated averaging: clients take `period` local steps from the same x, which becomes the mean of
-// what they end with.
+// Federated averaging (FedAvg): clients take `period` local steps from the global model x, which
+// then becomes the mean of their models.
 //
 //   x_i <- x_i − ηu_i                   in every step
 //   X <- J X                            in every period-th step, and before the first one
 //
-// With cluster.clients (models/clients.h) there are more clients than nodes, and each round draws
-// those that take part. All count alike, as they do with shards of equal size. Traffic: an
-// all-reduce in each round, and a model to each new client. It is `diloco` with an outer learning
-// rate of 1 and no momentum.
+// With cluster.clients (models/clients.h), there are more clients than nodes, and each round
+// samples its participants. Clients have equal weights, as appropriate for shards of equal size.
+// Traffic: an all-reduce per round, and one model to each newly sampled client. FedAvg equals
+// `diloco` with an outer learning rate of 1 and no outer momentum.
 //
 //   Gossip run(std::make_unique<FedAvg>(20), w, {.steps = {0, 1000}});
 //

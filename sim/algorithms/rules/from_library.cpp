@@ -13,14 +13,14 @@ namespace {
 
 using Settings = std::shared_ptr<const AnyRule>;
 
-// What they are is known only when the file is.
+// The keys of the settings are known only once the library has been loaded.
 Format<Settings> settings_format() {
   const std::string allowed = "a table with the keys of that algorithm";
   const auto read = [=](const Value& value, const At& at, Settings&) {
     return value.get<Table>() != nullptr || at.unexpected(value, allowed);
   };
   const auto write = [](const Settings& settings) {
-    return settings ? settings->write() : Value{Remark{"the algorithm's own"}, {}};
+    return settings ? settings->write() : Value{Remark{"the algorithm's defaults"}, {}};
   };
   const auto schema = [] {
     Table table;
@@ -47,11 +47,12 @@ Part<FromLibrary::Config> FromLibrary::Config::part() {
   Fields<Config> keys;
   keys.add(&Config::file, path("the path of a file"),
            {.name = "file", .doc = "the shared library", .required = true})
-      .add(&Config::settings, settings_format(),
-           {.name = "settings",
-            .doc = "keys of the algorithm; `consim list algorithms FILE` explains them"})
+      .add(
+          &Config::settings, settings_format(),
+          {.name = "settings",
+           .doc = "hyperparameters of the algorithm; `consim list algorithms FILE` describes them"})
       .check(open_library);
-  return {"library", "an algorithm of your own, from a shared library", keys};
+  return {"library", "a custom algorithm from a shared library", keys};
 }
 
 bool FromLibrary::Config::operator==(const Config& other) const {

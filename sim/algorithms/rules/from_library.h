@@ -1,9 +1,8 @@
-// An algorithm from a shared library that somebody has written outside of consim
-// (docs/adding-an-algorithm.md).
+// A custom algorithm from a shared library (docs/adding-an-algorithm.md).
 //
 //   algorithm = { kind = "library", file = "./libmine.so", settings = { momentum = 0.9 } }
 //
-// Two configurations are equal if the file's name and all settings are.
+// Two configurations are equal if they have the same file name and settings.
 #pragma once
 
 #include <memory>

@@ -5,7 +5,7 @@
 namespace consim::sim {
 
 description::Part<Gasloc::Config> Gasloc::Config::part() {
-  return {"gasloc", "GASLoC: DiLoCo with gossip in place of the all-reduce",
+  return {"gasloc", "GASLoC: DiLoCo with gossip instead of the all-reduce",
           outer_steps_with_momentum<Config>()};
 }
 
@@ -24,7 +24,7 @@ void Gasloc::adapt(const RuleStep& step, Outbox& outbox) const {
 
 void Gasloc::mixed(const RuleStep&, std::size_t, Outbox& outbox) const {
   outbox.combine(kModel, {own(kModel), own(inertia_)});
-  outbox.forget(inertia_);
+  outbox.zero(inertia_);
   outbox.combine(anchor_, {own(kModel)});
 }
 

@@ -1,17 +1,17 @@
-// GASLoC: DiLoCo with gossip in place of the all-reduce.
+// GASLoC: DiLoCo with gossip instead of the all-reduce.
 //
 //   V = X − α (X − X_H),   X_H the parameters after H local steps from X
 //   X⁺ = WV + μ (V − V′),   V′_0 = X_0
 //
-// The local optimizer is usually AdamW; what it keeps lives on through the rounds. Keeps the
-// round's first X (`anchor`) and V′. Traffic: one variable every H steps.
+// The inner optimizer is usually AdamW, and its state persists across rounds. State: X at the start
+// of the round (`anchor`), and V′. Traffic: one variable every H steps.
 //
 //   Variables variables;
 //   Gossip run(std::make_unique<Gasloc>(Gasloc::Config{.period = 50}, variables), w, …);
 //
 // The mean over the nodes follows DiLoCo with outer learning rate α and outer momentum μ. On
-// quadratics, with q = 1 − (1 − ηh)^H, the nodes tend to the fixed point of D-SGD with αq in place
-// of ηh. Source: cagnasso2026unifying.
+// quadratics, with q = 1 − (1 − ηh)^H, the nodes converge to the fixed point of D-SGD with αq
+// instead of ηh. Source: cagnasso2026unifying.
 #pragma once
 
 #include <memory>

@@ -10,7 +10,8 @@ namespace {
 class WithoutCode final : public Rule {
  public:
   std::optional<Refusal> refused_topology(const topologies::Topology&) const override {
-    return Refusal{"no code: a Python program has it", "a run from there: consim.run(…, rule=…)"};
+    return Refusal{"no code, since it is defined in a Python program",
+                   "a run from that program: consim.run(…, rule=…)"};
   }
   void adapt(const RuleStep& step, Outbox&) const override { CONSIM_ASSERT(false, step.done); }
 };
@@ -19,14 +20,14 @@ class WithoutCode final : public Rule {
 
 description::Part<GivenRule::Config> GivenRule::Config::part() {
   using namespace description;
-  return {
-      "given", "a class of a Python program, which `consim.run` gets",
-      Fields<Config>()
-          .add(&Config::name, any_text(), {.name = "name", .doc = "of the class", .required = true})
-          .add(&Config::identity, any_text(),
-               {.name = "identity",
-                .doc = "fingerprints of its code and attributes; consim sets it",
-                .incidental = true})};
+  return {"given", "a custom Python rule, passed to `consim.run`",
+          Fields<Config>()
+              .add(&Config::name, any_text(),
+                   {.name = "name", .doc = "name of the rule's class", .required = true})
+              .add(&Config::identity, any_text(),
+                   {.name = "identity",
+                    .doc = "fingerprints of the rule's code and attributes; set by consim",
+                    .incidental = true})};
 }
 
 std::unique_ptr<const Rule> GivenRule::Config::make(Variables& variables) const {

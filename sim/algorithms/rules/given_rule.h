@@ -1,9 +1,9 @@
-// An algorithm that the caller of a run has, such as a class in a Python program.
+// A custom algorithm that the caller passes to a run, such as a Python class.
 //
 //   consim.run("ring.toml", rule=D2, …)                in Python
 //   algorithm = { kind = "given", name = "D2" }        in the scenario of its result
 //
-// A scenario only says what it is called. Without its code, a result can be read, but no run made.
+// The scenario stores only its name. Without the code, a result can be read but not run again.
 #pragma once
 
 #include <memory>
@@ -19,12 +19,12 @@ class AnyRule;
 struct GivenRule {
   struct Config {
     std::string name = {};
-    std::shared_ptr<const AnyRule> code = {};  ///< null: nobody has given it
+    std::shared_ptr<const AnyRule> code = {};  ///< null if the caller has passed none
     std::string identity = {};                 ///< python/consim/identity.py writes and compares it
 
     bool operator==(const Config& other) const { return name == other.name; }
     static description::Part<Config> part();
-    /// Without code, a rule that refuses every topology.
+    /// Without code, returns a rule that rejects every topology.
     std::unique_ptr<const Rule> make(Variables& variables) const;
   };
 };

@@ -7,15 +7,15 @@ namespace consim::sim {
 description::Part<GlobalUpdateTracking::Config> GlobalUpdateTracking::Config::part() {
   using namespace description;
   return {"gut",
-          "global update tracking: corrects for data that differ between nodes, with the traffic "
+          "global update tracking: corrects for non-IID data, with the traffic "
           "of D-SGD; with `momentum` it is QG-GUTm; needs a fixed W and an optimizer without "
           "momentum",
           Fields<Config>()
               .add(&Config::scaling,
                    optional(number({.least = 0, .most = 1}), "0.9, or 0.06 with momentum"),
-                   {.name = "scaling", .doc = "s, how much of the correction counts"})
+                   {.name = "scaling", .doc = "scaling factor s of the correction"})
               .add(&Config::momentum, number({.least = 0, .below = 1}),
-                   {.name = "momentum", .doc = "β"})};
+                   {.name = "momentum", .doc = "quasi-global momentum coefficient β"})};
 }
 
 std::vector<Exchange> GlobalUpdateTracking::exchanges(const StepKind& kind) const {
@@ -25,9 +25,9 @@ std::vector<Exchange> GlobalUpdateTracking::exchanges(const StepKind& kind) cons
   return kind.first ? std::vector{start, gossip} : std::vector{gossip};
 }
 
-// The parameters are Z now.
+// At this point, the parameters have been mixed and hold Z.
 void GlobalUpdateTracking::adapt(const RuleStep& step, Outbox& outbox) const {
-  const double s = scaling_, beta = momentum_, rate = step.per_last_rate(1);
+  const double s = scaling_, beta = momentum_, rate = step.div_last_lr(1);
   outbox.combine(difference_, {own(kGradient), own(now_, rate), own(kModel, -rate)});
   outbox.combine(update_, {own(update_, beta), own(difference_), own(kModel, -s * rate),
                            own(last_, s * rate * (1 + beta)), own(mixed_last_, -s * rate * beta),
@@ -38,15 +38,15 @@ void GlobalUpdateTracking::adapt(const RuleStep& step, Outbox& outbox) const {
   outbox.apply(update_);  // Z − ηU
   outbox.combine(kModel, {own(kModel), own(now_), own(mixed_last_, -1)});
   outbox.combine(now_, {own(kModel)});
-  outbox.forget(difference_);
+  outbox.zero(difference_);
 }
 
 void GlobalUpdateTracking::mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const {
   if (!step.kind.first || exchange > 0) return;
   for (const Variable variable : {now_, last_, mixed_last_})
     outbox.combine(variable, {own(kModel)});
-  outbox.forget(last_difference_);
-  outbox.forget(update_);
+  outbox.zero(last_difference_);
+  outbox.zero(update_);
 }
 
 }  // namespace consim::sim

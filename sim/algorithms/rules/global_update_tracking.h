@@ -1,20 +1,20 @@
-// Global update tracking (GUT, QG-GUTm): tracks how the parameters of all nodes move, with no more
-// traffic than D-SGD.
+// Global update tracking (GUT, QG-GUTm): tracks the mean model update of all nodes to correct for
+// non-IID data, with the same traffic as D-SGD.
 //
 //   Z = WX,   D = G(Z) + (X − Z)/η′
 //   Y = D − s [(Z − X′ + β (WX′ − X′))/η′ + D′],   U = βU′ + Y,   X⁺ = X − ηU
 //
-// ′ are those of the step before; X′_0 = X_0, D′_0 = 0, η′_0 = η_0. The gradient is taken at Z,
-// after the gossip. `scaling` is s and `momentum` is β: GUT has s = 0.9 and β = 0, QG-GUTm β = 0.9
-// and s of about 0.06. Keeps X′, WX′, D′ and U; sends one variable. The momentum is the
-// algorithm's, so the optimizer must have none. Requires a fixed W. The first step begins with
-// an exact average, since X_0 must be the same for all nodes.
+// ′ marks the previous step; X′_0 = X_0, D′_0 = 0, η′_0 = η_0. The gradient is evaluated at Z,
+// after gossip. `scaling` is s and `momentum` is β: GUT has s = 0.9 and β = 0, and QG-GUTm has β =
+// 0.9 and s ≈ 0.06. State: X′, WX′, D′ and U. Traffic: one variable. The algorithm has its own
+// momentum, so the optimizer must have none. Requires a fixed W. The first step begins with an
+// exact average, since all nodes need the same X_0.
 //
 //   Variables variables;
 //   Gossip run(std::make_unique<GlobalUpdateTracking>(config, variables), w, …);
 //
-// On quadratics Z tends to the fixed point of D-SGD with c (1 − s)/(1 + sβ) in place of c = ηh.
-// Source: aketi2023global, as its authors' program computes it.
+// On quadratics, Z converges to the fixed point of D-SGD with c (1 − s)/(1 + sβ) instead of c = ηh.
+// Source: aketi2023global, in the form that the authors' code computes.
 #pragma once
 
 #include <memory>
@@ -51,10 +51,10 @@ class GlobalUpdateTracking final : public Rule {
   }
   std::vector<Exchange> exchanges(const StepKind& kind) const override;
   std::optional<Refusal> refused_topology(const topologies::Topology& topology) const override {
-    return changing_w(topology);
+    return check_fixed_w(topology);
   }
   std::optional<Refusal> refused_optimizer(const Optimizer& optimizer) const override {
-    return own_momentum(optimizer);
+    return check_no_momentum(optimizer);
   }
   void adapt(const RuleStep& step, Outbox& outbox) const override;
   void mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const override;

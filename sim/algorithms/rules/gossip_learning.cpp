@@ -7,13 +7,13 @@ namespace consim::sim {
 description::Part<GossipLearning::Config> GossipLearning::Config::part() {
   return {
       "gossip_learning",
-      "asynchronous: nodes never wait, and send their models to one random neighbour in a step"};
+      "gossip learning, asynchronous: in each step, a node sends its model to one random neighbor"};
 }
 
 std::optional<Refusal> GossipLearning::refused_topology(
     const topologies::Topology& topology) const {
-  if (auto refusal = changing_w(topology)) return refusal;
-  return disconnected(topology);
+  if (auto refusal = check_fixed_w(topology)) return refusal;
+  return check_connected(topology);
 }
 
 }  // namespace consim::sim

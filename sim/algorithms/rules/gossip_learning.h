@@ -1,16 +1,17 @@
-// Gossip learning: models walk from node to node, and each node trains what it has.
+// Gossip learning: models take random walks over the graph, and are merged and trained at each
+// node.
 //
-//   in each step     (x_i, a_i) is sent to a random neighbour j, which mixes it at once:
+//   in each step     (x_i, a_i) is sent to a random neighbor j, which mixes it at once:
 //                    x_j <- (a_j x_j + a_i x_i) / (a_j + a_i),   a_j <- max(a_j, a_i)
 //                    x_i <- x_i − ηu_i,   a_i <- a_i + 1
 //
-// The age a is the number of local steps that a model has behind it. Nodes never wait
-// (sim/algorithms/async_gossip.h). Sends one model and one number in a step.
+// The age a counts the local steps that a model has been trained for. Nodes never wait
+// (sim/algorithms/async_gossip.h). Traffic: one model and one scalar per step.
 //
 //   AsyncGossip run(std::make_unique<GossipLearning>(), w, {.steps = 1000});
 //
-// Source: ormandi2013gossip; with ages hegedus2021decentralized. There a step begins when a model
-// arrives; here nodes compute all the time.
+// Source: ormandi2013gossip; for the ages, hegedus2021decentralized. In these papers, a step starts
+// when a model arrives, whereas in consim nodes compute continuously.
 #pragma once
 
 #include <memory>

@@ -6,11 +6,10 @@ namespace consim::sim {
 
 description::Part<GossipPga::Config> GossipPga::Config::part() {
   using namespace description;
-  return {"gossip_pga",
-          "Gossip-PGA: D-SGD whose nodes average over all nodes in every `period`-th step",
-          Fields<Config>().add(
-              &Config::period, whole<int>(1, 1'000'000),
-              {.name = "period", .doc = "steps from one exact average to the next, H"})};
+  return {
+      "gossip_pga", "Gossip-PGA: D-SGD with a global average every `period` steps",
+      Fields<Config>().add(&Config::period, whole<int>(1, 1'000'000),
+                           {.name = "period", .doc = "number of steps H between global averages"})};
 }
 
 }  // namespace consim::sim

@@ -1,10 +1,9 @@
-// Gossip-PGA: D-SGD whose nodes average exactly in every H-th step.
+// Gossip-PGA: D-SGD with a periodic global average, every H steps.
 //
 //   X <- W (X − ηU)    X <- J (X − ηU) in every period-th step
 //
-// The exact averages bound how far the nodes can drift apart on graphs that mix slowly. Traffic:
-// that of D-SGD, with one all-reduce per period in place of gossip. With period = 1 it is training
-// with an all-reduce.
+// The exact averages bound the consensus distance on graphs that mix slowly. Traffic: as for D-SGD,
+// except that an all-reduce replaces gossip once per period. With period = 1, it is all-reduce SGD.
 //
 //   Gossip run(std::make_unique<GossipPga>(8), w, {.steps = {0, 1000}});
 //

@@ -29,7 +29,7 @@ description::Part<GradientTracking::Config> GradientTracking::Config::part() {
   using namespace description;
   return {
       "gradient_tracking",
-      "every node follows the mean gradient, so that differences of the data leave no bias; "
+      "each node tracks the global mean gradient, which removes the bias of non-IID data; "
       "sends two variables; needs a doubly stochastic W",
       Fields<Config>().add(
           &Config::form,

@@ -1,18 +1,19 @@
-// Gradient tracking: every node follows the mean gradient of all nodes with a tracker Y, so that
-// differences of their data leave no bias.
+// Gradient tracking: each node estimates the global mean gradient with a tracker Y, which removes
+// the bias caused by non-IID data.
 //
 //   dsgt                  X⁺ = W X − ηY,      Y⁺ = W Y + G⁺ − G,    Y_0 = G_0
 //                         X and Y travel in one message while the gradient is being computed
 //   adapt_then_combine    Y = W′ (Y′ + G − G′),  X⁺ = W (X − ηY)
-//                         two exchanges a step, one after the other
+//                         two exchanges per step, one after the other
 //
-// Where W changes, X⁺ and Y⁺ have the same one, so a step's gradient meets a tracker that was mixed
-// with W′, that of the step before (W_0 in the first). dsgt then needs two messages.
+// On a time-varying graph, X⁺ and Y⁺ use the same W, so a step's gradient is added to a tracker
+// that was mixed with the previous step's matrix W′ (W_0 in the first step). dsgt then needs two
+// messages.
 //
-// G are the sampled gradients as the optimizer would use them (with weight decay), G′ those of the
-// step before; the optimizer acts on Y. Keeps Y and G′; sends two variables to each neighbour.
-// Guarantee: the mean of Y is the mean of G in every step, to rounding. Requires doubly stochastic
-// W.
+// G holds the stochastic gradients including weight decay, and G′ those of the previous step. The
+// optimizer receives Y as its gradient. State: Y and G′. Traffic: two variables to each neighbor.
+// Guarantee: the mean of Y equals the mean of G in every step, up to rounding. Requires a doubly
+// stochastic W.
 //
 //   Variables variables;
 //   Gossip run(std::make_unique<GradientTracking>(GradientTracking::Form::kDsgt, variables), w, …);
@@ -45,9 +46,9 @@ class GradientTracking final : public Rule {
 
   VariableSet variables() const override { return {tracker_, last_gradient_}; }
   std::vector<Exchange> exchanges(const StepKind& kind) const override;
-  /// Else a mixing changes the mean of the trackers.
+  /// Requires a doubly stochastic W, since any other changes the mean of the trackers.
   std::optional<Refusal> refused_topology(const topologies::Topology& topology) const override {
-    return not_doubly_stochastic(topology);
+    return check_doubly_stochastic(topology);
   }
   void adapt(const RuleStep& step, Outbox& outbox) const override;
   void mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const override;

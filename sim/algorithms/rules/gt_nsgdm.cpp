@@ -6,12 +6,12 @@ namespace consim::sim {
 
 description::Part<GtNsgdm::Config> GtNsgdm::Config::part() {
   using namespace description;
-  return {"gt_nsgdm",
-          "gradient tracking of the momentum with normalized steps, for gradients with rare large "
-          "values; sends two variables; needs a doubly stochastic W and an optimizer without "
-          "momentum",
-          Fields<Config>().add(&Config::momentum, number({.least = 0, .below = 1}),
-                               {.name = "momentum", .doc = "μ"})};
+  return {
+      "gt_nsgdm",
+      "gradient tracking of the momentum with normalized steps, for heavy-tailed gradient noise; "
+      "sends two variables; needs a doubly stochastic W and an optimizer without momentum",
+      Fields<Config>().add(&Config::momentum, number({.least = 0, .below = 1}),
+                           {.name = "momentum", .doc = "momentum coefficient μ"})};
 }
 
 // V − V′ = (1 − μ)(G − V′).
@@ -23,9 +23,9 @@ void GtNsgdm::adapt(const RuleStep&, Outbox& outbox) const {
 
 void GtNsgdm::mixed(const RuleStep&, std::size_t exchange, Outbox& outbox) const {
   if (exchange > 0) return;
-  outbox.map(direction_, {Function::kUnit, tracker_, tracker_});
+  outbox.map(direction_, {Function::kNormalize, tracker_, tracker_});
   outbox.apply(direction_);
-  outbox.forget(direction_);
+  outbox.zero(direction_);
 }
 
 }  // namespace consim::sim

@@ -1,16 +1,16 @@
-// GT-NSGDm: gradient tracking of the momentum, with steps of one length. Rare, large gradients
-// (heavy-tailed noise, as of transformers) do little harm.
+// GT-NSGDm: gradient tracking of the momentum, with normalized steps. It is robust to heavy-tailed
+// gradient noise, as found in transformers.
 //
 //   V = μV′ + (1 − μ)G,   Y = W′ (Y′ + V − V′),   x_i⁺ = Σ_j w_ij (x_j − η y_j/‖y_j‖)
 //
-// W′ is that of the step before, if W changes. Each step moves a node by η, however small the
-// gradient: the learning rate must fall in the end. Keeps V and Y; sends two variables, one after
-// the other.
+// On a time-varying graph, W′ is the previous step's matrix. Every step has length η, however small
+// the gradient, so the learning rate must decay. State: V and Y. Traffic: two variables, sent one
+// after the other.
 //
 //   Gossip run(GtNsgdm::Config{}.make(variables), w, {.steps = {0, 1000}});
 //
-// Requires doubly stochastic W and an optimizer without momentum. Guarantee: the mean of Y is the
-// mean of V in every step, to rounding. Source: yu2025decentralized.
+// Requires a doubly stochastic W and an optimizer without momentum. Guarantee: the mean of Y equals
+// the mean of V in every step, up to rounding. Source: yu2025decentralized.
 #pragma once
 
 #include <memory>
@@ -42,10 +42,10 @@ class GtNsgdm final : public Rule {
     return {{.variables = tracker_, .late = tracker_}, {kModel}};
   }
   std::optional<Refusal> refused_topology(const topologies::Topology& topology) const override {
-    return not_doubly_stochastic(topology);
+    return check_doubly_stochastic(topology);
   }
   std::optional<Refusal> refused_optimizer(const Optimizer& optimizer) const override {
-    return own_momentum(optimizer);
+    return check_no_momentum(optimizer);
   }
   void adapt(const RuleStep& step, Outbox& outbox) const override;
   void mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const override;
@@ -53,7 +53,7 @@ class GtNsgdm final : public Rule {
  private:
   double momentum_;
   Variable averaged_gradient_, tracker_;  ///< V, Y
-  Variable direction_;                    ///< y/‖y‖, within a step
+  Variable direction_;                    ///< y/‖y‖; temporary
 };
 
 }  // namespace consim::sim

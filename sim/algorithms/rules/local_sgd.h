@@ -1,15 +1,15 @@
-// Local SGD: the nodes take `period` local steps, then exchange.
+// Local SGD: nodes communicate only once every `period` local steps.
 //
 //   X <- X − ηU                         in every step
-//   X <- W (X − ηU)                     in every period-th step; J in place of W if `exact`
+//   X <- W (X − ηU)                     in every period-th step; J instead of W if `exact`
 //
-// Traffic: 1/period of D-SGD's. Momentum stays local and is kept through the exchanges. The rounds
-// of a mixing sequence are those of the exchanging steps.
+// Traffic: 1/period of that of D-SGD. Momentum stays local and persists across exchanges. A
+// time-varying topology advances only in the steps that communicate.
 //
 //   Gossip run(std::make_unique<LocalSgd>(8), w, {.steps = {0, 1000}});
 //
-// Quadratics: the nodes tend to the fixed point of D-SGD with q = 1 − (1 − ηh)^period in place of
-// ηh. Source: stich2019local, koloskova2020unified.
+// On quadratics, the nodes converge to the fixed point of D-SGD with q = 1 − (1 − ηh)^period
+// instead of ηh. Source: stich2019local, koloskova2020unified.
 #pragma once
 
 #include <memory>
@@ -24,7 +24,7 @@ class LocalSgd final : public Rule {
   struct Config {
     static constexpr bool kHasQuorum = true;
     int period = 8;      ///< H, local steps from one exchange to the next
-    bool exact = false;  ///< all nodes average, in place of gossip
+    bool exact = false;  ///< all-reduce instead of gossip
     bool operator==(const Config&) const = default;
     static description::Part<Config> part();
     std::unique_ptr<const Rule> make(Variables&) const {

@@ -7,10 +7,10 @@ namespace consim::sim {
 description::Part<MomentumTracking::Config> MomentumTracking::Config::part() {
   using namespace description;
   return {"momentum_tracking",
-          "gradient tracking of the momentum, without bias from different data; sends two "
+          "gradient tracking of the momentum, which removes the bias of non-IID data; sends two "
           "variables; needs a doubly stochastic W and an optimizer without momentum",
           Fields<Config>().add(&Config::momentum, number({.least = 0, .below = 1}),
-                               {.name = "momentum", .doc = "μ"})};
+                               {.name = "momentum", .doc = "momentum coefficient μ"})};
 }
 
 std::vector<Exchange> MomentumTracking::exchanges(const StepKind& kind) const {
@@ -44,8 +44,8 @@ void MomentumTracking::mixed(const RuleStep& step, std::size_t exchange, Outbox&
   }
   outbox.apply(update_);
   outbox.combine(correction_, {own(tracked_), own(mixed_update_, -1)});
-  outbox.forget(update_);
-  outbox.forget(mixed_update_);
+  outbox.zero(update_);
+  outbox.zero(mixed_update_);
 }
 
 }  // namespace consim::sim

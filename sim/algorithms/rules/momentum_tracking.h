@@ -1,17 +1,17 @@
-// Momentum tracking: gradient tracking of the momentum, so that neither different data nor the
-// momentum leave a bias.
+// Momentum tracking: gradient tracking applied to the momentum, so that neither non-IID data nor
+// the momentum cause a bias.
 //
 //   U = μU′ + G,   X⁺ = W X − η (U − C),   C⁺ = W (C − U) + U
 //   C_0 = U′_0 = (G_0 − JG_0)/(1 − μ)
 //
-// U − C of a node follows the mean of all nodes' U. The first step has an all-reduce of the
-// gradients for JG_0, their mean. Keeps U and C; sends X and U − C in one message. The momentum is
-// the algorithm's, so the optimizer must have none.
+// Each node's U − C tracks the mean of U over all nodes. The first step computes the mean gradient
+// JG_0 with an all-reduce. State: U and C. Traffic: X and U − C in one message. The algorithm has
+// its own momentum, so the optimizer must have none.
 //
 //   Variables variables;
 //   Gossip run(std::make_unique<MomentumTracking>(0.9, variables), w, {.steps = {0, 1000}});
 //
-// Requires doubly stochastic W. Guarantee: the mean of C is 0 in every step, to rounding.
+// Requires a doubly stochastic W. Guarantee: the mean of C is 0 in every step, up to rounding.
 // Source: takezawa2023momentum.
 #pragma once
 
@@ -43,10 +43,10 @@ class MomentumTracking final : public Rule {
   VariableSet variables() const override { return {tracked_, correction_, update_, mixed_update_}; }
   std::vector<Exchange> exchanges(const StepKind& kind) const override;
   std::optional<Refusal> refused_topology(const topologies::Topology& topology) const override {
-    return not_doubly_stochastic(topology);
+    return check_doubly_stochastic(topology);
   }
   std::optional<Refusal> refused_optimizer(const Optimizer& optimizer) const override {
-    return own_momentum(optimizer);
+    return check_no_momentum(optimizer);
   }
   void adapt(const RuleStep& step, Outbox& outbox) const override;
   void mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const override;
@@ -56,8 +56,8 @@ class MomentumTracking final : public Rule {
 
   double momentum_;
   Variable tracked_, correction_;  ///< U, C
-  Variable update_;                ///< U − C, within a step
-  Variable mixed_update_;          ///< the same, which is mixed
+  Variable update_;                ///< U − C; temporary
+  Variable mixed_update_;          ///< the copy of it that is mixed
 };
 
 }  // namespace consim::sim

@@ -1,16 +1,16 @@
-// NoLoCo: DiLoCo without an all-reduce. In an outer step a node averages with its neighbours only.
+// NoLoCo: DiLoCo without an all-reduce. In an outer step, a node averages only with its neighbors.
 //
 //   V⁺ = μV + W (X − X_H) + (γ/α) (I − W) X,   X⁺ = X − αV⁺      X_H: after H local steps from X
 //
-// The published method has W of random pairs: topology.family = "random_matching". The local
-// optimizer is usually AdamW; what it keeps lives on through the rounds. Keeps the round's first X
-// (`anchor`) and V. Traffic: two variables every H steps.
+// The published method pairs nodes at random: topology.family = "random_matching". The inner
+// optimizer is usually AdamW, and its state persists across rounds. State: X at the start of the
+// round (`anchor`), and V. Traffic: two variables every H steps.
 //
 //   Variables variables;
 //   Gossip run(NoLoCo::Config{.period = 50}.make(variables), w, {.steps = {0, 1000}});
 //
-// The mean over the nodes follows DiLoCo with a heavy ball as outer momentum. So do two nodes that
-// begin with the same X. Source: kolehmainen2025noloco.
+// The mean over the nodes follows DiLoCo with heavy-ball outer momentum. So do two nodes
+// that start from the same X. Source: kolehmainen2025noloco.
 #pragma once
 
 #include <memory>

@@ -1,10 +1,10 @@
-// Keys of algorithms with outer steps: the nodes take H local steps by themselves, and then one
-// step together along what they have moved.
+// Scenario keys of DiLoCo-style algorithms, whose nodes take H local steps and then one joint outer
+// step on their pseudo-gradients.
 //
 //   outer_steps<Config>().add(…)      // for Config::part()
 //
-// Requires the members `period` and `outer_learning_rate`, for the second function also
-// `outer_momentum`.
+// Config must have the members `period` and `outer_learning_rate`, and for
+// outer_steps_with_momentum also `outer_momentum`.
 #pragma once
 
 #include "base/description/tagged.h"
@@ -16,16 +16,16 @@ description::Fields<Config> outer_steps() {
   using namespace description;
   return Fields<Config>()
       .add(&Config::period, whole<int>(1, 1'000'000),
-           {.name = "period", .doc = "local steps from one outer step to the next, H"})
+           {.name = "period", .doc = "number of local steps H between outer steps"})
       .add(&Config::outer_learning_rate, number({.above = 0, .most = 1e6}),
-           {.name = "outer_learning_rate", .doc = "α, learning rate of the outer steps"});
+           {.name = "outer_learning_rate", .doc = "learning rate α of the outer optimizer"});
 }
 
 template <class Config>
 description::Fields<Config> outer_steps_with_momentum() {
   return outer_steps<Config>().add(
       &Config::outer_momentum, description::number({.least = 0, .below = 1}),
-      {.name = "outer_momentum", .doc = "μ, momentum of the outer steps"});
+      {.name = "outer_momentum", .doc = "momentum μ of the outer optimizer"});
 }
 
 }  // namespace consim::sim

@@ -10,11 +10,12 @@ namespace consim::sim {
 description::Part<PowerGossip::Config> PowerGossip::Config::part() {
   using namespace description;
   return {"power_gossip",
-          "D-SGD whose messages are low-rank parts of the differences between neighbours; needs a "
+          "PowerGossip: D-SGD with low-rank approximations of the differences between neighbors; "
+          "needs a "
           "fixed symmetric W",
           Fields<Config>().add(
               &Config::rank, whole<int>(1, 1000),
-              {.name = "rank", .doc = "rows or columns that are sent of each matrix"})};
+              {.name = "rank", .doc = "rank of the approximation of each weight matrix"})};
 }
 
 PowerGossip::PowerGossip(const Config& config, Variables& variables)
@@ -32,26 +33,26 @@ VariableSet PowerGossip::variables() const {
 }
 
 std::optional<Refusal> PowerGossip::refused_topology(const topologies::Topology& topology) const {
-  if (const auto changing = changing_w(topology)) return changing;
+  if (const auto changing = check_fixed_w(topology)) return changing;
   const topologies::MixingMatrix& w = topology.mixing.at(0);
   if (!topologies::check_mixing(w).symmetric())
     return Refusal{"a W that isn't symmetric", "mixing = \"metropolis\""};
   for (int node = 0; node < w.nodes(); ++node)
-    if (std::ssize(w.row(node)) > kMostNeighbours + 1)
-      return Refusal{fmt::format("nodes that have more than {} neighbours", kMostNeighbours),
+    if (std::ssize(w.row(node)) > kMaxNeighbors + 1)
+      return Refusal{fmt::format("nodes that have more than {} neighbors", kMaxNeighbors),
                      "a graph with fewer links"};
   return {};
 }
 
-// Factors of a phase before belong to the edges of its graph.
+// Factors from an earlier phase belong to the edges of that phase's graph.
 void PowerGossip::adapt(const RuleStep& step, Outbox& outbox) const {
   if (step.kind.first)
-    for (const Variable factors : factors_) outbox.forget(factors);
+    for (const Variable factors : factors_) outbox.zero(factors);
   outbox.apply();
   outbox.combine(side(step.kind), {own(kModel)});
 }
 
-// Both nodes of an edge compute the same M, up to its last bit, and so the same PQᵀ.
+// Both nodes of an edge compute bitwise the same M, and thus the same PQᵀ.
 void PowerGossip::mix_with(const RuleStep& step, const Received& received, Outbox& outbox) const {
   const Variable difference = side(step.kind);
   const double sign = received.node < received.from ? 1 : -1;
@@ -62,8 +63,8 @@ void PowerGossip::mix_with(const RuleStep& step, const Received& received, Outbo
 
 void PowerGossip::mixed(const RuleStep& step, std::size_t, Outbox& outbox) const {
   outbox.combine(kModel, {own(kModel), own(change_)});
-  outbox.forget(change_);
-  outbox.forget(side(step.kind));
+  outbox.zero(change_);
+  outbox.zero(side(step.kind));
 }
 
 }  // namespace consim::sim

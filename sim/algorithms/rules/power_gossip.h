@@ -1,17 +1,17 @@
-// PowerGossip: nodes send low-rank parts of the differences between neighbours.
+// PowerGossip: neighbors exchange low-rank approximations of the difference between their models.
 //
 //   M_ij = x̃_i − x̃_j for i < j, each tensor as a matrix, x̃ = x − ηu
 //   x_i⁺ = x̃_i − Σ_{j>i} w_ij PQᵀ_ij + Σ_{j<i} w_ij PQᵀ_ji
 //
-// PQᵀ is the part of M that a power iteration finds (sim/learning/low_rank.h); its sides take
-// turns, step by step. Both nodes of an edge know one of the factors. Each multiplies its own x̃ by
-// it and sends the product, a row or a column for each rank; the difference of the two products is
-// the other factor. The simulation hands over x̃ itself, which leads to the same PQᵀ, and charges
-// for the product. Keeps factors for each neighbour.
+// PQᵀ approximates M by one step of power iteration (sim/learning/low_rank.h), which updates the
+// left and right factors in alternate steps. Both nodes of an edge know one factor. Each multiplies
+// its own x̃ by it and sends the product, one row or column per rank; the difference of the two
+// products is the other factor. The simulation passes x̃ itself, which gives the same PQᵀ, but
+// charges only for the product. State: the factors of each edge.
 //
 //   Gossip run(PowerGossip::Config{.rank = 1}.make(variables), w, {.steps = {0, 1000}});
 //
-// Requires a fixed symmetric W, and at most 16 neighbours. Guarantee: the mean of X is that of
+// Requires a fixed symmetric W, and at most 16 neighbors per node. Guarantee: the mean of X follows
 // SGD. Source: vogels2020practical.
 #pragma once
 
@@ -25,7 +25,8 @@ namespace consim::sim {
 
 class PowerGossip final : public Rule {
  public:
-  static constexpr int kMostNeighbours = 16;
+  static constexpr int kMaxNeighbors = 16;
+  static constexpr int kMostNeighbours = kMaxNeighbors;  // former name
 
   struct Config {
     static constexpr bool kFixedExchanges = true;
@@ -51,9 +52,9 @@ class PowerGossip final : public Rule {
  private:
   Variable side(const StepKind& kind) const { return kind.periodic ? left_ : right_; }
 
-  Variable right_, left_;                          ///< x̃, then M, within a step
-  Variable change_;                                ///< of x, within a step
-  std::array<Variable, kMostNeighbours> factors_;  ///< by the neighbour's place
+  Variable right_, left_;                        ///< x̃, then M; temporary
+  Variable change_;                              ///< the update of x; temporary
+  std::array<Variable, kMaxNeighbors> factors_;  ///< indexed by Received::place
 };
 
 }  // namespace consim::sim

@@ -7,13 +7,14 @@ namespace consim::sim {
 description::Part<QgDsgdm::Config> QgDsgdm::Config::part() {
   using namespace description;
   return {"qg_dsgdm",
-          "D-SGD with a quasi-global momentum, which follows the parameters after mixing and suits "
-          "data that differ between nodes; needs an optimizer without momentum",
+          "D-SGD with quasi-global momentum, which accumulates the parameter change after mixing "
+          "and suits non-IID data; needs an optimizer without momentum",
           Fields<Config>()
               .add(&Config::momentum, number({.least = 0, .below = 1}),
-                   {.name = "momentum", .doc = "β, the quasi-global momentum"})
+                   {.name = "momentum", .doc = "quasi-global momentum coefficient β"})
               .add(&Config::nesterov, flag(),
-                   {.name = "nesterov", .doc = "step along G + βU, with U = βM + G"})};
+                   {.name = "nesterov",
+                    .doc = "use Nesterov momentum: step along G + βU, with U = βM + G"})};
 }
 
 void QgDsgdm::adapt(const RuleStep&, Outbox& outbox) const {
@@ -24,13 +25,13 @@ void QgDsgdm::adapt(const RuleStep&, Outbox& outbox) const {
     outbox.combine(update_, {own(momentum_, beta), own(kGradient)});
   outbox.combine(last_, {own(kModel)});
   outbox.apply(update_);
-  outbox.forget(update_);
+  outbox.zero(update_);
 }
 
 void QgDsgdm::mixed(const RuleStep& step, std::size_t, Outbox& outbox) const {
-  const double beta = config_.momentum, part = step.per_rate(1 - beta);
+  const double beta = config_.momentum, part = step.div_lr(1 - beta);
   outbox.combine(momentum_, {own(momentum_, beta), own(last_, part), own(kModel, -part)});
-  outbox.forget(last_);
+  outbox.zero(last_);
 }
 
 }  // namespace consim::sim

@@ -1,17 +1,17 @@
-// D-SGD with a quasi-global momentum. It follows how a node's parameters move after the mixing, and
-// not the node's own gradients. So the momentum is close to that of all nodes together.
+// D-SGD with quasi-global momentum. The momentum accumulates a node's parameter change after
+// mixing, instead of its local gradients, and thus approximates the momentum of the averaged model.
 //
 //   U = βM + G,   X⁺ = W (X − ηU),   M⁺ = βM + (1 − β) (X − X⁺)/η,   M_0 = 0
 //
-// With `nesterov` the step is along G + βU. Keeps M; sends one variable. The momentum is the
-// algorithm's, so the optimizer must have none. In steps with η = 0, M only decays.
+// With `nesterov`, the step is along G + βU. State: M. Traffic: one variable. The algorithm has its
+// own momentum, so the optimizer must have none. In steps with η = 0, M only decays.
 //
 //   Variables variables;
 //   Gossip run(std::make_unique<QgDsgdm>(QgDsgdm::Config{.momentum = 0.9}, variables), w, …);
 //
-// On quadratics the nodes tend to the fixed point of D-SGD without momentum, with c = ηh (Nesterov:
-// (1 + β) c) in place of c/(1 − β), and negative eigenvalues of W don't limit c as they do with a
-// local momentum. Source: lin2021quasi.
+// On quadratics, the nodes converge to the fixed point of D-SGD without momentum, with c = ηh
+// (Nesterov: (1 + β) c) instead of c/(1 − β). Negative eigenvalues of W don't limit c as they do
+// with local momentum. Source: lin2021quasi.
 #pragma once
 
 #include <memory>
@@ -41,7 +41,7 @@ class QgDsgdm final : public Rule {
 
   VariableSet variables() const override { return {momentum_, update_, last_}; }
   std::optional<Refusal> refused_optimizer(const Optimizer& optimizer) const override {
-    return own_momentum(optimizer);
+    return check_no_momentum(optimizer);
   }
   void adapt(const RuleStep& step, Outbox& outbox) const override;
   void mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const override;
@@ -49,7 +49,7 @@ class QgDsgdm final : public Rule {
  private:
   Config config_;
   Variable momentum_;
-  Variable update_, last_;  ///< U and X, within a step
+  Variable update_, last_;  ///< U and X; temporary
 };
 
 }  // namespace consim::sim

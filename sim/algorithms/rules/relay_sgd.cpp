@@ -8,7 +8,7 @@ namespace consim::sim {
 description::Part<RelaySgd::Config> RelaySgd::Config::part() {
   return {"relaysgd",
           "RelaySGD: nodes relay sums over a tree, such as a path or a binary tree; no bias from "
-          "different data"};
+          "non-IID data"};
 }
 
 std::optional<Refusal> RelaySgd::refused_topology(const topologies::Topology& topology) const {

@@ -1,17 +1,17 @@
-// RelaySGD: on a tree, each node averages over all nodes. Parameters from a node d hops away are
-// d − 1 steps old.
+// RelaySGD: each node averages the models of all nodes, relayed over a tree. A model from d hops
+// away is d − 1 steps stale.
 //
 //   x_i⁺ = mean over j of x̃_j from max(dist_ij − 1, 0) steps ago        x̃ = x − ηu
 //
-// The neighbours relay sums (sim/algorithms/mixing_rounds.h). Keeps what it received last, one
-// model for each neighbour; sends one variable and a number. Requires a tree, such as a chain, a
-// star or a binary tree; weights play no part.
+// Neighbors relay partial sums (sim/algorithms/mixing_rounds.h). State: the last message from each
+// neighbor, of the model's size. Traffic: one variable and one scalar. Requires a tree, such as a
+// path, a star or a binary tree. The mixing weights are ignored.
 //
 //   Variables variables;
 //   Gossip run(std::make_unique<RelaySgd>(variables), w, {.steps = {0, 1000}});
 //
-// Guarantee: on quadratics all nodes reach the minimum, however different their data, with momentum
-// too. Source: vogels2021relaysum.
+// Guarantee: on quadratics, all nodes reach the minimum however heterogeneous their data are, also
+// with momentum. Source: vogels2021relaysum.
 #pragma once
 
 #include <memory>

@@ -5,10 +5,12 @@
 namespace consim::sim {
 
 description::Part<RobustDsgd::Config> RobustDsgd::Config::part() {
-  return {"robust_dsgd", "D-SGD with a robust mean of the neighbours' parameters in place of W",
+  return {"robust_dsgd",
+          "D-SGD with Byzantine-robust aggregation of the neighbors' parameters instead of W",
           description::Fields<Config>().add(
               &Config::aggregation, aggregation_format(),
-              {.name = "aggregation", .doc = "how a node combines what it has and receives"})};
+              {.name = "aggregation",
+               .doc = "robust aggregator of a node's own and received parameters"})};
 }
 
 }  // namespace consim::sim

@@ -1,13 +1,13 @@
-// D-SGD with robust aggregation: a few neighbours that send wrong parameters do little harm.
+// D-SGD with robust aggregation, which tolerates a few Byzantine neighbors.
 //
-//   x_i⁺ = A(x̃_i, x̃_j of the neighbours)        x̃ = x − ηu
+//   x_i⁺ = A(x̃_i, x̃_j of the neighbors)        x̃ = x − ηu
 //
-// A is one of sim/learning/aggregation.h: trimmed mean, median, or the weights of W with clipped
-// differences.
+// A is an aggregator of sim/learning/aggregation.h: the trimmed mean, the median, or W's weighted
+// average with clipped differences.
 //
 //   Gossip run(std::make_unique<RobustDsgd>(Median{}), w, {.steps = {0, 1000}});
 //
-// Unlike W, trimmed mean and median change the mean of all nodes where data differ.
+// Unlike W, the trimmed mean and the median don't preserve the mean of the nodes on non-IID data.
 // Source: he2022byzantine.
 #pragma once
 

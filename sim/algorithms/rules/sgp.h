@@ -1,16 +1,16 @@
-// Stochastic gradient push: D-SGD on directed, irregular and changing graphs.
+// Stochastic gradient push: D-SGD with push-sum, for directed, irregular and time-varying graphs.
 //
 //   X⁺ = P (X − ηU(Z)),   w⁺ = Pw,   Z = X/w,   w_0 = 1
 //
-// The columns of P sum to 1: each node shares out what it has among its receivers and itself
-// (`mixing = "column_stochastic"`). Nodes compute with Z, which is what the parameters are here and
-// what is evaluated. Sends one variable and one number, the weight. Overlap SGP sends while the
-// gradient is computed, X⁺ = PX − ηU(Z): that is the order combine then adapt.
+// P is column-stochastic: each node splits its mass among its receivers and itself
+// (`mixing = "column_stochastic"`). consim stores and evaluates the debiased parameters Z. Traffic:
+// one variable and one scalar, the weight. Overlap SGP, X⁺ = PX − ηU(Z), sends while the gradient
+// is computed; it is the order combine then adapt.
 //
 //   Gossip run(Sgp::Config{}.make(variables), p, {.steps = {0, 1000}});
 //
-// Guarantee: Σ w_i z_i changes only by −ηΣu_i. With doubly stochastic P it is D-SGD. In each
-// phase the weights begin at 1. Source: assran2019stochastic, kempe2003gossip.
+// Guarantee: Σ w_i z_i changes only by −ηΣu_i. With a doubly stochastic P, it is D-SGD. The weights
+// are reset to 1 in each phase. Source: assran2019stochastic, kempe2003gossip.
 #pragma once
 
 #include <memory>

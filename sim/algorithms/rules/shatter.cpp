@@ -7,10 +7,12 @@ namespace consim::sim {
 description::Part<Shatter::Config> Shatter::Config::part() {
   using namespace description;
   return {"shatter",
-          "Shatter: D-SGD whose nodes send each piece of their models to other nodes; made for "
-          "topologies that are drawn in each round",
+          "Shatter: D-SGD that gossips each model fragment with different neighbors; meant for "
+          "topologies that are resampled in each round",
           Fields<Config>().add(&Config::pieces, whole<int>(1, 1000),
-                               {.name = "pieces", .doc = "K, pieces of a model"})};
+                               {.name = "fragments",
+                                .doc = "number of model fragments K",
+                                .former = {spelled("pieces")}})};
 }
 
 }  // namespace consim::sim

@@ -1,16 +1,16 @@
-// Shatter: D-SGD whose nodes cut their models into pieces, and send each piece to other nodes.
+// Shatter: D-SGD that splits the model into fragments, and gossips each with different neighbors.
 //
-//   X_k <- W_k (X − ηU)_k        for each piece k = 1, …, K of the columns, with a W_k of its own
+//   X_k <- W_k (X − ηU)_k        for each fragment k = 1, …, K, with its own matrix W_k
 //
-// A graph that is drawn anew in each round makes the W_k different: a node then rarely sees the
-// whole model of another one, and mixes with more of them. Of matrices that repeat, piece k has the
-// one that comes k rounds later. On a fixed graph this is D-SGD. The pieces of a step leave at the
-// same time. Traffic: that of D-SGD.
+// The W_k differ if the graph is resampled in each round. A node then mixes with more peers, and
+// rarely sees the whole model of any. On a periodic topology, fragment k uses the matrix of k
+// rounds later. On a fixed graph, Shatter is D-SGD. The fragments of a step are sent concurrently.
+// Traffic: as for D-SGD.
 //
 //   Gossip run(std::make_unique<Shatter>(16), epidemic, {.steps = {0, 1000}});
 //
-// Published with a random regular graph between the nodes' virtual nodes, which each send one
-// piece. `divshare` is the same without waiting. Source: biswas2025noiseless.
+// The published method uses a random regular graph of virtual nodes, each of which sends one
+// fragment. `divshare` is an asynchronous counterpart. Source: biswas2025noiseless.
 #pragma once
 
 #include <memory>
@@ -24,7 +24,7 @@ class Shatter final : public Rule {
  public:
   struct Config {
     static constexpr bool kFixedExchanges = true;
-    int pieces = 8;  ///< K
+    int pieces = 8;  ///< K, the key `fragments`
     bool operator==(const Config&) const = default;
     static description::Part<Config> part();
     std::unique_ptr<const Rule> make(Variables&) const {

@@ -8,17 +8,18 @@ description::Part<SlowMo::Config> SlowMo::Config::part() {
   using namespace description;
   return {
       "slowmo",
-      "SlowMo: in every `period`-th step of the base algorithm, an exact average and a step "
-      "with a slow momentum",
+      "SlowMo: a base algorithm, with a global average and an outer momentum step every `period` "
+      "steps",
       Fields<Config>()
           .add(&Config::base, choice<Base>({{"dsgd", Base::kDsgd}, {"local_sgd", Base::kLocalSgd}}),
-               {.name = "base", .doc = "`dsgd`: the nodes gossip in each step; `local_sgd`: not"})
+               {.name = "base",
+                .doc = "the base algorithm; `dsgd`: gossip in every step; `local_sgd`: no gossip"})
           .add(&Config::period, whole<int>(1, 1'000'000),
-               {.name = "period", .doc = "steps from one exact average to the next, H"})
+               {.name = "period", .doc = "number of steps H between global averages"})
           .add(&Config::slow_learning_rate, number({.above = 0, .most = 1e6}),
-               {.name = "slow_learning_rate", .doc = "α, a factor on the slow steps"})
+               {.name = "slow_learning_rate", .doc = "learning rate α of the outer steps"})
           .add(&Config::slow_momentum, number({.least = 0, .below = 1}),
-               {.name = "slow_momentum", .doc = "β, momentum of the slow steps"})};
+               {.name = "slow_momentum", .doc = "momentum β of the outer steps"})};
 }
 
 std::vector<Exchange> SlowMo::exchanges(const StepKind& kind) const {
@@ -36,7 +37,7 @@ void SlowMo::mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) c
   const bool ends = step.kind.periodic && exchange + 1 == exchanges(step.kind).size();
   if (ends) {
     const double alpha = config_.slow_learning_rate, eta = step.learning_rate;
-    const double gradient = step.per_rate(1);
+    const double gradient = step.div_lr(1);
     outbox.combine(momentum_, {own(momentum_, config_.slow_momentum), own(anchor_, gradient),
                                own(kModel, -gradient)});
     outbox.combine(kModel, {own(anchor_), own(momentum_, -alpha * eta)});

@@ -1,12 +1,12 @@
-// SlowMo: a slow momentum on top of a base algorithm.
+// SlowMo: slow outer momentum on top of a base algorithm.
 //
 //   x̄ = exact mean after H steps of the base,   x the round's first parameters
 //   v⁺ = βv + (x − x̄)/η,   x⁺ = x − αηv⁺
 //
-// The base is D-SGD or local SGD, with whatever the optimizer does; its momentum is kept through
-// the rounds. η is the learning rate of the round's last step. Keeps x (`anchor`) and v. Traffic:
-// the base's, and an all-reduce every H steps. The first step begins with an exact average, so that
-// all nodes begin with the same x. β = 0, α = 1 and D-SGD: Gossip-PGA, with gossip in all steps.
+// The base is D-SGD or local SGD with any optimizer, whose momentum persists across rounds. η is
+// the learning rate of the round's last step. State: x (`anchor`) and v. Traffic: that of the base,
+// plus an all-reduce every H steps. The first step begins with an exact average, so that all nodes
+// start from the same x. With β = 0, α = 1 and D-SGD, it is Gossip-PGA with gossip in every step.
 //
 //   Variables variables;
 //   Gossip run(std::make_unique<SlowMo>(SlowMo::Config{.period = 12}, variables), w, …);

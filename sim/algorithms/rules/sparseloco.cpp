@@ -6,15 +6,14 @@ namespace consim::sim {
 
 description::Part<SparseLoCo::Config> SparseLoCo::Config::part() {
   using namespace description;
-  return {
-      "sparseloco",
-      "SparseLoCo: DiLoCo whose nodes send the largest parts of what they have moved, in two bits; "
-      "needs a complete graph",
-      outer_steps<Config>()
-          .add(&Config::decay, number({.least = 0, .most = 1}),
-               {.name = "decay", .doc = "β, of what hasn't been sent yet"})
-          .add(&Config::compression, compression_format("chunked_top_k"),
-               {.name = "compression", .doc = "which parts are sent"})};
+  return {"sparseloco",
+          "SparseLoCo: DiLoCo with top-k sparsified, 2-bit quantized pseudo-gradients; "
+          "needs a complete graph",
+          outer_steps<Config>()
+              .add(&Config::decay, number({.least = 0, .most = 1}),
+                   {.name = "decay", .doc = "decay rate β of the error-feedback buffer"})
+              .add(&Config::compression, compression_format("chunked_top_k"),
+                   {.name = "compression", .doc = "compressor of the pseudo-gradients"})};
 }
 
 std::vector<Exchange> SparseLoCo::exchanges(const StepKind& kind) const {
@@ -37,7 +36,7 @@ void SparseLoCo::mixed(const RuleStep& step, std::size_t exchange, Outbox& outbo
   const bool is_outer_step = !step.kind.first || exchange == 1;
   if (is_outer_step) {
     outbox.combine(kModel, {own(anchor_), own(sent_, -config_.outer_learning_rate)});
-    outbox.forget(sent_);
+    outbox.zero(sent_);
   }
   outbox.combine(anchor_, {own(kModel)});
 }

@@ -1,18 +1,18 @@
-// SparseLoCo: DiLoCo whose nodes send only the largest parts of what they have moved, in two bits.
+// SparseLoCo: DiLoCo with top-k sparsified, 2-bit quantized pseudo-gradients.
 //
 //   R = βR′ + X − X_H,   Q = R, compressed,   R⁺ = R − Q      X_H: after H local steps from X
 //   X⁺ = X − α J Q
 //
-// J averages over all nodes, which begin with the same X: the first step begins with X <- J X. What
-// isn't sent stays in R and is sent later; this takes the place of outer momentum. The local
-// optimizer is usually AdamW; what it keeps lives on through the rounds. Sends Q to all others
+// J averages over all nodes. The first step begins with X <- J X, so all nodes start from the same
+// X. Values that aren't sent stay in R; this error feedback replaces the outer momentum. The inner
+// optimizer is usually AdamW, and its state persists across rounds. Traffic: Q to every other node
 // every H steps (`chunked_top_k` in sim/learning/compression.h).
 //
 //   Variables variables;
 //   Gossip run(SparseLoCo::Config{.period = 50}.make(variables), complete, {.steps = {0, 1000}});
 //
-// Requires the complete graph.
-// With all numbers sent it is DiLoCo without outer momentum. Source: sarfi2025sparseloco.
+// Requires the complete graph. Without compression, it is DiLoCo without outer momentum.
+// Source: sarfi2025sparseloco.
 #pragma once
 
 #include <memory>
@@ -46,9 +46,9 @@ class SparseLoCo final : public Rule {
   VariableSet variables() const override { return {anchor_, residual_, sent_}; }
   std::uint32_t period() const override { return static_cast<std::uint32_t>(config_.period); }
   std::vector<Exchange> exchanges(const StepKind& kind) const override;
-  /// Nothing else brings the nodes together.
+  /// Requires W = J, since nothing else keeps the nodes' parameters equal.
   std::optional<Refusal> refused_topology(const topologies::Topology& topology) const override {
-    return other_than_mean(topology);
+    return check_uniform_w(topology);
   }
   bool needs_new_statistics() const override { return true; }
   void adapt(const RuleStep& step, Outbox& outbox) const override;
@@ -57,7 +57,7 @@ class SparseLoCo final : public Rule {
  private:
   Config config_;
   Variable anchor_, residual_;  ///< X, R
-  Variable sent_;               ///< Q, within a step
+  Variable sent_;               ///< Q; temporary
 };
 
 }  // namespace consim::sim

@@ -8,31 +8,32 @@ namespace consim::sim {
 
 description::Part<StreamingDiLoCo::Config> StreamingDiLoCo::Config::part() {
   using namespace description;
-  return {"streaming_diloco",
-          "Streaming DiLoCo: every `period` steps the nodes average another part of the model, and "
-          "compute meanwhile",
-          outer_steps_with_momentum<Config>()
-              .add(&Config::parts, whole<int>(1, 1000),
-                   {.name = "parts",
-                    .doc = "P: each part of the model has an outer step after P times `period` "
-                           "steps"})
-              .add(&Config::delay, whole<int>(0, 1'000'000),
-                   {.name = "delay",
-                    .doc = "τ, steps that the nodes take before they use an average; 0: they wait "
-                           "for it"})
-              .add(&Config::kept, number({.least = 0, .below = 1}),
-                   {.name = "kept",
-                    .doc = "κ, how much of a node's own parameters stays when it takes an average "
-                           "that came later"})
-              .check([](Config& config, const Given& given) {
-                const std::int64_t apart = std::int64_t{config.period} * config.parts;
-                return config.delay == 0 || config.delay < apart ||
-                       given.refuse(
-                           "delay", fmt::format("found {}", config.delay),
-                           fmt::format("expected less than the {} steps from one average of "
-                                       "a part to its next",
-                                       apart));
-              })};
+  return {
+      "streaming_diloco",
+      "Streaming DiLoCo: every `period` steps, the nodes average the next model fragment while "
+      "they keep training",
+      outer_steps_with_momentum<Config>()
+          .add(&Config::parts, whole<int>(1, 1000),
+               {.name = "fragments",
+                .doc =
+                    "number of model fragments P; each has an outer step every P × `period` steps",
+                .former = {spelled("parts")}})
+          .add(&Config::delay, whole<int>(0, 1'000'000),
+               {.name = "delay",
+                .doc = "number of steps τ that overlap with an average; 0: the nodes wait for it"})
+          .add(&Config::kept, number({.least = 0, .below = 1}),
+               {.name = "local_weight",
+                .doc = "weight κ of a node's local parameters when it merges a delayed average",
+                .former = {spelled("kept")}})
+          .check([](Config& config, const Given& given) {
+            const std::int64_t apart = std::int64_t{config.period} * config.parts;
+            return config.delay == 0 || config.delay < apart ||
+                   given.refuse(
+                       "delay", fmt::format("found {}", config.delay),
+                       fmt::format(
+                           "expected less than the {} steps between two averages of a fragment",
+                           apart));
+          })};
 }
 
 std::vector<Exchange> StreamingDiLoCo::exchanges(const StepKind& kind) const {
@@ -55,7 +56,7 @@ Slice StreamingDiLoCo::slice_of(const RuleStep& step) const {
 void StreamingDiLoCo::adapt(const RuleStep& step, Outbox& outbox) const {
   outbox.apply();
   if (!step.kind.periodic) return;
-  outbox.forget(moved_);
+  outbox.zero(moved_);
   outbox.combine(moved_, {own(anchor_), own(kModel, -1)}, slice_of(step));
 }
 
@@ -73,7 +74,7 @@ void StreamingDiLoCo::outer_step(Slice slice, Outbox& outbox) const {
   outbox.combine(momentum_, {own(momentum_, mu), own(moved_)}, slice);
   outbox.combine(anchor_, {own(anchor_), own(moved_, -alpha), own(momentum_, -alpha * mu)}, slice);
   outbox.combine(kModel, {own(kModel, kept), own(anchor_, 1 - kept)}, slice);
-  outbox.forget(moved_);
+  outbox.zero(moved_);
 }
 
 }  // namespace consim::sim

@@ -1,22 +1,24 @@
-// Streaming DiLoCo: the model is averaged part by part, while the nodes go on computing.
+// Streaming DiLoCo: synchronizes one model fragment at a time, overlapped with computation.
 //
-// After every H local steps the nodes begin to average what they have moved in one of P equal parts
-// of the parameters, in turn. At the end of the step that comes τ steps later they take the mean.
-// For that part, with a the parameters that all nodes had after its last outer step:
+// Every H local steps, the nodes start to average the pseudo-gradient of one of P equal fragments,
+// in round-robin order. They apply the mean at the end of the step τ steps later. For that
+// fragment, with a the global parameters after its last outer step:
 //
 //   Δ = a − mean x_i                    when the average begins
 //   v⁺ = μv + Δ,   a⁺ = a − α (Δ + μv⁺)
 //   x_i⁺ = κx_i + (1 − κ) a⁺            τ steps later; κ = 0 if τ = 0
 //
-// The local optimizer is usually AdamW; what it keeps lives on. Keeps a (`anchor`) and v. Traffic:
-// an all-reduce of 1/P of the model every H steps. At the end of a phase the nodes wait for what is
-// under way. The first step begins with an exact average, so that all nodes begin with the same x.
+// The inner optimizer is usually AdamW, and its state persists across rounds. State: a (`anchor`)
+// and v. Traffic: an all-reduce of 1/P of the model every H steps. At the end of a phase, the nodes
+// wait for pending averages. The first step begins with an exact average, so that all nodes start
+// from the same x.
 //
 //   Variables variables;
 //   Gossip run(StreamingDiLoCo::Config{.period = 25, .parts = 4}.make(variables), w, …);
 //
-// With one part and τ = 0 it is DiLoCo. Published with parts of whole layers, and with averages in
-// 4 bits; here parts are equal, and numbers are sent as they are. Source: douillard2025streaming.
+// With one fragment and τ = 0, it is DiLoCo. The published method uses fragments of whole layers
+// and 4-bit communication; consim uses equal fragments and no quantization. Source:
+// douillard2025streaming.
 #pragma once
 
 #include <memory>
@@ -33,9 +35,9 @@ class StreamingDiLoCo final : public Rule {
     int period = 25;                   ///< H
     double outer_learning_rate = 0.7;  ///< α
     double outer_momentum = 0.9;       ///< μ
-    int parts = 4;                     ///< P
+    int parts = 4;                     ///< P, the key `fragments`
     int delay = 1;                     ///< τ
-    double kept = 0.5;                 ///< κ
+    double kept = 0.5;                 ///< κ, the key `local_weight`
     bool operator==(const Config&) const = default;
     static description::Part<Config> part();
     std::unique_ptr<const Rule> make(Variables& variables) const {
@@ -56,7 +58,7 @@ class StreamingDiLoCo final : public Rule {
   bool needs_new_statistics() const override { return true; }
   void adapt(const RuleStep& step, Outbox& outbox) const override;
   void mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const override;
-  /// Of one part. `moved` is its Δ, and is forgotten.
+  /// Takes the outer step of one fragment. Consumes `moved_`, which holds its Δ.
   void outer_step(Slice part, Outbox& outbox) const;
   Variable anchor() const { return anchor_; }
   Variable moved() const { return moved_; }
@@ -66,7 +68,7 @@ class StreamingDiLoCo final : public Rule {
 
   Config config_;
   Variable anchor_, momentum_;  ///< a, v
-  Variable moved_;              ///< Δ, while it is sent or taken
+  Variable moved_;              ///< the pseudo-gradient Δ; temporary
 };
 
 }  // namespace consim::sim

@@ -1,17 +1,17 @@
-// SWIFT: nodes never wait; each mixes the latest models that it has received.
+// SWIFT: nodes never wait; each mixes with the latest models that it has received.
 //
-//   in each step     x_i is sent to all neighbours, and the gradient at x_i is computed
+//   in each step     x_i is sent to all neighbors, and the gradient at x_i is computed
 //                    x_i <- Σ_j w_ij x̂_j − ηu_i    x̂_j: the latest x_j that has arrived
 //                    x_i <- x_i − ηu_i             in steps that aren't periodic
 //
-// Sends one model to each neighbour in a step. If the network can't carry that many, the models
-// that nodes mix grow old, and training suffers (sim/algorithms/async_gossip.h).
+// Traffic: one model to each neighbor per step. If the network can't keep up, the models become
+// stale and training suffers (sim/algorithms/async_gossip.h).
 //
 //   AsyncGossip run(std::make_unique<Swift>(), w, {.steps = 1000});
 //
-// With period = 1 it has the fixed point of D-SGD that combines first, however fast each node is.
-// On quadratics with minima B that is X = WX − c(X − B), with c = ηh. With a longer period the data
-// of fast nodes count more, since these take more steps alone. Source: bornstein2023swift.
+// With period = 1, it has the fixed point of combine-then-adapt D-SGD, regardless of the nodes'
+// speeds. On quadratics with minima B, that is X = WX − c(X − B), with c = ηh. A longer period
+// biases it toward the data of fast nodes, which take more local steps. Source: bornstein2023swift.
 #pragma once
 
 #include <cstdint>
@@ -32,7 +32,7 @@ class Swift final : public Rule {
     std::unique_ptr<const Rule> make(Variables&) const { return std::make_unique<Swift>(period); }
   };
 
-  /// Nodes mix in every period-th of their steps.
+  /// Each node mixes once every `period` of its own steps.
   explicit Swift(std::uint32_t period = 1) : period_(period) {}
 
   std::uint32_t period() const override { return period_; }

@@ -1,0 +1,169 @@
+"""Former and current spellings of public names are the same run, and a rule's own names win over new ones."""
+
+import difflib
+import doctest
+import pathlib
+import signal
+import tempfile
+import unittest
+
+import consim
+from consim import rule as rule_module
+
+SCENARIO = {
+    "topology": {"family": "ring", "nodes": 4},
+    "workload": {"dataset": "quadratic", "dimension": 8, "heterogeneity": 1.0, "steps_per_epoch": 5},
+    "run": {"steps": 10},
+}
+INTERRUPT = []  # its mutation by the rules keeps it out of their identity
+
+
+def former_rule():
+    class Adaptive(consim.Rule):
+        variables = ("square", "peak", "direction")
+
+        def leaves_out(self, step):
+            return step.common_random() > 0.5
+
+        def prepare(self, step, out):
+            interrupt_once(step)
+
+        def adapt(self, step, out):
+            out.product(self.square, self.gradient, self.gradient)
+            out.greatest(self.peak, self.peak, self.square, least=1e-3)
+            out.over_root(self.direction, self.gradient, self.peak, least=1e-2)
+            out.unit(self.direction, self.direction)
+            out.combine(self.direction, (self.direction, step.per_rate(0.1) * step.change_of_rate()))
+            out.combine(self.direction, (self.direction, step.per_last_rate(0.1)))
+            out.apply(self.direction)
+            out.forget(self.direction)
+
+    return Adaptive
+
+
+def current_rule():
+    class Adaptive(consim.Rule):
+        variables = ("square", "peak", "direction")
+
+        def skip_exchanges(self, step):
+            return step.shared_random() > 0.5
+
+        def prepare(self, step, out):
+            interrupt_once(step)
+
+        def adapt(self, step, out):
+            out.multiply(self.square, self.gradient, self.gradient)
+            out.maximum(self.peak, self.peak, self.square, floor=1e-3)
+            out.div_sqrt(self.direction, self.gradient, self.peak, floor=1e-2)
+            out.normalize(self.direction, self.direction)
+            out.combine(self.direction, (self.direction, step.div_lr(0.1) * step.lr_ratio()))
+            out.combine(self.direction, (self.direction, step.div_last_lr(0.1)))
+            out.apply(self.direction)
+            out.zero(self.direction)
+
+    return Adaptive
+
+
+def interrupt_once(step):
+    if step.number == 4 and INTERRUPT:
+        signal.raise_signal(INTERRUPT.pop())
+
+
+def hash_of(**options):
+    return consim.run(SCENARIO, threads=1, **options).summary["trajectory_hash"]
+
+
+class FormerNames(unittest.TestCase):
+    def setUp(self):
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        self.folder = pathlib.Path(folder.name)
+
+    def assert_resume_each_other(self, former, current):
+        whole = hash_of(**former)
+        self.assertEqual(hash_of(**current), whole)
+        for i, (first, second) in enumerate([(former, current), (current, former)]):
+            stored = {"output": self.folder / f"{i}.h5", "resume": True}
+            INTERRUPT.append(signal.SIGINT)
+            with self.assertRaises(KeyboardInterrupt):
+                hash_of(**first, **stored)
+            self.assertEqual(hash_of(**second, **stored), whole)
+
+    def test_rules_resume_each_other(self):
+        self.assert_resume_each_other({"rule": former_rule()}, {"rule": current_rule()})
+
+    def test_scenarios_resume_each_other(self):
+        former = {"cluster.attackers": {"kind": "a_little", "deviations": 2, "nodes": [1]}}
+        current = {"cluster.attackers": {"kind": "alie", "z": 2, "nodes": [1]}}
+        self.assert_resume_each_other({"rule": former_rule(), "set": former}, {"rule": former_rule(), "set": current})
+
+    def test_a_sweep_keeps_results_of_the_other_spelling(self):
+        def sweep(kind):
+            axes = {"cluster.attackers.kind": [kind], "seed": [1]}
+            consim.sweep(SCENARIO, axes=axes, set={"cluster.attackers.nodes": [1]}, output_dir=self.folder)
+            return {file.name: file.stat().st_mtime_ns for file in self.folder.glob("*.h5")}
+
+        before = sweep("inner_product")
+        self.assertEqual(list(before), ["kind=inner_product,seed=1.h5"])
+        self.assertEqual(sweep("ipm"), before)
+
+    def test_a_renamed_key_keeps_its_column(self):
+        settings = [{"algorithm": {"kind": "shatter", "pieces": count}} for count in (2, 4)]
+        runs = [consim.run(SCENARIO, set=one, output=self.folder / f"{i}.h5") for i, one in enumerate(settings)]
+        table = consim.compare(runs, values=["train_loss"])
+        self.assertEqual(list(table["algorithm.pieces"]), list(table["algorithm.fragments"]))
+
+    def test_the_most_derived_hook_is_called(self):
+        class Never(consim.Rule):
+            def leaves_out(self, step):
+                return True
+
+        class Always(Never):
+            def skip_exchanges(self, step):
+                return not super().skip_exchanges(step)
+
+        class NeverAgain(Always):
+            def leaves_out(self, step):
+                return True
+
+        self.assertNotEqual(hash_of(rule=Never), hash_of())
+        self.assertEqual(hash_of(rule=Always), hash_of())
+        self.assertEqual(hash_of(rule=NeverAgain), hash_of(rule=Never))
+
+    def test_own_names_win(self):
+        class Mixin:
+            def skip_exchanges(self):
+                raise AssertionError("this is not a hook")
+
+        class WithMixin(Mixin, consim.Rule):
+            def maximum(self):
+                raise AssertionError("this is not a hook")
+
+        class WithAttribute(consim.Rule):
+            skip_exchanges = 3
+
+        class WithVariables(consim.Rule):
+            variables = ("skip_exchanges", "maximum")
+
+            def adapt(self, step, out):
+                out.combine(self.skip_exchanges, self.gradient)
+                out.apply(self.skip_exchanges)
+
+        with_function = consim.Rule()
+        with_function.skip_exchanges = lambda step: True
+        for rule in (WithMixin, WithAttribute, WithVariables, with_function):
+            with self.subTest(rule):
+                self.assertEqual(hash_of(rule=rule), hash_of())
+
+    def test_no_existing_rule_can_have_a_method_named_like_a_new_hook(self):
+        gained = {name for name in vars(consim.Rule) if not name.startswith("_")} - set(rule_module._RESERVED)
+        self.assertEqual(gained, set(rule_module._NEW_HOOKS))
+        for name in gained:
+            self.assertTrue(difflib.get_close_matches(name, rule_module._RESERVED, 1, 0.75), name)
+
+    def test_the_examples_in_the_docstrings_run(self):
+        self.assertEqual(doctest.testmod(rule_module).failed, 0)
+
+
+if __name__ == "__main__":
+    unittest.main()
