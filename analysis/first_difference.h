@@ -5,8 +5,7 @@
 //   for (const FirstDifference& found : first_differences(a, b))
 //     fmt::print("{}: {}\n", found.group, found.place);
 //
-// Values are compared exactly, and NaN equals NaN. Complexity: O(r log r)
-// for r rows.
+// Values are compared exactly, and NaN equals NaN. Complexity: O(r log r) for r rows.
 #pragma once
 
 #include <cstddef>

@@ -7,10 +7,10 @@
 //     Σ_{i<j} (‖x_i − x_j‖ − d_ij)² / d_ij².
 //
 // It starts from classical multidimensional scaling. Each iteration then solves L y = L(x) x, where
-// L is the Laplacian with weights 1 / d_ij², and L(x) the Laplacian with weights 1 / (d_ij ‖x_i −
-// x_j‖). This never increases the stress.
+// L is the Laplacian with weights 1 / d_ij², and L(x) is the Laplacian with weights
+// 1 / (d_ij ‖x_i − x_j‖). This never increases the stress.
 //
-// Edge directions are ignored. Disconnected nodes get the largest finite distance plus one.
+// Edge directions are ignored. For disconnected pairs, d_ij is the largest distance plus one.
 //
 // Complexity: O(n³) setup and O(n²) per iteration; about a second for a thousand nodes.
 // Source: gansner2004graph.

@@ -550,11 +550,11 @@ void note_unlabeled_differences(const std::vector<ComparedRun>& runs) {
 
 std::vector<std::string> distinguishing_keys(const std::vector<ComparedRun>& runs) {
   const Texts keys = different_keys(runs);
-  Texts telling;
+  Texts result;
   for (const std::size_t feature :
        distinguishing_features(values_of(runs, keys, with_key), Texts(runs.size())))
-    telling.push_back(keys[feature]);
-  return telling;
+    result.push_back(keys[feature]);
+  return result;
 }
 
 void label_runs(std::vector<ComparedRun>& runs, const LabelKeys& keys) {

@@ -116,7 +116,7 @@ Command list_command(CLI::App& program) {
       {"mixing", list_mixing},
       {"algorithms", list_parts<sim::RuleConfig>},
       {"optimizers", list_parts<sim::Optimizer>},
-      {"partitions", list_parts<models::Dealing>},
+      {"partitions", list_parts<models::PartitionKind>},
       {"jitter", list_parts<sim::Distribution>},
       {"examples", list_examples}};
   const auto in_plural = [](std::string& word) {

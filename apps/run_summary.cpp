@@ -50,9 +50,9 @@ std::string line_of(const PhaseSummary& phase) {
       row.max_consensus_distance_after_mixing != row.max_consensus_distance)
     add(fmt::format("{:.6g} after mixing", row.max_consensus_distance_after_mixing));
   if (std::isfinite(row.mean_rounds) && row.algorithm != "allreduce")
-    add(fmt::format("{:.4g} rounds per step", row.mean_rounds));
+    add(fmt::format("{:.4g} rounds a step", row.mean_rounds));
   if (row.distance_tests > 0)
-    add(fmt::format("{:.4g} tests per step",
+    add(fmt::format("{:.4g} tests a step",
                     static_cast<double>(row.distance_tests) / static_cast<double>(phase.steps())));
   if (row.bytes_sent >= 0) add(analysis::bytes_text(static_cast<double>(row.bytes_sent)) + " sent");
   if (std::isfinite(row.simulated_seconds)) add(fmt::format("{:.6g} s", row.simulated_seconds));

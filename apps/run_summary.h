@@ -24,7 +24,7 @@ results::ResultFile read_traced(const std::string& path);
 //
 //   describe(phases)
 //   // phase 0            500 steps (10 epochs) of dsgd on ring:n=16, fraction_of_max 0.5 (≤ 2.5 of
-//   //                    Xi_max 5): largest distance 2.5, 3.2 rounds per step, 12 MB sent, 0.61 s
+//   //                    Xi_max 5): largest distance 2.5, 3.2 rounds a step, 12.3 MB sent, 0.61 s
 
 /// Returns one line per phase, omitting unknown values. Empty for a single phase without consensus
 /// control.

@@ -29,7 +29,7 @@ void NewFile::finish() {
     throw base::InputError(base::Problem{.file = path_,
                                          .what = "can't be written",
                                          .allowed = "a folder that exists, with space left"});
-  part_.take_name();
+  part_.commit();
 }
 
 void write_file(const std::string& path, const std::string& text, bool overwrite) {

@@ -61,7 +61,7 @@ class KindsOfFiles(program.ProgramTest):
     def test_names_are_not_empty(self):
         path = self.scenario(QUICK)
         for words, says in ((["run", path, "-o", ""], '--output: found ""; expected: result file'),
-                            (["run", path, "--branch-from", ""], '--branch-from: found ""; expected: result file of another run'),
+                            (["run", path, "--branch-from", ""], '--branch-from: found ""; expected: start from a checkpoint that the run with this result file saved'),
                             (["run", ""], 'scenario: found ""; expected: scenario file'),
                             (["batch", path, "--output-dir", ""], '--output-dir: found ""; expected: folder'),
                             (["topology", "ring:n=4", "--plot", ""], '--plot: found "";'),

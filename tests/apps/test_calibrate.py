@@ -87,7 +87,7 @@ class Calibrate(program.ProgramTest):
         # Measurements of a single setting can't tell the step from the network.
         same = self.measured("\ufefftopology.nodes,step_seconds\n2,0.005\n2,0.006\n2,0.005\n")
         lost = self.run_ok("calibrate", self.scenario(SCENARIO), "--measured", same, *FIT)
-        self.assertIn("without more measurements than keys", lost.stderr)
+        self.assertIn("need more measurements than keys", lost.stderr)
         lost = self.run_ok("calibrate", self.scenario(SCENARIO), "--measured", same, *FIT[2:])
         self.assertIn("don't determine cluster.step_time", lost.stderr)
         one = self.run_ok("calibrate", self.scenario(SCENARIO), "--measured", self.measured("step_seconds\n0.005\n"),
@@ -130,7 +130,7 @@ class Calibrate(program.ProgramTest):
     def test_columns_that_are_no_keys_are_told(self):
         measured = self.measured("nodes,comment,step_seconds\n2,cold start,0.5\n")
         done = self.run_ok("calibrate", self.scenario(SCENARIO), "--measured", measured)
-        self.assertIn("steps.csv: no keys of a scenario, and left out: comment", done.stderr)
+        self.assertIn("steps.csv: ignored columns that aren't scenario keys: comment", done.stderr)
 
     def test_each_step_of_a_long_run_may_have_a_row(self):
         measured = self.measured("topology.nodes,step_seconds\n" + "2,0.500000\n4,1.500000\n" * 50_000)  # more than 1 MiB
@@ -151,11 +151,11 @@ class Calibrate(program.ProgramTest):
     def test_wrong_input_is_refused(self):
         scenario = self.scenario(SCENARIO)
         for text, says in (("", "steps.csv:1:1: no measurements"),
-                           ("topology.nodes\n2\n", "steps.csv:1:1: no column called step_seconds, but topology.nodes"),
+                           ("topology.nodes\n2\n", "steps.csv:1:1: no column called step_seconds; found topology.nodes"),
                            ("topology.nodes,step_seconds\n2\n", "steps.csv:2:1: 1 values; expected 2"),
-                           ("topology.nodes,step_seconds\n2,-1\n", 'steps.csv:2:3: found "-1"; expected a time above 0'),
+                           ("topology.nodes,step_seconds\n2,-1\n", 'steps.csv:2:3: found "-1"; expected a positive time'),
                            ("topology.nodes,step_seconds\n0,1\n", "steps.csv:2:1: topology.nodes: found 0"),
-                           ('topology.nodes,step_seconds\n"2,1\n', "steps.csv:2:1: a quotation mark without its second"),
+                           ('topology.nodes,step_seconds\n"2,1\n', "steps.csv:2:1: unmatched quotation mark"),
                            ("step_seconds,nodes,topology.nodes\n1,2,2\n", "steps.csv:1:20: several columns called topology.nodes"),
                            ("step (s),step (ms)\n1,2\n", "steps.csv:1:10: times in")):
             self.refused("calibrate", scenario, "--measured", self.measured(text), "--fit", "cluster.step_time", says=[says])

@@ -39,7 +39,7 @@ class Data(program.ProgramTest):
         self.assertIn("cifar-10-batches-bin", lines["cifar10"])
         self.assertIn("170.1 MB", lines["cifar10"])
         self.assertIn("not found", lines["cifar100"])
-        self.assertIn("by hand", lines["imagenet32"])
+        self.assertIn("manual", lines["imagenet32"])
 
     def test_digits_are_built_in(self):
         self.assertRegex(self.run_ok("data", "list").stdout, r"(?m)^digits +built in +needs no files$")
@@ -54,7 +54,7 @@ class Data(program.ProgramTest):
         self.refused("data", "check", "mnist", says=("is damaged", "f68b3c2dcbeaaa9fbdd348bbdeb94873"))
 
     def test_what_is_missing_says_how_to_get_it(self):
-        self.refused("data", "check", "cifar100", says=("isn't there", "consim data fetch cifar100"))
+        self.refused("data", "check", "cifar100", says=("not found", "consim data fetch cifar100"))
         self.refused("data", "check", "imagenet64", says=("image-net.org",))
         self.refused("data", "fetch", "imagenet64", says=("image-net.org",))
         self.refused("data", "fetch", "cifar", says=("did you mean",))
@@ -97,8 +97,8 @@ class Data(program.ProgramTest):
         shutil.copy(REAL / "train.lc.norm.tok.de", part)
         os.truncate(part, 1_000_000)
         self.run_ok("data", "fetch", "multi30k", "--address", address)
-        self.assertIn("checksums are right", self.run_ok("data", "check", "multi30k").stdout)
-        self.assertEqual(self.run_ok("data", "fetch", "multi30k").stdout.count("is there"), 4)
+        self.assertIn("checksums match", self.run_ok("data", "check", "multi30k").stdout)
+        self.assertEqual(self.run_ok("data", "fetch", "multi30k").stdout.count("is already present"), 4)
 
 
 if __name__ == "__main__":

@@ -97,7 +97,7 @@ class Export(program.ProgramTest):
                 found, sessions = curves(*(place / "a").iterdir())
                 self.assertEqual(sessions, [0])
                 self.assert_same_curves(found, file)
-        self.refused("export", output, "--tensorboard", boards, says=["exists already"])
+        self.refused("export", output, "--tensorboard", boards, says=["already exists"])
         # TensorBoard doesn't read a name again, so there is another one.
         for again, place in ((("export", output, "--tensorboard", boards, "--overwrite"), boards / "a"),
                              (("run", self.scenario(SHORT), "-o", output, "--quiet", "--overwrite", "--set",
@@ -159,7 +159,7 @@ class Export(program.ProgramTest):
                     numpy.testing.assert_array_equal([float(row[name] or "nan") for row in rows], values, name)
                     compared += 1
         self.assertGreater(compared, 50)
-        self.refused("export", output, "--csv", tables, says=["exists already"])
+        self.refused("export", output, "--csv", tables, says=["already exists"])
 
     def test_damaged_files_of_a_folder_are_left_out(self):
         results = self.folder / "results"
@@ -181,7 +181,7 @@ class Export(program.ProgramTest):
         (self.folder / "b").mkdir()
         other = self.folder / "b" / "a.h5"
         self.run_ok("run", self.scenario(SHORT), "-o", other, "--quiet", "--set", "seed=2")
-        self.refused("export", output, other, "--csv", self.folder / "t", says=["has the name of"])
+        self.refused("export", output, other, "--csv", self.folder / "t", says=["has the same name as"])
 
 
 def curves_of_cut_file(path):
@@ -237,7 +237,7 @@ class JointFile(program.ProgramTest):
         self.assertRegex(done.stdout, r"(?m)^ring +\d")
 
     def test_replaces_nothing_unasked(self):
-        self.refused("export", *self.results, "--hdf5", self.joint, says=["all.h5: exists already; --overwrite"])
+        self.refused("export", *self.results, "--hdf5", self.joint, says=["all.h5: already exists; --overwrite"])
         self.run_ok("export", *self.results, "--hdf5", self.joint, "--overwrite")
         self.refused("export", *self.results, "--hdf5", self.results[0], "--overwrite", says=["is one of the results"])
         self.refused("export", self.folder / "none", "--hdf5", self.folder / "x.h5", says=["none"])

@@ -26,7 +26,7 @@ class Init(program.ProgramTest):
             self.assertEqual(self.resolved(path), self.resolved(program.SCENARIOS / f"{name}.toml"))
             self.assertGreater(path.read_text().count("\n# "), 10)
             self.assertLess(max(map(len, path.read_text().splitlines())), 200)
-        self.refused("init", path, says=["exists already"])
+        self.refused("init", path, says=["already exists"])
 
     def test_a_sweep_comes_with_its_base(self):
         self.run_ok("init", self.folder / "study.toml", "--like", "topology-study")

@@ -241,7 +241,7 @@ class Pilots(PilotTest):
     def test_validate_says_that_there_will_be_pilots(self):
         done = self.run_ok("validate", self.scenario(QUICK + PHASES))
         for phase in (0, 1):
-            self.assertIn(f"the pilot of phase {phase} comes first: OUTPUT.pilot-{phase}.h5", done.stderr)
+            self.assertIn(f"the pilot of phase {phase} runs first: OUTPUT.pilot-{phase}.h5", done.stderr)
 
 
 if __name__ == "__main__":

@@ -32,7 +32,7 @@ class Stops(PilotTest):
         self.assertEqual(done.returncode, 128 + signal.SIGTERM, done.stderr)
         answer = json.loads(done.stdout)
         self.assertEqual((answer["status"], answer["pilot"]), ("interrupted", 0))
-        self.assertIn("consim: to continue, give the same command again", done.stderr)
+        self.assertIn("consim: to continue, run the same command again", done.stderr)
         self.assertFalse(output.exists())
         done = self.run_ok("run", scenario, "-o", output, "--json", "--overwrite")
         self.assertFalse(json.loads(done.stdout)["pilots"][0]["reused"])

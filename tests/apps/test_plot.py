@@ -107,10 +107,10 @@ class Plot(program.ComparisonTest):
         file = self.plot("once.svg")
         before = file.read_bytes()
         for words, says in (
-                ([], "exists already"),
+                ([], "already exists"),
                 (["-o", self.folder / "x.gif"], ".pdf, .svg or .png"),
                 (["-o", self.folder / "x.svg", "--against", "epohc"], "simulated_time"),
-                (["-o", self.folder / "x.svg", "--value", "test_accuracy"], "nothing of it that can be drawn"),
+                (["-o", self.folder / "x.svg", "--value", "test_accuracy"], "no values of it to plot"),
                 (["-o", self.folder / "x.svg", "--by", "topology.famly"], 'did you mean "topology.family"'),
                 (["-o", self.folder / "x.svg", "--log", "z"], "xy")):
             with self.subTest(words=words):

@@ -53,7 +53,7 @@ class Profile(program.ProgramTest):
     def test_wrong_input_is_refused(self):
         scenario = self.scenario(program.PICTURES)
         for words, says in (([], "expected a scenario file or --model"),
-                            ([scenario, "--model", "mlp"], "given beside --model"),
+                            ([scenario, "--model", "mlp"], "given together with --model"),
                             ([scenario, "--pixels", "64"], "--pixels: given for a scenario"),
                             ([scenario, "--device", "v101"], 'no profile "v101"'),
                             (["--model", "resnet"], "--model: found"),

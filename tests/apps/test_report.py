@@ -161,7 +161,7 @@ class Report(program.ComparisonTest):
     def test_wrong_input(self):
         page = self.folder / "page.html"
         page.write_text("mine")
-        self.refused("report", self.results, "-o", page, says=["exists already"])
+        self.refused("report", self.results, "-o", page, says=["already exists"])
         self.assertEqual(page.read_text(), "mine")
         self.refused("report", page, "-o", self.folder / "new.html", says=["page.html"])
 

@@ -129,8 +129,8 @@ class Table(program.ComparisonTest):
         for format, shows in (("text", "distance (max)"), ("markdown", "| distance (max)"), ("latex", "& distance (max)")):
             self.assertIn(shows, self.run_ok("table", self.results / "ring-1.h5", *words, "--format", format).stdout)
         self.refused("table", self.results, "--value", f"layers/consensus_distance[{name}x]",
-                     says=[f"there are {name}, and min, max", f'did you mean "{name}"?'])
-        self.refused("table", self.results, "--value", "distance[8]", says=["there are 0, 1, 2, 3, 4, 5, 6, 7, and"])
+                     says=[f"available: {name}, or min, max", f'did you mean "{name}"?'])
+        self.refused("table", self.results, "--value", "distance[8]", says=["available: 0, 1, 2, 3, 4, 5, 6, 7, or"])
 
     def test_a_run_counts_once_however_often_its_file_is_given(self):
         copies = self.folder / "copies"
@@ -168,23 +168,23 @@ class Table(program.ComparisonTest):
         with h5py.File(other, "r+") as file:
             file.attrs.modify("trajectory_hash", numpy.bytes_("0123456789abcdef"))
         self.refused("table", ring, other, "--value", "steps_done",
-                     says=[f"other.h5: the same run as {ring}, with other results (trajectory hash 0123456789abcdef in"])
+                     says=[f"other.h5: the same run as {ring}, but with different results (trajectory hash 0123456789abcdef instead"])
 
     def test_pilots_in_a_folder_are_passed_over_with_a_note(self):
         copies = self.folder / "copies"
         copies.mkdir()
         for name in ("ring-1", "ring-1.pilot-0", "ring-1.pilot-1"):
             shutil.copy(self.results / "ring-2.h5", copies / f"{name}.h5")
-        note = "consim: {} (*.pilot-K.h5) {} left out; to count pilots, name their files\n"
+        note = "consim: {} (*.pilot-K.h5) {} left out; to include pilots, name their files\n"
         pilots = sorted(copies.glob("*.pilot-*"))
-        for words, says in (([copies], note.format("2 pilots' files", "are")),
-                            ([copies, pilots[0]], note.format("1 pilot's file", "is")),
+        for words, says in (([copies], note.format("2 pilot files", "are")),
+                            ([copies, pilots[0]], note.format("1 pilot file", "is")),
                             ([copies, *pilots], ""), (pilots, ""), ([copies / "ring-1.h5"], "")):
             done = self.run_ok("table", *words, "--value", "steps_done")
             self.assertEqual("".join(line for line in done.stderr.splitlines(True) if "pilot-K" in line), says)
         pilots[0].rename(copies / "lost.pilot-0.h5")
         lost = self.run_ok("table", copies, "--value", "steps_done").stderr
-        self.assertIn("name their files; one is without a result of its run, such as lost.pilot-0.h5\n", lost)
+        self.assertIn("name their files; one has no result of its main run, such as lost.pilot-0.h5\n", lost)
         (copies / "ring-1.h5").unlink()
         self.refused("table", copies, says=["has no result file (*.h5) except those of pilots"])
 
@@ -193,8 +193,8 @@ class Table(program.ComparisonTest):
         self.assertEqual(self.cells(self.results, "--rows", "name", "--value", f"steps/step:{last}")["quadratic", f"steps/step:{last}"]["runs"], "6")
         for row in (last + 1, 99999):
             self.refused("table", self.results, "--value", f"consensus_distance:{row}",
-                         says=[f"--value: no result has row {row} of steps/consensus_distance; expected a row's number from 0 to {last}"])
-        self.refused("table", self.results, "--value", "steps_done:-1", says=['steps_done:-1: ":-1" is no way to choose'])
+                         says=[f"--value: no result has row {row} of steps/consensus_distance; expected a row index from 0 to {last}"])
+        self.refused("table", self.results, "--value", "steps_done:-1", says=['steps_done:-1: ":-1" is not a valid reduction'])
 
     def test_the_gap_of_accuracies_is_in_percent_as_they_are(self):
         output = self.folder / "gap.h5"
@@ -221,9 +221,9 @@ class Table(program.ComparisonTest):
         (self.folder / "text.h5").write_text("text")
         for words, says in ((["--rows", "topology.famly"], 'did you mean "topology.family"?'),
                             (["--value", "consensus_distanc"], 'did you mean "consensus_distance"?'),
-                            (["--value", "steps_done:middle"], "no way to choose"),
-                            (["--value", "layers/consensus_distance"], "has several numbers in a row"),
-                            (["--value", "test_accuracy[0]"], "has one number in a row"),
+                            (["--value", "steps_done:middle"], "not a valid reduction"),
+                            (["--value", "layers/consensus_distance"], "has several values per row"),
+                            (["--value", "test_accuracy[0]"], "has one value per row"),
                             (["--columns", "seed", "--value", "steps_done", "--value", "seed"], "given several times, together with --columns"),
                             (["--value", "seed", "--value", "seed"], "given twice"),
                             ([self.folder / "none"], "has no result file"),

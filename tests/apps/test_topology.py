@@ -262,8 +262,8 @@ class Files(unittest.TestCase):
         infinite = weights.copy()
         infinite[1, 2] = numpy.inf
         for w, says in ((weights[:, :5], "w.npy: has the shape (6 × 5); 6 × 6 numbers"), (weights.ravel(), "has the shape (36)"),
-                        (infinite, "row 1, column 2: inf isn't a finite number"), (weights.astype(str), "has texts"),
-                        (weights + numpy.eye(n, k=3), "row 0, column 3: weight 1 of nodes that aren't neighbours")):
+                        (infinite, "row 1, column 2: inf isn't a finite number"), (weights.astype(str), "has strings"),
+                        (weights + numpy.eye(n, k=3), "row 0, column 3: weight 1 between nodes that aren't neighbors")):
             with self.subTest(says):
                 numpy.save(array, w)
                 self.assertIn(says, run(f"{spec}{array}", code=2).stderr)
@@ -284,7 +284,7 @@ class Files(unittest.TestCase):
         path = self.folder / "ring.gv"
         run("ring:n=4", "--export", path)
         before = path.read_text()
-        self.assertIn("exists already", run("ring:n=5", "--export", path, code=2).stderr)
+        self.assertIn("already exists", run("ring:n=5", "--export", path, code=2).stderr)
         self.assertEqual(path.read_text(), before)
         self.assertIn("allowed: .graphml", run("ring:n=4", "--export", "ring.png", code=2).stderr)
         self.assertIn("METIS", run("exponential:n=8,directed=true", "--export", self.folder / "e.metis",
@@ -332,7 +332,7 @@ class Command(unittest.TestCase):
                 self.assertEqual(len(root.findall("{http://www.w3.org/2000/svg}circle")), circles, spec)
             before = file.read_bytes()
             refused = run("ring:n=4", "--plot", str(file), code=2)
-            self.assertIn("exists already", refused.stderr)
+            self.assertIn("already exists", refused.stderr)
             self.assertEqual(file.read_bytes(), before)
             self.assertEqual(os.listdir(folder), ["ring.svg"])
 
@@ -340,7 +340,7 @@ class Command(unittest.TestCase):
         for arguments, words in (
                 (["ring:n=4", "--method", "fast"], "unknown method"),
                 (["base:n=6", "--method", "dense"], "graphs that change"),
-                (["ring:n=4", "star:n=4", "--fiedler"], "a table doesn't hold them"),
+                (["ring:n=4", "star:n=4", "--fiedler"], "can't be shown in a comparison table"),
                 (["ring:n=4", "--device", "v101"], "no profile"),
                 (["ring:n=4", "--model", "resnet"], "--model: found"),
                 (["ring:n=4", "--plot", "ring.gif"], ".pdf, .svg or .png"),
@@ -351,10 +351,10 @@ class Command(unittest.TestCase):
                 (["ring:n=4", "--tolerance", "2"], "out of range"),
                 (["ring:n=4", "--link", "ethernet-11g"], "ethernet-1"),
                 (["ring:n=4", "--message-size", "4"], "expected a number and a unit"),
-                (["ring:n=5000", "--plot", "/nowhere/x.svg"], "can't be told apart"),
+                (["ring:n=5000", "--plot", "/nowhere/x.svg"], "too many to draw"),
                 (["ring:n=4", "star:n=4", "--plot", "x.svg"], "several topologies"),
                 (["ring:n=4", "--plot", "/nowhere/x.svg"], "can't be written"),
-                (["ring:n=0", "star:n=x"], "expected a whole number")):
+                (["ring:n=0", "star:n=x"], "expected an integer")):
             with self.subTest(arguments=arguments):
                 self.assertIn(words, run(*arguments, code=2).stderr)
 

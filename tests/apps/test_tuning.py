@@ -146,7 +146,7 @@ class Tuning(TuningTest):
         done = self.run_ok("table", self.out, "--value", "train_loss")
         ring, star = done.stdout.splitlines()[1:]
         self.assertTrue(ring.endswith("(2)*") and star.endswith("(2)"), done.stdout)
-        self.assertIn("the least or the greatest one tried", done.stderr)
+        self.assertIn("at the edge of the search grid", done.stderr)
 
     def test_trials_never_see_the_test_samples(self):
         self.scenario(program.PICTURES)
@@ -274,7 +274,7 @@ class Halving(TuningTest):
     def test_tables_and_plans_say_how_far_trials_go(self):
         self.batch()
         plan = self.run_ok("batch", self.folder / "sweep.toml", "--output-dir", self.out, "--dry-run")
-        self.assertIn("8 to 12.5 %, 4 to 25 %, 2 to 50 %, 1 to 100 %, which takes as long as 2.5 whole runs", plan.stdout)
+        self.assertIn("8 to 12.5 %, 4 to 25 %, 2 to 50 %, 1 to 100 %, which costs as much as 2.5 full runs", plan.stdout)
         table = self.run_ok("table", self.out / "trials").stdout
         self.assertIn("2 paused at step 50", table)
 

@@ -160,7 +160,7 @@ class Batches(program.ProgramTest):
         description = self.folder / "out" / "batch.json"
         self.assertEqual(json.loads(description.read_text()), {"batch_version": 1})
         description.write_text('{"batch_version": 2}')
-        self.refused("batch", *words, says=["batch.json: the folder is of version 2"])
+        self.refused("batch", *words, says=["batch.json: the folder has format version 2"])
         description.write_text("[]")
         self.refused("batch", *words, says=["batch.json: isn't from consim batch"])
         self.assertFalse((self.folder / "out" / "batch.lock").exists())
