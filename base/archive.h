@@ -1,29 +1,29 @@
-// Saving and loading of state as bytes, by one function for both directions.
+// Binary serialization of state, with a single function for both saving and loading.
 //
-// A state type has
+// A serializable type defines
 //
 //   template <class Archive> void persist(Archive& archive) { archive(a_, b_, c_); }
 //
-// and, where not every value is possible,
+// and, if some values are invalid,
 //
 //   void check_loaded() const { base::require_loaded(a_ >= 0, "a negative count"); }
 //
-// which a Loader calls after persist. These are checks of sizes, places and ranges: they keep
-// changed bytes from leading beyond a state's memory. A checksum tells whether bytes were changed.
+// which a Loader calls after persist. It should validate sizes, indices and ranges, so that
+// corrupted data can't cause out-of-bounds accesses. Detecting corruption is the job of a checksum.
 //
-// A Saver hands bytes on in order, a Loader reads the same sequence back and throws ArchiveError
-// where the bytes end too early. Trivially copyable values without persist() are copied as they are
-// (so padding should be zero), vectors and strings with their length. With a Sink and a Source
-// neither holds any bytes. They are for the same machine type; whoever stores them adds a checksum,
-// and the version of the format.
+// A Saver writes the bytes in order. A Loader reads the same sequence back and throws ArchiveError
+// if the data is truncated. Trivially copyable values without persist() are copied bytewise (so
+// padding should be zero); vectors and strings are prefixed with their length. With a Sink or a
+// Source, the data is streamed without buffering. The format isn't portable between architectures,
+// and the caller is responsible for storing a checksum and the format version.
 //
 //   Saver saver;   saver(state);          std::string bytes = saver.take();
 //   Loader loader(bytes);  State copy;    loader(copy);   // copy == state
 //
-// A Loader is told the version, so that it can load what older programs have saved. A member that
-// states have from version 5 on is loaded by
+// A Loader is given the format version, so that it can load state saved by older releases. A member
+// that was added in version 5 is serialized with
 //
-//   archive.since(5, d_);                 // in an older state it stays as it is
+// left unchanged when loading an older version
 #pragma once
 
 #include <cstdint>
@@ -42,12 +42,12 @@ struct ArchiveError : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
-/// Throws ArchiveError unless `condition` holds, as it does in every state that was saved.
+/// Throws ArchiveError unless `condition`, an invariant of every saved state, holds.
 inline void require_loaded(bool condition, const char* otherwise) {
   if (!condition) throw ArchiveError(std::string("the saved state is impossible: ") + otherwise);
 }
 
-/// Values that are copied as they are, many at once.
+/// Types that can be copied bytewise, in bulk.
 template <class T, class Archive>
 concept Plain = std::is_trivially_copyable_v<T> &&
                 !requires(T& value, Archive& archive) { value.persist(archive); };
@@ -55,7 +55,7 @@ concept Plain = std::is_trivially_copyable_v<T> &&
 class Saver {
  public:
   static constexpr bool kLoading = false;
-  /// Takes the next bytes, many or few.
+  /// Callback that receives the next chunk of bytes, of any size.
   using Sink = std::function<void(std::string_view bytes)>;
 
   /// Collects the bytes for `take`.
@@ -66,12 +66,12 @@ class Saver {
   void operator()(Values&... values) {
     (save(values), ...);
   }
-  /// Of a size that follows from the configuration.
+  /// Saves vectors whose size is determined by the configuration.
   template <class... Values>
   void in_place(std::vector<Values>&... values) {
     (save(values), ...);
   }
-  /// Values that states have from this version of the format on.
+  /// Saves values that were added in the given format version.
   template <class... Values>
   void since(std::uint32_t, Values&... values) {
     (save(values), ...);
@@ -119,13 +119,13 @@ class Loader {
  public:
   static constexpr bool kLoading = true;
   static constexpr std::uint32_t kNewest = ~std::uint32_t{0};
-  /// Gives the next `size` bytes, > 0; never asked for more than there are.
+  /// Callback that reads the next `size` > 0 bytes. It is never asked to read past the end.
   using Source = std::function<void(char* to, std::size_t size)>;
 
-  /// `version`: of the format that the state was saved in.
+  /// `version` is the format version that the state was saved in.
   Loader(std::uint64_t size, Source source, std::uint32_t version = kNewest)
       : left_(size), source_(std::move(source)), version_(version) {}
-  /// The bytes must outlive it.
+  /// `bytes` must outlive the loader.
   explicit Loader(std::string_view bytes, std::uint32_t version = kNewest)
       : Loader(
             bytes.size(),
@@ -139,12 +139,13 @@ class Loader {
   void operator()(Values&... values) {
     (load(values), ...);
   }
-  /// Of a size that follows from the configuration: refuses another one, and needs no new memory.
+  /// Loads vectors whose size is determined by the configuration, without allocating. Rejects any
+  /// other size.
   template <class... Values>
   void in_place(std::vector<Values>&... values) {
     (load_in_place(values), ...);
   }
-  /// Leaves the values as they are if the state is older.
+  /// Loads values that were added in `version`. Leaves them unchanged if the state is older.
   template <class... Values>
   void since(std::uint32_t version, Values&... values) {
     if (version_ >= version) (load(values), ...);
@@ -154,7 +155,7 @@ class Loader {
     left_ -= size;
     if (size > 0) source_(static_cast<char*>(data), size);
   }
-  /// Bytes that haven't been read.
+  /// Returns the number of unread bytes.
   std::uint64_t left() const { return left_; }
   bool at_end() const { return left_ == 0; }
 
@@ -173,7 +174,7 @@ class Loader {
     }
     check(value);
   }
-  // Any other byte in a bool is undefined behaviour.
+  // A bool that holds anything but 0 or 1 is undefined behavior.
   void load(bool& value) {
     std::uint8_t byte = 0;
     load(byte);
@@ -197,7 +198,7 @@ class Loader {
   }
   template <class T>
   void load_in_place(std::vector<T>& values) {
-    require_loaded(load_size(1) == values.size(), "it is of another configuration");
+    require_loaded(load_size(1) == values.size(), "it belongs to a different configuration");
     load_elements(values);
   }
   template <class T>
@@ -206,7 +207,7 @@ class Loader {
       values.resize(load_size(sizeof(T)));
       load_elements(values);
     } else {
-      // One by one, since a length that was changed may ask for much more memory than there is.
+      // Grow one element at a time, because a corrupted length could request a huge allocation.
       const std::uint64_t size = load_size(1);
       values.clear();
       while (values.size() < size) load(values.emplace_back());

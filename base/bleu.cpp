@@ -11,7 +11,7 @@ namespace {
 
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
 bool is_stop(char c) { return c == '.' || c == ','; }
-// All of ASCII's punctuation but ' , - .
+// Matches all ASCII punctuation except ' , - .
 bool is_always_split(char c) {
   return std::ispunct(static_cast<unsigned char>(c)) != 0 &&
          std::string("',-.").find(c) == std::string::npos;
@@ -22,8 +22,8 @@ void replace_all(std::string& text, const std::string& old, const std::string& b
     text.replace(at, old.size(), by);
 }
 
-// Writes `pattern` for each pair of neighbours (a, b) that `is_pair` accepts, with 1 for a and 2
-// for b; from left to right, without overlaps.
+// Replaces each pair of adjacent characters (a, b) that `is_pair` accepts with `pattern`, in which
+// 1 stands for a and 2 for b. Scans from left to right, without overlaps.
 template <class IsPair>
 std::string rewrite_pairs(const std::string& text, const std::string& pattern, IsPair is_pair) {
   std::string result;

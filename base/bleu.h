@@ -1,14 +1,14 @@
-// BLEU-4: how much translations have in common with a reference, from 0 to 100.
+// Corpus-level BLEU-4: the n-gram overlap of translations with their references, from 0 to 100.
 // Source: papineni2002bleu
 //
 //   BLEU = 100 · min(1, exp(1 − r/c)) · (p_1 p_2 p_3 p_4)^¼
 //
-// over all sentences together: c and r are the words of the translations and of the references, and
-// p_n is the share of the translations' n-grams (sequences of n words) that the references have
-// too, each at most as often as its reference has it.
+// where c and r are the total numbers of tokens in the translations and in the references, and p_n
+// is the modified n-gram precision: the fraction of the translations' n-grams that also occur in
+// the references, with each count clipped to the count in the reference.
 //
-// Words and details are those of sacreBLEU with its default settings (post2018call): punctuation is
-// split off as mteval-v13a does, and the k-th p_n without a match counts as 1/(2^k · n-grams).
+// Tokenization and smoothing match sacreBLEU's defaults (post2018call): punctuation is split off as
+// in mteval-v13a, and the k-th p_n without a match is replaced by 1/(2^k · n-grams).
 //
 //   BleuCounts counts;
 //   counts += compare_translation("ein mann schläft .", "ein mann schläft auf einem sofa .");
@@ -22,11 +22,11 @@
 
 namespace consim::base {
 
-/// Sums over sentences.
+/// Sufficient statistics of BLEU, summed over sentences.
 struct BleuCounts {
   static constexpr std::size_t kLongest = 4;
-  std::array<double, kLongest> matches = {};  ///< of 1, 2, 3 and 4 words: n-grams in both
-  std::array<double, kLongest> ngrams = {};   ///< all of the translations
+  std::array<double, kLongest> matches = {};  ///< clipped n-gram matches, for n = 1 to 4
+  std::array<double, kLongest> ngrams = {};   ///< n-grams in the translations, for n = 1 to 4
   double words = 0;
   double reference_words = 0;
 
@@ -35,10 +35,10 @@ struct BleuCounts {
 
 BleuCounts compare_translation(const std::string& translation, const std::string& reference);
 
-/// NaN if nothing was compared.
+/// Returns the BLEU score, or NaN if nothing was compared.
 double bleu(const BleuCounts& counts);
 
-/// The words of mteval-v13a: "Hello, world." has four.
+/// Tokenizes like mteval-v13a: "Hello, world." has four tokens.
 std::vector<std::string> words_of(const std::string& text);
 
 }  // namespace consim::base

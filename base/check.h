@@ -1,6 +1,6 @@
-// CONSIM_ASSERT(condition, values...): wrong code, never wrong input. Kept in every build; throws
-// LogicError with the condition, the place and the values, so that a program can still close its
-// files.
+// CONSIM_ASSERT(condition, values...) detects bugs; never use it to validate input. It is enabled
+// in every build. It throws LogicError with the condition, the source location and the values
+// instead of aborting, so that open files can still be closed.
 //
 //   CONSIM_ASSERT(i < rows, i, rows);   // "sim/learning/rows.cpp:41: i < rows is false [12, 8]"
 #pragma once

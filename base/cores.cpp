@@ -15,7 +15,7 @@ namespace {
 
 constexpr int kUnlimitedCores = std::numeric_limits<int>::max();
 
-// The positive number that an environment variable begins with.
+// Returns the positive integer that an environment variable begins with, or else `otherwise`.
 int count_in(const char* variable, int otherwise) {
   const char* text = std::getenv(variable);
   const int count = text == nullptr ? 0 : std::atoi(text);

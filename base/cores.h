@@ -6,7 +6,7 @@
 
 namespace consim::base {
 
-/// The minimum of these limits, and at least 1:
+/// Returns the minimum of these limits, and at least 1:
 ///
 ///   the CPU affinity mask
 ///   the CPU quota of the cgroup, as set by `docker run --cpus`, Kubernetes or systemd
@@ -15,8 +15,8 @@ namespace consim::base {
 ///   on this machine
 int usable_cores();
 
-/// The smallest CPU quota of this process's cgroup (v1 or v2) and its ancestors, rounded up to
-/// whole cores. None without a quota. `root` contains proc/ and sys/.
+/// Returns the smallest CPU quota of this process's cgroup (v1 or v2) and its ancestors, rounded up
+/// to whole cores, or nullopt if there is no quota. `root` contains proc/ and sys/.
 std::optional<int> cgroup_cores(const std::filesystem::path& root = "/");
 
 }  // namespace consim::base

@@ -1,5 +1,4 @@
-// A file of the source tree that is in the program: consim_embed() in cmake/ConsimModule.cmake puts
-// it there.
+// A file of the source tree that consim_embed() (cmake/ConsimModule.cmake) embeds in the binary.
 #pragma once
 
 #include <string_view>
@@ -7,8 +6,8 @@
 namespace consim::base {
 
 struct EmbeddedText {
-  std::string_view name;  ///< of the file, without its ending
-  std::string_view text;  ///< its bytes
+  std::string_view name;  ///< file name without the extension
+  std::string_view text;  ///< file contents
 };
 
 }  // namespace consim::base

@@ -20,7 +20,7 @@ std::string join_lines(const std::vector<Problem>& problems) {
   return text;
 }
 
-// A word of so many letters that is a part of a candidate stands for it.
+// Minimum length of a word that matches a candidate as a substring.
 constexpr std::size_t kPartLength = 3;
 
 // Optimal string alignment distance.
@@ -38,7 +38,7 @@ std::size_t edit_distance(std::string_view a, std::string_view b) {
   return cost[a.size()][b.size()];
 }
 
-// "FashionMNIST" and "fashion_mnist" are the same.
+// Normalizes a name, so that "FashionMNIST" and "fashion_mnist" compare equal.
 std::string bare(std::string_view word) {
   std::string letters;
   for (const char c : word)

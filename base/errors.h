@@ -1,4 +1,5 @@
-// Wrong input: what is wrong, where, and what is allowed; all problems of an input in one report.
+// Errors for invalid input. Each says what is wrong, where, and what is allowed, and all problems
+// of an input are reported together.
 //
 //   std::vector<Problem> problems;
 //   problems.push_back({.file = "ring.toml", .line = 4, .column = 1, .key = "topology.famly",
@@ -18,8 +19,8 @@
 
 namespace consim::base {
 
-/// One problem. Parts that are empty or 0 are left out of the text. A binary file gives `offset`
-/// instead of a line.
+/// One problem with an input. Empty or zero fields are omitted from the message. Problems in binary
+/// files set `offset` instead of `line`.
 struct Problem {
   std::string file = {};
   int line = 0;
@@ -32,12 +33,12 @@ struct Problem {
   bool operator==(const Problem&) const = default;
 };
 
-/// `file:line:column: key: what; allowed; did you mean "suggestion"?`, always one line: control
-/// characters are written as escapes.
+/// Formats a problem as `file:line:column: key: what; allowed; did you mean "suggestion"?`. The
+/// result is always a single line, because control characters are escaped.
 std::string to_string(const Problem& problem);
 
-/// Thrown for wrong usage, scenarios and files: the program prints one problem a line and exits
-/// with 2.
+/// Thrown for invalid arguments, scenarios and files. The `consim` command prints one problem per
+/// line and exits with status 2.
 class InputError : public std::runtime_error {
  public:
   explicit InputError(std::vector<Problem> problems);
@@ -49,8 +50,8 @@ class InputError : public std::runtime_error {
   std::vector<Problem> problems_;
 };
 
-/// Thrown by code that the caller has given, such as a network written in Python. Its text is for
-/// them: nothing of consim has failed.
+/// Thrown when user code fails, such as a model written in Python. The message is addressed to the
+/// user and doesn't indicate a bug in consim.
 class CallerError : public std::runtime_error {
  public:
   using std::runtime_error::runtime_error;
@@ -65,7 +66,7 @@ struct Bounds {
 /// Throws an InputError about a file as a whole.
 [[noreturn]] void refuse_file(std::string file, std::string what, std::string allowed = "");
 
-/// Adds a problem unless least ≤ value ≤ most.
+/// Adds a problem unless bounds.least ≤ value ≤ bounds.most.
 void require_between(std::vector<Problem>& problems, const char* key, std::int64_t value,
                      Bounds bounds);
 
@@ -76,7 +77,7 @@ void require_between(std::vector<Problem>& problems, const char* key, std::int64
 ///   problems.throw_if_any();
 class AllProblems {
  public:
-  /// Those of the InputError that `check` throws, if it does.
+  /// Runs `check` and collects the problems of any InputError that it throws.
   template <class Check>
   void of(const Check& check) {
     try {
@@ -85,7 +86,7 @@ class AllProblems {
       for (const Problem& problem : error.problems()) add(problem);
     }
   }
-  /// Each problem once.
+  /// Adds a problem unless it is a duplicate.
   void add(const Problem& problem) {
     if (std::ranges::find(all_, problem) == all_.end()) all_.push_back(problem);
   }
@@ -98,19 +99,20 @@ class AllProblems {
   std::vector<Problem> all_;
 };
 
-/// The candidate with the smallest edit distance (insert, delete, replace, swap neighbours) within
-/// a third of the word's length (at least one edit); else one with the same letters and digits;
-/// else the first that has a word of three letters or more in it; else "". O(|word| · |candidate|)
-/// for each candidate.
+/// Returns the best "did you mean" suggestion for `word`, or "" if there is none. In order of
+/// preference: the candidate with the smallest edit distance (insertions, deletions, substitutions,
+/// adjacent transpositions), if that is at most max(1, |word| / 3); a candidate with the same
+/// letters and digits; the first candidate that contains `word`, if `word` has at least three
+/// letters. O(|word| · |candidate|) per candidate.
 std::string nearest(std::string_view word, std::span<const std::string> candidates);
 
-// The divisors of a whole number that are next to another one: what an error suggests.
+// The divisors of an integer that are closest to a given value, as suggestions in error messages.
 //
 //   divisors_near(100, 3)  ->  "2 or 4"
 //   divisors_near(101, 2)  ->  "1 or 101"
 
-/// The greatest divisor of `number` below `near` and the least above it, as far as there are any.
-/// Requires number >= 1. O(sqrt(number)).
+/// Returns the largest divisor of `number` below `near` and the smallest one above it, where they
+/// exist. Requires number >= 1. O(sqrt(number)).
 inline std::string divisors_near(std::int64_t number, std::int64_t near) {
   std::int64_t below = 0, above = 0;
   const auto look = [&](std::int64_t divisor) {

@@ -52,16 +52,16 @@ PartFile::~PartFile() {
   if (!path_.empty()) unlink(path_.c_str());
 }
 
-void PartFile::take_name() {
+void PartFile::commit() {
   if (fsync(descriptor_) != 0) refuse(target_, "can't be written", errno);
   if (rename(path_.c_str(), target_.c_str()) != 0) refuse(target_, "cannot replace it", errno);
   path_.clear();
   const int folder = open(folder_of(target_).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (folder < 0) return;
-  // Some file systems have nothing to synchronise for a folder.
+  // Some file systems don't support fsync on a directory.
   const int error = fsync(folder) == 0 ? 0 : errno;
   close(folder);
-  if (error != 0 && error != EINVAL) refuse(target_, "can't synchronise its folder", error);
+  if (error != 0 && error != EINVAL) refuse(target_, "can't sync its directory", error);
 }
 
 const std::string& part_mark() {
@@ -83,7 +83,7 @@ void remove_parts(const fs::path& output, const std::string& mark) {
     if (name.starts_with(output.filename().string()) && name.ends_with(mark))
       parts.push_back(entry->path());
   }
-  for (const fs::path& part : parts) fs::remove(part, error);  // a file too many does no harm
+  for (const fs::path& part : parts) fs::remove(part, error);  // a leftover file is harmless
 }
 
 namespace {
@@ -96,7 +96,7 @@ std::string size_text(std::size_t bytes) {
 
 }  // namespace
 
-std::string read_text_file(const std::filesystem::path& file, std::size_t most_bytes) {
+std::string read_text_file(const std::filesystem::path& file, std::size_t max_bytes) {
   const auto problem = [&](const std::string& what) {
     return InputError({.file = file.string(), .what = what});
   };
@@ -105,21 +105,21 @@ std::string read_text_file(const std::filesystem::path& file, std::size_t most_b
   errno = 0;
   std::ifstream stream(file, std::ios::binary);
   if (!stream) throw problem(std::string("can't be read: ") + std::strerror(errno));
-  const auto too_large = [&] { return problem("is larger than " + size_text(most_bytes)); };
+  const auto too_large = [&] { return problem("is larger than " + size_text(max_bytes)); };
   std::string text;
-  // Devices and pipes don't say how much they have.
+  // Devices and pipes don't report a size.
   if (const auto size = fs::file_size(file, ignored); !ignored) {
-    if (size > most_bytes) throw too_large();
+    if (size > max_bytes) throw too_large();
     text.reserve(size + kMiB);
   }
-  while (stream && text.size() <= most_bytes) {
+  while (stream && text.size() <= max_bytes) {
     const std::size_t read = text.size();
-    text.resize(read + std::min(kMiB, most_bytes + 1 - read));
+    text.resize(read + std::min(kMiB, max_bytes + 1 - read));
     stream.read(text.data() + read, static_cast<std::streamsize>(text.size() - read));
     text.resize(read + static_cast<std::size_t>(stream.gcount()));
   }
   if (stream.bad()) throw problem("can't be read to its end");
-  if (text.size() > most_bytes) throw too_large();
+  if (text.size() > max_bytes) throw too_large();
   return text;
 }
 
@@ -133,7 +133,7 @@ namespace {
 
 TemporaryFolder::TemporaryFolder() {
   std::string pattern = (fs::temp_directory_path() / "consim-XXXXXX").string();
-  if (mkdtemp(pattern.data()) == nullptr) fail("can't make a temporary folder", pattern);
+  if (mkdtemp(pattern.data()) == nullptr) fail("can't create a temporary directory", pattern);
   path_ = pattern;
 }
 

@@ -1,4 +1,4 @@
-// Files that get their names when they are whole, files as text, and temporary folders.
+// Atomic file writes, size-limited reading of text files, and temporary directories.
 #pragma once
 
 #include <cstddef>
@@ -10,24 +10,25 @@
 
 namespace consim::base {
 
-// A file that gets its name when it is whole: until then an older file of that name stays as it is.
+// A temporary file that atomically replaces its target. Until then, an existing target is
+// untouched.
 //
-//   PartFile part("ring.h5");        // a new, empty file beside it: ring.h5.part-3f2a9c0d51b84756
-//   write_all(part.path());          // or by part.descriptor()
-//   part.take_name();                // now it is ring.h5; without this call it is removed
+// creates the empty file ring.h5.part-3f2a9c0d51b84756
+// or write to part.descriptor()
+// renames it to ring.h5; without this call it is deleted
 //
-// Its bytes are on the disk before it takes the name, so after a power failure the old or the new
-// file is there, whole.
+// The data is synced to disk before the rename, so a power failure leaves either the old or the new
+// file, intact.
 //
-// The part's name has 64 random bits and the file is created exclusively, so no file of somebody
-// else is overwritten, nor what a symbolic link leads to. A process that is killed leaves its
-// part behind; remove_parts() finds it by the mark that the process has written down before.
+// The temporary name contains 64 random bits and the file is created exclusively, so it never
+// overwrites another file or follows a symbolic link. A killed process leaves its temporary file
+// behind; remove_parts() finds it by its suffix, part_mark(), which the process must have recorded.
 //
 // Errors: InputError with the path.
 
 class PartFile {
  public:
-  /// Requires that this process has no other part of the same target.
+  /// Requires that this process has no other PartFile for the same target.
   explicit PartFile(const std::filesystem::path& target);
   ~PartFile();
   PartFile(const PartFile&) = delete;
@@ -35,39 +36,41 @@ class PartFile {
 
   const std::filesystem::path& path() const { return path_; }
   int descriptor() const { return descriptor_; }
-  /// Replaces the target. Requires that it is the last call.
-  void take_name();
+  /// Renames the file to its target, replacing any existing file. Must be the last call.
+  void commit();
+  void take_name() { commit(); }  // former name
 
  private:
   std::filesystem::path target_, path_;
   int descriptor_;
 };
 
-/// The end of the names of all parts of this process: ".part-" and 16 hexadecimal digits.
+/// Returns the suffix of this process's temporary files: ".part-" and 16 hexadecimal digits.
 const std::string& part_mark();
 bool is_part_mark(std::string_view text);
 
-/// Removes parts whose names begin with that of `output` and end with `mark`. Requires that the
-/// process which made them has died.
+/// Deletes the temporary files whose names begin with the name of `output` and end with `mark`.
+/// Requires that the process that created them is no longer running.
 void remove_parts(const std::filesystem::path& output, const std::string& mark);
 
-// A whole file as text.
+// Reading a whole file into a string.
 //
 //   std::string text = read_text_file("edges.csv", std::size_t{1} << 28);
 //
-// Throws InputError: a directory, a file that can't be read (and why), more bytes than allowed.
-// Never reads further than that, so that devices and pipes are bounded too. O(size).
+// Throws InputError if the path is a directory, can't be read (with the reason), or exceeds the
+// size limit. Reading stops at the limit, so devices and pipes are bounded too. O(size).
 
-/// The bytes as they are. Requires most_bytes >= 1; named in the error in MiB if it is whole ones.
-std::string read_text_file(const std::filesystem::path& file, std::size_t most_bytes);
+/// Returns the file's bytes unchanged. Requires max_bytes >= 1. The error message states the limit
+/// in MiB if it is a multiple of 1 MiB.
+std::string read_text_file(const std::filesystem::path& file, std::size_t max_bytes);
 
-// A fresh folder that is removed with everything in it.
+// A new temporary directory, which the destructor deletes with all its contents.
 //
 //   const TemporaryFolder folder;
 //   run({"neato", "-o", folder.file("graph.txt"), folder.write("graph.dot", text)});
 //
-// It lies in the system's folder for temporary files ($TMPDIR). Throws
-// std::filesystem::filesystem_error where it can't be made or written to.
+// It is created in the system's temporary directory ($TMPDIR). Throws
+// std::filesystem::filesystem_error if it can't be created or written to.
 
 class TemporaryFolder {
  public:
@@ -77,7 +80,7 @@ class TemporaryFolder {
   TemporaryFolder& operator=(const TemporaryFolder&) = delete;
 
   const std::filesystem::path& path() const { return path_; }
-  /// The path of a file in it, which needn't be there.
+  /// Returns the path of a file in the directory. The file need not exist.
   std::filesystem::path file(const std::string& name) const { return path_ / name; }
   /// Writes a file and returns its path.
   std::filesystem::path write(const std::string& name, std::string_view text) const;

@@ -1,5 +1,5 @@
-// A 64-bit rolling hash of values in order: the trajectory hash and the checksum of checkpoints.
-// Not cryptographic.
+// An order-dependent, non-cryptographic 64-bit hash, used for the trajectory hash and for the
+// checksums of checkpoints.
 //
 //   Hash64 hash;
 //   hash.add(std::uint64_t{42});

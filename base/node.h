@@ -1,4 +1,4 @@
-// The number of a node of the simulated cluster: 0, …, n − 1.
+// Index of a node in the simulated cluster: 0, …, n − 1.
 #pragma once
 
 #include <cstdint>

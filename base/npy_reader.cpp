@@ -15,10 +15,10 @@ namespace consim::base {
 
 namespace {
 
-// Of the values that are read at a time.
-constexpr std::size_t kPiece = std::size_t{1} << 16;
+// Number of values read at a time.
+constexpr std::size_t kChunkValues = std::size_t{1} << 16;
 
-// A float of 16 bits: a sign, 5 bits of exponent, 10 of mantissa (IEEE 754).
+// IEEE 754 half precision: 1 sign bit, 5 exponent bits, 10 mantissa bits.
 struct Half {
   std::uint16_t bits = 0;
 
@@ -33,7 +33,7 @@ struct Half {
   }
 };
 
-// The text after 'key': in the header, a Python dictionary; empty if there is no such key.
+// Returns the text after 'key': in the header (a Python dict), or "" if the key is missing.
 std::string_view value_of(std::string_view header, const std::string& key) {
   const std::size_t at = header.find("'" + key + "':");
   if (at == std::string_view::npos) return {};
@@ -42,7 +42,7 @@ std::string_view value_of(std::string_view header, const std::string& key) {
   return value;
 }
 
-// Calls `use` with a value of the type that NumPy's name stands for.
+// Calls `use` with a value of the C++ type that corresponds to a NumPy dtype.
 template <class Use>
 bool with_type(const std::string& type, const Use& use) {
   if (type == "u1" || type == "b1") return use(std::uint8_t{}), true;
@@ -64,7 +64,7 @@ void swap_bytes(std::span<T> values) {
   for (T& value : values) std::ranges::reverse(std::as_writable_bytes(std::span(&value, 1)));
 }
 
-// Where the value at `place` in C's order lies in Fortran's.
+// Converts a flat index in C order to the flat index in Fortran order.
 std::size_t place_in_fortran(std::size_t place, std::span<const std::int64_t> shape) {
   std::size_t found = 0;
   for (const std::int64_t length : shape | std::views::reverse) {
@@ -75,7 +75,8 @@ std::size_t place_in_fortran(std::size_t place, std::span<const std::int64_t> sh
   return found;
 }
 
-// From Fortran's order. Takes a few first indices at a time, since their values lie side by side.
+// Converts from Fortran order to C order. Processes several indices of the first axis at a time,
+// because their values are contiguous.
 template <class T>
 void sort_for_c(std::span<T> values, std::span<const std::int64_t> shape) {
   if (shape.size() < 2 || values.empty()) return;
@@ -97,13 +98,13 @@ NpyReader::NpyReader(Read read, Problem place) : read_(std::move(read)), place_(
   unsigned char magic[8];
   read_(std::as_writable_bytes(std::span(magic)));
   if (std::memcmp(magic, "\x93NUMPY", 6) != 0 || magic[6] < 1 || magic[6] > 3)
-    fail("not an array of NumPy");
+    fail("not a NumPy array");
   unsigned char size[4] = {};
   read_(std::as_writable_bytes(std::span(size).first(magic[6] == 1 ? 2 : 4)));
   const std::size_t length = size[0] + (std::size_t{size[1]} << 8) + (std::size_t{size[2]} << 16) +
                              (std::size_t{size[3]} << 24);
-  constexpr std::size_t kLongest = 10'000;  // NumPy's own limit
-  if (length > kLongest) fail("not an array of NumPy");
+  constexpr std::size_t kMaxHeaderBytes = 10'000;  // NumPy's own limit
+  if (length > kMaxHeaderBytes) fail("not a NumPy array");
   std::string header(length, '\0');
   read_(std::as_writable_bytes(std::span(header)));
 
@@ -127,7 +128,7 @@ void NpyReader::read_shape(const std::string& header) {
     std::int64_t size = 0;
     const auto [end, error] = std::from_chars(sizes.data(), sizes.data() + sizes.size(), size);
     if (end == sizes.data()) continue;
-    if (error != std::errc() || size < 0) fail("has an impossible shape");
+    if (error != std::errc() || size < 0) fail("has an invalid shape");
     shape_.push_back(size);
     count *= static_cast<double>(std::max<std::int64_t>(size, 1));
     sizes.remove_prefix(static_cast<std::size_t>(end - sizes.data()));
@@ -149,13 +150,13 @@ void NpyReader::append_to(std::vector<T>& out) {
   require_memory(static_cast<double>(count) * sizeof(T));
   const std::size_t begin = out.size(), end = begin + count;
   const bool has_numbers = with_type(type_, [&]<class Stored>(Stored) {
-    std::vector<Stored> piece(std::min(count, kPiece));
+    std::vector<Stored> piece(std::min(count, kChunkValues));
     while (out.size() < end) {
       const std::size_t at = out.size();
-      const auto next = std::span(piece).first(std::min(end - at, kPiece));
+      const auto next = std::span(piece).first(std::min(end - at, kChunkValues));
       read_(std::as_writable_bytes(next));
       if (big_endian_) swap_bytes(next);
-      // Only after the first piece was read: a damaged header may claim any size.
+      // Reserve only after the first chunk was read: a corrupted header may claim any size.
       out.reserve(end);
       out.resize(at + next.size());
       std::ranges::transform(next, out.begin() + static_cast<std::ptrdiff_t>(at),
@@ -173,12 +174,13 @@ template void NpyReader::append_to(std::vector<double>&);
 
 void NpyReader::refuse_type() const {
   if (has_texts())
-    fail(type_ == "O" ? "has Python objects" : "has texts",
-         "expected numbers: use .astype(float) if they are");
+    fail(type_ == "O" ? "has Python objects" : "has strings",
+         "expected numbers: use .astype(float) if the values are numeric");
   if (type_.starts_with('['))
-    fail("has columns with names", "use numpy.lib.recfunctions.structured_to_unstructured");
+    fail("is a structured array with named columns",
+         "use numpy.lib.recfunctions.structured_to_unstructured");
   fail(fmt::format("has values of type {}", type_),
-       "expected whole numbers, or floats of up to 64 bits: use .astype(float)");
+       "expected integers, or floats of up to 64 bits: use .astype(float)");
 }
 
 void NpyReader::fail(const std::string& what, const std::string& allowed) const {

@@ -1,15 +1,17 @@
-// NumPy's format of arrays (.npy), wherever its bytes come from.
+// Reader for NumPy's .npy array format, from any byte source.
 //
 //   NpyReader array([&](std::span<std::byte> next) { file.read(next); }, {.file = "w.npy"});
 //   array.shape();                                          // {5, 5}
 //   const std::vector<double> weights = array.values<double>();
 //
-// The constructor reads the header; read the values only once. Types: whole numbers, truth values
-// and floats of 16, 32 or 64 bits, in either order of bytes. Values come in C's order: the last
-// index changes fastest. Errors: InputError with the place that was given. Where a conversion
-// helps, the message names NumPy's function. An array larger than the machine's memory is refused
-// before anything is allocated. Complexity: O(size); arrays in Fortran's order need their memory
-// twice while they are read. Source: numpy2024format.
+// The constructor reads the header. The values can be read only once. Supported dtypes are
+// integers, bool and 16-, 32- and 64-bit floats, in either byte order. Values are returned in C
+// order (row-major).
+//
+// Errors: InputError at the location passed to the constructor. If a conversion would help, the
+// message names the NumPy function for it. An array larger than the machine's memory is rejected
+// before anything is allocated. Complexity: O(size). Reading a Fortran-order array temporarily
+// takes twice its memory. Source: numpy2024format.
 #pragma once
 
 #include <cstddef>
@@ -23,7 +25,7 @@
 
 namespace consim::base {
 
-// Numbers with a name and a shape, such as a parameter of a network.
+// An array with a name and a shape, such as a model parameter.
 
 struct NamedArray {
   std::string name;
@@ -33,7 +35,7 @@ struct NamedArray {
 
 class NpyReader {
  public:
-  /// Fills all of the span with the next bytes, or throws.
+  /// Callback that fills the entire span with the next bytes, or throws.
   using Read = std::function<void(std::span<std::byte>)>;
 
   NpyReader(Read read, Problem place);
@@ -41,13 +43,13 @@ class NpyReader {
   const std::vector<std::int64_t>& shape() const { return shape_; }
   bool has_bytes() const { return type_ == "u1"; }
   bool has_floats() const { return type_.starts_with('f'); }
-  /// Or Python's objects, as which pandas saves texts.
+  /// Returns whether the dtype is a string or `object`, which pandas uses for strings.
   bool has_texts() const {
     return type_.starts_with('U') || type_.starts_with('S') || type_.starts_with('O');
   }
 
-  /// Converted to T: float, double, std::int64_t or std::uint8_t, which must be able to hold them.
-  /// Types that aren't numbers are refused.
+  /// Reads the values and converts them to T (float, double, std::int64_t or std::uint8_t), which
+  /// must be able to represent them. Rejects non-numeric dtypes.
   template <class T>
   std::vector<T> values() {
     std::vector<T> all;
@@ -57,9 +59,9 @@ class NpyReader {
   template <class T>
   void append_to(std::vector<T>& out);
 
-  /// Refuses the array's type, shape or values.
+  /// Throws an InputError about the array's dtype, shape or values.
   [[noreturn]] void fail(const std::string& what, const std::string& allowed = {}) const;
-  /// "3 × 32 × 32"
+  /// Formats a shape: "3 × 32 × 32".
   static std::string text(const std::vector<std::int64_t>& shape);
 
  private:
@@ -69,7 +71,7 @@ class NpyReader {
 
   Read read_;
   Problem place_;
-  std::string type_;  // "u1": unsigned, of one byte
+  std::string type_;  // dtype without the byte order, such as "u1" for uint8
   bool big_endian_ = false;
   bool fortran_order_ = false;
   std::vector<std::int64_t> shape_;

@@ -1,9 +1,8 @@
-// The version of the calculations: programs with the same one give the same numbers for a scenario,
-// up to rounding. A run has the last version that changed its own numbers (run/numerics.h).
+// Version of the numerics. Builds with the same version produce the same results for a scenario, up
+// to rounding. Each run records the last version that changed its own results (run/numerics.h).
 //
-// Raise it when a change gives other numbers, and say in run/numerics.cpp what is different.
-// The test `continued` compares today's numbers with those of a released program, and fails if
-// somebody forgets it.
+// Increment it when a change alters results, and describe the change in run/numerics.cpp. The test
+// `continued` compares current results with those of a release, and fails if this was forgotten.
 #pragma once
 
 #include <cstdint>
@@ -12,7 +11,8 @@ namespace consim::base {
 
 inline constexpr std::int64_t kNumericsVersion = 5;
 
-/// Raise it when runs of networks only round differently: one that is resumed then says so.
+/// Increment this when a change only affects rounding in neural network training. A run that is
+/// resumed across such a change reports it.
 inline constexpr int kKernelsVersion = 3;
 
 }  // namespace consim::base

@@ -12,10 +12,10 @@ namespace {
 
 struct Character {
   char32_t code = 0;
-  std::size_t bytes = 0;  ///< 0: the text doesn't begin with UTF-8
+  std::size_t bytes = 0;  ///< 0 if the text doesn't begin with valid UTF-8
 };
 
-// Neither overlong forms nor surrogates are UTF-8.
+// Decodes the first character. Overlong forms and surrogates are invalid UTF-8.
 Character first_character(std::string_view text) {
   const auto lead = static_cast<unsigned char>(text[0]);
   if (lead < 0x80) return {lead, 1};
@@ -27,8 +27,8 @@ Character first_character(std::string_view text) {
     if ((next & 0xc0U) != 0x80) return {};
     code = code << 6U | (next & 0x3fU);
   }
-  constexpr std::array<char32_t, 5> kLeast = {0, 0, 0x80, 0x800, 0x10000};
-  if (code < kLeast[bytes] || code > 0x10ffff || (code >= 0xd800 && code < 0xe000)) return {};
+  constexpr std::array<char32_t, 5> kMinCode = {0, 0, 0x80, 0x800, 0x10000};
+  if (code < kMinCode[bytes] || code > 0x10ffff || (code >= 0xd800 && code < 0xe000)) return {};
   return {code, bytes};
 }
 
@@ -54,7 +54,7 @@ std::string without_controls(std::string_view text, bool lines) {
   return result;
 }
 
-// Blocks of wide characters (Unicode Standard Annex 11).
+// Returns 2 for code points in the blocks of wide characters (Unicode Standard Annex 11), else 1.
 std::size_t columns_of(char32_t code) {
   constexpr std::array<std::pair<char32_t, char32_t>, 9> kWide = {{{0x1100, 0x115f},
                                                                    {0x2e80, 0xa4cf},

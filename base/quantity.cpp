@@ -30,7 +30,7 @@ constexpr std::array kBitsPerSecond = {Unit{"Gbps", 1.25e8}, Unit{"Mbps", 1.25e5
 constexpr std::array kFlopUnits = {Unit{"TFLOP/s", 1e12}, Unit{"GFLOP/s", 1e9},
                                    Unit{"MFLOP/s", 1e6}, Unit{"FLOP/s", 1.0}};
 
-// Other spellings of units. A small b stands for bits, a large one for bytes.
+// Alternative spellings of units. Lowercase b means bits, uppercase B means bytes.
 constexpr std::pair<std::string_view, std::string_view> kOtherNames[] = {
     {"µs", "us"},         {"μs", "us"},           {"usec", "us"},     {"microseconds", "us"},
     {"msec", "ms"},       {"milliseconds", "ms"}, {"nsec", "ns"},     {"nanoseconds", "ns"},
@@ -61,8 +61,8 @@ bool parses_back(std::string_view text, double value, std::span<const Unit> unit
   return parsed && *parsed == value;
 }
 
-// The first unit that gives a number of at least 1 and parses back exactly; the last unit is the
-// base unit.
+// Formats with the first unit that gives a number of at least 1 and parses back exactly. Falls back
+// to the last unit, which is the base unit.
 std::string print_with(double value, std::span<const Unit> units) {
   for (const Unit& unit : units) {
     const std::string text = fmt::format("{} {}", value / unit.factor, unit.name);
@@ -71,8 +71,8 @@ std::string print_with(double value, std::span<const Unit> units) {
   return fmt::format("{} {}", value, units.back().name);
 }
 
-// With a point in place of a decimal comma. If three digits follow the comma, it may as well
-// separate thousands, but not behind a zero.
+// Replaces a decimal comma with a point. A comma followed by exactly three digits could be a
+// thousands separator and is left unchanged, unless the integer part is zero.
 std::string with_point(std::string_view text) {
   std::string changed(text);
   const std::size_t comma = text.find(',');

@@ -1,13 +1,12 @@
-// Typed quantities and their text: "32 MiB", "10 Gbit/s", "15.7 TFLOP/s". Text becomes a quantity
-// once, at the boundary of the program; inside, a number always carries its unit in its type or its
-// name.
+// Quantities with units, and their parsing and formatting: "32 MiB", "10 Gbit/s", "15.7 TFLOP/s".
+// Text is parsed once, when input is read. Internally, a number always carries its unit in its type
+// or its name.
 //
 //   Bytes size = *parse_bytes("4 MiB");                    // 4,194,304 bytes
-//   Bandwidth link = *parse_bandwidth("10 Gbit/s");        // 1.25e9 bytes a second
+//   Bandwidth link = *parse_bandwidth("10 Gbit/s");        // 1.25e9 bytes per second
 //   Duration wire = transfer_time(size, link);             // nearest nanosecond
 //
-// Prefixes: k M G T are powers of 1000, Ki Mi Gi Ti powers of 1024; B is a byte, bit an eighth of
-// one.
+// Prefixes: k M G T are powers of 1000, Ki Mi Gi Ti powers of 1024. B means bytes, bit means bits.
 #pragma once
 
 #include <compare>
@@ -25,13 +24,13 @@ struct Bytes {
   auto operator<=>(const Bytes&) const = default;
 };
 
-/// Bytes a second; positive. Infinite is allowed and makes every transfer take latency only.
+/// A positive rate in bytes per second. If it is infinite, a transfer costs only the latency.
 struct Bandwidth {
   double bytes_per_second = 0;
   auto operator<=>(const Bandwidth&) const = default;
 };
 
-/// Floating-point operations a second.
+/// Floating-point operations per second.
 struct FlopRate {
   double flop_per_second = 0;
   auto operator<=>(const FlopRate&) const = default;
@@ -39,43 +38,42 @@ struct FlopRate {
 
 inline constexpr std::string_view kBytesSyntax =
     "a number and a unit (B, kB, MB, GB, KiB, MiB or GiB), such as \"4 MiB\"";
-/// Gbps, Mbps and kbps are understood too.
+/// Gbps, Mbps and kbps are also accepted.
 inline constexpr std::string_view kBandwidthSyntax =
     "a number and a unit (kbit/s, Mbit/s, Gbit/s, kB/s, MB/s or GB/s), such as \"10 Gbit/s\"";
 inline constexpr std::string_view kFlopRateSyntax =
     "a number and a unit (GFLOP/s or TFLOP/s), such as \"15.7 TFLOP/s\"";
 
-/// Nothing if the text is malformed, negative or not a whole number of bytes.
+/// Returns nullopt if the text is malformed, negative or a fractional number of bytes.
 std::optional<Bytes> parse_bytes(std::string_view text);
-/// Nothing if the text is malformed or not positive and finite.
+/// Returns nullopt if the text is malformed, or the value is not positive and finite.
 std::optional<Bandwidth> parse_bandwidth(std::string_view text);
 std::optional<FlopRate> parse_flop_rate(std::string_view text);
 
-/// Exact and parsed back to the same value: "4 MiB", "1500 B".
+/// Formats a size exactly, so that it parses back to the same value: "4 MiB", "1500 B".
 std::string to_string(Bytes size);
-/// The shortest text that parses back to the same value: "10 Gbit/s".
+/// Returns the shortest text that parses back to the same value: "10 Gbit/s".
 std::string to_string(Bandwidth rate);
 std::string to_string(FlopRate rate);
 
-/// a / b, rounded up. Requires a >= 0 and b > 0.
+/// Returns a / b, rounded up. Requires a >= 0 and b > 0.
 constexpr std::int64_t divide_up(std::int64_t a, std::int64_t b) { return a / b + (a % b != 0); }
 
-/// m / B, rounded once to the nearest nanosecond. Requires at most kLongestModelled.
+/// Returns size / rate, rounded to the nearest nanosecond. It must not exceed kMaxModeledDuration.
 Duration transfer_time(Bytes size, Bandwidth rate);
 
-/// A finite decimal number and the unit behind it, blanks between them dropped: "12 ms" is
-/// {12, "ms"}. Other names of units get the usual one: µs is us, Gb/s is Gbit/s.
+/// A finite decimal number and its unit, without the spaces between them: "12 ms" is {12, "ms"}.
+/// Alternative spellings of units are normalized: µs becomes us, Gb/s becomes Gbit/s.
 struct NumberAndUnit {
   double value = 0;
   std::string_view unit;
-  std::optional<std::int64_t>
-      whole;  ///< the value without rounding, if it is written as an integer
+  std::optional<std::int64_t> whole;  ///< the exact value, if written as an integer
 };
 std::optional<NumberAndUnit> split_number_and_unit(std::string_view text);
 
-/// The number times `factor`, exact if it is written as an integer and otherwise rounded to the
-/// nearest; nothing if the product is 2^63 or more. Requires a value and a factor that are not
-/// negative.
+/// Returns `number` times `factor`: exactly if the number is written as an integer, otherwise
+/// rounded to the nearest integer. Returns nullopt if the product is 2^63 or more. Both must be
+/// nonnegative.
 std::optional<std::int64_t> multiply(const NumberAndUnit& number, std::int64_t factor);
 
 }  // namespace consim::base

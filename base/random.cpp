@@ -14,10 +14,10 @@ namespace consim::base {
 
 namespace {
 
-constexpr std::size_t kWords = 4;  // of a block
+constexpr std::size_t kWords = 4;  // words per block
 constexpr int kRounds = 10;
 
-// A round multiplies two words of the counter by these, and adds these to the key.
+// Philox constants: the multipliers of two counter words, and the key increments per round.
 constexpr std::uint32_t kFactor[2] = {0xd2511f53, 0xcd9e8d57};
 constexpr std::uint32_t kKeyStep[2] = {0x9e3779b9, 0xbb67ae85};
 
@@ -41,10 +41,10 @@ void write_one(const PhiloxStream& stream, std::uint64_t block, std::uint32_t* w
 
 #ifdef __x86_64__
 
-constexpr std::size_t kLanes = 4;   // blocks in a vector
-constexpr std::size_t kGroups = 2;  // vectors that are computed side by side
+constexpr std::size_t kLanes = 4;   // blocks per vector
+constexpr std::size_t kGroups = 2;  // vectors computed in an interleaved fashion
 
-// A lane has a word in its lower half; what its upper half has doesn't count.
+// Each 64-bit lane holds a word in its lower half. The upper half is ignored.
 using Words = __m256i;
 
 [[gnu::target("avx2")]] inline Words all(std::uint32_t word) { return _mm256_set1_epi64x(word); }
@@ -55,7 +55,7 @@ using Words = __m256i;
   return _mm256_xor_si256(_mm256_xor_si256(a, b), key);
 }
 
-// Lane i of `even` and of `odd` are two words that follow each other.
+// Packs lane i of `even` and lane i of `odd` into two consecutive words.
 [[gnu::target("avx2")]] inline Words pairs(Words even, Words odd) {
   return _mm256_blend_epi32(even, _mm256_slli_epi64(odd, 32), 0b10101010);
 }
@@ -115,8 +115,8 @@ namespace {
 
 __extension__ using Wide = unsigned __int128;
 
-// The key has 64 bits for a seed of 64 and a purpose of 32: a mix of both (SplitMix64's finaliser)
-// keeps them apart.
+// Mixes the 64-bit seed and the 32-bit purpose into the 64-bit key with SplitMix64's finalizer, so
+// that different pairs get unrelated keys.
 std::array<std::uint32_t, 2> make_key(std::uint64_t seed, Purpose purpose) {
   std::uint64_t z = seed + 0x9e3779b97f4a7c15u * (static_cast<std::uint64_t>(purpose) + 1);
   z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;

@@ -1,17 +1,19 @@
-// Randomness as a function: draw(seed, purpose, node, step, …), with no state that anybody shares.
+// Counter-based random numbers: a pure function of (seed, purpose, node, step), with no shared
+// state.
 //
 // A RandomStream is the sequence of Philox4x32-10 blocks (Random123) with key = (seed, purpose) and
 // counter = (block number, place). Two streams that differ in any argument are independent, so a
-// draw doesn't depend on who drew before, on the number of threads or on the order of events.
+// draw doesn't depend on other streams, on the number of threads or on the order of events.
 // Source: salmon2011parallel.
 //
 //   RandomStream batch(seed, Purpose::kBatch, {node, step});
 //   std::uint64_t k = batch.below(60000);
 //   double z = batch.normal();
 //
-// Guarantees: the same bits on every platform with IEEE doubles (std:: distributions aren't used);
-// `normal` uses std::log, std::cos and std::sin, whose last bit may differ between C libraries.
-// Complexity: about 5 ns a word of 32 bits, 1 ns in bulk; a normal costs half a Box-Muller pair.
+// Guarantees: bitwise reproducible on every platform with IEEE doubles (std:: distributions aren't
+// used), except that `normal` calls std::log, std::cos and std::sin, whose last bit may differ
+// between C libraries. Complexity: about 5 ns per 32-bit word, 1 ns in bulk; a normal costs half a
+// Box-Muller pair.
 #pragma once
 
 #include <array>
@@ -20,11 +22,11 @@
 
 namespace consim::base {
 
-// Blocks of the generator Philox4x32-10, many at a time.
+// Bulk generation of Philox4x32-10 blocks.
 //
-// A block has four words, which are computed from a key and a counter. No block needs another one,
-// so a machine with AVX2 computes four at once, in a third of the time. The words are the same on
-// all machines. Source: salmon2011parallel.
+// A block is four words computed from a key and a counter. Blocks are independent, so with AVX2
+// four are computed at once, in a third of the time. The output is identical on all machines.
+// Source: salmon2011parallel.
 //
 //   std::array<std::uint32_t, 400> words;
 //   PhiloxStream{.key = {1, 2}, .place = {3, 4}}.write(0, words);    // blocks 0 to 99
@@ -33,12 +35,12 @@ struct PhiloxStream {
   std::array<std::uint32_t, 2> key;
   std::array<std::uint32_t, 2> place;  ///< upper half of the counter
 
-  /// Block `first` and those that follow, of four words each. Requires that `words` has whole
-  /// blocks.
+  /// Fills `words` with consecutive blocks, starting at block `first`. Its size must be a multiple
+  /// of four.
   void write(std::uint64_t first, std::span<std::uint32_t> words) const;
 };
 
-/// What a draw is for. Values are part of the meaning of a seed: append, never renumber.
+/// Identifies the use of a random stream. Results depend on these values: append, never renumber.
 enum class Purpose : std::uint32_t {
   kInitialParameters = 1,
   kPartition = 2,
@@ -67,7 +69,7 @@ enum class Purpose : std::uint32_t {
   kTest = 100,
 };
 
-/// Where in a run a draw belongs; what isn't needed stays 0.
+/// Node and step that a stream belongs to. Unused coordinates stay 0.
 struct DrawPlace {
   std::uint64_t node = 0;  ///< below 2^32
   std::uint64_t step = 0;  ///< below 2^32
@@ -82,7 +84,8 @@ class RandomStream {
   static constexpr result_type min() { return 0; }
   static constexpr result_type max() { return 0xffffffffu; }
   result_type operator()();
-  /// The next words, which operator() would give one by one, in a quarter of the time.
+  /// Fills `words` with the values that repeated calls of operator() would return, four times
+  /// faster.
   void fill(std::span<result_type> words);
 
   std::uint64_t bits64();

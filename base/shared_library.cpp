@@ -18,18 +18,19 @@ const void* exported_table(const std::string& file, const ExportedTable& wanted)
   const void* table = dlsym(handle, wanted.symbol);
   if (table == nullptr)
     throw InputError(
-        {.file = file, .what = fmt::format("not a module of consim: it has no {}", wanted.symbol)});
+        {.file = file,
+         .what = fmt::format("not a consim module: it doesn't export {}", wanted.symbol)});
   using Version = std::string (*)();
   if (const std::string version = (*static_cast<const Version*>(table))();
       version != wanted.version)
     throw InputError({.file = file,
-                      .what = fmt::format("belongs to consim {}", version),
+                      .what = fmt::format("was built for consim {}", version),
                       .allowed = wanted.version});
   return table;
 }
 
-// The system tells where each file lies in memory: "55d0c0e00000-55d0c0e9f000 … /usr/bin/consim".
-// It knows the place also of a program whose file is read by a loader of its own.
+// /proc/self/maps lists the address range of each mapped file: "55d0c0e00000-55d0c0e9f000 …
+// /usr/bin/consim". This also works if the executable was started through a separate loader.
 std::filesystem::path own_file() {
   const auto here = reinterpret_cast<std::uintptr_t>(&own_file);
   std::ifstream places("/proc/self/maps");

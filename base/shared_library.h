@@ -1,12 +1,12 @@
-// Tables of functions that shared libraries export.
+// Loads function tables that shared libraries (plugins) export.
 //
 //   const void* table = exported_table("libmine.so", {"consim_algorithm", "0.1.0"});
 //
-// The first member of such a table is a function `std::string consim_version()`, so that a library
-// that was built with another version of consim is refused. A library stays loaded until the
-// program ends: objects that it has made need its code.
+// The first member of such a table is a function `std::string consim_version()`, which is used to
+// reject libraries built with another version of consim. A library stays loaded until the process
+// exits, because the objects it has created need its code.
 //
-// Errors: InputError for a file that can't be opened, has no such table or another version.
+// Errors: InputError if the file can't be opened, lacks the table or has a different version.
 #pragma once
 
 #include <filesystem>
@@ -16,12 +16,12 @@ namespace consim::base {
 
 struct ExportedTable {
   const char* symbol;
-  const char* version;  ///< that the library must have
+  const char* version;  ///< required consim version
 };
 
 const void* exported_table(const std::string& file, const ExportedTable& wanted);
 
-/// The program, or the shared library, that this function was linked into.
+/// Returns the path of the executable or shared library that this function is linked into.
 std::filesystem::path own_file();
 
 }  // namespace consim::base

@@ -1,12 +1,12 @@
-// Signals that ask a run or a batch to stop, and when one that comes again asks for more than the
-// first did.
+// Signals that ask a run or a batch to stop gracefully, and detection of a second request, which
+// asks for an immediate exit.
 //
 //   for (const int signal : kStopSignals) catch_unless_ignored(signal, stop_on_signal);
 //   std::atomic<std::int64_t> g_first = monotonic_nanoseconds();    // at the first signal
-//   if (is_second_request(g_first, monotonic_nanoseconds())) …      // end at once
+//   if (is_second_request(g_first, monotonic_nanoseconds())) …      // exit immediately
 //
-// timeout(1) and others send a signal to the process and then to its group: that is one request.
-// All of it may be called in a signal handler.
+// Tools such as timeout(1) send a signal to the process and then to its group, which counts as one
+// request. All functions here are async-signal-safe.
 #pragma once
 
 #include <array>
@@ -16,13 +16,13 @@
 
 namespace consim::base {
 
-/// SIGUSR1 is what batch systems can send before the time is up. mpirun passes it on, and doesn't
-/// kill its processes soon after, as it does for the others.
+/// Signals that request a stop. Job schedulers can send SIGUSR1 ahead of the time limit; mpirun
+/// forwards it without killing its processes soon afterwards, as it does for the other signals.
 inline constexpr std::array kStopSignals = {SIGINT, SIGTERM, SIGHUP, SIGUSR1};
 
-/// What the process was started to ignore stays ignored, as nohup(1) and shells want it, and
-/// SIGUSR1 stays with a program that uses it otherwise. Returns what had been set, for
-/// sigaction(2).
+/// Installs `handler` for `signal` and returns the previous action, which sigaction(2) can restore.
+/// An ignored signal stays ignored, as nohup(1) and shells expect, and an existing SIGUSR1 handler
+/// of the host application is kept.
 inline struct sigaction catch_unless_ignored(int signal, void (*handler)(int)) {
   struct sigaction before{};
   sigaction(signal, nullptr, &before);
@@ -35,10 +35,10 @@ inline struct sigaction catch_unless_ignored(int signal, void (*handler)(int)) {
   return before;
 }
 
-/// So long after the first signal others are the same request.
+/// Signals within this time of the first one count as the same request.
 inline constexpr std::int64_t kSameRequestNanoseconds = 1'000'000'000;
 
-/// Of the clock that nobody sets.
+/// Returns the current time of the monotonic clock.
 inline std::int64_t monotonic_nanoseconds() {
   timespec now{};
   clock_gettime(CLOCK_MONOTONIC, &now);

@@ -19,7 +19,7 @@ std::string_view trimmed(std::string_view text) {
   return text.substr(0, text.find_last_not_of(kBlanks) + 1);
 }
 
-// Of digits, signs, points, commas and exponents alone, apart by blanks, at least two.
+// Returns whether a line has two or more space-separated fields made only of numeric characters.
 bool is_row_of_numbers(std::string_view line) {
   return line.find_first_not_of("0123456789+-.,eE \t") == std::string_view::npos &&
          trimmed(line).find_first_of(kBlanks) != std::string_view::npos;
@@ -33,7 +33,7 @@ void append_utf8(char32_t sign, std::string& text) {
     text += static_cast<char>(0x80 | static_cast<int>(sign >> (6 * k) & 63));
 }
 
-// As it is, unless a byte-order mark says UTF-16.
+// Converts UTF-16 with a byte-order mark to UTF-8. Returns any other text unchanged.
 std::string in_utf8(std::string text) {
   const bool low_first = text.starts_with("\xFF\xFE");
   if (!low_first && !text.starts_with("\xFE\xFF")) return text;
@@ -54,14 +54,14 @@ std::string in_utf8(std::string text) {
 
 }  // namespace
 
-std::string read_table_file(const std::filesystem::path& file, std::size_t most_bytes) {
+std::string read_table_file(const std::filesystem::path& file, std::size_t max_bytes) {
   constexpr struct {
     std::string_view beginning, what, instead;
   } kOthers[] = {
-      {"PK\x03\x04", "is a spreadsheet or an archive", "expected a table that is saved as CSV"},
-      {"\xD0\xCF\x11\xE0", "is a spreadsheet", "expected a table that is saved as CSV"},
-      {"MATLAB 5.0 MAT-file", "is MATLAB's", "expected what writematrix(A, \"a.csv\") writes"}};
-  std::string text = read_text_file(file, most_bytes);
+      {"PK\x03\x04", "is a spreadsheet or an archive", "expected a table saved as CSV"},
+      {"\xD0\xCF\x11\xE0", "is a spreadsheet", "expected a table saved as CSV"},
+      {"MATLAB 5.0 MAT-file", "is a MATLAB file", "export it with writematrix(A, \"a.csv\")"}};
+  std::string text = read_text_file(file, max_bytes);
   for (const auto& [beginning, what, instead] : kOthers)
     if (text.starts_with(beginning))
       throw InputError(Problem{
@@ -69,14 +69,13 @@ std::string read_table_file(const std::filesystem::path& file, std::size_t most_
   return in_utf8(std::move(text));
 }
 
-TextTable::TextTable(std::string_view text)
-    : lines_(text, text.size() - without_mark(text).size()) {
+TextTable::TextTable(std::string_view text) : lines_(text, text.size() - without_bom(text).size()) {
   const Lines all = lines_;
-  look_at_first_rows();
+  detect_separator();
   lines_ = all;
 }
 
-// Also sep=; and the like, which tell Excel the separator.
+// Excel's separator hints, such as sep=; also count as comments.
 bool TextTable::is_comment() const {
   const std::string_view line = trimmed(lines_.line());
   return line.starts_with('#') || line.starts_with('%') || line.starts_with("```") ||
@@ -94,10 +93,10 @@ bool TextTable::next() {
   return false;
 }
 
-// Of ; \t and , the first that half of the rows have, and else blanks. Numbers apart by blanks may
-// have commas or tabs beside them: 1 2 0,5. Tabs count as blanks if only half of the rows have
-// them.
-void TextTable::look_at_first_rows() {
+// Picks the first of semicolon, tab and comma that occurs in at least half of the rows, and
+// otherwise spaces. Space-separated numbers may also contain commas or tabs, as in "1 2 0,5". Tabs
+// count as spaces if only half of the rows have them.
+void TextTable::detect_separator() {
   struct Seen {
     char separator;
     int rows = 0, at_the_end = 0;
@@ -128,9 +127,9 @@ void TextTable::look_at_first_rows() {
   ends_empty_ = chosen != std::end(all) && chosen->at_the_end == chosen->rows;
 }
 
-// A quotation mark without its second may have it in one of the next lines.
+// An unclosed quote may be closed on one of the following lines.
 void TextTable::read_row() {
-  constexpr int kMostLines = 20;
+  constexpr int kMaxLines = 20;
   const auto is_open = [](const Field& field) {
     return !field.is_quoted && field.text.starts_with('"');
   };
@@ -138,7 +137,7 @@ void TextTable::read_row() {
   if (!std::ranges::any_of(row_, is_open)) return;
   const Lines one = lines_;
   const auto is_even = [&] { return std::ranges::count(lines_.line(), '"') % 2 == 0; };
-  for (int more = 1; more < kMostLines && lines_.join_next(); ++more) {
+  for (int more = 1; more < kMaxLines && lines_.join_next(); ++more) {
     if (!is_even()) continue;
     split();
     if (!std::ranges::any_of(row_, is_open)) return;
@@ -160,7 +159,7 @@ void TextTable::split() {
   if (ends_empty_ && !row_.empty() && row_.back().text.empty()) row_.pop_back();
 }
 
-// The next separator, or the end of the line. Those within braces are passed over.
+// Returns the position of the next separator outside braces, or the end of the line.
 std::size_t TextTable::separator_from(std::size_t at) const {
   const std::string_view line = lines_.line();
   for (; at < line.size(); ++at) {
@@ -171,9 +170,9 @@ std::size_t TextTable::separator_from(std::size_t at) const {
   return line.size();
 }
 
-// Behind the second of the quotation marks that begin there and end the field; else `at`: the first
-// is a letter of the field, as in 't Hooft.
-std::size_t TextTable::behind_quoted(std::size_t at) const {
+// If a quoted field begins at `at`, returns the position after its closing quote. Otherwise returns
+// `at`; a leading quote is then an ordinary character, as in 't Hooft.
+std::size_t TextTable::after_quoted(std::size_t at) const {
   const std::string_view line = lines_.line();
   if (at >= line.size() || (line[at] != '"' && line[at] != '\'')) return at;
   std::size_t last = line.find(line[at], at + 1);
@@ -184,13 +183,13 @@ std::size_t TextTable::behind_quoted(std::size_t at) const {
   return trimmed(rest).empty() ? last + 1 : at;
 }
 
-// `at` is then behind the separator that follows.
+// Parses the field at `at`, and advances `at` past the following separator.
 TextTable::Field TextTable::field_at(std::size_t& at) {
   const std::string_view line = lines_.line();
-  // A tab that separates is no blank: behind it, an empty field may end.
+  // Don't skip tabs if they are the separator, because the field may be empty.
   const std::string_view blanks = separator_ == '\t' ? " " : kBlanks;
   const std::size_t first = std::min(line.find_first_not_of(blanks, at), line.size());
-  const std::size_t quoted = behind_quoted(first);
+  const std::size_t quoted = after_quoted(first);
   const std::size_t end = separator_from(std::max(at, quoted));
   Field field{trimmed(line.substr(at, end - at)), lines_.offset() + first};
   at = end + 1;
@@ -208,8 +207,8 @@ TextTable::Field TextTable::field_at(std::size_t& at) {
   return field;
 }
 
-// Where commas separate, a field with one was in quotation marks. Then "0,5" has a decimal point,
-// but "1,250" may also be a thousand.
+// In a comma-separated table, a field with a comma must have been quoted. "0,5" then has a decimal
+// comma, but "1,250" could have a thousands separator.
 std::string TextTable::with_point(std::string_view text) const {
   std::string result(text);
   const std::size_t digits = std::min(text.find_first_not_of("+-0123456789"), text.size());

@@ -1,20 +1,19 @@
-// Tables as other programs write them: rows of fields apart by semicolons, tabs, commas or blanks.
+// Parser for delimited text (CSV, TSV): fields separated by semicolons, tabs, commas or spaces.
 //
 //   TextTable table("source;target;weight\n1;2;0,5\n");
 //   table.next();  table.row()[2].text;              // "weight"
 //   table.next();  table.number(table.row()[2]);     // 0.5
 //
-// What separates the fields is found out by looking at the first rows. A separator within quotation
-// marks or braces belongs to its field. Quotation marks around a field are no part of it, and two
-// within them stand for one. A comma in a number is its decimal point, but not in "1,250" where
-// commas separate: that may be a thousand. A text in quotation marks may have several lines.
+// The separator is detected from the first rows. A separator inside quotes or braces is part of its
+// field. Enclosing quotes are stripped, a doubled quote inside them stands for one, and a quoted
+// field may span several lines. A comma in a number is a decimal comma, except in a field like
+// "1,250" of a comma-separated table, where it could be a thousands separator.
 //
-// Left out are a byte-order mark, comments (lines with # or % first, and what follows a # between
-// blanks), the marks ``` around a quoted table, rows without a text, and an empty last field that
-// all rows have.
+// The parser skips a byte-order mark, comments (lines that start with # or %, and in
+// space-separated tables everything from a field that starts with #), Markdown code fences (```),
+// empty rows, and an empty last field if all rows have one.
 //
-// Complexity: a pass over the text; the memory of a row, and of fields with quotation marks in
-// them.
+// Complexity: one pass over the text. Memory: one row, plus the fields that contain escaped quotes.
 #pragma once
 
 #include <algorithm>
@@ -29,35 +28,40 @@
 
 namespace consim::base {
 
-/// A whole file, in UTF-8 if it is UTF-16 with a byte-order mark, as Excel's Unicode text and what
-/// PowerShell writes to files are. Throws InputError as read_text_file does (base/files.h), and for
-/// spreadsheets and the like, with what to do.
-std::string read_table_file(const std::filesystem::path& file, std::size_t most_bytes);
+/// Reads a whole file. UTF-16 with a byte-order mark (Excel's "Unicode Text", PowerShell's output)
+/// is converted to UTF-8. Throws InputError like read_text_file (base/files.h), and also for binary
+/// formats such as spreadsheets, with advice on how to export them.
+std::string read_table_file(const std::filesystem::path& file, std::size_t max_bytes);
 
-// The lines of a text, and places in it for messages.
+// Iteration over the lines of a text, and line and column numbers for error messages.
 //
 //   Lines lines(text);
 //   while (lines.next()) use(lines.line(), lines.offset());
 //
 //   place_in("a\nbc", 3);      // line 2, column 2
 
-/// Without the byte-order mark that some programs put before UTF-8.
-inline std::string_view without_mark(std::string_view text) {
+/// Returns `text` without a leading UTF-8 byte-order mark.
+inline std::string_view without_bom(std::string_view text) {
   constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
   return text.substr(text.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0);
 }
+inline std::string_view without_mark(std::string_view text) {  // former name
+  return without_bom(text);
+}
 
-/// What ends its lines: "\r" where no "\n" is, as Excel writes it for the Macintosh. O(first line).
+/// Returns the line terminator: '\r' if the text has '\r' but no '\n' (Excel's Macintosh CSV),
+/// otherwise '\n'. O(first line).
 inline char line_end(std::string_view text) {
   return text.find('\n') == std::string_view::npos && text.find('\r') != std::string_view::npos
              ? '\r'
              : '\n';
 }
 
-/// Without their ends, "\n", "\r\n" or "\r". The text must outlive them.
+/// Iterates over lines, without their terminators ("\n", "\r\n" or "\r"). The text must outlive
+/// this object.
 class Lines {
  public:
-  /// `begin`: where the first line begins.
+  /// `begin` is the offset of the first line.
   explicit Lines(std::string_view text, std::size_t begin = 0)
       : text_(text), newline_(line_end(text)), end_(begin) {}
   bool next() {
@@ -66,14 +70,14 @@ class Lines {
     end_at(std::min(text_.find(newline_, begin_), text_.size()));
     return true;
   }
-  /// Adds the next line to this one. False: there is none.
+  /// Appends the next line to the current one. Returns false if there is none.
   bool join_next() {
     if (end_ >= text_.size()) return false;
     end_at(std::min(text_.find(newline_, end_), text_.size()));
     return true;
   }
   std::string_view line() const { return line_; }
-  /// Of the line in the text.
+  /// Returns the offset of the current line in the text.
   std::size_t offset() const { return begin_; }
 
  private:
@@ -92,7 +96,7 @@ struct TextPlace {
   int line = 1, column = 1;
 };
 
-/// Of text[offset]. O(offset).
+/// Returns the line and column of text[offset]. O(offset).
 inline TextPlace place_in(std::string_view text, std::size_t offset) {
   const std::string_view before = text.substr(0, std::min(offset, text.size()));
   const char end = line_end(text);
@@ -105,23 +109,23 @@ inline TextPlace place_in(std::string_view text, std::size_t offset) {
 class TextTable {
  public:
   struct Field {
-    std::string_view text = {};  ///< without blanks around it; valid as long as the table
-    std::size_t offset = 0;      ///< where it begins in the whole text
+    std::string_view text = {};  ///< trimmed; valid for the lifetime of the table
+    std::size_t offset = 0;      ///< position in the whole text
     bool is_quoted = false;
   };
 
   /// The text must outlive the table.
   explicit TextTable(std::string_view text);
 
-  /// Goes to the next row. False: there is none.
+  /// Advances to the next row. Returns false at the end of the table.
   bool next();
   std::span<const Field> row() const { return row_; }
-  /// Of semicolons, tabs, commas and blanks.
+  /// Returns the detected separator: semicolon, tab, comma or space.
   char separator() const { return separator_; }
 
-  /// A finite number; nothing for any other text.
+  /// Parses a finite number. Returns nullopt for any other text.
   std::optional<double> number(std::string_view text) const;
-  /// The text with a decimal point, if it begins with a number that has a comma.
+  /// Returns `text` with the decimal comma of a leading number replaced by a point.
   std::string with_point(std::string_view text) const;
 
  private:
@@ -130,18 +134,18 @@ class TextTable {
   void split();
   Field field_at(std::size_t& at);
   std::size_t separator_from(std::size_t at) const;
-  std::size_t behind_quoted(std::size_t at) const;
-  void look_at_first_rows();
+  std::size_t after_quoted(std::size_t at) const;
+  void detect_separator();
 
   Lines lines_;
   char separator_ = ' ';
   bool ends_empty_ = false;  ///< all rows end with a separator
   std::vector<Field> row_;
-  std::deque<std::string> unquoted_;  ///< fields that have quotation marks in them
+  std::deque<std::string> unquoted_;  ///< storage for fields with escaped quotes
 };
 
-/// A field of a CSV file. One with commas, quotation marks or line ends is put in quotation marks;
-/// a text that spreadsheets would take for a formula begins with an apostrophe.
+/// Escapes a field for a CSV file. Quotes it if it contains commas, quotes or line breaks, and
+/// prefixes an apostrophe if a spreadsheet would interpret it as a formula.
 std::string csv_field(const std::string& text);
 
 }  // namespace consim::base

@@ -20,13 +20,13 @@ constexpr std::array kUnits = {
     TimeUnit{"h", 3'600'000'000'000}, TimeUnit{"min", 60'000'000'000}, TimeUnit{"s", 1'000'000'000},
     TimeUnit{"ms", 1'000'000},        TimeUnit{"us", 1'000},           TimeUnit{"ns", 1}};
 
-constexpr auto kLongest = static_cast<double>(kLongestModelled.count());
+constexpr auto kMaxNanoseconds = static_cast<double>(kMaxModeledDuration.count());
 
 }  // namespace
 
 Duration round_seconds(double value) {
   const double nanoseconds = value * 1e9;
-  CONSIM_ASSERT(std::abs(nanoseconds) <= kLongest, value);
+  CONSIM_ASSERT(std::abs(nanoseconds) <= kMaxNanoseconds, value);
   return Duration{std::llround(nanoseconds)};
 }
 
@@ -53,7 +53,7 @@ std::string to_string(Duration d) {
 std::string to_string(Time t) {
   const std::int64_t ns = t.time_since_epoch().count();
   const auto bits = static_cast<std::uint64_t>(ns);
-  const std::uint64_t size = ns < 0 ? 0 - bits : bits;  // also right for the most negative
+  const std::uint64_t size = ns < 0 ? 0 - bits : bits;  // also correct for INT64_MIN
   return fmt::format("{}{}.{:09} s", ns < 0 ? "-" : "", size / 1'000'000'000, size % 1'000'000'000);
 }
 

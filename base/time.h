@@ -1,4 +1,4 @@
-// Simulated time: whole nanoseconds on a clock that nobody can read.
+// Simulated time, in integer nanoseconds.
 //
 // A Time is a point on `SimulatedClock`, which has no `now()`: only the engine advances time, by
 // popping events. A Duration is a difference of Times. Both are 64-bit integers (range ±292 years),
@@ -8,7 +8,7 @@
 //   Time end = kStart + 3 * step;
 //   seconds(end) == 0.036;  to_string(step) == "12 ms";
 //
-// Rounding rule of the whole project: a modelled duration (bytes / bandwidth, work / speed, a
+// Rounding rule of the whole project: a modeled duration (bytes / bandwidth, work / speed, a
 // jittered compute time) is computed in double and rounded ONCE to the nearest nanosecond (ties
 // away from zero) by `round_seconds`; from there on only integers are added. Formulas therefore
 // hold to the nanosecond.
@@ -35,33 +35,35 @@ struct SimulatedClock {
 using Time = SimulatedClock::time_point;
 
 inline constexpr Time kStart{};
-/// Times are below this: 2^62 ns, 146 years.
+/// Exclusive upper bound on times: 2^62 ns, 146 years.
 inline constexpr Time kEndOfTime{Duration{std::int64_t{1} << 62}};
 
-/// Of a modelled duration: 2^60 ns, 36 years. A few of them can be added to any time.
-inline constexpr Duration kLongestModelled{std::int64_t{1} << 60};
+/// Maximum modeled duration: 2^60 ns, 36 years. Adding a few of these to any time can't overflow.
+inline constexpr Duration kMaxModeledDuration{std::int64_t{1} << 60};
+inline constexpr auto kLongestModelled = kMaxModeledDuration;  // former name
 
 struct Interval {
   Time begin = kStart, end = kStart;
 };
 
-/// The nearest whole nanosecond. Requires a finite value of at most kLongestModelled.
+/// Rounds to the nearest nanosecond. Requires a finite value of at most kMaxModeledDuration.
 Duration round_seconds(double seconds);
 
 constexpr double seconds(Duration d) { return static_cast<double>(d.count()) / 1e9; }
 constexpr double seconds(Time t) { return seconds(t.time_since_epoch()); }
 
-/// What `parse_duration` accepts, for error messages.
+/// Describes the syntax of `parse_duration`, for error messages.
 inline constexpr std::string_view kDurationSyntax =
     "a number and a unit (ns, us, ms, s, min or h), such as \"12 ms\"";
 
-/// "5 us", "0.5 ms", "1e-3 s"; nothing if the text is malformed, negative, not finite or too long
-/// for the clock.
+/// Parses a duration such as "5 us", "0.5 ms" or "1e-3 s". Returns nullopt if the text is
+/// malformed, or the value is negative, not finite or out of the clock's range.
 std::optional<Duration> parse_duration(std::string_view text);
 
-/// The shortest exact text: "12 ms", "1500 ns"; parse_duration(to_string(d)) == d for d >= 0.
+/// Returns the shortest exact representation, such as "12 ms" or "1500 ns", so that
+/// parse_duration(to_string(d)) == d for d >= 0.
 std::string to_string(Duration d);
-/// Seconds with nanosecond digits: "0.036000000 s".
+/// Formats a time in seconds with nine decimals: "0.036000000 s".
 std::string to_string(Time t);
 
 }  // namespace consim::base

@@ -1,6 +1,6 @@
 # consim_add_fuzzer(NAME SOURCE [DEFINITION...])
 #
-# A libFuzzer program `fuzz_NAME` (clang only), started from the texts in corpus/NAME. `./dev fuzz` runs each for a minute.
+# Adds the libFuzzer executable `fuzz_NAME` (clang only), seeded from corpus/NAME. `./dev fuzz` runs each for a minute.
 if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   message(FATAL_ERROR "The fuzzers need clang: use the preset fuzz, or ./dev fuzz")
 endif()

@@ -1,5 +1,5 @@
-// Any bytes as a file of training data (DATA_FORMAT): what is read agrees with the bytes, or it is
-// wrong input that names the file.
+// Fuzzes the dataset file reader selected by DATA_FORMAT. The result must be consistent with the
+// input bytes, or the reader must throw an InputError that names the file.
 #include <unistd.h>
 
 #include <cstdint>
@@ -24,11 +24,11 @@ void require(bool holds) {
   if (!holds) std::abort();
 }
 
-bool is_packed(const std::string& bytes) { return bytes.starts_with("\x1f\x8b"); }
+bool is_gzipped(const std::string& bytes) { return bytes.starts_with("\x1f\x8b"); }
 
 void read_idx(const std::string& file, const std::string& bytes) {
   const IdxArray array = consim::models::read_idx(file, 3);
-  if (is_packed(bytes)) return;
+  if (is_gzipped(bytes)) return;
   require(array.sizes.size() == 3 && array.values.size() == bytes.size() - 16);
   require(std::equal(array.values.begin(), array.values.end(), bytes.begin() + 16,
                      [](std::uint8_t a, char b) { return a == static_cast<std::uint8_t>(b); }));
@@ -40,13 +40,13 @@ void read_npy(const std::string& folder) {
   if (array.has_floats())
     require(std::ssize(array.floats()) == numbers);
   else
-    require(std::ssize(array.whole_numbers()) == numbers);
+    require(std::ssize(array.integers()) == numbers);
 }
 
 void read_tar(const std::string& file) {
-  constexpr std::size_t kMost = std::size_t{1} << 20;
-  for (const ArchiveMember& member : read_archive(file, {"a.bin", "b.bin"}, kMost))
-    require(member.bytes.size() <= kMost);
+  constexpr std::size_t kMaxBytes = std::size_t{1} << 20;
+  for (const ArchiveMember& member : read_archive(file, {"a.bin", "b.bin"}, kMaxBytes))
+    require(member.bytes.size() <= kMaxBytes);
 }
 
 }  // namespace
@@ -67,7 +67,7 @@ extern "C" int LLVMFuzzerTestOneInput(const unsigned char* data, std::size_t siz
         read_npy(folder);
         break;
       case Format::kText:
-        require(read_utf8_file(file) == bytes || is_packed(bytes));
+        require(read_utf8_file(file) == bytes || is_gzipped(bytes));
         break;
       case Format::kTar:
         read_tar(file);

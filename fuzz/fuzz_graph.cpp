@@ -1,5 +1,5 @@
-// Any text as a graph file of one format (GRAPH_FORMAT): it is read, and then its text gives the
-// same graph again; or it is wrong input with a place.
+// Fuzzes the graph parser selected by GRAPH_FORMAT. A parsed graph must survive a round trip
+// through the writer, and invalid input must raise an InputError with a line number.
 #include <cstdlib>
 
 #include "base/errors.h"
@@ -19,7 +19,7 @@ extern "C" int LLVMFuzzerTestOneInput(const unsigned char* data, std::size_t siz
     if (error.problems().front().line < 1) std::abort();
     return 0;
   }
-  // What is thrown here ends the program.
+  // An exception here is a bug, and terminates the fuzzer.
   const FileGraph again =
       parse_graph(graph_text(file.graph, file.weights, kFormat), "g", kFormat, directed);
   if (again.graph != file.graph || again.weights != file.weights) std::abort();

@@ -1,4 +1,4 @@
-// Any text as a mixing matrix of a few nodes; the first byte says how many.
+// Fuzzes the mixing matrix parser. The first byte selects the number of nodes, from 1 to 8.
 #include <cstdlib>
 
 #include "base/errors.h"

@@ -1,4 +1,5 @@
-// Any text as a topology: a spec whose text gives it back, or wrong input. Nothing is built.
+// Fuzzes the topology spec parser, without building graphs. A parsed spec must survive a round trip
+// through to_string, and invalid input must raise an InputError.
 #include <cstdlib>
 
 #include "base/errors.h"

@@ -18,8 +18,8 @@ namespace consim::description {
 
 namespace {
 
-// Follows strings and comments as TOML defines them, so that a quote can't hide a dot; where the
-// text isn't TOML the parser stops as well, and what follows doesn't matter.
+// Measures nesting depth. It skips strings and comments by TOML's rules, so that a stray quote
+// can't hide a dot. After a syntax error its result doesn't matter, because the parser stops there.
 class Scanner {
  public:
   explicit Scanner(std::string_view text) : text_(text) {}
@@ -55,7 +55,7 @@ class Scanner {
     return dots_ + static_cast<int>(open_.size()) - 1 <= kMaxDepth;
   }
 
-  // A key's dots stay open while its value is read, since that value lies as deep as they say.
+  // A key's dots count until its value ends, because the value is nested that many levels deep.
   void forget(char c) {
     if (c == '=') return;
     dots_ -= open_.back();
@@ -98,8 +98,8 @@ class Scanner {
   std::size_t at_ = 0;
   std::size_t line_start_ = 0;
   int line_ = 1;
-  int dots_ = 0;                 ///< in all open levels
-  std::vector<int> open_ = {0};  ///< dots of each open bracket's current key or value
+  int dots_ = 0;                 ///< total over all open levels
+  std::vector<int> open_ = {0};  ///< dots in the current key or value, per open bracket
 };
 
 }  // namespace
@@ -278,9 +278,9 @@ Value parse_document(std::string_view text, const std::string& file) {
       return error.description().find(part) != std::string_view::npos;
     };
     throw problem(fmt::format("not valid TOML: {}", error.description()),
-                  says("determine value type") ? "texts have quotation marks, such as \"ring\""
+                  says("determine value type") ? "strings need quotes, such as \"ring\""
                   : says("saw ','") || says("expected '=', saw '}'")
-                      ? "numbers have a point, such as a = 0.1"
+                      ? "numbers use a decimal point, such as a = 0.1"
                       : "");
   }
 }

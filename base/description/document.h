@@ -1,8 +1,8 @@
-// A TOML document as plain values with positions, in the order of the text.
+// A TOML document as a tree of plain values with source locations, in file order.
 //
-// The readers of keys work on this, not on the parser's own tree, for three reasons: a value keeps
-// its position when an override moves it, entries keep the file's order, and the same type is what
-// the writer fills and prints.
+// Key readers use this tree instead of the parser's own for three reasons: a value keeps its
+// location when an override moves it, entries keep the order of the file, and the writer can fill
+// and print the same type.
 #pragma once
 
 #include <compare>
@@ -16,7 +16,8 @@
 
 namespace consim::description {
 
-/// Source 0 is the file, source i the i-th override. Lines and columns count from 1.
+/// A source location. Source 0 is the file, source i the i-th override. Lines and columns start
+/// at 1.
 struct Place {
   int source = 0;
   int line = 1;
@@ -31,19 +32,19 @@ using Array = std::vector<Value>;
 
 struct Table {
   std::vector<Entry> entries;
-  bool section = false;  ///< under a [header] or by dotted keys, not in braces
+  bool section = false;  ///< defined by a [header] or dotted keys, not inline
 
   const Entry* find(std::string_view key) const;
   Entry* find(std::string_view key);
   void set(std::string key, Value value);
 };
 
-/// A value of a type that no key takes: "a date".
+/// A value of a TOML type that no key accepts. `what` describes it, for example "a date".
 struct Other {
   std::string what;
 };
 
-/// What stands for a value that isn't given: printed as a comment.
+/// Placeholder for an absent value, printed as a comment.
 struct Remark {
   std::string text;
 };
@@ -66,50 +67,49 @@ struct Value {
 struct Entry {
   std::string key;
   Value value;
-  Place place;                           ///< of the key
-  bool incidental = false;               ///< says where things lie, not what the run does
-  std::vector<std::string> former = {};  ///< names by which find_value finds it too
+  Place place;                           ///< location of the key
+  bool incidental = false;               ///< ignored when scenarios are compared
+  std::vector<std::string> former = {};  ///< former names, which find_value also accepts
 };
 
-/// A value as a message shows it: `"ring"`, `0.5`, `a list of 3`.
+/// Formats a value for an error message: `"ring"`, `0.5`, `a list of 3`.
 std::string found_text(const Value& value);
 
-/// The shortest TOML text that parses back to the same double: `0.1`, `16.0`, `1e-05`.
+/// Returns the shortest TOML text that parses back to the same double: `0.1`, `16.0`, `1e-05`.
 std::string number_text(double value);
 
-/// The place of the value at a dotted path, or of its nearest ancestor that exists.
+/// Returns the location of the value at a dotted path, or of its nearest ancestor that exists.
 Place find_place(const Value& root, std::string_view path);
-/// Null if there is none.
+/// Returns the value at a dotted path, or null if there is none.
 const Value* find_value(const Value& root, std::string_view path);
 
-// From TOML text to a document, by toml++.
+// Parsing TOML text into a document, with toml++.
 //
 //   const Value root = read_document("ring.toml");
 //   find_value(root, "topology.nodes");
 //
-// Limits on size and depth keep toml++ from overflowing the stack. Errors: InputError for a file
-// that can't be read, for the first wrong syntax, and for what is beyond a limit.
+// Size and depth limits keep toml++ from overflowing the stack. Errors: InputError for an
+// unreadable file, for the first syntax error, and when a limit is exceeded.
 
 inline constexpr std::size_t kMaxDocumentBytes = std::size_t{1} << 20;
-/// Levels of keys, tables and lists.
+/// Maximum nesting depth of keys, tables and lists.
 inline constexpr int kMaxDepth = 100;
 
-/// `file` is its name in messages.
+/// Parses TOML text. `file` is the file name to use in error messages.
 Value parse_document(std::string_view text, const std::string& file);
 Value read_document(const std::filesystem::path& file);
 
-/// A single TOML value, all of whose places are `place`; nothing if the text isn't one.
+/// Parses a single TOML value and sets all its locations to `place`. Returns nullopt if invalid.
 std::optional<Value> parse_value(std::string_view text, const Place& place);
 
-/// Whether dots in keys and open brackets stay within kMaxDepth everywhere; if not, `place` is
-/// where they don't.
+/// Returns whether the nesting depth (dots in keys plus open brackets) stays within kMaxDepth. If
+/// not, sets `place` to where the limit is exceeded.
 bool within_depth(std::string_view text, Place& place);
 
-// A document as TOML text: the keys of the root, then its sections under headers, all in their own
-// order.
+// Formatting a document as TOML: first the top-level keys, then the sections, each in stored order.
 
 std::string print_document(const Table& root);
-/// A value on one line, tables in braces.
+/// Formats a value on one line, with inline tables.
 std::string print_value(const Value& value);
 
 }  // namespace consim::description

@@ -22,7 +22,7 @@ bool same(const KeyDoc& a, const KeyDoc& b) {
          a.doc == b.doc;
 }
 
-// "expected one of kind; rows goes with kind = "sketch""
+// Lists the allowed keys, for example: expected one of kind; rows goes with kind = "sketch"
 std::string allowed_keys(const std::vector<std::string>& names, const Tag& tag,
                          const std::string& key) {
   constexpr std::size_t kListed = 4;
@@ -40,7 +40,7 @@ const FormerName* former_name(const Key& key, std::string_view name) {
   return found == key.former.end() || found->is_path() ? nullptr : &*found;
 }
 
-// By any of a key's names; later ones replace earlier ones.
+// Returns the entries under any of a key's names, by location. Later ones override earlier ones.
 std::vector<const Entry*> entries_of(const Table& table, const Key& key) {
   std::vector<const Entry*> found;
   for (const Entry& entry : table.entries)
@@ -49,7 +49,7 @@ std::vector<const Entry*> entries_of(const Table& table, const Key& key) {
   return found;
 }
 
-// Of a name that isn't the key's own.
+// Explains how an alias or a former name relates to the key's name.
 std::string explain_name(const Key& key, const std::string& name) {
   const char* is = former_name(key, name) != nullptr ? "the former name of" : "short for";
   return '"' + name + "\" is " + is + " \"" + key.name + '"';
@@ -59,7 +59,7 @@ bool read_field(const Field& field, const Value& table, const At& at, void* whol
   const At here = at.child(field.key.name);
   const Entry* entry = find_entry(*table.get<Table>(), field.key, here);
   if (entry != nullptr) {
-    if (const FormerName* former = former_name(field.key, entry->key))
+    if (const FormerName* former = former_name(field.key, entry->key); former && !former->silent)
       at.reading.report.note_name(entry->place, at.child(entry->key).key, here.key,
                                   former->remark_text());
     return field.read(entry->value, here, whole);

@@ -1,16 +1,15 @@
-// Fields<T>: the keys of a table whose values are the members of a T. One description serves
-// reading, checking for unknown keys, writing with all defaults and the reference.
+// Fields<T> maps the keys of a table to the members of a T. The same description is used to read
+// the table, detect unknown keys, write it with all defaults, and generate the reference.
 //
 //   Fields<Gossip> fields;
-//   fields.add(&Gossip::gossip_rounds, whole<int>(1, 1000),
-//              {.name = "gossip_rounds", .doc = "exchanges with the neighbours"});
+//   fields.add(&Gossip::gossip_rounds, integer<int>(1, 1000),
+//              {.name = "gossip_rounds", .doc = "gossip rounds per step"});
 //   Format<Gossip> format = table(fields);
 //
-// A member is a pointer to one, or a function from T& to a reference.
+// A member is given as a pointer to member, or as a function from T& to a reference.
 //
-// A description is immutable once made. Its reader and its writer, and the copies of both, hold its
-// parts in common (shared_ptr to const), so that copying a description doesn't copy what it is made
-// of.
+// A description is immutable once built. Its reader, its writer and their copies share its
+// components (shared_ptr to const), so copying is shallow.
 #pragma once
 
 #include <functional>
@@ -30,20 +29,20 @@ struct Key {
   std::string name;
   std::string doc;
   bool required = false;
-  std::string alias = {};         ///< another name of the same key
-  std::string default_text = {};  ///< where the default isn't simply the member's
-  bool incidental = false;        ///< doesn't count when two scenarios are compared
-  /// Still read, with a note on the name of today; never written.
+  std::string alias = {};         ///< alternative name
+  std::string default_text = {};  ///< documents a default other than the member's value
+  bool incidental = false;        ///< ignored when scenarios are compared
+  /// Former names. They are accepted with a note that gives the current name, and never written.
   std::vector<FormerName> former = {};
 };
 
-/// By its name, its alias or a former name that it had in the same table.
+/// Returns whether `name` is the key's name, its alias, or a former name in the same table.
 bool is_called(const Key& key, std::string_view name);
 
-/// Where a part of a whole lies.
+/// Type-erased accessor: maps a pointer to an object to a pointer to one of its members.
 using PartOfWhole = std::function<void*(void* whole)>;
 
-/// Reads and writes a Format's values, with their type left out: `value` points to one.
+/// Type-erased reader and writer of a Format<V>. `value` points to a V.
 struct Conversion {
   std::function<bool(const Value&, const At&, void* value)> read;
   std::function<Value(const void* value)> write;
@@ -58,8 +57,8 @@ Conversion conversion(const Format<V>& format) {
       [write = format.write](const void* value) { return write(*static_cast<const V*>(value)); }};
 }
 
-/// A field with the types of its member and of the whole left out: `whole` points to one. So the
-/// functions below are compiled once, not for each T.
+/// A type-erased field. `whole` points to the object that contains the member. Type erasure lets
+/// the functions below be compiled once instead of once per T.
 struct Field {
   Key key;
   std::string allowed;
@@ -74,34 +73,33 @@ struct Field {
     return conversion->read(value, at, (*member)(whole));
   }
   Value write(const void* whole) const {
-    return conversion->write((*member)(const_cast<void*>(whole)));  // which only looks for it
+    return conversion->write((*member)(const_cast<void*>(whole)));  // the accessor doesn't write
   }
 };
 
-/// The entry that gives a key by any of its names; an override's comes first, two of the same
-/// source are a problem.
+/// Returns the entry that sets a key under any of its names, or null. An override takes precedence
+/// over the file. Two entries from the same source are reported as a problem.
 const Entry* find_entry(const Table& table, const Key& key, const At& at);
-/// The key that says which keys a table has, and its value; empty for a table that always has the
-/// same.
+/// The tag key of a tagged table and its value. Both are empty for a table with fixed keys.
 struct Tag {
   std::string key;
   std::string value;
-  /// The other values with which the table has a key.
+  /// Returns the other tag values that allow `key`.
   std::function<std::vector<std::string>(const std::string& key)> others = {};
 };
 
-/// A table whose keys have been read one by one. Checks use it to compare keys with each other.
+/// View of a table whose keys have been read individually, for checks that involve several keys.
 class Given {
  public:
   Given(const Value& table, const std::vector<Key>& keys, const At& at)
       : table_(table), keys_(keys), at_(at) {}
 
-  /// Null if the key isn't given.
+  /// Returns the value of a key, or null if the key is absent.
   const Value* find(const std::string& name) const;
   bool has(const std::string& name) const { return find(name) != nullptr; }
-  /// The key, for reading what is in it.
+  /// Returns the context for reading a nested key.
   At at(const std::string& name) const { return at_.child(name); }
-  /// A problem at the key, or at the table if the key isn't given; returns false.
+  /// Reports a problem at the key, or at the table if the key is absent. Returns false.
   bool refuse(const std::string& name, std::string what, std::string allowed = {}) const;
 
  private:
@@ -110,13 +108,13 @@ class Given {
   const At& at_;
 };
 
-/// Reports the entries that are neither the tag nor one of the keys; true if there are none.
+/// Reports entries that are neither the tag nor one of `keys`. Returns true if there are none.
 bool refuse_unknown(const Table& table, const std::vector<Key>& keys, const Tag& tag, const At& at);
 std::string default_text(const Key& key, const Value& value);
-/// `value` is the key's default.
+/// Returns the schema of a key. `value` is its default.
 KeySchema key_schema(const Key& key, Table values, const Value& value);
 
-/// What Fields<T> does, with the T left out.
+/// Type-erased implementation of Fields<T>.
 class FieldList {
  public:
   using Check = std::function<bool(void* whole, const Given&)>;
@@ -160,9 +158,8 @@ class Fields {
     return *this;
   }
 
-  /// Adds a check that runs after all keys were read without a problem. It refuses combinations
-  /// that aren't allowed, and sets values that follow from several keys. Returns whether all is
-  /// well.
+  /// Adds a check that runs after all keys were read successfully. It can reject invalid
+  /// combinations and set values derived from several keys, and returns true on success.
   Fields& check(std::function<bool(T&, const Given&)> check) {
     list_.add([check = std::move(check)](void* whole, const Given& given) {
       return check(*static_cast<T*>(whole), given);
@@ -182,7 +179,7 @@ class Fields {
   std::vector<KeyDoc> docs(const T& defaults) const { return list_.docs(&defaults); }
   std::vector<KeySchema> schemas(const T& defaults) const { return list_.schemas(&defaults); }
 
-  /// The same keys in a larger type of which `part` gives the T.
+  /// Returns these fields as fields of an enclosing type. `part` extracts the T from a Whole.
   template <class Whole, class Part>
   Fields<Whole> inside(Part part) const {
     Fields<Whole> fields;
@@ -202,9 +199,9 @@ class Fields {
 
 /// How a table is written in the file.
 struct Layout {
-  bool section = false;  ///< under a [header]
-  std::string shorthand =
-      {};  ///< a value that isn't a table stands for a table with this key alone
+  bool section = false;  ///< under a [header], not inline
+  /// If set, a scalar value is shorthand for a table that contains only this key.
+  std::string shorthand = {};
 };
 
 template <class T>

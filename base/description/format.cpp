@@ -82,13 +82,13 @@ bool At::unexpected(const Value& value, const std::string& allowed,
   return false;
 }
 
-Allowed whole_numbers(std::int64_t least, std::int64_t most) {
+Allowed integer_range(std::int64_t least, std::int64_t most) {
   Table schema = keywords({{"type", "integer"}, {"minimum", least}});
   if (most == std::numeric_limits<std::int64_t>::max())
-    return {fmt::format("a whole number >= {}", least), schema};
+    return {fmt::format("an integer >= {}", least), schema};
   schema.set("maximum", {most, {}});
   if (least == most) return {fmt::format("{}", least), schema};
-  return {fmt::format("a whole number from {} to {}", least, most), schema};
+  return {fmt::format("an integer from {} to {}", least, most), schema};
 }
 
 std::string one_of_text(const std::vector<std::string>& names) {
@@ -125,7 +125,7 @@ Format<bool> flag() {
 
 Format<std::string> any_text() {
   return plain_format<std::string>(
-      {"a text in quotes", keywords({{"type", "string"}})},
+      {"a quoted string", keywords({{"type", "string"}})},
       [](const Value& value, const At&) {
         const auto* text = value.get<std::string>();
         return text == nullptr ? std::nullopt : std::optional(*text);
@@ -135,7 +135,7 @@ Format<std::string> any_text() {
 
 Format<std::string> file_name() {
   return plain_format<std::string>(
-      {"a text of 1 to 200 characters without \"/\"",
+      {"a string of 1 to 200 characters without \"/\"",
        pattern_schema("[^/\\x00-\\x1f\\x7f]{1,200}")},
       [](const Value& value, const At&) -> std::optional<std::string> {
         const auto* text = value.get<std::string>();
@@ -164,14 +164,13 @@ Format<std::string> path(const std::string& what) {
 Format<base::Duration> duration(Zero zero) {
   const std::string bound = zero == Zero::kAllowed ? "" : ", above 0";
   return plain_format<base::Duration>(
-      {fmt::format("{}{}, at most {}", base::kDurationSyntax, bound,
-                   base::to_string(kLongestDuration)),
+      {fmt::format("{}{}, at most {}", base::kDurationSyntax, bound, base::to_string(kMaxDuration)),
        quantity_schema(kTime)},
       [zero](const Value& value, const At&) -> std::optional<base::Duration> {
         const auto* text = value.get<std::string>();
         if (text == nullptr) return std::nullopt;
         const auto found = base::parse_duration(*text);
-        if (!found || *found > kLongestDuration) return std::nullopt;
+        if (!found || *found > kMaxDuration) return std::nullopt;
         if (zero == Zero::kRefused && found->count() == 0) return std::nullopt;
         return found;
       },

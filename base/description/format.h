@@ -1,9 +1,9 @@
-// Formats: how one type of value is read from a document, written to one and described.
+// A Format defines how one type of value is read from a document, written to one, and documented.
 //
 //   Format<double> momentum = number({.least = 0, .below = 1});
 //   momentum.allowed == "a number in [0, 1)";
 //
-// A reader that fails reports one problem (`found X; expected Y`), leaves the value as it was and
+// On failure, a reader reports one problem (`found X; expected Y`), leaves its output unchanged and
 // returns false.
 #pragma once
 
@@ -23,10 +23,10 @@
 
 namespace consim::description {
 
-/// What readers need besides the value.
+/// Context shared by all readers of a document.
 struct Reading {
   Report& report;
-  std::filesystem::path directory;  ///< what relative paths are relative to
+  std::filesystem::path directory;  ///< base directory of relative paths
 };
 
 /// The key being read.
@@ -38,32 +38,38 @@ struct At {
     return {reading, key.empty() ? name : key + "." + name};
   }
   void problem(const Place& place, base::Problem problem) const;
-  /// `found X; expected Y`; returns false.
+  /// Reports `found X; expected Y` and returns false.
   bool unexpected(const Value& value, const std::string& allowed,
                   const std::string& suggestion = {}) const;
 };
 
-/// A name that a key had in an earlier version: in the same table, or with dots the whole path from
-/// the root, where `*` is any index ("phase.*.algorithm.collective").
+/// The name of a key in an earlier version: either a name in the same table, or a dotted path from
+/// the root, in which `*` matches any index ("phase.*.algorithm.collective").
 struct FormerName {
   std::string name;
-  std::string remark = {};  ///< what else has changed, for people who still write it
+  std::string remark = {};  ///< other changes, shown to users of the former name
+  bool silent = false;      ///< only the spelling has changed, so its use gets no note
 
   bool is_path() const { return name.find('.') != std::string::npos; }
   std::string remark_text() const { return remark.empty() ? "" : "; " + remark; }
 };
 
-/// A key as the reference shows it.
+/// Declares a former spelling of a key in the same table (base/description/spellings.h).
+inline FormerName spelled(std::string name) { return {.name = std::move(name), .silent = true}; }
+
+/// Documentation of a key, for the scenario reference.
 struct KeyDoc {
   std::string name;
   std::string allowed;
   std::string default_text;
   std::string doc;
-  std::string condition;      ///< "family = torus"; empty: always
-  std::vector<KeyDoc> inner;  ///< the keys of a table
-  bool section = false;       ///< a table with a header of its own
-  bool repeated = false;      ///< several such tables, [[header]]
+  std::string condition;      ///< such as "family = torus"; empty if the key always applies
+  std::vector<KeyDoc> inner;  ///< nested keys, if the value is a table
+  bool section = false;       ///< a table with its own [header]
+  bool repeated = false;      ///< an array of tables, [[header]]
   std::vector<FormerName> former = {};
+  /// For the tag of a tagged table: pairs of a value's former and current spelling.
+  std::vector<std::pair<std::string, std::string>> former_values = {};
 };
 
 template <class V>
@@ -74,20 +80,20 @@ struct Format {
   std::function<Value(const V&)> write;
   std::vector<KeyDoc> inner = {};
   bool section = false;
-  bool in_lists = false;  ///< tables may be elements of one_or_list, and described elsewhere
-  bool repeated = false;  ///< a section that may be there several times
+  bool in_lists = false;  ///< one_or_list accepts its tables, which are documented elsewhere
+  bool repeated = false;  ///< a section that may appear several times
 };
 
 template <class V>
 using Parser = std::function<std::optional<V>(const Value&, const At&)>;
 
-/// What values are allowed, in words and as a schema.
+/// The allowed values, as a description and as a schema.
 struct Allowed {
   std::string text;
   Table schema;
 };
 
-/// A format of values without parts: what `parse` gives nothing for isn't allowed.
+/// Returns a format for scalar values. A value is rejected if `parse` returns nullopt.
 template <class V>
 Format<V> plain_format(const Allowed& allowed, const Parser<V>& parse,
                        std::function<Value(const V&)> write) {
@@ -100,7 +106,8 @@ Format<V> plain_format(const Allowed& allowed, const Parser<V>& parse,
   return {allowed.text, [schema = allowed.schema] { return schema; }, read, std::move(write)};
 }
 
-/// An interval; infinite ends are open and not mentioned.
+/// An interval with inclusive (`least`, `most`) or exclusive (`above`, `below`) bounds. Infinite
+/// bounds are open and omitted from descriptions.
 struct NumberRange {
   double least = -std::numeric_limits<double>::infinity();
   double above = -std::numeric_limits<double>::infinity();
@@ -108,31 +115,37 @@ struct NumberRange {
   double below = std::numeric_limits<double>::infinity();
 };
 
-/// A finite number, whole or not.
+/// Format of a finite number, written as an integer or a float.
 Format<double> number(const NumberRange& range);
 Format<bool> flag();
-/// 1 to 200 characters, none of them '/' or a control character.
+/// Format of a file name: 1 to 200 characters, without '/' or control characters.
 Format<std::string> file_name();
 bool is_file_name(const std::string& text);
 Format<std::string> any_text();
-/// Made absolute and normal when read.
+/// Format of a path, which is made absolute and normalized when read.
 Format<std::string> path(const std::string& what);
 
 enum class Zero : std::uint8_t { kAllowed, kRefused };
 
-inline constexpr base::Duration kLongestDuration = std::chrono::hours{1000};
+inline constexpr base::Duration kMaxDuration = std::chrono::hours{1000};
+inline constexpr auto kLongestDuration = kMaxDuration;  // former name
 
 Format<base::Duration> duration(Zero zero);
 Format<base::Bytes> bytes();
 Format<base::Bandwidth> bandwidth();
 Format<base::FlopRate> flop_rate();
 
-Allowed whole_numbers(std::int64_t least, std::int64_t most);
+/// Describes the integers in [least, most].
+Allowed integer_range(std::int64_t least, std::int64_t most);
+inline Allowed whole_numbers(std::int64_t least, std::int64_t most) {  // former name
+  return integer_range(least, most);
+}
 
+/// Format of an integer in [least, most].
 template <class Integer>
-Format<Integer> whole(std::int64_t least, std::int64_t most) {
+Format<Integer> integer(std::int64_t least, std::int64_t most) {
   return plain_format<Integer>(
-      whole_numbers(least, most),
+      integer_range(least, most),
       [=](const Value& value, const At&) -> std::optional<Integer> {
         const auto* found = value.get<std::int64_t>();
         if (found == nullptr || *found < least || *found > most) return std::nullopt;
@@ -140,11 +153,15 @@ Format<Integer> whole(std::int64_t least, std::int64_t most) {
       },
       [](const Integer& number) { return Value{static_cast<std::int64_t>(number), {}}; });
 }
+template <class Integer>
+Format<Integer> whole(std::int64_t least, std::int64_t most) {  // former name
+  return integer<Integer>(least, most);
+}
 
-/// `"a", "b" or "c"`.
+/// Formats alternatives as `"a", "b" or "c"`.
 std::string one_of_text(const std::vector<std::string>& names);
 
-/// One of some names; problems suggest the nearest.
+/// Format of an enum, given by name. Error messages suggest the closest name.
 template <class Enum>
 Format<Enum> choice(const std::vector<std::pair<std::string, Enum>>& options) {
   std::vector<std::string> names;
@@ -168,7 +185,7 @@ Format<Enum> choice(const std::vector<std::pair<std::string, Enum>>& options) {
   return {allowed, [names] { return names_schema(names); }, read, write};
 }
 
-/// A value that may be absent, which `absent` explains.
+/// Format of an optional value. `absent` describes what omitting it means.
 template <class V>
 Format<std::optional<V>> optional(const Format<V>& format, const std::string& absent) {
   const auto read = [format](const Value& value, const At& at, std::optional<V>& out) {
@@ -183,7 +200,7 @@ Format<std::optional<V>> optional(const Format<V>& format, const std::string& ab
   return {format.allowed, format.schema, read, write, format.inner, format.section};
 }
 
-/// A list; every wrong element is a problem of its own.
+/// Format of a list. Each invalid element is reported separately.
 template <class V>
 Format<std::vector<V>> list_of(const Format<V>& format) {
   const std::string allowed = "a list, each element " + format.allowed;
@@ -206,7 +223,7 @@ Format<std::vector<V>> list_of(const Format<V>& format) {
   return {allowed, schema, read, write};
 }
 
-/// Sections under the same [[header]], any number of them; `absent` explains what none means.
+/// Format of an array of tables, [[header]]. `absent` describes what an empty array means.
 template <class V>
 Format<std::vector<V>> tables_of(const Format<V>& format, const std::string& absent) {
   const Format<std::vector<V>> list = list_of(format);
@@ -216,7 +233,8 @@ Format<std::vector<V>> tables_of(const Format<V>& format, const std::string& abs
   return {list.allowed, list.schema, list.read, write, format.inner, format.section, false, true};
 }
 
-/// One value for all, or a list that isn't empty with one for each; a list of one is one for all.
+/// Format of either a single value that applies to all items, or a nonempty list with one value per
+/// item. A list of length one is equivalent to a single value.
 template <class V>
 Format<std::vector<V>> one_or_list(const Format<V>& format, const std::string& of_each) {
   const std::string allowed = format.allowed + ", or a list with one for " + of_each;

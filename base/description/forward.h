@@ -1,4 +1,5 @@
-// Names for the headers of parts that describe themselves; their sources include the rest.
+// Forward declarations for headers of configurable components. Their sources include the
+// definitions.
 #pragma once
 
 namespace consim::description {

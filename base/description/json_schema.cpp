@@ -30,7 +30,7 @@ Table requires_one_of(const KeySchema& key) {
   return any_of(schemas);
 }
 
-// The keys that a table must have; those with several names need a condition each.
+// Adds the required keys. A key with several names needs its own condition.
 void add_required(Table& table, const std::vector<KeySchema>& keys) {
   Array names, conditions;
   for (const KeySchema& key : keys) {
@@ -52,7 +52,7 @@ void add_property(Table& properties, const KeySchema& key, const Value& values) 
     properties.set(name, schema ? Value{former_schema(*schema, key.name), {}} : values);
 }
 
-// All different schemas that a key has in the options that have it.
+// Returns the distinct schemas of a key across all options that have it.
 std::vector<Table> variants(const std::string& key, const std::vector<OptionSchema>& options) {
   std::vector<Table> found;
   std::vector<std::string> texts;
@@ -72,7 +72,7 @@ Table tag_values(const OptionSchema& option) {
   return option.pattern.empty() ? names : either_schema(names, pattern_schema(option.pattern));
 }
 
-// Whether a table is of this option.
+// Returns the `if` schema, which tests whether a table selects this option.
 Table condition(const KeySchema& tag, const std::string& default_tag, const OptionSchema& option) {
   Table properties;
   properties.set(tag.name, {tag_values(option), {}});
@@ -82,7 +82,8 @@ Table condition(const KeySchema& tag, const std::string& default_tag, const Opti
   return table;
 }
 
-// What holds for a table of this option. Keys with one schema in all options are checked already.
+// Returns the `then` schema for this option. Keys with the same schema in all options are already
+// validated by the top-level `properties`.
 Table consequence(const KeySchema& tag, const OptionSchema& option,
                   const std::vector<OptionSchema>& options) {
   Table properties;
@@ -141,8 +142,8 @@ Table table_schema(const std::vector<KeySchema>& keys) {
   return table;
 }
 
-// Editors complete from `properties`, and so all keys of all options are there. Which of them go
-// together is said by a chain of conditions, whose problems name the key that is wrong.
+// Editors take completions from `properties`, so it lists the keys of all options. An if/then/else
+// chain restricts which keys go together, so that validation errors name the offending key.
 Table tagged_schema(const KeySchema& tag, const std::string& default_tag,
                     const std::vector<OptionSchema>& options) {
   Table properties, chain;
@@ -172,7 +173,7 @@ void allow_former_path(Table& schema, std::string_view path, const std::string& 
     return allow_former_path(inner, path.substr(dot + 1), now);
   }
   inside(schema, "properties").set(part, {former_schema({}, now), {}});
-  // A tagged table says which keys go with each tag, in a chain of conditions.
+  // A tagged table also lists the allowed keys of each tag value in its if/then/else chain.
   for (Table* link = &schema; link != nullptr && link->find("then") != nullptr;) {
     inside(inside(*link, "then"), "properties").set(part, {true, {}});
     Entry* next = link->find("else");

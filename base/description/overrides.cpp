@@ -21,8 +21,8 @@ std::string trimmed(const std::string& text) {
   return text.substr(begin, text.find_last_not_of(' ') + 1 - begin);
 }
 
-// What looks like a string, list or table has to be one; anything else that isn't TOML is a bare
-// word.
+// Parses an override's value. Text that starts like a string, list or table must be valid TOML. Any
+// other invalid TOML is treated as an unquoted string.
 std::optional<Value> value_of(const std::string& text, const Place& place) {
   if (std::optional<Value> value = parse_value(text, place)) return value;
   const std::string word = trimmed(text);
@@ -61,7 +61,7 @@ std::optional<Change> read_override(const std::string& text, int source, Report&
   return result;
 }
 
-// The element of a list at an index, null if there is none.
+// Returns the list element at the index given by `part`, or null if there is none.
 Value* element(Array& array, const std::string& part) {
   std::size_t index = 0;
   const auto [end, error] = std::from_chars(part.data(), part.data() + part.size(), index);
@@ -105,13 +105,13 @@ void apply_change(Value& root, const Change& change, Report& report) {
         return report.add(change.place,
                           {.key = change.key,
                            .what = fmt::format("\"{}\" is {}", walked, found_text(*at)),
-                           .allowed = "its elements are addressed from 0"});
+                           .allowed = "its elements are indexed from 0"});
     } else {
       return report.add(
           change.place,
           {.key = change.key,
            .what = fmt::format("\"{}\" is {}, neither a table nor a list", walked, found_text(*at)),
-           .allowed = "give the whole of it"});
+           .allowed = "set its value as a whole"});
     }
     walked += (walked.empty() ? "" : ".") + part;
     at = next;
@@ -151,7 +151,7 @@ struct Taken {
   Entry entry;
 };
 
-// Takes what is at a path out of the document.
+// Removes the entries that match `path` from the document and appends them to `taken`.
 void take(Value& value, std::string_view path, const std::string& walked,
           std::vector<Taken>& taken) {
   const std::size_t dot = path.find('.');
@@ -170,7 +170,7 @@ void take(Value& value, std::string_view path, const std::string& walked,
   table->entries.erase(table->entries.begin() + (entry - table->entries.data()));
 }
 
-/// Where a key is today, and by which path the document gives it.
+/// The current path of a key, and the path under which the document sets it.
 struct Target {
   std::string now;
   std::string given_as;
@@ -186,7 +186,7 @@ void put(Value& root, const Taken& taken, Target& target, Report& report) {
     const bool both = target.given_as == target.now;
     if (!both && print_value(*there) == print_value(taken.entry.value)) return;
     report.add(place, {.key = taken.path,
-                       .what = both ? "given twice" : "another value than " + target.given_as,
+                       .what = both ? "given twice" : "conflicts with " + target.given_as,
                        .allowed = "it is the former name of " + target.now});
   }
 }

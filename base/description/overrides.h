@@ -1,4 +1,5 @@
-// Overrides: values given outside of the file, put into the document before it is read.
+// Overrides: values given outside the file (such as `--set`), applied to the document before
+// reading.
 #pragma once
 
 #include <string>
@@ -9,27 +10,27 @@
 
 namespace consim::description {
 
-/// The value that a key gets: a dotted path in which lists are addressed by index.
+/// An assignment to a key. The key is a dotted path, in which list elements are addressed by index.
 struct Change {
   std::string key;
-  Place place;  ///< of the key
+  Place place;  ///< location of the key
   Value value;
 };
 
-/// The parts of a dotted key; empty ones too.
+/// Splits a dotted key into its components, keeping empty ones.
 std::vector<std::string> parts_of(const std::string& key);
 
-/// Puts the value at its key, making the tables on the way. Requires a key without empty parts.
+/// Sets the key to the value, creating intermediate tables. The key must have no empty components.
 void apply_change(Value& root, const Change& change, Report& report);
 
-/// Of texts `key=value`. The place of the i-th one is source `first` + i.
+/// Parses `key=value` strings. The i-th string is assigned source `first` + i.
 std::vector<Change> read_overrides(const std::vector<std::string>& overrides, int first,
                                    Report& report);
-/// Puts them in; source i of `report` is the i-th one, from 1 on.
+/// Parses and applies `key=value` strings. They are sources 1, 2, … of `report`.
 void apply_overrides(Value& root, const std::vector<std::string>& overrides, Report& report);
 
-// Keys that were in another table in earlier versions: those with a path in Key::former. They are
-// put in their place before a document is read, so that readers know nothing of them.
+// Keys that were in a different table in earlier versions, that is, with a path in Key::former.
+// They are moved to their current paths before a document is read, so readers need not handle them.
 //
 //   const std::vector<MovedKey> moved = moved_keys(scenario_format().inner);
 //   current_path("algorithm.collective", moved);     // "cluster.network.collective"
@@ -37,16 +38,17 @@ void apply_overrides(Value& root, const std::vector<std::string>& overrides, Rep
 
 struct MovedKey {
   FormerName former;
-  std::string now;  ///< its path
+  std::string now;  ///< current path
 };
 
 std::vector<MovedKey> moved_keys(const std::vector<KeyDoc>& docs);
 
-/// Notes each key that it moves. Overrides replace what comes from the file, under either name.
-/// Problems: both names in one source, and a key with several former paths that differ there.
+/// Moves keys from their former paths to their current ones, with a note for each. An override
+/// takes precedence over the file under either name. Reports a problem if one source uses both
+/// names, or gives different values at several former paths of the same key.
 void move_keys(Value& root, const std::vector<MovedKey>& moved, Report& report);
 
-/// Where a key is today that somebody calls by a path; the path itself if it hasn't moved.
+/// Returns the current path of a moved key, or `path` itself if the key hasn't moved.
 std::string current_path(const std::string& path, const std::vector<MovedKey>& moved);
 
 }  // namespace consim::description

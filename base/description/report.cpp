@@ -22,7 +22,7 @@ void Report::add_elsewhere(const std::vector<base::Problem>& problems) {
 }
 
 bool Report::sound(std::string_view key) const {
-  // "run.steps" is in "run"; keys in it come together in the set.
+  // Check ancestors ("run" for "run.steps"), then descendants, which are adjacent in the set.
   for (std::size_t dot = key.find('.'); dot != std::string_view::npos; dot = key.find('.', dot + 1))
     if (keys_.contains(key.substr(0, dot))) return false;
   const std::string inner = std::string(key) + '.';

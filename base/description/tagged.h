@@ -1,12 +1,12 @@
-// Tagged<V>: a table in which one key, the tag, says which other keys there are, such as `family`
-// or `kind`.
+// Tagged<V> describes a tagged union: a table in which one key, the tag (such as `family` or
+// `kind`), selects which other keys are allowed.
 //
-//   Tagged<AlgorithmConfig> algorithm("kind", "how the nodes agree");
+//   Tagged<AlgorithmConfig> algorithm("kind", "the averaging algorithm");
 //   algorithm.option<AllReduce>("allreduce", allreduce_fields(), "…");
 //   Format<AlgorithmConfig> format = algorithm.format({.section = true});
 //
-// V is a variant with an alternative for each option, or a plain type whose options differ in a
-// prototype. The alternatives of a variant may describe themselves:
+// V is either a variant with one alternative per option, or a plain type with one prototype value
+// per option. The alternatives of a variant can describe themselves with a static `part()`:
 //
 //   Part<Pareto> Pareto::part() { return {"pareto", "U^(−1/shape)", Fields<Pareto>().add(…)}; }
 //   Format<Distribution> format = all_parts<Distribution>("kind", "a random factor").format({});
@@ -24,64 +24,73 @@
 
 namespace consim::description {
 
-/// "a, b, c" with the separator ", ".
+/// Joins names with a separator: "a, b, c".
 std::string join(const std::vector<std::string>& names, const std::string& separator);
 
 template <class V>
 struct Option {
-  std::vector<std::string> names;  ///< the tag, or the usual ones of a pattern
-  std::string note;                ///< empty, or which other tags the pattern has
+  std::vector<std::string> names;  ///< the tag value, or typical values of a pattern
+  std::string note;                ///< describes the pattern's other values; may be empty
   std::string doc;
-  V prototype;  ///< this option with its defaults, for the reference
+  V prototype;  ///< this option with default values, for the reference
   std::function<std::optional<V>(const std::string& tag)>
-      match;  ///< nothing if the tag is another option's
+      match;  ///< returns nullopt for another option's tag
   std::function<std::optional<std::string>(const V&)>
-      tag_of;  ///< nothing if the value is another option's
+      tag_of;  ///< returns nullopt for another option's value
   Fields<V> fields;
-  std::string pattern = {};  ///< empty, or a regular expression of the other tags
+  std::string pattern = {};  ///< regular expression for other tag values; may be empty
+  std::string former = {};   ///< former spelling of the tag, or empty
 
-  /// For the reference: "cifar10, cifar100", or "resnet20, …" where there are others.
+  /// Returns the label in the reference: "cifar10, cifar100", or "resnet20, …" for a pattern.
   std::string label() const { return note.empty() ? join(names, ", ") : names.front() + ", …"; }
 };
 
 struct TagLayout {
   bool section = false;
-  std::string default_tag = {};  ///< empty: the tag is required
-  bool bare = false;             ///< the tag alone may stand for the table
+  std::string default_tag = {};  ///< if empty, the tag is required
+  bool bare = false;             ///< the tag value alone is accepted instead of a table
 };
 
-/// The reference's keys of all options: those that several options share appear once.
+/// Merges the key documentation of all options. Keys shared by several options appear once.
 std::vector<KeyDoc> merge_docs(const std::string& tag,
                                const std::vector<std::vector<KeyDoc>>& by_option,
                                const std::vector<std::string>& labels);
 
-/// For a part whose tag ends in a number, such as "resnet20".
+/// Describes a tag that ends in a number, such as "resnet20".
 template <class A>
 struct Numbered {
-  std::vector<int> usual = {};                            ///< for lists and messages, one at least
-  std::string note = {};                                  ///< which others there are
-  std::function<std::optional<A>(int number)> make = {};  ///< nothing if there is none
+  std::vector<int> usual = {};                            ///< typical numbers; at least one
+  std::string note = {};                                  ///< describes the other valid numbers
+  std::function<std::optional<A>(int number)> make = {};  ///< returns nullopt if invalid
   int A::* number = nullptr;
 };
 
-/// An alternative of a variant, as it describes itself.
+/// Description of one alternative of a variant: its tag, documentation and keys.
 template <class A>
 struct Part {
-  std::string name;  ///< the tag, without its number
+  std::string name;  ///< tag value, without a numeric suffix
   std::string doc;
   Fields<A> keys = {};
-  std::string example = {};  ///< as the command line takes it, if it does
+  std::string example = {};  ///< example in command-line syntax, if there is one
   Numbered<A> numbered = {};
+  std::string former = {};  ///< former spelling of the tag, or empty
+
+  /// Returns a copy that also accepts `spelling` as its tag (base/description/spellings.h).
+  Part formerly(std::string spelling) const {
+    Part copy = *this;
+    copy.former = std::move(spelling);
+    return copy;
+  }
 
   std::string tag() const {
     return numbered.number ? name + std::to_string(numbered.usual.front()) : name;
   }
 };
 
-/// The 20 of "resnet20"; nothing for another name or number.
+/// Returns the positive number that follows `name` in `tag` (20 for "resnet20"), or nullopt.
 std::optional<int> number_of_tag(const std::string& tag, const std::string& name);
 
-/// An option with one name; `is` says whether a value is this one.
+/// Returns an option with a single tag value. `is` tests whether a value belongs to this option.
 template <class V, class Is>
 Option<V> named_option(const Part<V>& part, const V& prototype, Is is) {
   const auto match = [name = part.name, prototype](const std::string& tag) {
@@ -90,11 +99,11 @@ Option<V> named_option(const Part<V>& part, const V& prototype, Is is) {
   const auto tag_of = [name = part.name, is](const V& value) {
     return is(value) ? std::optional(name) : std::nullopt;
   };
-  return {{part.name}, "", part.doc, prototype, match, tag_of, part.keys};
+  return {{part.name}, "", part.doc, prototype, match, tag_of, part.keys, "", part.former};
 }
 
-/// An option whose values have the same alternative of a variant as the prototype has. `variant`
-/// gives the variant that is meant: `&AlgorithmConfig::rule`.
+/// Returns an option that covers all values with the same variant alternative as the prototype.
+/// `variant` selects the variant within a value, for example `&AlgorithmConfig::rule`.
 template <class V, class Variant>
 Option<V> alternative_option(const Part<V>& part, const V& prototype, Variant variant) {
   const std::size_t index = std::invoke(variant, prototype).index();
@@ -113,7 +122,7 @@ class Tagged {
     return *this;
   }
 
-  /// An alternative of a variant.
+  /// Adds the alternative A of the variant V as an option.
   template <class A>
   Tagged& option(const std::string& name, const Fields<A>& fields, const std::string& doc) {
     const auto part = [](V& value) -> A& { return std::get<A>(value); };
@@ -122,7 +131,7 @@ class Tagged {
   }
   template <class A>
   Tagged& option(const Part<A>& part) {
-    option(part.name, part.keys, part.doc);
+    option(part.name, part.keys, part.doc).formerly(part.former);
     if (const Numbered<A>& numbered = part.numbered; numbered.number != nullptr)
       take_numbers(
           {numbered.usual, numbered.note,
@@ -131,10 +140,16 @@ class Tagged {
     return *this;
   }
 
+  /// Makes the option added last accept a former spelling of its tag as well.
+  Tagged& formerly(std::string spelling) {
+    options_.back().former = std::move(spelling);
+    return *this;
+  }
+
   const std::vector<Option<V>>& options() const { return options_; }
 
   Format<V> format(const TagLayout& layout) const {
-    const auto self = std::make_shared<const Tagged>(*this);  // of the reader and the writer
+    const auto self = std::make_shared<const Tagged>(*this);  // shared by the closures below
     const auto read = [self, layout](const Value& value, const At& at, V& out) {
       return self->read(value, at, out, layout);
     };
@@ -144,7 +159,7 @@ class Tagged {
   }
 
  private:
-  /// The last option's tags end in numbers, which `number_of` finds in its values.
+  /// Gives the last option a numeric tag suffix. `number_of` extracts the number from a value.
   void take_numbers(const Numbered<V>& numbered, const std::function<int(const V&)>& number_of) {
     Option<V>& option = options_.back();
     const std::string name = option.names.front();
@@ -181,11 +196,13 @@ class Tagged {
   }
 
   const Option<V>* find(const std::string& tag, V& out) const {
-    for (const Option<V>& option : options_)
-      if (std::optional<V> prototype = option.match(tag)) {
+    for (const Option<V>& option : options_) {
+      const bool is_former = !option.former.empty() && tag == option.former;
+      if (std::optional<V> prototype = option.match(is_former ? option.names.front() : tag)) {
         out = std::move(*prototype);
         return &option;
       }
+    }
     return nullptr;
   }
 
@@ -194,7 +211,8 @@ class Tagged {
     return at.unexpected(value, tags_text(), text ? base::nearest(*text, names()) : "");
   }
 
-  // A misspelt tag is shown as such: without it nothing can be said about the other keys.
+  // If a key looks like a misspelled tag, report that. The other keys can't be checked without the
+  // tag.
   bool missing_tag(const Value& value, const At& at) const {
     const std::string expected = "expected " + tags_text();
     for (const Entry& entry : value.get<Table>()->entries)
@@ -245,11 +263,16 @@ class Tagged {
 
   Table schema(const TagLayout& layout) const {
     std::vector<OptionSchema> options;
+    std::vector<std::string> patterns;
     Table tags = names_schema(names());
     for (const Option<V>& option : options_) {
-      options.push_back({option.names, option.pattern, option.fields.schemas(option.prototype)});
-      if (!option.pattern.empty()) tags = either_schema(tags, pattern_schema(option.pattern));
+      // A former spelling becomes a pattern, which editors accept but don't suggest.
+      std::string pattern = option.pattern;
+      if (!option.former.empty()) pattern += (pattern.empty() ? "" : "|") + option.former;
+      options.push_back({option.names, pattern, option.fields.schemas(option.prototype)});
+      if (!pattern.empty()) patterns.push_back(pattern);
     }
+    if (!patterns.empty()) tags = either_schema(tags, pattern_schema(join(patterns, "|")));
     KeySchema tag{.name = tag_, .values = tags};
     tag.values.set("description", {doc_, {}});
     if (!layout.default_tag.empty()) tag.values.set("default", {layout.default_tag, {}});
@@ -270,6 +293,9 @@ class Tagged {
     const std::string default_tag =
         layout.default_tag.empty() ? "required" : "`\"" + layout.default_tag + "\"`";
     docs.insert(docs.begin(), {tag_, tags_text(), default_tag, doc, "", {}, false});
+    for (const Option<V>& option : options_)
+      if (!option.former.empty())
+        docs.front().former_values.emplace_back(option.former, option.names.front());
     return docs;
   }
 
@@ -278,7 +304,7 @@ class Tagged {
   std::vector<Option<V>> options_;
 };
 
-/// Calls `use` with what each alternative of the variant V says of itself, in their order.
+/// Calls `use` with the Part of each alternative of the variant V, in order.
 template <class V, class Use>
 void for_each_part(Use&& use) {
   [&]<class... A>(std::type_identity<std::variant<A...>>) {
@@ -286,7 +312,7 @@ void for_each_part(Use&& use) {
   }(std::type_identity<V>());
 }
 
-/// An option for each of them.
+/// Returns a Tagged with one option per alternative of the variant V.
 template <class V>
 Tagged<V> all_parts(const std::string& tag, const std::string& doc) {
   Tagged<V> tagged(tag, doc);
