@@ -14,15 +14,15 @@ namespace consim::topologies {
 namespace {
 
 constexpr std::size_t kMaxDoublings = 30;
-constexpr int kMostDense = 1024;  // nodes
-constexpr std::int64_t kMostSingleRounds = 2000;
-constexpr double kNegligible = 1e-17;  // what is less, beside 1, adds nothing
-constexpr double kSettled = 1e-14;     // powers that change by less stay where they are
+constexpr int kMaxDenseNodes = 1024;  // nodes
+constexpr std::int64_t kMaxSingleRounds = 2000;
+constexpr double kNegligible = 1e-17;  // smaller terms vanish when added to 1
+constexpr double kSettled = 1e-14;     // matrix powers that change less have converged
 
 void check_fraction(double fraction) { CONSIM_ASSERT(0 < fraction && fraction < 1, fraction); }
 void check_gamma(double gamma) { CONSIM_ASSERT(0 <= gamma && gamma < 1, gamma); }
 
-// W A.
+// Returns W A.
 Eigen::MatrixXd apply(const MixingMatrix& w, const Eigen::MatrixXd& a) {
   Eigen::MatrixXd result(a.rows(), a.cols());
   for (Eigen::Index column = 0; column < a.cols(); ++column) {
@@ -32,28 +32,28 @@ Eigen::MatrixXd apply(const MixingMatrix& w, const Eigen::MatrixXd& a) {
   return result;
 }
 
-// I − J.
-Eigen::MatrixXd centring(int n) {
+// Returns the centering matrix I − J.
+Eigen::MatrixXd centering(int n) {
   Eigen::MatrixXd result = Eigen::MatrixXd::Identity(n, n);
   result.array() -= 1.0 / n;
   return result;
 }
 
-// W_{T−1} ⋯ W_0 (I − J), which is W_{T−1} ⋯ W_0 − J if rows sum to 1.
+// Returns W_{T−1} ⋯ W_0 (I − J), which is W_{T−1} ⋯ W_0 − J if rows sum to 1.
 Eigen::MatrixXd deviation(std::span<const MixingMatrix> period) {
-  Eigen::MatrixXd result = centring(period.front().nodes());
+  Eigen::MatrixXd result = centering(period.front().nodes());
   for (const MixingMatrix& w : period) result = apply(w, result);
   return result;
 }
 
-// (I − J) A.
-Eigen::MatrixXd centred(Eigen::MatrixXd a) {
+// Returns (I − J) A.
+Eigen::MatrixXd centered(Eigen::MatrixXd a) {
   const Eigen::RowVectorXd means = a.colwise().mean();
   a.rowwise() -= means;
   return a;
 }
 
-// Of Σ_k s_k / (1 − γ s_k) over the squares s of the moduli of all eigenvalues.
+// Computes n_W(γ) from Σ_k s_k / (1 − γ s_k), where s_k are the squared moduli of all eigenvalues.
 std::optional<double> neighbours_of(std::span<const double> squares, double gamma) {
   CompensatedSum sum;
   for (const double square : squares) {
@@ -76,7 +76,7 @@ std::optional<std::int64_t> rounds_by_gap(double gap, double fraction) {
 
 double period_contraction(std::span<const MixingMatrix> period) {
   CONSIM_ASSERT(!period.empty());
-  if (period.front().nodes() <= kMostDense) return largest_singular_value(deviation(period));
+  if (period.front().nodes() <= kMaxDenseNodes) return largest_singular_value(deviation(period));
   std::vector<const MixingMatrix*> rounds;
   for (const MixingMatrix& w : period) rounds.push_back(&w);
   ContractionOperator square(std::move(rounds));
@@ -88,7 +88,7 @@ double period_contraction(std::span<const MixingMatrix> period) {
 
 std::vector<double> contraction_by_round(std::span<const MixingMatrix> period, int rounds) {
   CONSIM_ASSERT(!period.empty() && rounds >= 0, rounds);
-  Eigen::MatrixXd reached = centring(period.front().nodes());
+  Eigen::MatrixXd reached = centering(period.front().nodes());
   std::vector<double> left;
   for (int k = 0; k < rounds; ++k) {
     reached = apply(period[static_cast<std::size_t>(k) % period.size()], reached);
@@ -104,12 +104,12 @@ std::optional<std::int64_t> rounds_by_products(std::span<const MixingMatrix> per
   const int n = period.front().nodes();
   if (n <= 1) return 0;
   const double limit = fraction * (1 + kTieTolerance);
-  // (I − J) W (I − J) V = (I − J) WV for row-stochastic matrices: whole periods by doubling and
-  // bisection, then single rounds.
-  Eigen::MatrixXd reached = centring(n);
-  std::vector<Eigen::MatrixXd> powers;  // of the period, 1, 2, 4, …
+  // For row-stochastic matrices, (I − J) W (I − J) V = (I − J) WV. Find the number of full periods
+  // by doubling and bisection, then add single rounds.
+  Eigen::MatrixXd reached = centering(n);
+  std::vector<Eigen::MatrixXd> powers;  // the period's product to the powers 1, 2, 4, …
   std::int64_t periods = 0;
-  for (Eigen::MatrixXd power = centred(deviation(period)); largest_singular_value(power) > limit;
+  for (Eigen::MatrixXd power = centered(deviation(period)); largest_singular_value(power) > limit;
        power = product(power, power)) {
     if (powers.size() > kMaxDoublings) return std::nullopt;
     powers.push_back(power);
@@ -122,7 +122,7 @@ std::optional<std::int64_t> rounds_by_products(std::span<const MixingMatrix> per
   }
   std::int64_t rounds = periods * std::ssize(period);
   for (const MixingMatrix& w : period) {
-    reached = centred(apply(w, reached));
+    reached = centered(apply(w, reached));
     ++rounds;
     if (largest_singular_value(reached) <= limit) return rounds;
   }
@@ -134,7 +134,7 @@ std::optional<std::int64_t> rounds_to_average(const MixingMatrix& w, double frac
   const double limit = fraction * (1 + kTieTolerance);
   const Eigen::MatrixXd average = Eigen::MatrixXd::Constant(w.nodes(), w.nodes(), 1.0 / w.nodes());
   Eigen::MatrixXd power = to_dense(w);
-  for (std::int64_t k = 1; k <= kMostSingleRounds; ++k) {
+  for (std::int64_t k = 1; k <= kMaxSingleRounds; ++k) {
     if (largest_singular_value(power - average) <= limit) return k;
     Eigen::MatrixXd next = apply(w, power);
     if ((next - power).cwiseAbs().maxCoeff() < kSettled) return std::nullopt;
@@ -152,7 +152,7 @@ bool is_normal(const MixingMatrix& w) {
 
 std::vector<double> shares_of_agreement(const MixingMatrix& w) {
   const Eigen::Index n = w.nodes();
-  // (I − Wᵀ) x = 0, whose rows sum to 0, and Σ x_i = n in place of the last of them.
+  // Solve (I − Wᵀ) x = 0. The equations sum to 0, so replace the last one with Σ x_i = n.
   Eigen::MatrixXd equations = Eigen::MatrixXd::Identity(n, n) - to_dense(w).transpose();
   equations.row(n - 1).setOnes();
   Eigen::VectorXd right = Eigen::VectorXd::Zero(n);

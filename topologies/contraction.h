@@ -1,14 +1,19 @@
-// What a spectrum means for gossip: rounds to agreement and the effective number of neighbours.
+// Convergence measures of gossip: rounds to consensus and the effective number of neighbors.
 //
-// rounds_to(f), the least k with ‖W_{k−1} ⋯ W_0 − J‖₂ <= f: after k rounds every state is within f
-// of the average. rounds_to_agreement(f), the least k with ‖(I − J) W_{k−1} ⋯ W_0‖₂ <= f: after k
-// rounds every disagreement is at most f of what it was. The same for doubly stochastic W; one that
-// is only row-stochastic agrees on Σ π_i x_i instead, π its stationary distribution, πᵀW = πᵀ.
+// rounds_to(f) is the smallest k with ‖W_{k−1} ⋯ W_0 − J‖₂ <= f: after k rounds, the relative
+// distance to the initial average is at most f. rounds_to_agreement(f) is the smallest k with ‖(I −
+// J) W_{k−1} ⋯ W_0‖₂ <= f: after k rounds, the disagreement has shrunk by the factor f. They
+// coincide for doubly stochastic W. If W is only row-stochastic, nodes converge to Σ π_i x_i
+// instead of the average, where π is the stationary distribution, πᵀW = πᵀ.
 //
-// n_W(γ) = (1/(1−γ)) / ((1/n) Σ_k λ_k²/(1 − γ λ_k²)) for symmetric W: the number of nodes whose
-// independent noise a node averages when it forgets by γ a round; 1 for W = I, n for W = J. For
-// other W from the C that solves C = γ W C Wᵀ + W Wᵀ, with the mean of its diagonal in place of the
-// mean over k. Source: vogels2022beyond.
+// The effective number of neighbors of a symmetric W is
+//
+//   n_W(γ) = (1/(1−γ)) / ((1/n) Σ_k λ_k²/(1 − γ λ_k²))
+//
+// It is the number of nodes whose independent noise a node effectively averages when old noise
+// decays by γ per round: 1 for W = I, and n for W = J. For nonsymmetric W, the mean over k is
+// replaced by the mean diagonal entry of the solution C of C = γ W C Wᵀ + W Wᵀ. Source:
+// vogels2022beyond.
 //
 //   rounds_by_gap(*spectrum(w).spectral_gap, 0.01);
 //   effective_neighbours(*spectrum(w).eigenvalues, 0.9);
@@ -25,71 +30,77 @@
 
 namespace consim::topologies {
 
-/// ‖W^k − J‖₂ is taken as <= f if it is so within this relative error: a complete graph of 4 with β
-/// = 1e-17 or a hypercube with β = 0.5 + 1e-16 gives the whole number that the exact β gives.
+/// Relative tolerance of the test ‖W^k − J‖₂ <= f. It makes a computed β of 1e-17 (complete graph
+/// of 4 nodes) or 0.5 + 1e-16 (hypercube) give the same number of rounds as the exact β.
 inline constexpr double kTieTolerance = 1e-9;
 
-/// Gaps smaller than this are rounding: gossip isn't known to converge.
+/// Smaller gaps are indistinguishable from rounding error, so convergence can't be established.
 inline constexpr double kSmallestGap = 1e-15;
 
-/// The number of rounds after which β^k <= fraction (symmetric or normal W). Nothing if β >= 1.
-/// Requires 0 < fraction < 1, gap <= 1. O(1).
+/// Returns the smallest k with β^k <= fraction, for symmetric or normal W, or nullopt if β >= 1.
+/// Requires 0 < fraction < 1 and gap <= 1. O(1).
 std::optional<std::int64_t> rounds_by_gap(double gap, double fraction);
 
-/// The same for rounds W_0, …, W_{T−1} that repeat, each row-stochastic: least k with
-/// ‖(I − J) W_{k−1} ⋯ W_0‖₂ <= fraction, counted from the period's boundary; a fixed W is a period
-/// of one. (If they aren't doubly stochastic this norm may rise in between; then it is a k before
-/// which it was above.) Nothing if 2^31 periods don't do. O(n³ (log k + T)).
+/// Returns the smallest k with ‖(I − J) W_{k−1} ⋯ W_0‖₂ <= fraction for a periodic sequence of
+/// row-stochastic matrices W_0, …, W_{T−1}, counted from the start of a period. A static W has
+/// period 1. If the matrices aren't doubly stochastic, the norm may not be monotonic, and the
+/// result is some k at which it crosses the threshold. Returns nullopt if 2^31 periods aren't
+/// enough. O(n³ (log k + T)).
 std::optional<std::int64_t> rounds_by_products(std::span<const MixingMatrix> period,
                                                double fraction);
 
-/// The same for a row-stochastic W that isn't doubly stochastic, whose powers tend to 1πᵀ and not
-/// to J: nothing if they settle farther away, or after 2000 rounds. O(n³ k).
+/// Returns the smallest k with ‖W^k − J‖₂ <= fraction for a W that is only row-stochastic. Its
+/// powers converge to 1πᵀ instead of J, so the result is nullopt if they settle farther from J than
+/// `fraction`, or after 2000 rounds. O(n³ k).
 std::optional<std::int64_t> rounds_to_average(const MixingMatrix& w, double fraction);
 
-/// n π of a row-stochastic W, πᵀW = πᵀ, Σ π_i = 1: how many times 1/n each node counts in what all
-/// agree on. Requires a node whose start reaches all others (MixingCheck::rooted). 2/3 n³
-/// operations.
+/// Returns n π, where π is the stationary distribution of a row-stochastic W (πᵀW = πᵀ, Σ π_i = 1):
+/// the weight of each node in the consensus value, in units of 1/n. Requires MixingCheck::rooted.
+/// Takes 2/3 n³ operations.
 std::vector<double> shares_of_agreement(const MixingMatrix& w);
 
-/// ‖W_{T−1} ⋯ W_0 − J‖₂ of doubly stochastic matrices: what a period leaves of the disagreement, at
-/// most. Dense up to 1024 nodes, O(n² nonzeros/n T + n³), else Lanczos.
+/// Returns ‖W_{T−1} ⋯ W_0 − J‖₂ for doubly stochastic matrices: the worst-case fraction of the
+/// disagreement that remains after one period. Dense up to 1024 nodes, in O(n² nonzeros/n T + n³);
+/// Lanczos above that.
 double period_contraction(std::span<const MixingMatrix> period);
 
-/// The same after 1, 2, …, `rounds` rounds. O(rounds n³).
+/// Returns ‖W_{k−1} ⋯ W_0 − J‖₂ for k = 1, 2, …, `rounds`. O(rounds n³).
 std::vector<double> contraction_by_round(std::span<const MixingMatrix> period, int rounds);
 
-/// W Wᵀ = Wᵀ W within kStochasticTolerance: then ‖W^k − J‖₂ = β^k although W isn't symmetric, as on
-/// all circulant graphs. O(n³).
+/// Returns whether W Wᵀ = Wᵀ W within kStochasticTolerance, as on all circulant graphs. Then ‖W^k −
+/// J‖₂ = β^k even if W isn't symmetric. O(n³).
 bool is_normal(const MixingMatrix& w);
 
-/// A number with its standard error; 0 where it is exact.
+/// An estimate with its standard error, which is 0 if the value is exact.
 struct Estimate {
   double value = 0;
   double standard_error = 0;
   bool operator==(const Estimate&) const = default;
 };
 
-/// n_W(γ) from the eigenvalues of a symmetric W. Requires 0 <= gamma < 1. Nothing if γ λ_k² >= 1
-/// for some k: the noise grows without bound. O(n).
+/// Computes n_W(γ) from the eigenvalues of a symmetric W. Requires 0 <= gamma < 1. Returns nullopt
+/// if γ λ_k² >= 1 for some k, because the noise then grows without bound. O(n).
 std::optional<double> effective_neighbours(const Eigenvalues& eigenvalues, double gamma);
-/// The same of a normal W from all eigenvalues of I − W, |λ|² in place of λ². O(n).
+/// Computes n_W(γ) of a normal W from all eigenvalues of I − W, with |λ|² instead of λ². O(n).
 std::optional<double> effective_neighbours(const KnownEigenvalues& known, double gamma);
 
-/// n_W(γ) of a row-stochastic W by doubling C_{2m} = C_m + γ^m W^m C_m W^mᵀ. Nothing if that
-/// grows without bound. O(n³ log(1/(1−γ))).
+/// Computes n_W(γ) of a row-stochastic W by doubling, C_{2m} = C_m + γ^m W^m C_m W^mᵀ. Returns
+/// nullopt if that diverges. O(n³ log(1/(1−γ))).
 std::optional<double> effective_neighbours(const MixingMatrix& w, double gamma);
 
-/// n_W(γ) of a large doubly stochastic W from random vectors, with its standard error: the mean of
-/// diag(C) is the mean of zᵀCz/n over vectors z of random signs. The part along 1 is exact; the
-/// rest is Gauss quadrature by Lanczos for symmetric W, else Σ_k γ^k ‖W^{k+1}ᵀ z‖². The same bits
-/// each time. O((n + E) √(1/(1−γ))) a vector, not symmetric O((n + E)/(1−γ)). Source:
-/// ubaru2017fast, hutchinson1989stochastic.
+/// Options of estimate_effective_neighbours.
 struct ProbeOptions {
   bool symmetric = true;
-  int probes = 0;  ///< 0: 16 up to 100,000 nodes, 4 above, where each says more
+  int probes = 0;  ///< 0 selects 16, or 4 above 100,000 nodes, where the variance is lower
   int threads = 2;
 };
+
+/// Estimates n_W(γ) of a large doubly stochastic W, with its standard error. Uses Hutchinson's
+/// trace estimator: the mean of diag(C) is the expectation of zᵀCz/n over random sign vectors z.
+/// The component along 1 is exact. The rest is computed by Lanczos quadrature for symmetric W, and
+/// otherwise as Σ_k γ^k ‖W^{k+1}ᵀ z‖². The result is bitwise reproducible. Each probe takes O((n +
+/// E) √(1/(1−γ))) for symmetric W, and otherwise O((n + E)/(1−γ)). Source: ubaru2017fast,
+/// hutchinson1989stochastic.
 Estimate estimate_effective_neighbours(const MixingMatrix& w, double gamma,
                                        const ProbeOptions& options);
 

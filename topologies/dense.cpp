@@ -15,11 +15,11 @@ __attribute__((weak)) void openblas_set_num_threads(int threads);
 __attribute__((weak)) int openblas_get_num_threads(void);
 }
 
-// LAPACK's Fortran interface: everything by pointer, lengths of characters at the end.
+// LAPACK's Fortran interface: all arguments by pointer, followed by the string lengths.
 extern "C" {
 void dsyevd_(const char* job, const char* triangle, const int* n, double* a, const int* lda,
              double* values, double* work, const int* work_size, int* whole_work,
-             const int* whole_work_size, int* info, std::size_t, std::size_t);
+             const int* integer_work_size, int* info, std::size_t, std::size_t);
 void dgeevx_(const char* balance, const char* left, const char* right, const char* sense,
              const int* n, double* a, const int* lda, double* re, double* im, double* vl,
              const int* ldvl, double* vr, const int* ldvr, int* low, int* high, double* scale,
@@ -55,7 +55,7 @@ namespace {
 
 constexpr int kQuery = -1;
 constexpr int kOne = 1;
-/// For the two decompositions that take seconds at some thousand nodes.
+/// Number of BLAS threads for the two decompositions that take seconds at a few thousand nodes.
 constexpr int kThreads = 2;
 
 int side(const Eigen::MatrixXd& matrix) {
@@ -68,8 +68,8 @@ struct Factors {
   std::vector<int> pivots;
 };
 
-// A − σI with σ beside the eigenvalue; farther away if the factors are exactly singular.
-Factors factor_beside(const Eigen::MatrixXd& matrix, double eigenvalue) {
+// Factorizes A − σI for σ near the eigenvalue, moving σ farther away if the result is singular.
+Factors factor_near(const Eigen::MatrixXd& matrix, double eigenvalue) {
   const int n = side(matrix);
   Factors factors{{}, std::vector<int>(static_cast<std::size_t>(n))};
   int info = 1;
@@ -103,19 +103,19 @@ Eigen::VectorXd symmetric_eigenvalues(Eigen::MatrixXd matrix) {
   Eigen::VectorXd values(n);
   if (n == 0) return values;
   const BlasThreads threads(kThreads);
-  int info = 0, whole_size = 0;
+  int info = 0, integer_size = 0;
   double size = 0;
-  const auto call = [&](double* work, const int* work_size, int* whole,
-                        const int* whole_work_size) {
-    dsyevd_("N", "L", &n, matrix.data(), &n, values.data(), work, work_size, whole, whole_work_size,
-            &info, 1, 1);
+  const auto call = [&](double* work, const int* work_size, int* integer_work,
+                        const int* integer_work_size) {
+    dsyevd_("N", "L", &n, matrix.data(), &n, values.data(), work, work_size, integer_work,
+            integer_work_size, &info, 1, 1);
     CONSIM_ASSERT(info == 0, info, n);
   };
-  call(&size, &kQuery, &whole_size, &kQuery);
+  call(&size, &kQuery, &integer_size, &kQuery);
   const int work_size = static_cast<int>(size);
   std::vector<double> work(static_cast<std::size_t>(work_size));
-  std::vector<int> whole(static_cast<std::size_t>(whole_size));
-  call(work.data(), &work_size, whole.data(), &whole_size);
+  std::vector<int> integer_work(static_cast<std::size_t>(integer_size));
+  call(work.data(), &work_size, integer_work.data(), &integer_size);
   return values;
 }
 
@@ -127,12 +127,12 @@ GeneralEigenvalues general_eigenvalues(Eigen::MatrixXd matrix) {
   const double size_of_matrix = matrix.norm();
   Eigen::VectorXd re(n), im(n), scale(n), condition(n), unused(n);
   Eigen::MatrixXd left(n, n), right(n, n);
-  int info = 0, low = 0, high = 0, whole = 0;
+  int info = 0, low = 0, high = 0, integer_work = 0;
   double size = 0, norm = 0;
   const auto call = [&](double* work, const int* work_size) {
     dgeevx_("B", "V", "V", "E", &n, matrix.data(), &n, re.data(), im.data(), left.data(), &n,
             right.data(), &n, &low, &high, scale.data(), &norm, condition.data(), unused.data(),
-            work, work_size, &whole, &info, 1, 1, 1, 1);
+            work, work_size, &integer_work, &info, 1, 1, 1, 1);
     CONSIM_ASSERT(info == 0, info, n);
   };
   call(&size, &kQuery);
@@ -150,12 +150,12 @@ Eigen::VectorXd singular_values(Eigen::MatrixXd matrix) {
   Eigen::VectorXd values(n);
   if (n == 0) return values;
   const BlasThreads threads(1);
-  std::vector<int> whole(8 * static_cast<std::size_t>(n));
+  std::vector<int> integer_work(8 * static_cast<std::size_t>(n));
   int info = 0;
   double size = 0;
   const auto call = [&](double* work, const int* work_size) {
     dgesdd_("N", &n, &n, matrix.data(), &n, values.data(), nullptr, &kOne, nullptr, &kOne, work,
-            work_size, whole.data(), &info, 1);
+            work_size, integer_work.data(), &info, 1);
     CONSIM_ASSERT(info == 0, info, n);
   };
   call(&size, &kQuery);
@@ -182,21 +182,21 @@ Eigen::MatrixXd product(const Eigen::MatrixXd& a, const Eigen::MatrixXd& b) {
 }
 
 Eigen::VectorXd symmetric_eigenvector(const Eigen::MatrixXd& matrix, double eigenvalue,
-                                      bool centred) {
+                                      bool centered) {
   const int n = side(matrix);
-  CONSIM_ASSERT(n > (centred ? 1 : 0), n);
+  CONSIM_ASSERT(n > (centered ? 1 : 0), n);
   const BlasThreads threads(kThreads);
-  const Factors factors = factor_beside(matrix, eigenvalue);
+  const Factors factors = factor_near(matrix, eigenvalue);
   base::RandomStream start(0, base::Purpose::kTopology);
   Eigen::VectorXd vector(n);
   for (double& x : vector) x = start.normal();
   const auto normalize = [&] {
-    if (centred) vector.array() -= vector.mean();
+    if (centered) vector.array() -= vector.mean();
     vector.normalize();
   };
   normalize();
-  // The first step removes all but the eigenspace to about eps / (distance of the next eigenvalue),
-  // the second to its square.
+  // The first step reduces components outside the eigenspace to about eps / (distance to the next
+  // eigenvalue), and the second step squares that factor.
   for (int step = 0; step < 2; ++step) {
     int info = 0;
     dsytrs_("L", &n, &kOne, factors.matrix.data(), &n, factors.pivots.data(), vector.data(), &n,

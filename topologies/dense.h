@@ -1,12 +1,12 @@
-// Dense linear algebra (LAPACK and BLAS inside): eigenvalues, singular values, products.
+// Dense linear algebra with LAPACK and BLAS: eigenvalues, singular values and products.
 //
-// Guarantee: the same bits for any number of threads and cores. OpenBLAS changes the last bits with
-// its number of threads, so each call sets it to a fixed one (two for symmetric matrices, else one)
-// and puts the old number back; don't call these from two threads at once.
+// Results are bitwise identical for any number of threads and cores. OpenBLAS's rounding depends on
+// its thread count, so each call sets a fixed count (two for symmetric matrices, otherwise one) and
+// restores the previous one. These functions therefore must not be called concurrently.
 //
-// All matrices are column-major, taken by value where the computation
-// overwrites them; an eigensolver that doesn't converge (never seen on finite input) throws
-// LogicError. Source: anderson1999lapack.
+// All matrices are column-major, and are passed by value if the computation overwrites them. An
+// eigensolver that fails to converge (never observed on finite input) throws LogicError. Source:
+// anderson1999lapack.
 //
 //   Eigen::VectorXd values = symmetric_eigenvalues(to_dense(w));
 #pragma once
@@ -36,14 +36,14 @@ class CompensatedSum {
   double lost_ = 0;
 };
 
-// Holds BLAS to a fixed number of threads while it lives, so that results don't change with the
-// number of threads that the program has.
+// Scope guard that fixes the number of BLAS threads, so that results don't depend on the thread
+// count of the process.
 //
-// OpenBLAS changes the last bits with its number of threads, not with that of the cores that run
-// them; where BLAS is another library nothing is done. Not for two threads at once: the number is
-// the whole process's.
+// OpenBLAS's rounding depends on its number of threads, but not on the number of cores that run
+// them. With other BLAS libraries this class does nothing. It isn't thread-safe, because the
+// setting is process-wide.
 //
-//   const BlasThreads threads(1);   // put back at the end of the scope
+//   const BlasThreads threads(1);   // restored at the end of the scope
 
 class BlasThreads {
  public:
@@ -57,35 +57,36 @@ class BlasThreads {
   int before_ = 0;
 };
 
-/// W as n × n numbers: 8 n² bytes.
+/// Converts W to a dense n × n matrix, which takes 8 n² bytes.
 Eigen::MatrixXd to_dense(const MixingMatrix& w);
 
-/// Ascending. Reads the lower triangle (dsyevd, two BLAS threads). 4/3 n³ operations: 0.06 s at n =
-/// 1000, 2.9 s at 4000 on two cores.
+/// Returns the eigenvalues in ascending order. Reads the lower triangle (dsyevd, two BLAS threads).
+/// Takes 4/3 n³ operations: 0.06 s at n = 1000 and 2.9 s at n = 4000 on two cores.
 Eigen::VectorXd symmetric_eigenvalues(Eigen::MatrixXd matrix);
 
-/// In LAPACK's order, with about what rounding may have moved any of them by: ε ‖A‖_F over the
-/// smallest condition number (the cosine of an eigenvalue's left and right vectors), far more than
-/// ε where A is nearly defective. dgeevx; about 25 n³ operations.
+/// Eigenvalues of a general matrix in LAPACK's order, with an estimate of their rounding error: ε
+/// ‖A‖_F divided by the smallest reciprocal condition number (the cosine between an eigenvalue's
+/// left and right eigenvectors). The error is much larger than ε if A is nearly defective. Computed
+/// by dgeevx in about 25 n³ operations.
 struct GeneralEigenvalues {
   Eigen::VectorXcd values;
   double error = 0;
 };
 GeneralEigenvalues general_eigenvalues(Eigen::MatrixXd matrix);
 
-/// Descending (dgesdd). 8/3 n³ operations.
+/// Returns the singular values in descending order (dgesdd). Takes 8/3 n³ operations.
 Eigen::VectorXd singular_values(Eigen::MatrixXd matrix);
 
-/// ‖A‖₂: the first of them, 0 for an empty matrix.
+/// Returns the spectral norm ‖A‖₂, or 0 for an empty matrix.
 double largest_singular_value(Eigen::MatrixXd matrix);
 
-/// A B (dgemm).
+/// Returns the matrix product A B (dgemm).
 Eigen::MatrixXd product(const Eigen::MatrixXd& a, const Eigen::MatrixXd& b);
 
-/// A unit eigenvector of a symmetric matrix for a computed eigenvalue, orthogonal to 1 if
-/// `centred`, by inverse iteration from a fixed start (dsytrf). Requires a non-empty matrix, two
-/// rows if `centred`. n³/3 operations.
+/// Returns a unit eigenvector of a symmetric matrix for a computed eigenvalue, by inverse iteration
+/// from a fixed start vector (dsytrf). If `centered` is true, it is orthogonal to 1. Requires a
+/// nonempty matrix, with at least two rows if `centered`. Takes n³/3 operations.
 Eigen::VectorXd symmetric_eigenvector(const Eigen::MatrixXd& matrix, double eigenvalue,
-                                      bool centred);
+                                      bool centered);
 
 }  // namespace consim::topologies

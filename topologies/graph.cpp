@@ -19,7 +19,7 @@ void check_edges(int nodes, std::span<const Edge> edges) {
 
 }  // namespace
 
-// A counting sort by the reading node, then each row sorted and its duplicates dropped in place.
+// Builds the rows by counting sort, then sorts each row and removes its duplicates in place.
 Graph::Rows Graph::make_rows(int nodes, std::span<const Edge> edges, Read read) {
   Rows rows;
   rows.start.assign(static_cast<std::size_t>(nodes) + 1, 0);

@@ -1,14 +1,14 @@
-// A finite simple graph: who talks to whom, before any weights.
+// A finite simple graph: the communication topology, without weights.
 //
-// Nodes are 0, …, n − 1. An edge {i, j} of an undirected graph lets both speak; an edge i -> j of a
-// directed graph lets i send to j. No self loops, no double edges (duplicates are merged).
-// Neighbours are stored by node, ascending, in compressed rows, so looking at a node's neighbours
-// costs nothing.
+// Nodes are 0, …, n − 1. An undirected edge {i, j} lets both nodes send to each other; a directed
+// edge i -> j lets i send to j. There are no self-loops, and duplicate edges are merged. Neighbors
+// are stored in ascending order in compressed sparse rows (CSR), so accessing them doesn't
+// allocate.
 //
-// Memory: 4 bytes for each end of an edge and 8 for each node (directed graphs store both
-// directions of reading).
+// Memory: 4 bytes per edge endpoint and 8 per node. Directed graphs store both in- and
+// out-neighbors.
 //
-// Complexity: construction O(n + E log degree); neighbours and degrees O(1); has_edge O(log
+// Complexity: construction O(n + E log degree); neighbors and degrees O(1); has_edge O(log
 // degree).
 //
 //   Graph ring = Graph::undirected(4, {{0, 1}, {1, 2}, {2, 3}, {3, 0}});
@@ -33,42 +33,42 @@ struct Edge {
   auto operator<=>(const Edge&) const = default;
 };
 
-/// More nodes, and more neighbours in all (ordered pairs), aren't built: 2^24 nodes, 2^27 pairs
-/// (about 3 GiB with W).
+/// Size limits of a graph: 2^24 nodes and 2^27 arcs (ordered pairs of neighbors), which take about
+/// 3 GiB together with the mixing matrix.
 inline constexpr std::int64_t kMaxNodes = std::int64_t{1} << 24;
 inline constexpr std::int64_t kMaxArcs = std::int64_t{1} << 27;
 
 class Graph {
  public:
-  /// No nodes.
+  /// Creates an empty graph.
   Graph() = default;
-  /// Either orientation of an edge may be given, or both. Requires ends within 0 … nodes − 1 that
-  /// differ.
+  /// Creates an undirected graph. An edge may be given in either or both orientations. Its
+  /// endpoints must be distinct and in [0, nodes).
   static Graph undirected(int nodes, std::span<const Edge> edges);
   static Graph undirected(int nodes, std::initializer_list<Edge> edges);
-  /// Requires ends within 0 … nodes − 1 that differ.
+  /// Creates a directed graph. The endpoints of each edge must be distinct and in [0, nodes).
   static Graph directed(int nodes, std::span<const Edge> edges);
   static Graph directed(int nodes, std::initializer_list<Edge> edges);
 
   int nodes() const { return static_cast<int>(out_.start.size()) - 1; }
   bool directed() const { return directed_; }
-  /// Undirected: pairs {i, j}; directed: arrows i -> j.
+  /// Number of edges: unordered pairs {i, j} if undirected, ordered pairs i -> j if directed.
   std::int64_t edges() const { return directed_ ? arcs() : arcs() / 2; }
-  /// Ordered pairs (i, j) such that i sends to j; twice the edges of an undirected graph.
+  /// Number of ordered pairs (i, j) such that i sends to j. An undirected edge counts twice.
   std::int64_t arcs() const { return static_cast<std::int64_t>(out_.targets.size()); }
 
-  /// Whom node i sends to, ascending.
+  /// Returns the nodes that i sends to, in ascending order.
   std::span<const NodeId> out_neighbours(NodeId i) const { return out_.row(i); }
-  /// Who sends to node i, ascending; the same as out_neighbours if the graph is undirected.
+  /// Returns the nodes that send to i, in ascending order. Equal to out_neighbours if undirected.
   std::span<const NodeId> in_neighbours(NodeId i) const {
     return directed_ ? in_.row(i) : out_.row(i);
   }
   int out_degree(NodeId i) const { return static_cast<int>(out_neighbours(i).size()); }
   int in_degree(NodeId i) const { return static_cast<int>(in_neighbours(i).size()); }
-  /// Does i send to j?
+  /// Returns whether i sends to j.
   bool has_edge(NodeId i, NodeId j) const;
 
-  /// All edges in ascending order; from < to if the graph is undirected.
+  /// Returns all edges in ascending order, with from < to if the graph is undirected.
   std::vector<Edge> edge_list() const;
 
   bool operator==(const Graph&) const = default;
@@ -92,7 +92,7 @@ class Graph {
   Rows in_;  // empty if undirected
 };
 
-/// The graph with node i renamed to order[i]. Requires a permutation of 0 … n − 1.
+/// Returns the graph with node i relabeled as order[i]. Requires a permutation of 0 … n − 1.
 Graph permuted(const Graph& graph, std::span<const NodeId> order);
 
 }  // namespace consim::topologies

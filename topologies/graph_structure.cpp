@@ -101,10 +101,10 @@ Graph without_directions(const Graph& graph) {
 
 struct Components {
   int count = 0;
-  std::vector<int> of;  // by node
+  std::vector<int> of;  // component index of each node
 };
 
-// Strong ones if the graph is directed.
+// Returns the connected components (strongly connected, if the graph is directed).
 Components components(const Graph& graph) {
   Components result{0, std::vector<int>(static_cast<std::size_t>(graph.nodes()))};
   const auto index = boost::typed_identity_property_map<NodeId>();
@@ -114,7 +114,7 @@ Components components(const Graph& graph) {
   return result;
 }
 
-// In a tree the node farthest from anywhere is an end of a longest path.
+// In a tree, the node farthest from any start node is an endpoint of a longest path.
 int tree_diameter(const Graph& tree) {
   const std::vector<int> distance = distances(tree, 0);
   const auto farthest = std::ranges::max_element(distance) - distance.begin();
@@ -133,7 +133,7 @@ bool is_rooted(const Graph& graph) {
     const int to = found.of[static_cast<std::size_t>(edge.to)];
     if (from != to) entered[static_cast<std::size_t>(to)] = true;
   }
-  return std::ranges::count(entered, false) == 1;  // the roots' own component
+  return std::ranges::count(entered, false) == 1;  // exactly one component has no incoming edge
 }
 
 bool is_bipartite(const Graph& graph) {

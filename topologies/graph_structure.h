@@ -1,8 +1,8 @@
-// What a graph looks like before any weights: components, bipartiteness, degrees, diameter
-// (Boost.Graph inside).
+// Structural properties of a graph: components, bipartiteness, degrees and diameter. Uses
+// Boost.Graph.
 //
-// Directed graphs: connected means strongly connected, distances follow the arrows, bipartite
-// ignores directions.
+// For directed graphs, "connected" means strongly connected, distances follow edge directions, and
+// bipartiteness ignores them.
 //
 //   GraphStructure ring = structure(make_graph(Ring{8}));   // connected, bipartite, diameter 4
 #pragma once
@@ -16,33 +16,33 @@
 
 namespace consim::topologies {
 
-/// Connected components, strong ones if the graph is directed. O(n + E).
+/// Returns the number of connected components (strongly connected, if directed). O(n + E).
 int component_count(const Graph& graph);
 
-/// Whether some node reaches all others along the arrows; undirected: connected. No node: false.
-/// O(n + E).
+/// Returns whether some node has a directed path to every other node. For undirected graphs this
+/// means connected. False for an empty graph. O(n + E).
 bool is_rooted(const Graph& graph);
 
-/// No cycle of odd length, directions ignored. O(n + E).
+/// Returns whether the graph has no odd cycle, ignoring directions. O(n + E).
 bool is_bipartite(const Graph& graph);
 
-/// The edges on the shortest path from node i to each node; -1 where there is no path. O(n + E).
+/// Returns the hop distance from node i to each node, or -1 for unreachable nodes. O(n + E).
 std::vector<int> distances(const Graph& graph, NodeId i);
 
-/// The longest shortest path that starts at node i, -1 if some node can't be reached. O(n + E).
+/// Returns the maximum distance from node i, or -1 if some node is unreachable. O(n + E).
 int eccentricity(const Graph& graph, NodeId i);
 
-/// How `diameter` may look for the longest shortest path.
+/// Known symmetry of a graph, which lets `diameter` skip searches.
 enum class Symmetry : std::uint8_t {
-  kNone,              ///< from every node, or by two searches if the graph is a tree
-  kVertexTransitive,  ///< every node sees the same graph: from node 0 alone
+  kNone,              ///< search from every node, or twice for a tree
+  kVertexTransitive,  ///< all nodes are equivalent: search from node 0 only
 };
 
-/// Searches of more node and edge visits than this aren't made.
+/// Maximum number of node and edge visits that `diameter` may take.
 inline constexpr std::int64_t kMaxDiameterVisits = 500'000'000;
 
-/// max over i of eccentricity(i), exactly; nothing if the graph has no nodes, isn't connected, or
-/// has no shortcut by symmetry and is too large for n searches (n (n + arcs) > kMaxDiameterVisits).
+/// Returns the exact diameter. Returns nullopt if the graph is empty or disconnected, or if it
+/// needs n searches and is too large for them (n (n + arcs) > kMaxDiameterVisits).
 std::optional<std::int64_t> diameter(const Graph& graph, Symmetry symmetry = Symmetry::kNone);
 
 struct GraphStructure {
@@ -55,15 +55,15 @@ struct GraphStructure {
 
 GraphStructure structure(const Graph& graph, Symmetry symmetry = Symmetry::kNone);
 
-// How many edges hold two halves of a graph together, estimated.
+// Spectral estimate of the bisection width: the minimum number of edges between two halves.
 //
 //   bisection_estimate(graph, fiedler_vector);
 //
-// The nodes are halved at the median of λ₂'s eigenvector (ties by number): an upper bound on the
-// bisection width, the least number of edges between two halves, which is hard to find exactly.
-// Source: pothen1990partitioning.
+// The nodes are split at the median of the Fiedler vector, the eigenvector of λ₂, with ties broken
+// by index. The size of this cut is an upper bound; the exact bisection width is NP-hard to
+// compute. Source: pothen1990partitioning.
 
-/// Requires one number a node. O(n log n + E).
+/// Returns the number of cut edges. Requires one vector entry per node. O(n log n + E).
 std::int64_t bisection_estimate(const Graph& graph, std::span<const double> fiedler_vector);
 
 }  // namespace consim::topologies

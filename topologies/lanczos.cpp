@@ -9,13 +9,13 @@
 #include "base/check.h"
 #include "base/random.h"
 
-// LAPACK's Fortran interface: everything by pointer, lengths of characters at the end.
+// LAPACK's Fortran interface: all arguments by pointer, followed by the string lengths.
 extern "C" {
 void dstevx_(const char* job, const char* range, const int* n, double* d, double* e,
              const double* lower, const double* upper, const int* first, const int* last,
              const double* tolerance, int* found, double* values, double* vectors,
-             const int* vectors_size, double* work, int* whole, int* failed, int* info, std::size_t,
-             std::size_t);
+             const int* vectors_size, double* work, int* integer_work, int* failed, int* info,
+             std::size_t, std::size_t);
 }
 
 namespace consim::topologies {
@@ -30,11 +30,12 @@ RitzPair extreme_pair(const Tridiagonal& matrix, End end) {
   const int last = first + wanted - 1;
   const auto size = static_cast<std::size_t>(m);
   std::vector<double> values(size), vectors(size * 2), work(5 * size);
-  std::vector<int> whole(5 * size), failed(size);
+  std::vector<int> integer_work(5 * size), failed(size);
   const double unused = 0, tolerance = 2 * std::numeric_limits<double>::min();
   int found = 0, info = 0;
   dstevx_("V", "I", &m, d.data(), e.data(), &unused, &unused, &first, &last, &tolerance, &found,
-          values.data(), vectors.data(), &m, work.data(), whole.data(), failed.data(), &info, 1, 1);
+          values.data(), vectors.data(), &m, work.data(), integer_work.data(), failed.data(), &info,
+          1, 1);
   CONSIM_ASSERT(info >= 0 && found == wanted, info, found);
   const std::size_t chosen = end == End::kLow ? 0 : static_cast<std::size_t>(wanted - 1);
   const auto begin = vectors.begin() + static_cast<std::ptrdiff_t>(chosen * size);
@@ -58,7 +59,7 @@ namespace {
 
 constexpr double kEpsilon = std::numeric_limits<double>::epsilon();
 constexpr int kFirstLook = 20;
-constexpr double kNextLook = 1.1;  // times the iterations made
+constexpr double kCheckGrowth = 1.1;  // growth of the iteration count between checks
 constexpr double kRounding = 1e-14;
 
 LanczosEnd look(const Lanczos& lanczos, End side) {
@@ -72,12 +73,14 @@ LanczosEnd look(const Lanczos& lanczos, End side) {
   return end;
 }
 
-// Where the spectrum is dense towards its end, as of random graphs, a Ritz value is much better
-// than its residual tells. Its error falls at least like 1/m² then, and a look later by the factor
-// kNextLook is nearer by 1 − 1/kNextLook² of the error: what is left is below five such steps.
+// If eigenvalues cluster at the end of the spectrum, as for random graphs, a Ritz value is much
+// more accurate than its residual suggests. Its error then decays at least like 1/m², so the change
+// between two checks is at least 1 − 1/kCheckGrowth² of the error. The remaining error is therefore
+// less than five times the last change.
 constexpr double kStepsLeft = 5;
 
-// The values of two looks agree too: a residual alone may be that of a neighbour which is as good.
+// Convergence also requires two consecutive checks to agree, because a small residual alone could
+// belong to a nearby eigenvalue.
 void judge(LanczosEnd& end, const LanczosEnd& before, double tolerance, double reference) {
   const double allowed = std::max(tolerance * std::abs(end.value - reference), kRounding);
   end.step = std::abs(end.value - before.value);
@@ -96,11 +99,11 @@ Lanczos::Lanczos(SymmetricOperator& matrix, BlockLoop& loop, std::vector<double>
   squares_.resize(loop.blocks());
   v_.x = start_;
   before_.x.assign(start_.size(), 0);
-  const double norm = normalise(v_);
+  const double norm = normalize(v_);
   start_square_ = norm * norm;
 }
 
-double Lanczos::normalise(ScaledVector& vector) {
+double Lanczos::normalize(ScaledVector& vector) {
   const double n = static_cast<double>(vector.x.size());
   loop_.run([&](std::size_t block) {
     double sum = 0;
@@ -124,7 +127,7 @@ double Lanczos::normalise(ScaledVector& vector) {
 
 void Lanczos::step() {
   if (exhausted_) return;
-  const double beside = next_beside_;
+  const double beside = next_off_diagonal_;
   if (iterations() > 0) tridiagonal_.beside.push_back(beside);
   ScaledVector& y = before_;
   const double alpha = matrix_.apply(v_, beside, y);
@@ -142,10 +145,10 @@ void Lanczos::step() {
   });
   const double n = static_cast<double>(y.x.size());
   y.mean = total(sums_) / n;
-  // The mean is rounding only, so subtracting its square loses nothing.
+  // The mean is only rounding error, so subtracting its square causes no cancellation.
   const double norm = std::sqrt(std::max(0.0, total(squares_) - n * y.mean * y.mean));
   tridiagonal_.diagonal.push_back(alpha);
-  next_beside_ = norm;
+  next_off_diagonal_ = norm;
   exhausted_ = norm <= 10 * kEpsilon * (std::abs(alpha) + beside);
   y.scale = norm > 0 ? 1 / norm : 0;
   std::swap(before_, v_);
@@ -159,7 +162,7 @@ LanczosEnds extreme_eigenvalues(Lanczos& lanczos, const LanczosOptions& options)
     lanczos.step();
     const bool last = lanczos.exhausted() || lanczos.iterations() == options.most_iterations;
     if (lanczos.iterations() < next_look && !last) continue;
-    next_look = static_cast<int>(kNextLook * next_look) + 1;
+    next_look = static_cast<int>(kCheckGrowth * next_look) + 1;
     const LanczosEnds before = std::exchange(ends, {});
     ends.iterations = lanczos.iterations();
     if (options.low) {

@@ -16,19 +16,19 @@ namespace {
 
 constexpr std::array<MixingRuleInfo, 7> kRules = {{
     {MixingRule::kUniform, "uniform",
-     "1 / (1 + own degree); keeps the average on regular graphs only", false},
+     "1 / (1 + own degree); preserves the average only on regular graphs", false},
     {MixingRule::kMetropolis, "metropolis",
-     "1 / (1 + larger degree of the two); symmetric, the default", true},
-    {MixingRule::kMaxDegree, "max_degree", "1 / (1 + largest degree of the graph); symmetric",
+     "1 / (1 + larger degree of the two nodes); symmetric, the default", true},
+    {MixingRule::kMaxDegree, "max_degree", "1 / (1 + maximum degree of the graph); symmetric",
      true},
     {MixingRule::kBestConstant, "best_constant",
-     "the best weight that is the same for all edges; own weights may be negative", true},
+     "the optimal constant edge weight; self-weights may be negative", true},
     {MixingRule::kFastest, "fastest",
-     "the smallest beta of all symmetric weights >= 0; up to 500 nodes", true},
+     "minimizes beta over all symmetric weights >= 0; up to 500 nodes", true},
     {MixingRule::kColumnStochastic, "column_stochastic",
      "1 / (1 + the sender's out-degree); for push-sum on directed graphs", false},
     {MixingRule::kNative, "native",
-     "weights that belong to the family, or the edge weights of a graph file; the default for "
+     "the weights that the family defines, or the edge weights in a graph file; the default for "
      "families that have them",
      false},
 }};
@@ -41,7 +41,7 @@ int largest_in_degree(const Graph& graph) {
   return largest;
 }
 
-// The weight of the arrow j -> i, and 1 / (1 + d_i), by the rule's denominators.
+// Computes the weights of edges j -> i and the self-weights from the rule's denominators.
 class RowWeights {
  public:
   RowWeights(const Graph& graph, MixingRule rule, int largest_degree)
@@ -60,9 +60,9 @@ class RowWeights {
     }
   }
 
-  // 1 − Σ_j w_ij without subtracting from 1: no neighbour's weight exceeds 1 / (1 + d_i), so own +
-  // Σ (own − w_ij) has no negative term, and equals the neighbours' weights exactly on regular
-  // graphs.
+  // Returns the self-weight 1 − Σ_j w_ij without cancellation. With s = 1 / (1 + d_i), no
+  // neighbor's weight exceeds s, so s + Σ (s − w_ij) has no negative term. On regular graphs it
+  // equals the neighbors' weights exactly.
   double own(NodeId i) const {
     if (rule_ == MixingRule::kColumnStochastic) return 1.0 / (1 + graph_.out_degree(i));
     const double even_share = 1.0 / (1 + graph_.in_degree(i));
@@ -83,7 +83,7 @@ void check_sums(const MixingMatrix& w, MixingCheck& check) {
   std::vector<CompensatedSum> columns(n);
   const auto keep_worst = [](double sum, std::size_t i, double& worst, NodeId& where) {
     const double error = std::abs(sum - 1);
-    if (std::isnan(worst) || error <= worst) return;  // a NaN stays the worst
+    if (std::isnan(worst) || error <= worst) return;  // NaN counts as the worst error
     worst = error;
     where = static_cast<NodeId>(i);
   };
@@ -115,8 +115,8 @@ void check_entries(const MixingMatrix& w, MixingCheck& check) {
   }
 }
 
-// Whether a weight leads from each node to every other.
-bool joins_all(const MixingMatrix& w, bool symmetric) {
+// Returns whether the nonzero weights form a strongly connected graph.
+bool is_strongly_connected(const MixingMatrix& w, bool symmetric) {
   if (!symmetric || w.nodes() == 0) return component_count(graph_of(w)) == 1;
   std::vector<bool> reached(static_cast<std::size_t>(w.nodes()));
   std::vector<NodeId> queue = {0};
@@ -230,7 +230,7 @@ MixingCheck check_mixing(const MixingMatrix& w) {
   MixingCheck check;
   check_sums(w, check);
   check_entries(w, check);
-  check.connected = joins_all(w, check.max_asymmetry == 0);
+  check.connected = is_strongly_connected(w, check.max_asymmetry == 0);
   check.rooted = check.connected || (check.max_asymmetry > 0 && is_rooted(graph_of(w)));
   return check;
 }
@@ -242,23 +242,23 @@ std::string warnings(const MixingCheck& check) {
     text += sentence;
   };
   if (!check.row_stochastic())
-    add(
-        fmt::format("row sums differ from 1 by up to {:.3g} (node {}): mixing moves nodes apart "
-                    "that already agree",
-                    check.max_row_sum_error, check.worst_row));
+    add(fmt::format(
+        "row sums differ from 1 by up to {:.3g} (node {}): gossip changes the parameters of nodes "
+        "that already agree",
+        check.max_row_sum_error, check.worst_row));
   if (!check.column_stochastic())
     add(fmt::format(
-        "column sums differ from 1 by up to {:.3g} (node {}): gossip doesn't keep the average",
+        "column sums differ from 1 by up to {:.3g} (node {}): gossip doesn't preserve the average",
         check.max_column_sum_error, check.worst_column));
   if (check.min_weight < 0)
     add(check.smallest.from == check.smallest.to
-            ? fmt::format("node {}'s own weight is {:.3g}", check.smallest.from, check.min_weight)
-            : fmt::format("node {} takes {:.3g} of node {}", check.smallest.from, check.min_weight,
-                          check.smallest.to));
+            ? fmt::format("node {}'s self-weight is {:.3g}", check.smallest.from, check.min_weight)
+            : fmt::format("node {} gives weight {:.3g} to node {}", check.smallest.from,
+                          check.min_weight, check.smallest.to));
   if (!check.rooted)
-    add("W doesn't connect the nodes: they never agree");
+    add("W is disconnected: the nodes never reach consensus");
   else if (!check.connected)
-    add("W isn't strongly connected: what some nodes start with never reaches the others");
+    add("W isn't strongly connected: information from some nodes never reaches the others");
   return text;
 }
 

@@ -1,23 +1,23 @@
-// Mixing rules: how much of each neighbour's parameters a node takes. d_i is node i's number of
-// neighbours that send to it; its own weight makes the row sum 1.
+// Mixing rules assign the gossip weight w_ij that node i gives to the parameters of its neighbor j.
+// d_i is the in-degree of node i. The self-weight w_ii is chosen so that the row sums to 1.
 //
 //   uniform            w_ij = 1 / (1 + d_i)             row-stochastic only, unless the graph is
 //                                                       regular
 //   metropolis         w_ij = 1 / (1 + max(d_i, d_j))   symmetric, doubly stochastic (the default)
 //   max_degree         w_ij = 1 / (1 + max_k d_k)       symmetric, doubly stochastic
-//   best_constant      w_ij = 2 / (λ₁(L) + λ_{n−1}(L))  symmetric; own weights may be negative
-//   fastest            the smallest β of all symmetric W >= 0 on the graph; up to 500 nodes
-//   column_stochastic  w_ij = 1 / (1 + d_j^out)         columns sum to 1: what push-sum sends; own
-//                                                       weight 1 / (1 + d_i^out)
-//   native             as the construction defines W: sequences and expanders that have weights of
-//                      their own, edge weights of a file
+//   best_constant      w_ij = 2 / (λ₁(L) + λ_{n−1}(L))  symmetric; self-weights may be negative
+//   fastest            minimizes β over all symmetric W >= 0 on the graph; up to 500 nodes
+//   column_stochastic  w_ij = 1 / (1 + d_j^out)         columns sum to 1, as push-sum requires;
+//                                                       self-weight 1 / (1 + d_i^out)
+//   native             the weights that the graph family defines (some sequences and expanders),
+//                      or the edge weights in a graph file
 //   file               a matrix from a CSV or .npy file
 //
-// Each rule X has its lazy version (I + W_X) / 2, `lazy_X`, whose eigenvalues are all >= 0 for
-// symmetric W; `lazy` alone is lazy_metropolis.
+// Each rule X has a lazy version `lazy_X`, (I + W_X) / 2, whose eigenvalues are all >= 0 if W is
+// symmetric. `lazy` is short for lazy_metropolis.
 //
-// Other texts leave out the 1 (boyd2004fastest uses 1 / max(d_i, d_j)): other numbers. On regular
-// graphs uniform, metropolis and max_degree are the same matrix.
+// Some papers omit the "1 +" (boyd2004fastest uses 1 / max(d_i, d_j)) and therefore report
+// different values. On regular graphs, uniform, metropolis and max_degree give the same matrix.
 //
 // Source: xiao2005scheme (metropolis, max_degree), kong2021consensus (uniform), kempe2003gossip
 // (column_stochastic), boyd2004fastest (best_constant, fastest; see optimal_weights.h).
@@ -26,8 +26,8 @@
 //   MixingCheck check = check_mixing(w);      // check.doubly_stochastic()
 //   Mixing slow = *parse_mixing("lazy_uniform");
 //
-// Guarantees of uniform, metropolis and max_degree: weights are >= 0 and own weights > 0, so no
-// eigenvalue is -1; each row sums to 1 up to one rounding of its terms.
+// Guarantees for uniform, metropolis and max_degree: all weights are >= 0 and self-weights are > 0,
+// so -1 is not an eigenvalue. Each row sums to 1, up to one rounding of its terms.
 //
 // Complexity: mix O(n + E), check_mixing O(n + E log degree).
 #pragma once
@@ -53,11 +53,11 @@ enum class MixingRule : std::uint8_t {
   kFile,
 };
 
-/// A rule as it is described: in a scenario, behind --mixing.
+/// A mixing rule as specified in a scenario or with --mixing.
 struct Mixing {
   MixingRule rule = MixingRule::kMetropolis;
   bool lazy = false;
-  std::string file = {};  ///< of kFile
+  std::string file = {};  ///< path of the matrix, for kFile
   bool operator==(const Mixing&) const = default;
 };
 
@@ -68,38 +68,39 @@ struct MixingRuleInfo {
   bool needs_undirected = false;  ///< symmetric by definition
 };
 
-/// All rules that have a name (kFile is named by its path), for lists and error messages.
+/// Returns all named rules, for listings and error messages. kFile isn't included.
 std::span<const MixingRuleInfo> mixing_rules();
 const MixingRuleInfo& info(MixingRule rule);
 std::string_view to_string(MixingRule rule);
-/// `metropolis`, `lazy_metropolis`, or the file.
+/// Returns a name such as `metropolis` or `lazy_metropolis`, or the path of the file.
 std::string to_string(const Mixing& mixing);
-/// A name of a rule, with `lazy_` before it or not; a text with a '.' or '/' is a file. Nothing
-/// else.
+/// Parses a rule name with an optional `lazy_` prefix. Text that contains '.' or '/' is a file
+/// path. Returns nullopt for anything else.
 std::optional<Mixing> parse_mixing(std::string_view text);
 
-/// Requires a rule that follows from the graph (not kNative, not kFile), and an undirected graph
-/// where the rule needs one (CONSIM_ASSERT). Throws InputError for a graph too large for kFastest.
+/// Returns the mixing matrix of a graph. Asserts that the rule is neither kNative nor kFile, and
+/// that the graph is undirected if the rule needs that. Throws InputError if the graph is too large
+/// for kFastest.
 MixingMatrix mix(const Graph& graph, MixingRule rule);
 
-/// (I + W) / 2. O(n + E).
+/// Returns (I + W) / 2. O(n + E).
 MixingMatrix lazy(const MixingMatrix& w);
 
-/// Sums may differ from 1, and w_ij from w_ji, by this much.
+/// Tolerance for row and column sums to count as 1, and for w_ij and w_ji to count as equal.
 inline constexpr double kStochasticTolerance = 1e-12;
 
-/// What a matrix is, with the entries that decide it.
+/// Properties of a mixing matrix, and the entries that violate them the most.
 struct MixingCheck {
   double max_row_sum_error = 0;     ///< max_i |Σ_j w_ij − 1|
   double max_column_sum_error = 0;  ///< max_j |Σ_i w_ij − 1|
   double max_asymmetry = 0;         ///< max |w_ij − w_ji|
-  double min_weight = 0;  ///< the smallest stored weight; negative ones are allowed and told
+  double min_weight = 0;            ///< minimum stored weight; a negative one causes a warning
   NodeId worst_row = 0;
   NodeId worst_column = 0;
   Edge worst_pair;         ///< where w_ij and w_ji differ most, i = from
-  Edge smallest;           ///< where min_weight is, i = from
-  bool connected = false;  ///< positive or negative weights join all nodes (strongly)
-  bool rooted = false;     ///< what some node starts with reaches all others
+  Edge smallest;           ///< position of min_weight, i = from
+  bool connected = false;  ///< the nonzero weights form a strongly connected graph
+  bool rooted = false;     ///< some node has a path to all others
 
   bool row_stochastic() const { return max_row_sum_error <= kStochasticTolerance; }
   bool column_stochastic() const { return max_column_sum_error <= kStochasticTolerance; }
@@ -109,20 +110,20 @@ struct MixingCheck {
 
 MixingCheck check_mixing(const MixingMatrix& w);
 
-/// What keeps gossip with W from reaching the average, one sentence a finding with the worst entry:
-/// "column sums differ from 1 by up to 0.5 (node 0): …"; empty if W is doubly stochastic,
-/// non-negative and connected.
+/// Describes why gossip with W may not converge to the average, with one sentence per finding that
+/// names the worst entry: "column sums differ from 1 by up to 0.5 (node 0): …". Returns "" if W is
+/// doubly stochastic, nonnegative and connected.
 std::string warnings(const MixingCheck& check);
 
-/// What a round with W sends: each stored weight off the diagonal is a message.
+/// Message counts of one gossip round. Each stored off-diagonal weight is one message.
 struct RoundTraffic {
-  double mean = 0;     ///< messages that a node sends
-  double busiest = 0;  ///< most that some node sends or receives
+  double mean = 0;     ///< mean number of messages sent per node
+  double busiest = 0;  ///< maximum number that any node sends or receives
 };
-/// Requires a node. O(n + nonzeros).
+/// Counts the messages of one round with W. Requires at least one node. O(n + nonzeros).
 RoundTraffic traffic(const MixingMatrix& w);
 
-/// The graph of W's non-zero weights off the diagonal: an arrow j -> i for w_ij != 0.
+/// Returns the directed graph with an edge j -> i for each off-diagonal w_ij != 0.
 Graph graph_of(const MixingMatrix& w);
 
 }  // namespace consim::topologies

@@ -1,8 +1,8 @@
-// The mixing matrix W of gossip averaging, sparse by rows: x_i <- Σ_j w_ij x_j.
+// The mixing matrix W of gossip averaging, x_i <- Σ_j w_ij x_j, in compressed sparse rows.
 //
-// Row i holds the weights of what node i averages, columns ascending, its own weight w_ii always
-// stored (also when 0). A column j != i with a stored weight means: j sends to i. Doubly stochastic
-// unless a rule says otherwise.
+// Row i holds the weights that node i averages with, in ascending column order. The self-weight
+// w_ii is always stored, even if it is 0. A stored weight in column j != i means that j sends to i.
+// W is doubly stochastic unless its mixing rule says otherwise.
 //
 //   MixingMatrix w = mix(graph, MixingRule::kMetropolis);
 //   for (const MixingWeight& entry : w.row(3)) use(entry.column, entry.weight);
@@ -38,11 +38,12 @@ class MixingMatrix {
     return std::span(entries_).subspan(first,
                                        static_cast<std::size_t>(row_start_[index + 1]) - first);
   }
-  /// w_ij, 0 where nothing is stored. O(log of the row's length).
+  /// Returns w_ij, or 0 if it isn't stored. O(log row length).
   double weight(int i, int j) const;
-  /// W x, one number a node. Requires x of n numbers.
+  /// Returns W x. Requires that x has n entries.
   std::vector<double> times(std::span<const double> x) const;
-  /// result <- W x, result <- Wᵀ x. Require n numbers each, not the same. O(nonzeros).
+  /// Compute result <- W x and result <- Wᵀ x. Both spans have n entries and must not alias.
+  /// O(nonzeros).
   void multiply(std::span<const double> x, std::span<double> result) const;
   void multiply_transposed(std::span<const double> x, std::span<double> result) const;
 
@@ -53,23 +54,23 @@ class MixingMatrix {
   std::vector<MixingWeight> entries_;
 };
 
-// Mixing matrices that change from round to round: W_0, W_1, W_2, …
+// A possibly time-varying sequence of mixing matrices, one per gossip round: W_0, W_1, W_2, …
 //
-// Three kinds: one fixed W; a period W_0, …, W_{T−1} that repeats; rounds that never repeat, each a
-// function of its number alone (random matchings), so that any round can be asked for at any time
-// and gives the same bits.
+// A sequence is either static (one W), periodic (W_0, …, W_{T−1}, repeated) or aperiodic, such as
+// random matchings. An aperiodic W_k is a pure function of k, so rounds can be generated in any
+// order and are bitwise reproducible.
 //
 //   MixingSequence fixed(w);                       // period() == 1
 //   MixingSequence turns(std::vector{w0, w1, w2}); // W_k is turns.at(k)
 //   MixingSequence drawn(32, [](std::int64_t k) { return w_of_round(seed, k); });
 //   if (drawn.period() == 0) use(drawn.draw(1000));
 //
-// Requires the same number of nodes in all rounds. Memory: the period's matrices; none for rounds
-// that never repeat, which are made anew each time.
+// All rounds must have the same number of nodes. Memory: the matrices of one period. Aperiodic
+// sequences store none, and generate the matrix on every call.
 
 class MixingSequence {
  public:
-  /// A function of the round's number alone, callable from several threads at once.
+  /// Generates the matrix of a round. Must depend only on `round` and be thread-safe.
   using Draw = std::function<MixingMatrix(std::int64_t round)>;
 
   explicit MixingSequence(MixingMatrix fixed);
@@ -78,15 +79,15 @@ class MixingSequence {
   MixingSequence(int nodes, Draw draw);
 
   int nodes() const { return nodes_; }
-  /// Rounds after which the matrices repeat; 0 if they never do.
+  /// Number of rounds after which the matrices repeat, or 0 if the sequence is aperiodic.
   std::int64_t period() const { return static_cast<std::int64_t>(rounds_.size()); }
   bool fixed() const { return period() == 1; }
-  /// W_0, …, W_{T−1}; empty if the rounds never repeat.
+  /// Returns W_0, …, W_{T−1}. Empty if the sequence is aperiodic.
   std::span<const MixingMatrix> rounds() const { return rounds_; }
 
-  /// W_k of a sequence that repeats. Requires period() > 0, round >= 0.
+  /// Returns W_k of a static or periodic sequence. Requires period() > 0 and round >= 0.
   const MixingMatrix& at(std::int64_t round) const;
-  /// W_k of any sequence, copied or made. Requires round >= 0.
+  /// Returns W_k of any sequence, by copying or generating it. Requires round >= 0.
   MixingMatrix draw(std::int64_t round) const;
 
  private:

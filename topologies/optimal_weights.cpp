@@ -28,18 +28,18 @@ MixingMatrix with_weights(const Graph& graph, const std::vector<Edge>& edges,
   return symmetric_weights(graph.nodes(), weighted);
 }
 
-// β >= constant − Σ_l gain_l w_l: of ± vvᵀ constant = ±1 and gain_l = ± (v_i − v_j)², and the means
-// of such.
+// A cutting plane β >= constant − Σ_l gain_l w_l. For ± vvᵀ, constant = ±1 and gain_l = ± (v_i −
+// v_j)². Convex combinations of cuts are cuts too.
 struct Cut {
   double constant = 0;
   std::vector<double> gain;
-  int idle = 0;  // solutions in a row that it didn't matter to
+  int idle = 0;  // number of consecutive solutions in which the cut was inactive
 };
-constexpr int kMostIdle = 12;
+constexpr int kMaxIdle = 12;
 
 struct Eigenpairs {
   const std::vector<Edge>& edges;
-  Eigen::VectorXd values;  // of W − J, ascending
+  Eigen::VectorXd values;  // eigenvalues of W − J, ascending
   Eigen::MatrixXd vectors;
   double beta() const { return values.cwiseAbs().maxCoeff(); }
 };
@@ -57,7 +57,7 @@ Eigenpairs decompose(int nodes, const std::vector<Edge>& edges, std::span<const 
   return {edges, solver.eigenvalues(), solver.eigenvectors()};
 }
 
-// Adds share · (± vvᵀ), ± the sign of its eigenvalue.
+// Adds share · (± vvᵀ) to the cut, with the sign of the eigenvalue.
 void add_pair(const Eigenpairs& pairs, Eigen::Index k, double share, Cut& cut) {
   const std::vector<Edge>& edges = pairs.edges;
   const double signed_share = std::copysign(share, pairs.values(k));
@@ -70,12 +70,12 @@ void add_pair(const Eigenpairs& pairs, Eigen::Index k, double share, Cut& cut) {
   }
 }
 
-// The eigenvectors that make β what it is, and those near them.
+// Cuts are generated from the eigenvalues whose modulus is within this relative margin of β.
 constexpr double kNear = 0.02;
-constexpr Eigen::Index kMostOfASide = 5;
+constexpr Eigen::Index kMaxPerSide = 5;
 
-// Eigenvectors of one eigenvalue make one cut, their mean: it keeps the graph's symmetries, which
-// each of them breaks.
+// The eigenvectors of a repeated eigenvalue are averaged into one cut. The average preserves the
+// graph's symmetries, which the individual vectors break.
 constexpr double kSame = 1e-9;
 
 std::vector<Cut> single_cuts(const Eigenpairs& pairs) {
@@ -95,8 +95,8 @@ std::vector<Cut> single_cuts(const Eigenpairs& pairs) {
   return cuts;
 }
 
-// All of them at once, e^{(|λ| − β)/temperature} of each: where eigenvalues coincide, no single
-// vector of their space says much.
+// Returns a softmax average of all eigenvector cuts, with weights e^{(|λ| − β)/temperature}. This
+// helps when eigenvalues coincide, because any single eigenvector then gives a weak cut.
 Cut mean_cut(const Eigenpairs& pairs, double temperature) {
   const Eigen::ArrayXd shares = ((pairs.values.array().abs() - pairs.beta()) / temperature).exp();
   const double sum = shares.sum();
@@ -106,7 +106,7 @@ Cut mean_cut(const Eigenpairs& pairs, double temperature) {
   return cut;
 }
 
-// Minimise s over w >= 0 with Σ_{l at i} w_l <= 1 and s >= each cut.
+// The linear program: minimize s over w >= 0 with Σ_{l at i} w_l <= 1 and s >= each cut.
 class Program {
  public:
   Program(int nodes, const std::vector<Edge>& edges) : nodes_(nodes), edges_(edges) {
@@ -138,7 +138,7 @@ class Program {
     cuts_.push_back(std::move(cut));
   }
 
-  /// Forgets cuts that haven't counted for a while. False if the solver gave up.
+  /// Solves the program, and drops cuts that have long been inactive. Returns false on failure.
   bool solve() {
     if (model_.dual() != 0) return false;
     solution_.assign(model_.primalColumnSolution(), model_.primalColumnSolution() + count());
@@ -148,7 +148,7 @@ class Program {
     std::vector<Cut> kept;
     for (std::size_t c = 0; c < cuts_.size(); ++c) {
       cuts_[c].idle = dual[c] > 0 ? 0 : cuts_[c].idle + 1;
-      if (cuts_[c].idle > kMostIdle)
+      if (cuts_[c].idle > kMaxIdle)
         idle.push_back(nodes_ + static_cast<int>(c));
       else
         kept.push_back(std::move(cuts_[c]));
@@ -161,7 +161,7 @@ class Program {
   }
   const std::vector<double>& weights() const { return solution_; }
 
-  /// The bound that the multipliers prove, see the header.
+  /// Returns the lower bound that the dual variables certify; see optimal_weights.h.
   double proven_bound() const {
     const std::vector<double>& dual = multipliers_;
     std::vector<double> z(static_cast<std::size_t>(nodes_));
@@ -194,11 +194,11 @@ class Program {
   const std::vector<Edge>& edges_;
   std::vector<Cut> cuts_;
   std::vector<double> solution_;     // the weights of the last solution
-  std::vector<double> multipliers_;  // of the nodes, then of the cuts
+  std::vector<double> multipliers_;  // dual variables: nodes first, then cuts
   ClpSimplex model_;
 };
 
-// Weights of at most 1 in all at each node.
+// Scales the edge weights down so that they sum to at most 1 at each node.
 void shrink_to_fit(int nodes, const std::vector<Edge>& edges, std::vector<double>& weights) {
   std::vector<double> sums(static_cast<std::size_t>(nodes));
   for (std::size_t l = 0; l < edges.size(); ++l) {
@@ -210,17 +210,17 @@ void shrink_to_fit(int nodes, const std::vector<Edge>& edges, std::vector<double
 }
 
 void require_size(const Graph& graph) {
-  if (graph.nodes() <= kMostFastestNodes && graph.edges() <= kMostFastestEdges) return;
+  if (graph.nodes() <= kMaxFastestNodes && graph.edges() <= kMaxFastestEdges) return;
   base::Problem problem;
   problem.key = "mixing";
-  problem.what =
-      fmt::format("fastest: {} nodes and {} edges take too long", graph.nodes(), graph.edges());
+  problem.what = fmt::format("fastest: {} nodes and {} edges would take too long", graph.nodes(),
+                             graph.edges());
   problem.allowed = fmt::format("up to {} nodes and {} edges; best_constant for any size",
-                                kMostFastestNodes, kMostFastestEdges);
+                                kMaxFastestNodes, kMaxFastestEdges);
   throw base::InputError(std::move(problem));
 }
 
-// The best constant weight that leaves own weights >= 0; optimal on rings and hypercubes.
+// Returns the best constant weight with self-weights >= 0. It is optimal on rings and hypercubes.
 std::vector<double> constant_start(const Graph& graph, std::size_t edges) {
   if (edges == 0) return {};
   int largest = 0;
@@ -230,10 +230,10 @@ std::vector<double> constant_start(const Graph& graph, std::size_t edges) {
   return std::vector<double>(edges, std::min(constant, 1.0 / largest));
 }
 
-// How far from the best weights towards the program's solution the next ones are, and towards the
-// mean of its solutions: a solution is a corner, which on symmetric graphs the best weights aren't.
+// Step sizes from the best weights toward the LP solution, and toward the running mean of LP
+// solutions. An LP solution is a vertex, whereas the optimum on symmetric graphs isn't.
 constexpr double kTowards = 0.3, kTowardsMean = 0.5;
-constexpr double kNew = 0.2;  // share of the newest solution in the mean
+constexpr double kNew = 0.2;  // weight of the newest solution in the running mean
 
 }  // namespace
 
@@ -241,7 +241,7 @@ MixingMatrix best_constant_weights(const Graph& graph) {
   CONSIM_ASSERT(!graph.directed());
   const std::vector<Edge> edges = graph.edge_list();
   if (edges.empty()) return symmetric_weights(graph.nodes(), {});
-  // I − W of max_degree weights is L / (1 + largest degree).
+  // With max_degree weights, I − W = L / (1 + maximum degree).
   const Spectrum ends = spectrum(mix(graph, MixingRule::kMaxDegree), {.tolerance = 1e-10});
   int largest = 0;
   for (NodeId i = 0; i < graph.nodes(); ++i) largest = std::max(largest, graph.in_degree(i));

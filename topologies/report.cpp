@@ -15,10 +15,10 @@ namespace consim::topologies {
 
 namespace {
 
-// Larger matrices' powers take too long for what they tell.
-constexpr int kMostForPowers = 1024;
-constexpr int kMostForUnbalancedPowers = 200;
-constexpr double kExact = 1e-13;  // what a period that averages exactly leaves is rounding
+// Size limits for the measures that need dense matrix powers.
+constexpr int kMaxNodesForPowers = 1024;
+constexpr int kMaxNodesForUnbalancedPowers = 200;
+constexpr double kExact = 1e-13;  // a smaller contraction counts as exact averaging
 
 void check_numbers(const std::vector<double>& values, const char* key, bool zero_allowed,
                    std::vector<base::Problem>& problems) {
@@ -61,7 +61,7 @@ void describe_graph(TopologyReport& report, const Topology& topology) {
   report.diameter = found.diameter;
   add_note(report, known.note);
   if (found.connected && !found.diameter)
-    add_note(report, "no diameter: too many nodes for a search from each");
+    add_note(report, "no diameter: too many nodes to search from each one");
 }
 
 void describe_matrix(TopologyReport& report, const Topology& topology, const MixingCheck& check) {
@@ -84,7 +84,7 @@ void describe_traffic(TopologyReport& report, std::span<const MixingMatrix> roun
   }
 }
 
-// A fixed W and what is known of it.
+// A static mixing matrix with its analysis.
 struct Fixed {
   const MixingMatrix& w;
   const MixingCheck& check;
@@ -100,7 +100,7 @@ std::optional<Estimate> neighbours(const Fixed& fixed, const TopologyReport& rep
   const std::optional<Eigenvalues>& all = fixed.spectrum.eigenvalues;
   if (fixed.known != nullptr) return exact(effective_neighbours(*fixed.known, gamma));
   if (all && all->real) return exact(effective_neighbours(*all, gamma));
-  if (fixed.w.nodes() <= kMostForPowers) return exact(effective_neighbours(fixed.w, gamma));
+  if (fixed.w.nodes() <= kMaxNodesForPowers) return exact(effective_neighbours(fixed.w, gamma));
   if (!report.doubly_stochastic || !(gamma * *fixed.spectrum.beta * *fixed.spectrum.beta < 1))
     return std::nullopt;
   return estimate_effective_neighbours(fixed.w, gamma, {.symmetric = report.symmetric});
@@ -113,17 +113,17 @@ std::optional<std::int64_t> rounds(const Fixed& fixed, const TopologyReport& rep
   if (w.nodes() == 1) return 0;
   if (gap && (report.symmetric || fixed.spectrum.normal)) return rounds_by_gap(*gap, fraction);
   if (!fixed.check.rooted) return std::nullopt;
-  if (report.doubly_stochastic && w.nodes() <= kMostForPowers)
+  if (report.doubly_stochastic && w.nodes() <= kMaxNodesForPowers)
     return rounds_by_products({&w, 1}, fraction);
-  if (report.row_stochastic && w.nodes() <= kMostForUnbalancedPowers)
+  if (report.row_stochastic && w.nodes() <= kMaxNodesForUnbalancedPowers)
     return rounds_to_average(w, fraction);
   return std::nullopt;
 }
 
-// Where W isn't doubly stochastic.
+// Computes rounds_to_agreement for matrices that aren't doubly stochastic.
 std::optional<std::int64_t> rounds_of_agreement(std::span<const MixingMatrix> rounds,
                                                 const MixingCheck& check, double fraction) {
-  if (!check.row_stochastic() || !check.rooted || rounds.front().nodes() > kMostForPowers)
+  if (!check.row_stochastic() || !check.rooted || rounds.front().nodes() > kMaxNodesForPowers)
     return std::nullopt;
   return rounds_by_products(rounds, fraction);
 }
@@ -138,9 +138,9 @@ void describe_agreement(TopologyReport& report, const Fixed& fixed,
   for (const double fraction : fractions)
     report.rounds_to_agreement.push_back(
         {fmt::format("{}", fraction), rounds_of_agreement({&fixed.w, 1}, fixed.check, fraction)});
-  if (!report.row_stochastic || !fixed.check.rooted || fixed.w.nodes() > kMostForPowers) return;
+  if (!report.row_stochastic || !fixed.check.rooted || fixed.w.nodes() > kMaxNodesForPowers) return;
   const std::vector<double> shares = shares_of_agreement(fixed.w);
-  // A node that is heard by nobody else has none, up to rounding.
+  // A node that no other node receives from has weight 0, which may round to a negative number.
   report.node_share_min = std::max(0.0, std::ranges::min(shares));
   report.node_share_max = std::ranges::max(shares);
 }
@@ -228,7 +228,7 @@ void describe_period(TopologyReport& report, std::span<const MixingMatrix> round
   }
   describe_averaging(report, options.gammas, [](double) { return std::nullopt; });
   describe_rounds(report, options.fractions, [&](double fraction) -> std::optional<std::int64_t> {
-    if (!known || report.nodes > kMostForPowers) return std::nullopt;
+    if (!known || report.nodes > kMaxNodesForPowers) return std::nullopt;
     return rounds_by_products(rounds, fraction);
   });
   report.rounds_to_agreement = report.rounds_to;
@@ -237,8 +237,8 @@ void describe_period(TopologyReport& report, std::span<const MixingMatrix> round
     report.rounds_to_agreement[i].value = rounds_of_agreement(rounds, check, options.fractions[i]);
 }
 
-// What a family says of its rounds holds for its usual weights. Another rule may give the same:
-// where rounds are alike, the first tells.
+// A family's closed-form contraction holds for its default mixing rule. Another rule may give the
+// same matrices; all rounds have the same structure, so comparing the first is enough.
 bool has_usual_weights(const Topology& topology, const FamilyFacts& known) {
   const Mixing usual = default_mixing(known);
   if (topology.spec.mixing == usual) return true;
@@ -275,7 +275,7 @@ TopologyReport analyze(const Topology& topology, const AnalyzeOptions& options) 
   if (!topology.mixing.fixed() && options.method != SpectrumMethod::kAuto)
     throw base::InputError({.file = to_string(topology.spec),
                             .key = "method",
-                            .what = "graphs that change have no spectrum to be computed",
+                            .what = "a time-varying topology has no spectrum",
                             .allowed = "auto"});
   TopologyReport report;
   const std::int64_t period = topology.mixing.period();
@@ -296,11 +296,11 @@ TopologyReport analyze(const Topology& topology, const AnalyzeOptions& options) 
   if (options.eigenvalues && !report.eigenvalues && !topology.mixing.fixed())
     add_note(report, "no eigenvalues: the graph changes from round to round");
   if (options.fiedler && !report.fiedler_vector)
-    add_note(report, "no Fiedler vector: it is that of one symmetric, connected W");
+    add_note(report, "no Fiedler vector: it requires a static, symmetric, connected W");
   return report;
 }
 
-// The text that `consim topology` prints for people.
+// The human-readable output of `consim topology`.
 
 namespace {
 
@@ -312,7 +312,7 @@ std::string range(std::int64_t low, std::int64_t high) {
   return low == high ? fmt::format("{}", low) : fmt::format("{} to {}", low, high);
 }
 
-// What is rounding beside 1 is printed as 0.
+// Formats a number, printing rounding noise as 0.
 std::string short_number(double x) { return fmt::format("{:.10g}", std::abs(x) < 1e-13 ? 0 : x); }
 
 std::string share_range(double low, double high) {
@@ -325,7 +325,7 @@ std::string plural(std::int64_t count, std::string_view word) {
 
 std::string graph_line(const TopologyReport& report) {
   std::string line = plural(report.nodes, "node") + ", ";
-  line += plural(report.edges, report.directed ? "arrow" : "edge");
+  line += plural(report.edges, report.directed ? "edge" : "edge");
   line += report.directed ? ", directed" : ", undirected";
   line += report.connected  ? ", connected"
           : report.directed ? ", NOT strongly connected"
@@ -347,7 +347,7 @@ std::string matrix_line(const TopologyReport& report) {
 }
 
 std::string contraction_line(const TopologyReport& report) {
-  // A gap is never rounded to 0, nor β to 1 beside it.
+  // Print enough digits that a tiny gap doesn't appear as 0, or β as 1.
   const bool slow = std::abs(*report.spectral_gap) < 1e-9;
   std::string line =
       fmt::format("beta = {}, spectral gap 1 - beta = {:.10g}, p = 1 - beta^2 = {:.10g}",
@@ -361,12 +361,12 @@ std::string contraction_line(const TopologyReport& report) {
   return line;
 }
 
-// W that isn't doubly stochastic agrees on something else than the average.
+// A W that isn't doubly stochastic converges to a weighted average.
 std::string slem_line(const TopologyReport& report) {
-  std::string line = fmt::format("|lambda_2| = {}, the factor of a round in the long run",
-                                 short_number(*report.slem));
+  std::string line =
+      fmt::format("|lambda_2| = {}, the asymptotic factor per round", short_number(*report.slem));
   if (report.node_share_max)
-    line += fmt::format("; a node counts {} times 1/n in what they agree on",
+    line += fmt::format("; node weights in the consensus are {} times 1/n",
                         share_range(*report.node_share_min, *report.node_share_max));
   return line;
 }
@@ -375,15 +375,15 @@ std::string sequence_line(const TopologyReport& report) {
   std::string line = report.period == 0 ? std::string("rounds never repeat")
                                         : "period of " + plural(report.period, "round");
   if (report.period_contraction)
-    line += fmt::format(", which leaves {} of the disagreement at most",
+    line += fmt::format(", which leaves at most {} of the disagreement",
                         short_number(*report.period_contraction));
   if (report.p) line += fmt::format(", p = {} (mean square)", short_number(*report.p));
   if (report.contraction_per_round)
-    line += fmt::format("; {} a round", short_number(*report.contraction_per_round));
+    line += fmt::format("; {} per round", short_number(*report.contraction_per_round));
   return line;
 }
 
-// Empty if it isn't known.
+// Returns "" if the numbers of rounds are unknown.
 std::string rounds_line(const TopologyReport& report) {
   std::string line;
   const bool never = report.symmetric && report.spectral_gap && *report.spectral_gap <= 0;
@@ -443,7 +443,7 @@ std::string describe(const TopologyReport& report) {
     add_line(text, "bisection",
              fmt::format("about {} (an upper bound)", plural(*report.bisection, "edge")));
   if (const std::string line = neighbours_line(report); !line.empty())
-    add_line(text, "averages over", line + " (effective number of neighbours)");
+    add_line(text, "averages over", line + " (effective number of neighbors)");
   if (report.note) add_line(text, "note", *report.note);
   if (report.eigenvalues) {
     text += "  eigenvalues\n";
@@ -464,7 +464,7 @@ concept HasLaplacian = requires(const F& family) { laplacian_eigenvalues(family)
 template <class F>
 concept HasNative = requires(const F& family) { native_eigenvalues(family); };
 
-// The weight that all pairs of different nodes have.
+// Returns the common value of the stored off-diagonal weights, or nullopt if they differ.
 std::optional<double> equal_weight(const MixingMatrix& w) {
   std::optional<double> equal;
   for (int i = 0; i < w.nodes(); ++i)
@@ -492,7 +492,7 @@ std::optional<KnownEigenvalues> by_formula(const F& family, const Topology& topo
   if constexpr (HasLaplacian<F>) {
     const MixingMatrix& w = topology.mixing.at(0);
     if (w.nodes() == 1) return KnownEigenvalues(1);
-    // A file's matrix may have other neighbours than the graph.
+    // A matrix from a file may have a different sparsity pattern than the graph.
     if (topology.spec.mixing.rule == MixingRule::kFile ||
         w.nonzeros() != topology.graph.arcs() + w.nodes())
       return std::nullopt;

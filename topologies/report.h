@@ -1,15 +1,17 @@
-// Everything that can be said about a topology before it trains: the answer of `consim topology`,
-// and the attributes of /topology in a result file.
+// Static analysis of a topology. The report is the output of `consim topology`, and is stored as
+// the attributes of /topology in a result file.
 //
-// A field that doesn't apply (β of a matrix that isn't doubly stochastic, eigenvalues of a
-// sequence) or isn't computed at this size is empty; `note` says why. Keys and meanings are a
-// contract: add, never rename.
+// A field is empty if it doesn't apply (β of a matrix that isn't doubly stochastic, eigenvalues of
+// a sequence) or is too expensive at this size; `note` gives the reason. Field names and meanings
+// are a stable interface: add fields, but never rename them.
 //
-// Of a sequence of graphs, what concerns edges (edges, connected, bipartite, degrees, diameter) is
-// of all edges of a period together; sums of rows and columns are the worst of its rounds;
-// period_contraction and rounds_to count from the period's boundary. Of rounds that never repeat,
-// edges and sums are of the first, and p, if the family knows it, is that of the mean square, E‖WX
-// − X̄‖² = (1 − p) ‖X − X̄‖².
+// For a periodic sequence, structural fields (edges, connected, bipartite, degrees, diameter)
+// describe the union of the graphs in one period, row and column sum errors are the worst over its
+// rounds, and period_contraction and rounds_to are measured from the start of a period. For an
+// aperiodic sequence, structure and sums describe the first round, and p, if known for the family,
+// holds in expectation:
+//
+//   E‖WX − X̄‖² = (1 − p) ‖X − X̄‖²
 //
 //   TopologyReport report = analyze(parse_topology_spec("ring:n=32"), {.eigenvalues = true});
 //   fmt::print("{}", describe(report));
@@ -26,7 +28,7 @@
 
 namespace consim::topologies {
 
-/// An entry of a small table whose keys are numbers as text: {"0.9", 3.2}.
+/// An entry of a small map whose keys are numbers formatted as strings: {"0.9", 3.2}.
 template <class T>
 struct Keyed {
   std::string key;
@@ -38,7 +40,7 @@ struct TopologyReport {
   std::string spec;  ///< canonical: parses back to the same topology
   std::string family;
   std::int64_t nodes = 0;
-  std::int64_t edges = 0;  ///< arrows if directed
+  std::int64_t edges = 0;  ///< directed edges, if the graph is directed
   bool directed = false;
   bool connected = false;  ///< strongly, if directed
   bool bipartite = false;  ///< directions ignored
@@ -60,60 +62,63 @@ struct TopologyReport {
   std::optional<double> residual;
   std::vector<Keyed<double>> effective_neighbours;  ///< by γ
   std::vector<Keyed<std::int64_t>> rounds_to;       ///< by fraction: 0.5, 0.1, 0.01
-  std::int64_t period = 1;  ///< rounds after which W repeats; 1: W is fixed; 0: it never does
+  std::int64_t period = 1;  ///< rounds after which W repeats; 1 if static, 0 if aperiodic
   std::optional<double> period_contraction;  ///< ‖W_period ⋯ W_1 − J‖₂; β if the period is 1
-  std::optional<Eigenvalues> eigenvalues;    ///< if asked for
-  std::optional<std::string> note;           ///< what is wrong with W, and why fields are empty
-  std::vector<Keyed<double>> effective_neighbours_error;  ///< standard errors; 0: exact
-  std::optional<std::int64_t> iterations;                 ///< of the iterative methods
-  bool converged = true;                                  ///< false: the spectrum is an estimate
-  double messages_per_round = 0;  ///< that a node sends, mean over nodes and the rounds of a period
-  double busiest_per_round = 0;   ///< that the busiest node sends or receives, mean over rounds
-  /// The factor of a round, in the long run: β; slem if there is no β; the period's contraction to
-  /// the power 1/period; √(1 − p) for rounds that never repeat.
+  std::optional<Eigenvalues> eigenvalues;    ///< if requested
+  std::optional<std::string> note;           ///< warnings about W, and why fields are empty
+  std::vector<Keyed<double>> effective_neighbours_error;  ///< standard errors; 0 if exact
+  std::optional<std::int64_t> iterations;                 ///< for iterative methods
+  bool converged = true;                                  ///< if false, the spectrum is an estimate
+  double messages_per_round = 0;  ///< sent per node, averaged over nodes and rounds
+  double busiest_per_round = 0;   ///< sent or received by the busiest node, averaged over rounds
+  /// Asymptotic contraction factor per round: β, or slem if β is undefined;
+  /// period_contraction^(1/period) for periodic sequences; √(1 − p) for aperiodic ones.
   std::optional<double> contraction_per_round;
-  std::optional<double> beta_lower_bound;  ///< fastest weights: proven, see optimal_weights.h
-  std::optional<std::int64_t> bisection;   ///< edges between two halves: an estimate
-  std::optional<std::vector<double>> fiedler_vector;  ///< if asked for
-  /// Second largest modulus of W's eigenvalues, where rows or columns sum to 1: the factor of a
-  /// round in the long run. β if W is normal. Empty above 1024 nodes unless β is it.
+  std::optional<double> beta_lower_bound;             ///< for `fastest`; see optimal_weights.h
+  std::optional<std::int64_t> bisection;              ///< upper bound on the bisection width
+  std::optional<std::vector<double>> fiedler_vector;  ///< if requested
+  /// Second largest eigenvalue modulus of W, if its rows or columns sum to 1: the asymptotic
+  /// contraction factor per round. It equals β if W is normal; otherwise it is empty above 1024
+  /// nodes.
   std::optional<double> slem;
-  /// By fraction: the least k with ‖(I − J) W^k‖₂ <= it; rounds_to if W is doubly stochastic. W
-  /// that is only row-stochastic agrees too, on another average than the one that rounds_to asks
-  /// for.
+  /// For each fraction f, the smallest k with ‖(I − J) W^k‖₂ <= f. Equal to rounds_to if W is
+  /// doubly stochastic. A W that is only row-stochastic also reaches consensus, but on a weighted
+  /// average instead of the uniform one that rounds_to measures.
   std::vector<Keyed<std::int64_t>> rounds_to_agreement;
-  /// How many times 1/n a node counts in what all agree on: 1 if W is doubly stochastic, else n
-  /// times the least and greatest entry of the stationary distribution.
+  /// Minimum and maximum weight of a node in the consensus value, in units of 1/n: n times the
+  /// extreme entries of the stationary distribution. Both are 1 if W is doubly stochastic.
   std::optional<double> node_share_min;
   std::optional<double> node_share_max;
 };
 
 struct AnalyzeOptions {
   bool eigenvalues = false;
-  /// λ₂'s eigenvector, and the edges that its halves cut.
+  /// Whether to compute the Fiedler vector (the eigenvector of λ₂) and the bisection estimate.
   bool fiedler = false;
-  /// Each 0 <= γ < 1; others throw InputError.
+  /// Decay factors γ for the effective number of neighbors. Each must be in [0, 1), or InputError
+  /// is thrown.
   std::vector<double> gammas = {0.9};
-  /// What `rounds_to` is told for, each in (0, 1); others throw InputError.
+  /// Target fractions for `rounds_to`. Each must be in (0, 1), or InputError is thrown.
   std::vector<double> fractions = {0.5, 0.1, 0.01};
   SpectrumMethod method = SpectrumMethod::kAuto;
-  std::optional<double> tolerance = {};  ///< of the gap, relative; in (0, 1), else InputError
+  std::optional<double> tolerance = {};  ///< relative error of the gap; in (0, 1), else InputError
   DenseLimits limits = {};
-  /// More nodes than this have a spectrum only if it is known by formula.
+  /// Above this number of nodes, the spectrum is reported only if it has a closed form.
   int spectrum_up_to = static_cast<int>(kMaxNodes);
   int threads = 2;
 };
 
-/// Structure O(n + E); the rest as spectrum.h and contraction.h say. The same bits for any number
-/// of threads. Throws InputError too for a method that doesn't apply; to sequences only kAuto does.
+/// Analyzes a topology. The structure takes O(n + E); see spectrum.h and contraction.h for the
+/// rest. Results are bitwise identical for any number of threads. Throws InputError for invalid
+/// options, including a method that doesn't apply. Time-varying topologies accept only kAuto.
 TopologyReport analyze(const TopologySpec& spec, const AnalyzeOptions& options = {});
 TopologyReport analyze(const Topology& topology, const AnalyzeOptions& options = {});
 
-/// Some lines of text for people; ends with a newline.
+/// Formats the report as human-readable text that ends with a newline.
 std::string describe(const TopologyReport& report);
 
-/// visitor(std::string_view name, const T& value) for every field in the contract's order, T one of
-/// std::string, std::int64_t, bool, double, std::optional of one of them,
+/// Calls visitor(std::string_view name, const T& value) for every field, in a stable order. T is
+/// one of std::string, std::int64_t, bool, double, std::optional of one of them,
 /// std::optional<Eigenvalues>, std::optional<std::vector<double>>, std::vector<Keyed<double>>,
 /// std::vector<Keyed<std::int64_t>>.
 template <class Visitor>
@@ -162,21 +167,22 @@ void for_each_field(const TopologyReport& report, Visitor&& visitor) {
   visitor("node_share_max", report.node_share_max);
 }
 
-// Eigenvalues by formula: what a family knows of its graph, made into eigenvalues of I − W.
+// Closed-form eigenvalues of I − W, derived from the spectrum of the family's graph.
 //
-// If all weights off the diagonal of W are the same number w, then I − W = w (D − A), and the
-// eigenvalues are w times those of the graph Laplacian D − A, which many families have in closed
-// form: metropolis, max_degree, uniform and lazy weights of regular graphs, all rules on paths and
-// stars. Constructions that define W themselves may know its eigenvalues directly.
+// If all off-diagonal weights of W equal w, then I − W = w (D − A), so its eigenvalues are w times
+// those of the graph Laplacian D − A, which many families have in closed form. This covers
+// metropolis, max_degree, uniform and lazy weights on regular graphs, and rules with equal weights
+// on paths and stars. Families with native weights may provide the eigenvalues directly.
 //
 //   if (auto known = known_eigenvalues(make_topology(parse_topology_spec("ring:n=1000000"))))
-//     spectrum(w, {.known = &*known});      // no numerics
+//     spectrum(w, {.known = &*known});      // no eigensolver needed
 //
-// A family offers them by a free function beside its make_graph, laplacian_eigenvalues(family) or
-// native_eigenvalues(family): all n values in any order, computed without cancellation, of a normal
-// matrix.
+// A family provides them with a free function next to its make_graph: laplacian_eigenvalues(family)
+// or native_eigenvalues(family). It returns all n eigenvalues of a normal matrix in any order,
+// computed without cancellation.
 
-/// Nothing if no formula applies, or the rounds change. O(n + nonzeros) and the formula's own.
+/// Returns nullopt if no formula applies or the topology is time-varying. O(n + nonzeros), plus the
+/// cost of the formula.
 std::optional<KnownEigenvalues> known_eigenvalues(const Topology& topology);
 
 }  // namespace consim::topologies

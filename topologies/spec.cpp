@@ -19,9 +19,9 @@ using namespace description;
 namespace {
 
 constexpr const char* kMixingDoc =
-    "the weights with which a node averages its neighbours' parameters (`consim list mixing`); "
-    "`lazy_` before a rule's name averages W with the identity; a path, or `{ file = \"w.csv\" }`, "
-    "is your own matrix";
+    "the mixing rule, which sets the gossip weights that a node gives to its neighbors (see "
+    "`consim list mixing`); the prefix `lazy_` averages W with the identity; a path or "
+    "`{ file = \"w.csv\" }` loads a custom mixing matrix";
 constexpr const char* kDefaultMixing =
     "`\"native\"` if the family has its own weights; otherwise `\"metropolis\"`, or `\"uniform\"` "
     "for a directed graph";
@@ -31,7 +31,7 @@ std::string allowed_rules(const std::vector<std::string>& names, bool files) {
                      files ? ", or a CSV or .npy file" : "");
 }
 
-// The rules that a graph can have.
+// Returns the names of the mixing rules that apply to a family.
 std::vector<std::string> fitting_rules(const FamilyFacts& facts) {
   std::vector<std::string> names;
   for (const MixingRuleInfo& rule : mixing_rules()) {
@@ -46,7 +46,7 @@ bool read_mixing(const Value& value, const At& at, Mixing& out) {
   const Table* table = value.get<Table>();
   const Entry* file = table && table->entries.size() == 1 ? table->find("file") : nullptr;
   const auto* text = (file ? file->value : value).get<std::string>();
-  if (text == nullptr) return at.unexpected(value, "a rule's name or { file = \"w.csv\" }");
+  if (text == nullptr) return at.unexpected(value, "a rule name or { file = \"w.csv\" }");
   const std::optional<Mixing> mixing = parse_mixing(*text);
   if (!mixing) {
     const std::vector<std::string> names = fitting_rules({.native = Native::kAllowed});
@@ -66,7 +66,7 @@ Format<Mixing> mixing_format() {
     const Table text = keywords({{"type", "string"}});
     return either_schema(text, table_schema({{.name = "file", .required = true, .values = text}}));
   };
-  return {"a rule's name, or { file = \"w.csv\" }", schema, read_mixing, write};
+  return {"a rule name, or { file = \"w.csv\" }", schema, read_mixing, write};
 }
 
 bool fit_mixing(TopologySpec& spec, const Given& given) {
@@ -79,16 +79,16 @@ bool fit_mixing(TopologySpec& spec, const Given& given) {
     return given.refuse("mixing", what, allowed_rules(fitting_rules(known), known.period == 1));
   };
   if (spec.mixing.rule == MixingRule::kFile)
-    return known.period == 1 || refuse("one matrix for graphs that change from round to round");
+    return known.period == 1 || refuse("a time-varying topology can't use a single matrix");
   if (known.directed && info(spec.mixing.rule).needs_undirected)
     return refuse(to_string(spec.mixing) + " weights need an undirected graph");
   if (known.native == Native::kNone && spec.mixing.rule == MixingRule::kNative)
-    return refuse("the graph has no weights of its own" +
+    return refuse("the graph has no native weights" +
                   (known.note.empty() ? "" : " (" + known.note + ")"));
   return true;
 }
 
-// Not part of the template below: the compiler would copy it for each family.
+// Kept out of the template below, so that it isn't instantiated for each family.
 Option<TopologySpec> option_with_mixing(const std::string& name, const std::string& doc,
                                         const TopologySpec& prototype,
                                         Fields<TopologySpec> fields) {
@@ -128,8 +128,8 @@ bool has_key(const std::string& family, const std::string& name) {
   return found;
 }
 
-// An override that names another family, or the file of a graph, replaces what the scenario says of
-// the former one alone. A path needs no family.
+// If an override selects another family or a graph file, drops the earlier keys that don't apply to
+// the new family. A path implies the family `file`.
 Table settled(Table table) {
   const Entry* family = table.find("family");
   const Entry* file = find_path(table);
@@ -139,7 +139,8 @@ Table settled(Table table) {
       by_file ? Entry{"family", {file_family(), file->place}, file->place, false} : *family;
   const std::string name = *chosen.value.get<std::string>();
   std::erase_if(table.entries, [&](const Entry& entry) {
-    const bool count = entry.key == "nodes" || entry.key == "n";  // a file has one of its own
+    const bool count =
+        entry.key == "nodes" || entry.key == "n";  // a graph file determines the node count
     return entry.place.source < chosen.place.source && entry.key != "mixing" &&
            (!has_key(name, entry.key) || (count && name == file_family()));
   });
@@ -148,7 +149,7 @@ Table settled(Table table) {
 }
 
 Format<TopologySpec> describe() {
-  Tagged<TopologySpec> tagged("family", "the graph");
+  Tagged<TopologySpec> tagged("family", "the graph family");
   for_each_part<Family>([&](const auto& part) { tagged.option(family_option(part)); });
   Format<TopologySpec> format = tagged.format({.section = true});
   format.read = [read = format.read](const Value& value, const At& at, TopologySpec& out) {
@@ -173,7 +174,7 @@ Format<TopologySpec> describe() {
     table.set("anyOf", {std::move(one_of), {}});
     return table;
   };
-  // What all families have comes last.
+  // List `mixing`, which all families share, last.
   const auto mixing = std::ranges::find(format.inner, "mixing", &KeyDoc::name);
   std::rotate(mixing, mixing + 1, format.inner.end());
   return format;
@@ -193,7 +194,7 @@ Format<TopologySpec> topology_format() {
 
 std::string to_string(const TopologySpec& spec) {
   std::vector<std::string> options;
-  std::string last;  // what takes the rest of the text
+  std::string last;  // an option that must come last, because it consumes the rest of the text
   const auto add = [&]<class F>(const F& family) {
     const Part<F> part = F::part();
     const std::vector<Key> keys = part.keys.keys();
@@ -239,7 +240,7 @@ int nodes(const TopologySpec& spec) { return facts(spec).nodes; }
 
 bool is_directed(const TopologySpec& spec) { return facts(spec).directed; }
 
-// The command line's form of a topology: `family:key=value,…`.
+// Parsing the command-line form of a topology: `family:key=value,…`.
 
 namespace {
 
@@ -259,7 +260,7 @@ std::string trimmed(std::string_view text) {
   return std::string(text.substr(0, text.find_last_not_of(' ') + 1));
 }
 
-// Numbers and truths as a scenario has them, anything else a text.
+// Parses numbers and booleans. Anything else is a string.
 Value value_of(const std::string& text) {
   const char* const end = text.data() + text.size();
   std::int64_t whole = 0;
@@ -288,8 +289,8 @@ void add_option(std::string_view text, std::string_view part, Table& table) {
   table.entries.push_back({key, {value_of(value).data, place}, place, false});
 }
 
-// Specs within the text have commas of their own: `graphs` takes the rest, `graph` all up to
-// `budget`, which no other family has.
+// Returns where the first option in `rest` ends. Nested specs contain commas, so `graphs` extends
+// to the end of the text, and `graph` extends to `budget`, a key that only MATCHA has.
 std::size_t end_of_option(std::string_view rest) {
   const std::string option = trimmed(rest);
   if (option.starts_with("graphs=")) return std::string_view::npos;
@@ -313,7 +314,7 @@ Table split_spec(std::string_view text) {
   return table;
 }
 
-// A name that isn't a family's may be a file's, or have capital letters.
+// Improves the suggestion for an unknown family, which may be a file name or contain capitals.
 void improve(base::Problem& problem, const std::string& family) {
   if (problem.key != "family") return;
   std::string small = family;
@@ -343,11 +344,11 @@ TopologySpec parse_topology_spec(std::string_view text, std::span<const Topology
   throw base::InputError(std::move(problems));
 }
 
-// From a spec to graphs and mixing matrices, round by round.
+// Building the graph and the mixing matrix of each round from a spec.
 
 namespace {
 
-// What a family may define: one graph, a graph for each round, W for each round.
+// A family can define a static graph, a graph per round, or a mixing matrix per round.
 template <class F>
 concept HasGraph = requires(const F& family) { make_graph(family); };
 template <class F>
@@ -357,7 +358,7 @@ concept HasNativeWeights = requires(const F& family) { native_weights(family, st
 template <class F>
 concept HasNativeRounds = requires(const F& family) { native_rounds(family); };
 
-// The pairs with a weight, as edges if the family is undirected.
+// Returns the graph of the nonzero off-diagonal weights.
 Graph pattern(const MixingMatrix& w, bool directed) {
   Graph arrows = graph_of(w);
   return directed ? std::move(arrows) : Graph::undirected(w.nodes(), arrows.edge_list());
@@ -390,21 +391,21 @@ MixingMatrix weights_of_file(const std::string& path, const Graph& graph, std::s
   MixingMatrix w = read_mixing_matrix(path, graph.nodes());
   if (std::optional<MixingMatrix> exact = with_exact_sums(w)) {
     w = std::move(*exact);
-    if (note != nullptr) *note = path + ": the weights were rounded, and sum to 1 now";
+    if (note != nullptr) *note = path + ": the weights look rounded and were adjusted to sum to 1";
   }
   for (NodeId i = 0; i < graph.nodes(); ++i)
     for (const MixingWeight& entry : w.row(i)) {
       if (entry.column == i || entry.weight == 0 || graph.has_edge(entry.column, i)) continue;
       throw base::InputError(base::Problem{
           .file = path,
-          .what = fmt::format("row {}, column {}: weight {} of nodes that aren't neighbours", i,
+          .what = fmt::format("row {}, column {}: weight {} between nodes that aren't neighbors", i,
                               entry.column, entry.weight),
-          .allowed = "weights of a node's own and its neighbours'"});
+          .allowed = "expected nonzero weights only on the diagonal and on edges"});
     }
   return w;
 }
 
-// The rounds of a period; at once where the construction gives all of them.
+// Returns the matrices of one period, in a single call if the family generates them together.
 std::vector<MixingMatrix> rounds(const TopologySpec& spec, std::int64_t period) {
   std::vector<MixingMatrix> result;
   std::visit(

@@ -1,13 +1,14 @@
-// A topology as it is described: a family with its sizes, and a mixing rule.
+// The specification of a topology: a graph family with its parameters, and a mixing rule.
 //
-// One description, topology_format(), reads the scenario's [topology] table and the command line's
-// `torus:rows=4,cols=8,mixing=uniform`. Keys: `family`, the family's own (its part()) and `mixing`.
-// `n` is short for `nodes`, `file` for `path`, and where a path is given the family `file` needn't
-// be. A path with a comma can't stand in a text.
-// Default mixing: native where the family has weights of its own, else metropolis, else (directed
-// graphs, where it isn't defined) uniform.
+// topology_format() reads both the scenario's [topology] table and the command-line form
+// `torus:rows=4,cols=8,mixing=uniform`. The keys are `family`, the family's own keys (see its
+// part()) and `mixing`. `n` is short for `nodes`, and `file` for `path`. If a path is given, the
+// family defaults to `file`. The command-line form can't express a path that contains a comma.
 //
-//   TopologySpec spec = parse_topology_spec("ring:n=32");   // throws InputError, all problems
+// The default mixing rule is native if the family defines its own weights, and otherwise metropolis
+// for undirected graphs and uniform for directed ones.
+//
+//   TopologySpec spec = parse_topology_spec("ring:n=32");   // InputError lists all problems
 //   to_string(spec);                                        // "ring:nodes=32", parses back
 #pragma once
 
@@ -54,55 +55,57 @@ struct TopologySpec {
   bool operator==(const TopologySpec&) const = default;
 };
 
-/// The keys of a topology. Relative paths are relative to the reader's directory and become
-/// absolute; without a directory they stay relative.
+/// Returns the format of a topology table. Relative paths are resolved against the reader's
+/// directory; if there is none, they stay relative.
 description::Format<TopologySpec> topology_format();
 
-/// A key and its value as the command line gives them.
+/// A key and its value, as given on the command line.
 struct TopologyOption {
   std::string key;
   std::string value;
 };
 
-/// `family:key=value,…`; an option in `overrides` replaces the one of the same key (the command
-/// line's --mixing). Throws InputError whose problems have the text as their file. Paths as for
-/// topology_format.
+/// Parses `family:key=value,…`. Options in `overrides` (such as --mixing) replace those with the
+/// same key. Throws InputError, with `text` in place of a file name. Relative paths are resolved
+/// against `directory`.
 TopologySpec parse_topology_spec(std::string_view text,
                                  std::span<const TopologyOption> overrides = {},
                                  const std::string& directory = {});
 
-/// The shortest such text: no key that has its default. Parses back to the spec.
+/// Returns the command-line form, without keys at their defaults. It parses back to the same spec.
 std::string to_string(const TopologySpec& spec);
 
 FamilyFacts facts(const TopologySpec& spec);
-/// The mixing that a topology has if none is given.
+/// Returns the default mixing rule of a family.
 Mixing default_mixing(const FamilyFacts& facts);
-/// Then its text can't be read back.
+/// Returns whether a path contains a comma, in which case to_string(spec) can't be parsed back.
 bool has_comma_in_path(const TopologySpec& spec);
 std::string family_name(const TopologySpec& spec);
 int nodes(const TopologySpec& spec);
 bool is_directed(const TopologySpec& spec);
 
-/// The graph of round k; of a fixed graph the same for each. Requires round >= 0.
+/// Returns the graph of a round, which is always the same for a static topology. Requires round >=
+/// 0.
 Graph make_graph(const TopologySpec& spec, std::int64_t round = 0);
-/// W of round k. Requires round >= 0.
+/// Returns the mixing matrix of a round. Requires round >= 0.
 MixingMatrix mixing_matrix(const TopologySpec& spec, std::int64_t round = 0);
 
-/// A spec with what it means.
+/// A spec together with the graph and the mixing matrices built from it.
 struct Topology {
   TopologySpec spec;
-  Graph graph;  ///< all edges of a period; of rounds that never repeat those of round 0
+  Graph graph;  ///< union of the edges over one period; round 0 if aperiodic
   MixingSequence mixing;
-  std::string note = {};  ///< what was changed in the weights of a file
+  std::string note = {};  ///< describes any adjustment to weights read from a file
 };
 
-/// O(n + E) time and memory a round of the period (4 bytes an end of an edge, 16 bytes a weight).
-/// Throws InputError if a file that the spec names can't be read or doesn't fit.
+/// Builds a topology, in O(n + E) time and memory per round of the period (4 bytes per edge
+/// endpoint, 16 per weight). Throws InputError if a file in the spec is unreadable or doesn't match
+/// the graph.
 Topology make_topology(const TopologySpec& spec);
 
-/// The worst of the rounds of a period, which count as connected if all together connect the nodes;
-/// of rounds that never repeat the first stands for all, and what they connect together isn't
-/// known: it counts as connected.
+/// Checks all rounds of a period and returns the worst values. The topology counts as connected if
+/// the union of its rounds is. For an aperiodic sequence, only round 0 is checked, and connectivity
+/// is assumed.
 MixingCheck check_mixing(const Topology& topology);
 
 }  // namespace consim::topologies

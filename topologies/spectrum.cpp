@@ -19,11 +19,11 @@
 
 namespace consim::topologies {
 
-// All eigenvalues at once, by LAPACK.
+// The dense method: all eigenvalues at once, with LAPACK.
 
 namespace {
 
-// L = I − W for rows that sum to 1: the diagonal is Σ_{j≠i} w_ij, which loses no digits.
+// Returns L = I − W for rows that sum to 1. The diagonal is Σ_{j≠i} w_ij, to avoid cancellation.
 Eigen::MatrixXd laplacian(const MixingMatrix& w) {
   Eigen::MatrixXd l = Eigen::MatrixXd::Zero(w.nodes(), w.nodes());
   for (int i = 0; i < w.nodes(); ++i) {
@@ -38,7 +38,7 @@ Eigen::MatrixXd laplacian(const MixingMatrix& w) {
   return l;
 }
 
-// vᵀLv / vᵀv in edge form.
+// Returns vᵀLv / vᵀv, computed as a sum over edges.
 double rayleigh_quotient(const MixingMatrix& w, const Eigen::VectorXd& v) {
   CompensatedSum sum;
   for (int i = 0; i < w.nodes(); ++i)
@@ -49,8 +49,8 @@ double rayleigh_quotient(const MixingMatrix& w, const Eigen::VectorXd& v) {
   return sum.value() / v.squaredNorm();
 }
 
-constexpr double kLeastGap = 1e-14;
-// Two computations of one eigenvalue agree to this; else the eigensolver's stands.
+constexpr double kMinGap = 1e-14;
+// A refined eigenvalue replaces the eigensolver's only if they agree within this tolerance.
 constexpr double kRefinement = 1e-11;
 
 struct Deciding {
@@ -67,8 +67,8 @@ Deciding refine(const MixingMatrix& w, const Eigen::MatrixXd& l, double mu) {
   return {mu, residual, std::move(v)};
 }
 
-// The zeros of the components' constant vectors, exactly: the run of so many ascending values that
-// is nearest to 0 (not the first where weights are negative). Returns where it begins.
+// Sets one eigenvalue per connected component to exactly 0, and returns the index of the first. It
+// picks the consecutive values closest to 0, which need not be the lowest if weights are negative.
 Eigen::Index set_zeros(Eigen::VectorXd& mu, int components) {
   Eigen::Index best = 0;
   const auto distance = [&](Eigen::Index k) {
@@ -82,7 +82,7 @@ Eigen::Index set_zeros(Eigen::VectorXd& mu, int components) {
 
 constexpr double kDefective = 1e-10;
 
-// The largest |λ| but for the λ = 1 of the constant vector.
+// Returns the largest |λ|, excluding the eigenvalue 1 of the constant vector.
 double second_modulus(std::span<const std::complex<double>> values) {
   const auto one = std::ranges::min_element(
       values, {}, [](std::complex<double> x) { return std::abs(x - 1.0); });
@@ -107,7 +107,7 @@ Spectrum dense_spectrum(const MixingMatrix& w, const MixingCheck& check,
     set_gap(result, 1);
     result.lambda_n = 1;
   } else {
-    const Eigen::Index second = zero == 0 ? 1 : 0;  // of the complement of 1
+    const Eigen::Index second = zero == 0 ? 1 : 0;  // extremes on the complement of 1
     const Eigen::Index last = zero == n - 1 ? n - 2 : n - 1;
     const bool second_decides = 1 - mu(second) >= mu(last) - 1;
     const Deciding deciding = refine(w, l, second_decides ? mu(second) : mu(last));
@@ -115,7 +115,7 @@ Spectrum dense_spectrum(const MixingMatrix& w, const MixingCheck& check,
     if (check.connected && second_decides) {
       mu(second) = deciding.mu;
       for (Eigen::Index k = second + 1; k < n && k != zero && mu(k) < mu(second); ++k)
-        mu(k) = mu(second);  // a multiple eigenvalue: stay ascending
+        mu(k) = mu(second);  // repeated eigenvalue: keep the order ascending
     }
     set_ends(result, mu(second), mu(last));
     if (options.fiedler && check.connected) {
@@ -136,7 +136,7 @@ Spectrum dense_general_spectrum(const MixingMatrix& w, const MixingCheck& check,
     Eigen::MatrixXd deviation = to_dense(w);
     deviation.array() -= 1.0 / w.nodes();
     const double gap = 1 - largest_singular_value(std::move(deviation));
-    set_gap(result, std::abs(gap) < kLeastGap ? 0 : gap);
+    set_gap(result, std::abs(gap) < kMinGap ? 0 : gap);
   }
   const bool sums_to_one = check.row_stochastic() || check.column_stochastic();
   if (!eigenvalues && !(sums_to_one && !result.beta)) return result;
@@ -148,8 +148,7 @@ Spectrum dense_general_spectrum(const MixingMatrix& w, const MixingCheck& check,
   sort_descending(all);
   if (found.error > kDefective)
     result.note = fmt::format(
-        "eigenvalues to about {:.0e}: W is nearly defective, so that rounding moves them",
-        found.error);
+        "eigenvalues are only accurate to about {:.0e}: W is nearly defective", found.error);
   return result;
 }
 
@@ -165,7 +164,7 @@ constexpr std::array kMethods = {NamedMethod{SpectrumMethod::kAuto, "auto"},
                                  NamedMethod{SpectrumMethod::kShiftInvert, "shift_invert"},
                                  NamedMethod{SpectrumMethod::kLanczos, "lanczos"}};
 
-constexpr double kRoundedGap = 1e-13;  // where 1 − |λ| is a difference of numbers near 1
+constexpr double kRoundedGap = 1e-13;  // rounding error of 1 − |λ| for |λ| near 1
 
 [[noreturn]] void refuse(SpectrumMethod method, const std::string& why, const char* allowed) {
   base::Problem problem;
@@ -175,7 +174,7 @@ constexpr double kRoundedGap = 1e-13;  // where 1 − |λ| is a difference of nu
   throw base::InputError(std::move(problem));
 }
 
-// What the caller asks for, or the first method that applies.
+// Returns the requested method, or for kAuto the first one that applies.
 SpectrumMethod choose(const MixingMatrix& w, const MixingCheck& check,
                       const SpectrumOptions& options) {
   const bool symmetric = check.symmetric() && check.row_stochastic();
@@ -186,12 +185,12 @@ SpectrumMethod choose(const MixingMatrix& w, const MixingCheck& check,
       break;
     case SpectrumMethod::kClosedForm:
       if (options.known == nullptr)
-        refuse(options.method, "isn't known for this graph and these weights",
+        refuse(options.method, "isn't available for this graph and these weights",
                "auto, dense, shift_invert, lanczos");
       return options.method;
     case SpectrumMethod::kDense:
       if (n > dense_limit)
-        refuse(options.method, fmt::format("for {} nodes", n),
+        refuse(options.method, fmt::format("isn't available for {} nodes", n),
                fmt::format("up to {} nodes", dense_limit).c_str());
       return options.method;
     case SpectrumMethod::kShiftInvert:
@@ -206,7 +205,7 @@ SpectrumMethod choose(const MixingMatrix& w, const MixingCheck& check,
   return n <= automatic ? SpectrumMethod::kDense : SpectrumMethod::kAuto;
 }
 
-// The ends on the complement of 1: the value nearest 0 is the constant vector's.
+// Extreme eigenvalues on the complement of 1. The one closest to 0 belongs to the constant vector.
 struct RealEnds {
   double low = 0, high = 0;
 };
@@ -229,7 +228,7 @@ double gap_of_normal(const KnownEigenvalues& known) {
   std::vector<double> gaps;  // 1 − |1 − μ| = (2 Re μ − |μ|²) / (1 + |1 − μ|), without cancellation
   for (const std::complex<double>& mu : known)
     gaps.push_back((2 * mu.real() - std::norm(mu)) / (1 + std::abs(1.0 - mu)));
-  // The smallest is the constant vector's 0, or as small.
+  // The smallest gap is the constant vector's 0, or equally small, so skip it.
   std::ranges::nth_element(gaps, gaps.begin() + 1);
   return gaps[1];
 }
@@ -264,7 +263,7 @@ void set_gap(Spectrum& result, double gap) {
 void set_ends(Spectrum& result, double mu2, double mu_n) {
   result.lambda2 = 1 - mu2;
   result.lambda_n = 1 - mu_n;
-  // 1 − β where β = |1 − μ|: from μ itself while λ₂ is positive, from 2 − μ where λ_n decides.
+  // With β = |1 − μ|, the gap is μ if λ₂ is positive and dominates, and 2 − μ if λ_n dominates.
   const bool second_decides = 1 - mu2 >= mu_n - 1;
   double gap = second_decides && mu2 <= 1 ? mu2 : 1 - std::abs(1 - (second_decides ? mu2 : mu_n));
   if (!second_decides && std::abs(gap) < kRoundedGap) gap = 0;  // λ_n = −1 up to rounding
@@ -312,7 +311,7 @@ Spectrum spectrum(const MixingMatrix& w, const MixingCheck& check, const Spectru
   Spectrum result;
   if (method == SpectrumMethod::kClosedForm) {
     result = known_spectrum(*options.known, symmetric, options.eigenvalues);
-    if (options.fiedler) {  // formulas have no vectors
+    if (options.fiedler) {  // closed forms give no eigenvectors
       SpectrumOptions numerical = options;
       numerical.method = SpectrumMethod::kAuto;
       numerical.known = nullptr;
@@ -326,9 +325,8 @@ Spectrum spectrum(const MixingMatrix& w, const MixingCheck& check, const Spectru
   } else if (check.doubly_stochastic()) {
     result = iterative_general_spectrum(w, options);
   } else if (options.eigenvalues) {
-    result.note =
-        fmt::format("no eigenvalues: {} nodes are more than the {} that they are computed for",
-                    w.nodes(), options.limits.general);
+    result.note = fmt::format("no eigenvalues: {} nodes exceed the limit of {}", w.nodes(),
+                              options.limits.general);
   }
   fix_sign(result.fiedler);
   return result;
@@ -336,17 +334,17 @@ Spectrum spectrum(const MixingMatrix& w, const MixingCheck& check, const Spectru
 
 namespace {
 
-// The gap is more exact than what is left of 1, where it is that of λ₂.
-double one_less_lambda2(const Spectrum& found) {
+// Returns 1 − λ₂. Uses the gap if λ₂ determines it, because that is more accurate than subtracting.
+double one_minus_lambda2(const Spectrum& found) {
   const bool decides = *found.lambda2 >= -*found.lambda_n;
   return decides ? *found.spectral_gap : 1 - *found.lambda2;
 }
 
-// The smallest singular value of I − W belongs to 1, or is one of several zeros.
+// The smallest singular value of I − W is the 0 of the constant vector, so take the next one.
 double second_smallest_singular_value(const MixingMatrix& w) {
   const int n = w.nodes();
   Eigen::MatrixXd move = Eigen::MatrixXd::Identity(n, n) - to_dense(w);
-  // The rows sum to 0 but for rounding. Now they do to the last bits, so that 1 has the value 0.
+  // Remove the rounding error in the row sums, so that the constant vector has singular value 0.
   const Eigen::VectorXd means = move.rowwise().mean();
   move.colwise() -= means;
   return singular_values(std::move(move))(n - 2);
@@ -362,7 +360,7 @@ std::optional<double> smallest_move(const MixingMatrix& w) {
   if (check.symmetric()) {
     const Spectrum found = spectrum(w, check, {});
     if (!found.converged || !found.lambda2) return std::nullopt;
-    return std::max(0.0, one_less_lambda2(found));
+    return std::max(0.0, one_minus_lambda2(found));
   }
   if (w.nodes() > DenseLimits{}.general) return std::nullopt;
   return second_smallest_singular_value(w);

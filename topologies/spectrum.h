@@ -1,28 +1,31 @@
-// The spectrum of a mixing matrix: how fast gossip averages.
+// The spectrum of a mixing matrix, which determines how fast gossip converges to the average.
 //
-// J = 11ᵀ/n. For doubly stochastic W, β = ‖W − J‖₂: a round shrinks the consensus distance to β of
-// what it was, or less (exactly β on its worst direction). Symmetric W: β = max_{k>=2} |λ_k|.
-// spectral_gap = 1 − β; p = 1 − β² is the mixing parameter: ‖WX − X̄‖² <= (1 − p) ‖X − X̄‖².
-// W that isn't doubly stochastic has no β, gap and p. Negative weights may make β > 1: gap and p
-// are negative then, and gossip moves the nodes apart.
+// Let J = 11ᵀ/n. For doubly stochastic W, β = ‖W − J‖₂ is the worst-case factor by which one round
+// shrinks the consensus distance. For symmetric W, β = max_{k>=2} |λ_k|. The spectral gap is 1 − β,
+// and p = 1 − β² is the mixing parameter: ‖WX − X̄‖² <= (1 − p) ‖X − X̄‖². β, the gap and p are
+// undefined unless W is doubly stochastic. Negative weights can give β > 1; the gap and p are then
+// negative, and gossip diverges.
 //
 // Methods:
 //   closed_form   the family's formula for the eigenvalues of I − W, any n
-//   dense         all eigenvalues by LAPACK; small n, or all of them asked for
-//   shift_invert  Lanczos on the inverse of I − W by sparse Cholesky factors, symmetric W, both
-//                 ends; lattices, trees, rings
-//   lanczos       plain Lanczos on I − W, both ends; symmetric W. Not symmetric: the largest
-//                 singular value of W − J
-// kAuto takes the first that applies: closed form, dense up to 2000 nodes (1024 if W isn't
-// symmetric), shift-invert where the factors are cheap, else Lanczos.
+//   dense         all eigenvalues by LAPACK; for small n, or if all of them are requested
+//   shift_invert  both extreme eigenvalues of a symmetric W, by Lanczos on the inverse of I − W
+//                 (sparse Cholesky); for lattices, trees and rings
+//   lanczos       both extreme eigenvalues of a symmetric W, by plain Lanczos on I − W; for
+//                 nonsymmetric W, the largest singular value of W − J
 //
-// Accuracy: for symmetric W all methods work on L = I − W, applied as differences of neighbours, so
-// that a small gap keeps its digits: dense and closed form about 1e-12 of it, shift-invert and
-// Lanczos the tolerance (1e-8 of the gap; above 200,000 nodes 1e-4, unless told otherwise). What
-// didn't converge in the iterations allowed is given with its residual, and `converged` is false.
+// kAuto uses the first method that applies: closed form, dense up to 2000 nodes (1024 if W isn't
+// symmetric), shift-invert if the factorization is cheap, and otherwise Lanczos.
 //
-// Complexity: dense O(n³) time, 8 to 24 n² bytes; Lanczos O(n + E) an iteration, about 1/√gap of
-// them, at most as many as cost about a minute. Guarantee: the same bits for any number of threads.
+// Accuracy: for symmetric W, all methods work on L = I − W, applied as differences between
+// neighbors, so that small gaps don't suffer from cancellation. The relative error of the gap is
+// about 1e-12 for dense and closed form, and `tolerance` for shift-invert and Lanczos (by default
+// 1e-8, or 1e-4 above 200,000 nodes). If the iteration limit is reached, the estimate is returned
+// with its residual and `converged` is false.
+//
+// Complexity: dense takes O(n³) time and 8 to 24 n² bytes. Lanczos takes about 1/√gap iterations of
+// O(n + E) each, limited to about a minute of work. Results are bitwise identical for any number of
+// threads.
 //
 // Source: boyd2004fastest, kong2021consensus, lanczos1950iteration, ericsson1980spectral.
 //
@@ -42,23 +45,23 @@
 
 namespace consim::topologies {
 
-/// The largest numbers of nodes that get a dense answer.
+/// Maximum numbers of nodes for the dense method.
 struct DenseLimits {
   int symmetric = 8192;  ///< about 25 s and 1.1 GiB at the limit
-  int general = 1024;    ///< not symmetric: about 5 s, as much again for the eigenvalues
-  int automatic = 2000;  ///< symmetric, unless all eigenvalues are asked for
+  int general = 1024;    ///< nonsymmetric W: about 5 s, twice that with eigenvalues
+  int automatic = 2000;  ///< symmetric W with kAuto, unless all eigenvalues are requested
 };
 
 enum class SpectrumMethod : std::uint8_t { kAuto, kClosedForm, kDense, kShiftInvert, kLanczos };
 
-/// "auto", "closed_form", "dense", "shift_invert", "lanczos".
+/// Returns "auto", "closed_form", "dense", "shift_invert", "lanczos".
 std::string_view to_string(SpectrumMethod method);
 std::optional<SpectrumMethod> parse_spectrum_method(std::string_view name);
 
-/// Eigenvalues of L = I − W by formula, in any order; W is normal.
+/// Closed-form eigenvalues of L = I − W, in any order. W must be normal.
 using KnownEigenvalues = std::vector<std::complex<double>>;
 
-/// Descending: real parts first, then imaginary parts. Symmetric W: all real.
+/// Eigenvalues in descending order of real part, then imaginary part. All real if W is symmetric.
 struct Eigenvalues {
   bool real = true;
   std::vector<std::complex<double>> values;
@@ -71,54 +74,56 @@ struct Spectrum {
   std::optional<double> beta;      ///< doubly stochastic W; 0 for n = 1
   std::optional<double> spectral_gap;  ///< 1 − β
   std::optional<double> p;             ///< 1 − β²
-  /// Second largest modulus of the eigenvalues; β of normal W, else where all eigenvalues are
-  /// computed. W whose rows or columns sum to 1.
+  /// Second largest eigenvalue modulus, if the rows or columns of W sum to 1. It equals β for
+  /// normal W, and is otherwise set only if all eigenvalues were computed.
   std::optional<double> slem;
-  std::optional<SpectrumMethod> method = {};  ///< what computed it, if anything was
-  /// ‖Wv − λv‖₂ of the unit eigenvector that decides β, n >= 2; of singular vectors ‖WᵀWv − β²v‖₂.
+  std::optional<SpectrumMethod> method = {};  ///< the method used, if any
+  /// Residual ‖Wv − λv‖₂ of the unit eigenvector that determines β, or ‖WᵀWv − β²v‖₂ for a singular
+  /// vector. Set if n >= 2.
   std::optional<double> residual = {};
-  std::optional<std::int64_t> iterations = {};  ///< of Lanczos
+  std::optional<std::int64_t> iterations = {};  ///< Lanczos iterations
   bool converged = true;
-  bool normal = false;  ///< W Wᵀ = Wᵀ W is known: ‖W^k − J‖₂ = β^k
+  bool normal = false;  ///< W Wᵀ = Wᵀ W is known to hold, so ‖W^k − J‖₂ = β^k
   std::optional<Eigenvalues> eigenvalues = {};
-  std::vector<double> fiedler =
-      {};                 ///< unit eigenvector of λ₂, its first entry that isn't ≈ 0 positive
-  std::string note = {};  ///< why fields are empty or not exact
+  /// Unit eigenvector of λ₂, with the sign that makes its first nonnegligible entry positive.
+  std::vector<double> fiedler = {};
+  std::string note = {};  ///< explains missing or inexact fields
 };
 
 struct SpectrumOptions {
   SpectrumMethod method = SpectrumMethod::kAuto;
-  /// All of them, where dense or known. (Dense symmetric W always has them, and of W that isn't
-  /// doubly stochastic they are computed for slem.)
+  /// Whether to return all eigenvalues, with the dense or closed-form method. The dense method
+  /// always returns them for symmetric W, and computes them for `slem` if W isn't doubly
+  /// stochastic.
   bool eigenvalues = false;
-  bool fiedler = false;  ///< symmetric, connected W
+  bool fiedler = false;  ///< compute the Fiedler vector; needs a symmetric, connected W
   DenseLimits limits = {};
-  std::optional<double> tolerance = {};  ///< of the gap, relative; iterative methods
+  std::optional<double> tolerance = {};  ///< relative error of the gap, for iterative methods
   std::optional<int> most_iterations = {};
   int threads = 2;
-  const KnownEigenvalues* known = nullptr;  ///< must live as long as the call
+  const KnownEigenvalues* known = nullptr;  ///< must outlive the call
 };
 
-/// Requires at least one node, 0 < tolerance < 1, most_iterations >= 1, threads >= 1. Throws
-/// InputError (key "method") for a method that doesn't apply.
+/// Computes the spectrum of W. Requires at least one node, 0 < tolerance < 1, most_iterations >= 1
+/// and threads >= 1. Throws InputError (key "method") if the requested method doesn't apply.
 Spectrum spectrum(const MixingMatrix& w, const SpectrumOptions& options = {});
-/// The same with the check at hand.
+/// Overload that reuses the result of check_mixing(w).
 Spectrum spectrum(const MixingMatrix& w, const MixingCheck& check, const SpectrumOptions& options);
 
-// The least that a round with W moves nodes that don't agree:
+// The smallest change that one gossip round makes, per unit of disagreement:
 //
 //   σ = min ‖(I − W) x‖ over unit x orthogonal to 1
 //
-// so that ‖(I − W) X‖ >= σ ‖X − 1x̄ᵀ‖ for any X: what nodes see of their own moves bounds their
-// distance from the average. 1 − λ₂ for symmetric W; else the smallest singular value of I − W on
-// the complement of 1. 0 where W joins only parts of the nodes.
+// Then ‖(I − W) X‖ >= σ ‖X − 1x̄ᵀ‖ for any X, so the change that nodes observe locally bounds their
+// consensus distance. σ is 1 − λ₂ for symmetric W, and otherwise the smallest singular value of I −
+// W on the complement of 1. It is 0 if W is disconnected.
 //
 //   std::optional<double> sigma = smallest_move(w);
 //   if (sigma && theta <= *sigma * target) …
 //
-// Requires rows that sum to 1. Nothing for one node, where λ₂ doesn't converge, and where W isn't
-// symmetric and has more than DenseLimits::general nodes. Complexity: of λ₂
-// (topologies/spectrum.h), else O(n³). Source: kong2021consensus.
+// The rows of W must sum to 1. Returns nullopt for a single node, if λ₂ doesn't converge, or if W
+// is nonsymmetric and has more than DenseLimits::general nodes. Complexity: that of spectrum() for
+// symmetric W, otherwise O(n³). Source: kong2021consensus.
 
 std::optional<double> smallest_move(const MixingMatrix& w);
 

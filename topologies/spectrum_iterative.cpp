@@ -1,4 +1,4 @@
-// The ends of the spectrum by Lanczos, on I − W or on its inverse.
+// Extreme eigenvalues by Lanczos iteration, on I − W or on its inverse.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -17,18 +17,18 @@
 
 namespace consim::topologies {
 
-// The effective number of neighbours of a large W from random vectors.
+// Stochastic estimation of the effective number of neighbors of a large W.
 
 namespace {
 
-// How far apart the nodes of W's pattern are: breadth-first levels from a node at the rim.
+// Breadth-first levels of W's sparsity pattern, starting from a pseudo-peripheral node.
 //
 //   LevelStructure levels = level_structure(w);
-//   levels.of[i];       // hops from the rim; -1 if i can't be reached
-//   levels.widest;      // nodes of the fullest level: small means lattice-like, n/3 an expander
+// hops from the start node; -1 if i is unreachable
+// size of the largest level: small for lattices, n/3 for expanders
 //
-// The node at the rim is the farthest from the farthest from node 0 (gibbs1976algorithm). Requires
-// a symmetric pattern. O(n + nonzeros).
+// The start node is the one farthest from the node farthest from node 0 (gibbs1976algorithm).
+// Requires a symmetric pattern. O(n + nonzeros).
 
 struct LevelStructure {
   std::vector<std::int32_t> of;
@@ -37,7 +37,7 @@ struct LevelStructure {
 
 struct LevelSearch {
   LevelStructure levels;
-  std::int32_t last = 0;  // the node found last, one of the farthest
+  std::int32_t last = 0;  // the last node visited, which is one of the farthest
 };
 
 LevelSearch search_from(const MixingMatrix& w, std::int32_t first) {
@@ -67,7 +67,7 @@ LevelStructure level_structure(const MixingMatrix& w) {
   return search_from(w, search_from(w, 0).last).levels;
 }
 
-constexpr double kTruncation = 1e-10;  // of the sum, relative
+constexpr double kTruncation = 1e-10;  // relative truncation error of the sum
 
 std::vector<double> random_signs(std::size_t n, int probe) {
   base::RandomStream random(0, base::Purpose::kTopology,
@@ -90,7 +90,7 @@ int quadrature_steps(double gamma) {
   return std::clamp(static_cast<int>(std::ceil(-std::log(kTruncation) / rate)) + 2, 3, 2000);
 }
 
-// zᵀ f(W) z off the constant vector.
+// Returns zᵀ f(W) z on the complement of the constant vector.
 double quadratic_form(SymmetricOperator& l, BlockLoop& loop, std::vector<double> z, double gamma) {
   Lanczos lanczos(l, loop, std::move(z));
   for (int step = quadrature_steps(gamma); step > 0 && !lanczos.exhausted(); --step) lanczos.step();
@@ -104,7 +104,8 @@ double quadratic_form(SymmetricOperator& l, BlockLoop& loop, std::vector<double>
   return lanczos.start_square() * sum;
 }
 
-// Σ_k γ^k ‖W^{k+1}ᵀ z‖² off the constant vector: diag(Σ_k γ^k W^{k+1} W^{k+1}ᵀ) in the mean.
+// Returns Σ_k γ^k ‖W^{k+1}ᵀ z‖² on the complement of the constant vector. Its expectation is the
+// trace of Σ_k γ^k W^{k+1} W^{k+1}ᵀ.
 double power_sum(const MixingMatrix& w, std::vector<double> z, double gamma) {
   double mean = 0;
   for (const double x : z) mean += x / static_cast<double>(z.size());
@@ -153,10 +154,10 @@ namespace {
 constexpr double kTolerance = 1e-8;
 constexpr double kLargeTolerance = 1e-4;
 constexpr int kLarge = 200'000;
-// About a minute on one core: entries of W and numbers of vectors touched.
-constexpr double kMostWork = 4e10;
-constexpr int kMostInverseIterations = 300;
-// Below this relative accuracy times the gap, the Ritz value's own rounding shows.
+// Work limit, in matrix and vector entries accessed. It takes about a minute on one core.
+constexpr double kMaxWork = 4e10;
+constexpr int kMaxInverseIterations = 300;
+// If tolerance × gap is below this, the Ritz value's rounding error matters and it is refined.
 constexpr double kRefineBelow = 1e-13;
 
 double tolerance(const MixingMatrix& w, const SpectrumOptions& options) {
@@ -168,14 +169,15 @@ double tolerance(const MixingMatrix& w, const SpectrumOptions& options) {
 
 int most_iterations(double work_of_one, const SpectrumOptions& options) {
   const int most = options.most_iterations.value_or(
-      static_cast<int>(std::clamp(kMostWork / work_of_one, 100.0, 1e6)));
+      static_cast<int>(std::clamp(kMaxWork / work_of_one, 100.0, 1e6)));
   CONSIM_ASSERT(most >= 1, most);
   return most;
 }
 
-// Rings, trees and long thin lattices: few numbers more in the factors of I − W than in it, and a
-// gap so small that plain Lanczos takes long. (An expander's factors fill up, and their ordering
-// alone takes minutes; on a square lattice Lanczos is ten times faster.)
+// Maximum level width for shift-invert. Rings, trees and long, thin lattices have Cholesky factors
+// with little fill-in, and gaps so small that plain Lanczos is slow. In contrast, an expander's
+// factors fill in and the ordering alone takes minutes, and on a square lattice Lanczos is ten
+// times faster.
 constexpr std::int64_t kNarrow = 64;
 
 bool factors_stay_sparse(const MixingMatrix& w, const LevelStructure& levels) {
@@ -183,7 +185,8 @@ bool factors_stay_sparse(const MixingMatrix& w, const LevelStructure& levels) {
   return levels.widest <= kNarrow || edges <= 1.02 * n;
 }
 
-// Near the eigenvector of λ₂ on a lattice, with enough of everything else for both ends.
+// Returns a start vector that is close to the Fiedler vector on a lattice, plus enough noise to
+// find both ends of the spectrum.
 std::vector<double> level_start(const LevelStructure& levels) {
   std::vector<double> start = random_start(levels.of.size());
   const double n = static_cast<double>(start.size());
@@ -198,7 +201,7 @@ std::vector<double> level_start(const LevelStructure& levels) {
   return start;
 }
 
-// ‖Lv − μv‖ of a unit vector.
+// Returns ‖Lv − μv‖ for a unit vector v.
 double residual_of(SymmetricOperator& l, const std::vector<double>& v, double mu) {
   ScaledVector y{std::vector<double>(v.size(), 0)};
   l.apply({v}, 0, y);
@@ -211,7 +214,7 @@ struct FoundEnd {
   double mu = 0;
   double residual = 0;
   bool converged = true;
-  std::vector<double> vector = {};  // if it was made
+  std::vector<double> vector = {};  // eigenvector, if computed
 };
 
 struct FoundEnds {
@@ -250,7 +253,8 @@ class SpectrumSearch {
     return ends;
   }
 
-  /// Nothing if the factors are too dear or I − W isn't positive semidefinite.
+  /// Runs shift-invert. Returns nullopt if it is too expensive or I − W isn't positive
+  /// semidefinite.
   std::optional<FoundEnds> by_inverse() {
     FoundEnds ends;
     if (connected_) {
@@ -258,8 +262,9 @@ class SpectrumSearch {
       if (!inverse) return std::nullopt;
       ends.low = nearest(*inverse, ends.iterations);
     }
-    // The first shift is a bound on all eigenvalues, the second just above the largest. (Not nearer
-    // than it must be: so close to an eigenvalue, Lanczos is left with rounding after a few steps.)
+    // The first shift bounds all eigenvalues, and the second lies just above the largest. It is no
+    // closer than necessary, because very close to an eigenvalue, rounding error dominates Lanczos
+    // after a few steps.
     std::optional<InverseOperator> far =
         InverseOperator::shifted(w_, 2.001 * l_.largest_row(), budget());
     if (!far) return std::nullopt;
@@ -268,7 +273,8 @@ class SpectrumSearch {
     if (first_residual <= tolerance_ * ends.high.mu) return ends;
     std::optional<InverseOperator> near;
     for (double beside = std::max(2 * first_residual, 1e-9); !near && beside < 10; beside *= 10)
-      near = InverseOperator::shifted(w_, ends.high.mu + beside, budget());  // else s was below
+      near =
+          InverseOperator::shifted(w_, ends.high.mu + beside, budget());  // retry if s was too low
     if (!near) return std::nullopt;
     FoundEnd refined = nearest(*near, ends.iterations);
     // Both are Rayleigh quotients, which are at most the largest eigenvalue.
@@ -282,10 +288,10 @@ class SpectrumSearch {
     return {.operations = 1e12, .nonzeros = 3e8};
   }
 
-  // The eigenvector of L that the inverse makes largest.
+  // Returns the eigenpair of L that corresponds to the largest eigenvalue of the inverse.
   FoundEnd nearest(InverseOperator& inverse, int& iterations) {
     Lanczos lanczos(inverse, loop_, random_start(inverse.size()));
-    const int most = options_.most_iterations.value_or(kMostInverseIterations);
+    const int most = options_.most_iterations.value_or(kMaxInverseIterations);
     const LanczosEnds found = extreme_eigenvalues(
         lanczos, {.low = false, .tolerance = 1e-2 * tolerance_, .most_iterations = most});
     FoundEnd end;
@@ -357,7 +363,7 @@ Spectrum iterative_general_spectrum(const MixingMatrix& w, const SpectrumOptions
   const LanczosEnds found =
       extreme_eigenvalues(lanczos, {.low = false,
                                     .tolerance = tolerance(w, options),
-                                    .high_reference = 1,  // 1 − β² is what is wanted
+                                    .high_reference = 1,  // the tolerance is relative to 1 − β²
                                     .most_iterations = most_iterations(work, options)});
   Spectrum result;
   result.method = SpectrumMethod::kLanczos;

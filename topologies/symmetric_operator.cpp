@@ -23,7 +23,7 @@ BlockLoop::BlockLoop(std::size_t rows, int threads) : rows_(rows) {
 
 BlockLoop::~BlockLoop() {
   if (threads_.empty()) return;
-  f_ = nullptr;  // nothing more to do
+  f_ = nullptr;  // tells the workers to exit
   barrier_->arrive_and_wait();
 }
 
@@ -154,7 +154,7 @@ std::size_t ContractionOperator::size() const {
   return static_cast<std::size_t>(rounds_.front()->nodes());
 }
 
-// J W = W J = J, so on centred vectors W and W − J are the same.
+// J W = W J = J, so on centered vectors W and W − J are the same.
 double ContractionOperator::apply(const ScaledVector& v, double c, ScaledVector& y) {
   for (std::size_t i = 0; i < size(); ++i) forward_[i] = v.scale * (v.x[i] - v.mean);
   for (const MixingMatrix* w : rounds_) {
@@ -181,7 +181,7 @@ namespace {
 
 using SparseMatrix = Eigen::SparseMatrix<double>;
 
-// The lower triangle of sign·L + shift·I, of the first `size` nodes.
+// Returns the lower triangle of sign·L + shift·I, restricted to the first `size` nodes.
 SparseMatrix lower_triangle(const MixingMatrix& w, int size, double sign, double shift) {
   std::vector<Eigen::Triplet<double>> entries;
   entries.reserve(static_cast<std::size_t>(w.nonzeros() / 2 + size));
@@ -206,8 +206,8 @@ struct InverseOperator::Factors {
   int nodes = 0;
   Eigen::VectorXd right_side;
 
-  // False if it would be too dear, or the matrix isn't positive definite.
-  bool factorise(const SparseMatrix& matrix, const FactorBudget& budget) {
+  // Returns false if the budget would be exceeded or the matrix isn't positive definite.
+  bool factorize(const SparseMatrix& matrix, const FactorBudget& budget) {
     const BlasThreads threads(1);
     solver.cholmod().print = 0;
     solver.cholmod().quick_return_if_not_posdef = 1;
@@ -231,7 +231,7 @@ std::optional<InverseOperator> InverseOperator::grounded(const MixingMatrix& w,
   CONSIM_ASSERT(w.nodes() >= 2, w.nodes());
   auto factors = std::make_unique<Factors>();
   factors->nodes = w.nodes();
-  if (!factors->factorise(lower_triangle(w, w.nodes() - 1, 1, 0), budget)) return std::nullopt;
+  if (!factors->factorize(lower_triangle(w, w.nodes() - 1, 1, 0), budget)) return std::nullopt;
   return InverseOperator(std::move(factors));
 }
 
@@ -239,7 +239,7 @@ std::optional<InverseOperator> InverseOperator::shifted(const MixingMatrix& w, d
                                                         const FactorBudget& budget) {
   auto factors = std::make_unique<Factors>();
   factors->nodes = w.nodes();
-  if (!factors->factorise(lower_triangle(w, w.nodes(), -1, shift), budget)) return std::nullopt;
+  if (!factors->factorize(lower_triangle(w, w.nodes(), -1, shift), budget)) return std::nullopt;
   return InverseOperator(std::move(factors));
 }
 
@@ -256,7 +256,7 @@ double InverseOperator::apply(const ScaledVector& v, double c, ScaledVector& y) 
   double product = 0;
   for (std::size_t i = 0; i < size(); ++i) {
     const auto row = static_cast<Eigen::Index>(i);
-    const double solved = row < solution.size() ? solution[row] : 0;  // the node left out is at 0
+    const double solved = row < solution.size() ? solution[row] : 0;  // the grounded node is 0
     const double value = solved - mean - factor * (y.x[i] - y.mean);
     product += v.scale * (v.x[i] - v.mean) * value;
     y.x[i] = value;

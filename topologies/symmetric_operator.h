@@ -1,12 +1,12 @@
-// Symmetric matrices that are only ever applied to a vector: what Lanczos needs to know of them.
+// Matrix-free symmetric operators for the Lanczos iteration.
 //
-// All work on the complement of the constant vector: a vector stands for itself less its mean. A
-// vector is kept as numbers and a factor, so that scaling it costs nothing.
+// All operators act on the complement of the constant vector, so vectors are implicitly centered. A
+// vector is stored with a separate scale and mean, so that scaling it is free.
 //
 //   LaplacianOperator l(w, loop);            // L = I − W
 //   double a = l.apply(v, 0.0, y);           // y <- L v; a = vᵀ L v
 //
-// Guarantee: the same bits for any number of threads.
+// Results are bitwise identical for any number of threads.
 #pragma once
 
 #include <atomic>
@@ -23,12 +23,11 @@
 
 namespace consim::topologies {
 
-// A loop over blocks of rows on a fixed set of threads, whose result doesn't depend on their
-// number.
+// A deterministic parallel loop over blocks of rows, on a fixed thread pool.
 //
-// run(f) calls f(block) once for each block 0 … blocks − 1, blocks taken in any order by any
-// thread; what f sums up goes to the block's own place, and `total` adds the places up in their
-// order.
+// run(f) calls f(block) once for each block 0 … blocks − 1, in any order and on any thread. To make
+// a sum independent of the thread count, f writes one partial sum per block, and `total` adds them
+// in block order.
 //
 //   BlockLoop loop(rows, 2);
 //   std::vector<double> parts(loop.blocks());
@@ -38,12 +37,12 @@ namespace consim::topologies {
 //   });
 //   double square = total(parts);
 //
-// Complexity: a run costs about 10 µs more than its work on several threads, nothing on one.
+// Overhead: about 10 µs per run with several threads, and none with one.
 
 class BlockLoop {
  public:
-  /// Rows are cut into blocks of kBlockRows; fewer than two blocks a thread use fewer threads.
-  /// Requires threads >= 1.
+  /// Splits the rows into blocks of kBlockRows. Uses fewer threads than requested if they would get
+  /// less than two blocks each. Requires threads >= 1.
   BlockLoop(std::size_t rows, int threads);
   ~BlockLoop();
   BlockLoop(const BlockLoop&) = delete;
@@ -54,7 +53,7 @@ class BlockLoop {
   std::size_t first(std::size_t block) const { return block * kBlockRows; }
   std::size_t last(std::size_t block) const { return std::min(rows_, (block + 1) * kBlockRows); }
 
-  /// Returns when all blocks are done. f mustn't throw.
+  /// Calls f for each block and waits for all calls to finish. f must not throw.
   void run(const std::function<void(std::size_t block)>& f);
 
  private:
@@ -66,14 +65,14 @@ class BlockLoop {
   std::size_t rows_;
   std::atomic<std::size_t> next_ = 0;
   const std::function<void(std::size_t)>* f_ = nullptr;
-  std::optional<std::barrier<>> barrier_;  ///< all threads, before and after a run
-  std::vector<std::jthread> threads_;      ///< beside the caller's
+  std::optional<std::barrier<>> barrier_;  ///< synchronizes all threads before and after a run
+  std::vector<std::jthread> threads_;      ///< workers, in addition to the calling thread
 };
 
-/// The sum of the parts, in their order.
+/// Adds up the partial sums in order.
 double total(std::span<const double> parts);
 
-/// The vector scale · (x − mean).
+/// Represents the vector scale · (x − mean).
 struct ScaledVector {
   std::vector<double> x;
   double scale = 1;
@@ -84,25 +83,26 @@ class SymmetricOperator {
  public:
   virtual ~SymmetricOperator() = default;
   virtual std::size_t size() const = 0;
-  /// y <- A v − c y (with y's scale and mean; afterwards y's scale is 1 and its mean 0, the numbers
-  /// not centred); returns vᵀ y. Requires v and y of size() numbers.
+  /// Computes y <- A v − c y, taking the scale and mean of y into account, and returns vᵀ y.
+  /// Afterwards y has scale 1 and mean 0, but its entries aren't centered. Both vectors must have
+  /// size() entries.
   virtual double apply(const ScaledVector& v, double c, ScaledVector& y) = 0;
 };
 
-/// L = I − W of a symmetric W whose rows sum to 1, applied as Σ_j w_ij (v_i − v_j): no digit of a
-/// small eigenvalue is lost. Weights off the diagonal that are all equal aren't stored. Memory: 4
-/// bytes a neighbour, 12 with weights. O(n + E) an application.
+/// The operator L = I − W for a symmetric W whose rows sum to 1. It is applied as Σ_j w_ij (v_i −
+/// v_j), which preserves the relative accuracy of small eigenvalues. Memory: 4 bytes per neighbor
+/// if all off-diagonal weights are equal, otherwise 12. O(n + E) per application.
 class LaplacianOperator final : public SymmetricOperator {
  public:
-  /// The loop, over w's rows, must live as long.
+  /// `loop` iterates over the rows of `w` and must outlive the operator.
   LaplacianOperator(const MixingMatrix& w, BlockLoop& loop);
   std::size_t size() const override { return start_.size() - 1; }
   double apply(const ScaledVector& v, double c, ScaledVector& y) override;
 
-  /// Σ_ij w_ij (v_i − v_j)² / (2 ‖v‖²), by compensated sums: the eigenvalue of a vector v, to twice
-  /// its digits.
+  /// Returns the Rayleigh quotient Σ_ij w_ij (v_i − v_j)² / (2 ‖v‖²), using compensated sums. For
+  /// an approximate eigenvector v, it gives the eigenvalue with twice as many correct digits.
   double rayleigh_quotient(const std::vector<double>& v) const;
-  /// The largest Σ_{j≠i} |w_ij|; no eigenvalue of L is above twice this.
+  /// Returns max_i Σ_{j≠i} |w_ij|. No eigenvalue of L exceeds twice this value.
   double largest_row() const;
 
  private:
@@ -112,17 +112,17 @@ class LaplacianOperator final : public SymmetricOperator {
   BlockLoop& loop_;
   std::vector<std::int64_t> start_ = {0};
   std::vector<std::uint32_t> columns_;
-  std::vector<double> weights_;  ///< empty if all are equal_
+  std::vector<double> weights_;  ///< empty if all weights equal `equal_`
   double equal_ = 0;
   std::vector<double> parts_;
 };
 
-/// (W − J)ᵀ (W − J): its largest eigenvalue is β² of a doubly stochastic W; of a product of
-/// several, W = W_{T−1} ⋯ W_0, the contraction of the period, squared. O(Σ nonzeros) an
+/// The operator (W − J)ᵀ (W − J). For doubly stochastic W, its largest eigenvalue is β². For a
+/// product W = W_{T−1} ⋯ W_0, it is the squared contraction over the period. O(Σ nonzeros) per
 /// application.
 class ContractionOperator final : public SymmetricOperator {
  public:
-  /// The matrices must live as long. Requires at least one.
+  /// Requires at least one matrix. The matrices must outlive the operator.
   explicit ContractionOperator(std::vector<const MixingMatrix*> rounds);
   std::size_t size() const override;
   double apply(const ScaledVector& v, double c, ScaledVector& y) override;
@@ -132,21 +132,22 @@ class ContractionOperator final : public SymmetricOperator {
   std::vector<double> forward_, back_;  ///< scratch
 };
 
-// The inverse of I − W, or of a shift of it, by sparse Cholesky factors (CHOLMOD inside): Lanczos
-// on it needs a few iterations where it would need thousands on the matrix.
+// The inverse of I − W, or of a shifted version, by sparse Cholesky factorization (CHOLMOD).
+// Lanczos converges in a few iterations on the inverse where it would need thousands on the matrix
+// itself.
 //
-//   grounded  L⁺ = (I − W)⁺ on the complement of 1: one node is left out, the rest factorised.
-//             Exists exactly if L has no negative eigenvalue and one that is 0. Largest eigenvalue:
-//             1 / (1 − λ₂).
-//   shifted   (s I − L)⁻¹. Its factors exist exactly if s is above all eigenvalues of L, which
-//             makes them a proof of that. Largest eigenvalue: 1 / (s − 1 + λ_n).
+//   grounded  L⁺ = (I − W)⁺ on the complement of 1: one node is removed and the rest is factorized.
+//             Exists if and only if L is positive semidefinite with a simple zero eigenvalue.
+//             Its largest eigenvalue is 1 / (1 − λ₂).
+//   shifted   (s I − L)⁻¹. The factorization exists if and only if s exceeds all eigenvalues of L,
+//             so it certifies that bound. Its largest eigenvalue is 1 / (s − 1 + λ_n).
 //
 //   if (std::optional<InverseOperator> inverse = InverseOperator::grounded(w, {})) use(*inverse);
 //
-// Requires a symmetric W whose rows sum to 1. Complexity: that of the factors, see FactorBudget;
-// nothing is returned if they are too dear. Source: chen2008algorithm, ericsson1980spectral.
+// Requires a symmetric W whose rows sum to 1. The factorization dominates the cost, and nullopt is
+// returned if it would exceed the FactorBudget. Source: chen2008algorithm, ericsson1980spectral.
 
-/// What the factors may cost, told by the symbolic analysis before any arithmetic is done.
+/// Maximum cost of a factorization, checked by symbolic analysis before any numerical work.
 struct FactorBudget {
   double operations = 4e9;  ///< about 2 s
   double nonzeros = 3e7;    ///< 12 bytes each

@@ -38,7 +38,7 @@ std::int64_t period(const std::vector<TopologySpec>& graphs) {
 using description::At;
 using description::Value;
 
-// A list of specs, or one text with + between them.
+// Accepts a list of specs, or one string of specs separated by +.
 std::optional<std::vector<std::string>> texts_of(const Value& value) {
   if (const auto* text = value.get<std::string>()) return split(*text);
   const description::Array* array = value.get<description::Array>();
@@ -53,7 +53,7 @@ std::optional<std::vector<std::string>> texts_of(const Value& value) {
 }
 
 description::Format<std::vector<TopologySpec>> specs() {
-  const std::string allowed = "a list of texts such as \"ring:n=32\", or one with + between them";
+  const std::string allowed = "a list of strings such as \"ring:n=32\", or one string joined by +";
   const auto read = [allowed](const Value& value, const At& at, std::vector<TopologySpec>& out) {
     const std::optional<std::vector<std::string>> texts = texts_of(value);
     if (!texts) return at.unexpected(value, allowed);
@@ -88,10 +88,10 @@ bool fit_together(Alternating& alternating, const description::Given& given) {
   const TopologySpec& first = alternating.graphs.front();
   for (const TopologySpec& graph : alternating.graphs) {
     if (std::holds_alternative<Alternating>(graph.family))
-      return given.refuse(kKey, "a list within a list", "one list of graphs");
+      return given.refuse(kKey, "nested alternating graphs", "a flat list of graphs");
     if (to_string(graph).find('+') != std::string::npos || has_comma_in_path(graph))
       return given.refuse(kKey, fmt::format("\"{}\"", to_string(graph)),
-                          "paths without + and commas, those of their folders too");
+                          "paths without + or commas, including in directory names");
     if (nodes(graph) != nodes(first))
       return given.refuse(kKey, fmt::format("{} nodes and {} nodes", nodes(first), nodes(graph)),
                           "the same number of nodes in all graphs");
@@ -100,7 +100,7 @@ bool fit_together(Alternating& alternating, const description::Given& given) {
          given.refuse(kKey, fmt::format("repeats only after more than {} rounds", kMaxPeriod));
 }
 
-// Nodes are matched by their numbers. So files should have the same nodes in the same order.
+// Nodes are matched by index, so this warns if graph files differ in their node names or order.
 std::string note_of_names(const std::vector<TopologySpec>& graphs) {
   const GraphFile* first = nullptr;
   for (const TopologySpec& graph : graphs) {
@@ -114,8 +114,8 @@ std::string note_of_names(const std::vector<TopologySpec>& graphs) {
     if (std::ranges::any_of(
             names, [&](const auto& name) { return std::ranges::binary_search(sorted, name); }))
       return fmt::format(
-          "{} has other nodes than {}, or another order; nodes are matched by their place, not by "
-          "their names; in a list of edges, a line with a single name adds a node without edges",
+          "{} has different nodes than {}, or a different order; nodes are matched by position, "
+          "not by name; in an edge list, a line with a single name adds an isolated node",
           file->path, first->path);
   }
   return {};
@@ -130,10 +130,10 @@ description::Part<Alternating> Alternating::part() {
   Fields<Alternating> keys;
   keys.add(&Alternating::graphs, specs(),
            {.name = kKey,
-            .doc = "graphs that take turns, each with the keys of its family",
+            .doc = "the topologies to cycle through, each as a spec such as \"ring:n=32\"",
             .required = true})
       .check(fit_together);
-  return {"alternating", "a list of graphs, one round each in turn", keys,
+  return {"alternating", "cycles through a list of graphs, one per round", keys,
           "alternating:graphs=ring:n=32+exponential:n=32"};
 }
 

@@ -1,14 +1,14 @@
-// Graphs in turn: round k gossips on graph k mod m of a list of m, whatever they are.
+// Cycles through a list of m arbitrary topologies: round k uses topology k mod m.
 //
-// A graph of the list that changes from round to round itself goes on by one round each time its
-// turn comes. Each keeps its own mixing rule. Period: m times the least common multiple of the
-// graphs' periods; none if one of them never repeats.
+// A topology in the list that is itself time-varying advances by one round each time it is used.
+// Each keeps its own mixing rule. The period is m times the least common multiple of their periods,
+// and the sequence is aperiodic if any of them is.
 //
 //   alternating:graphs=ring:n=32+exponential:n=32
 //
-// The key `graphs` takes the rest of the text, with + between the specs.
+// The key `graphs` consumes the rest of the text, with the specs separated by +.
 //
-//   MixingMatrix w1 = native_weights(Alternating{{ring, star}}, 1);   // the star's
+//   MixingMatrix w1 = native_weights(Alternating{{ring, star}}, 1);   // W of the star
 #pragma once
 
 #include <cstdint>
@@ -29,7 +29,7 @@ struct Alternating {
   FamilyFacts facts() const;
 };
 
-/// Requires at least one graph, all of the same number of nodes, none of them an Alternating.
+/// Requires at least one graph. All must have the same node count, and none may be an Alternating.
 MixingMatrix native_weights(const Alternating& alternating, std::int64_t round);
 
 }  // namespace consim::topologies

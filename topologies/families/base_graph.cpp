@@ -16,7 +16,7 @@ using Nodes = std::vector<NodeId>;
 using Round = std::vector<EdgeWeight>;
 using Rounds = std::vector<Round>;
 
-// The factors 2 … b of a number, largest first, and what is left with prime factors above b.
+// A number's factors in 2 … b, largest first, and the remainder, whose prime factors exceed b.
 struct Division {
   std::vector<int> small;
   int rest = 1;
@@ -39,7 +39,7 @@ struct Group {
   int size() const { return count * block; }
 };
 
-// The digits of n to the base b that aren't 0, the highest first.
+// Returns one group per nonzero base-b digit of n, most significant first.
 std::vector<Group> groups(int n, int b) {
   std::vector<Group> result;
   for (Group digit; n > 0; n /= b, digit.block *= b, ++digit.power)
@@ -55,7 +55,7 @@ int simple_length(int n, int b) {
   return hyper_length(largest.size(), b) + largest.power + 1;
 }
 
-// Round m of hyper: the cliques of nodes that differ only in digit m. Adds nothing for one node.
+// Adds round m of hyper: cliques of nodes that differ only in digit m. No-op for a single node.
 void add_hyper(std::span<const NodeId> nodes, int b, int m, Round& round) {
   const std::vector<int> sizes = factors(static_cast<int>(nodes.size()), b).small;
   if (sizes.empty()) return;
@@ -106,7 +106,7 @@ class Simple {
         add_hyper(block(l, t), b_, j - static_cast<int>(l) - 1, to);
   }
 
-  // Each node of the groups after j takes the next node of every block of group j.
+  // Each node of the groups after j mixes with the next unused node of every block of group j.
   void mix_with_later(std::size_t j, Round& to) const {
     const std::span<const NodeId> later = nodes_.subspan(first_[j + 1]);
     const double size = groups_[j].size();
@@ -118,8 +118,8 @@ class Simple {
 
   std::span<const NodeId> nodes_;
   int b_;
-  std::vector<Group> groups_;       // empty: hyper alone
-  std::vector<std::size_t> first_;  // of each group
+  std::vector<Group> groups_;       // empty if hyper suffices
+  std::vector<std::size_t> first_;  // index of each group's first node
 };
 
 // p groups of r nodes.
@@ -143,14 +143,15 @@ int period_length(int n, int b) {
 description::Part<BaseGraph> BaseGraph::part() {
   using namespace description;
   return {"base",
-          "Base-(k+1) graph: exact after its period for every n, at most k messages a round",
+          "Base-(k+1) graph: exact average after one period for any n, with at most k messages per "
+          "round",
           with_nodes<BaseGraph>()
-              .add(&BaseGraph::degree, whole<int>(1, kMaxNodes - 1),
+              .add(&BaseGraph::degree, integer<int>(1, kMaxNodes - 1),
                    {.name = "degree",
-                    .doc = "largest number of messages k that a node sends in a round"})
+                    .doc = "maximum number of messages k that a node sends per round"})
               .check([](BaseGraph& graph, const Given& given) {
                 const int n = graph.nodes;
-                graph.degree = std::min(graph.degree, std::max(1, n - 1));  // more than all others
+                graph.degree = std::min(graph.degree, std::max(1, n - 1));  // at most n − 1 peers
                 return affordable(given, n,
                                   std::int64_t{graph.degree} * period_length(n, graph.degree + 1));
               }),

@@ -1,19 +1,21 @@
-// The Base-(k+1) graph: at most k messages a node and round, and after a period everybody has the
-// exact average, for every number of nodes.
+// The Base-(k+1) graph: a sequence with at most k messages per node and round that reaches the
+// exact average after one period, for any number of nodes.
 //
-// Symmetric, doubly stochastic rounds of cliques and stars; period at most 2 log_{k+1}(n) + 2. With
-// b = k + 1:
-//   hyper(V)   |V| = Π q_m, q_m <= b: round m averages the nodes that differ only in mixed-radix
-//              digit m
-//   simple(V)  hyper if |V| has no prime factor above b. Else |V| = Σ_l a_l b^{p_l}; V is cut into
-//              V_l of a_l blocks of b^{p_l}. First hyper within every V_l; then round j mixes V_j
-//              with all later groups, each node of which takes one node of every block of V_j,
-//              while the groups before spread within their blocks what they got
-//   base       n = p r, p the part without prime factors above b: simple(r) in p groups at once,
-//              then hyper(p) across the groups; or simple(n) if that is shorter
-// Native weights. Source: takezawa2023beyond.
+// Each round is symmetric and doubly stochastic, and consists of cliques and stars. The period is
+// at most 2 log_{k+1}(n) + 2. With b = k + 1, the construction has three levels:
 //
-//   std::vector<MixingMatrix> rounds = native_rounds(BaseGraph{.nodes = 5, .degree = 1});   // five
+//   hyper(V)   for |V| = Π q_m with q_m <= b. Round m averages the nodes whose indices differ only
+//              in mixed-radix digit m.
+//   simple(V)  hyper if |V| has no prime factor above b. Otherwise write |V| = Σ_l a_l b^{p_l}, and
+//              split V into groups V_l of a_l blocks of b^{p_l} nodes. Run hyper within each V_l.
+//              Then, in round j, each node of the later groups mixes with one node of every block
+//              of V_j, while the earlier groups average within their blocks.
+//   base       write n = p r, where p has no prime factor above b. Run simple(r) in p groups in
+//              parallel, then hyper(p) across the groups. Use simple(n) if that is shorter.
+//
+// The family has native weights. Source: takezawa2023beyond.
+//
+//   std::vector<MixingMatrix> rounds = native_rounds(BaseGraph{.nodes = 5, .degree = 1});
 #pragma once
 
 #include <vector>
@@ -33,7 +35,7 @@ struct BaseGraph {
   FamilyFacts facts() const;
 };
 
-/// The rounds of a period. Requires nodes >= 1, degree >= 1. O(n k period).
+/// Returns the matrices of one period. Requires nodes >= 1, degree >= 1. O(n k period).
 std::vector<MixingMatrix> native_rounds(const BaseGraph& graph);
 
 }  // namespace consim::topologies

@@ -83,7 +83,7 @@ MixingMatrix edge_weights(int nodes, std::span<const EdgeWeight> edges, WeightKi
   const bool symmetric = kind == WeightKind::kSymmetric;
   const auto n = static_cast<std::size_t>(nodes);
   std::vector<std::int64_t> row_start(n + 1);
-  for (std::size_t i = 0; i < n; ++i) row_start[i + 1] = 1;  // the own weight
+  for (std::size_t i = 0; i < n; ++i) row_start[i + 1] = 1;  // the self-weight
   for (const EdgeWeight& edge : edges) {
     CONSIM_ASSERT(
         edge.i != edge.j && 0 <= edge.i && edge.i < nodes && 0 <= edge.j && edge.j < nodes, edge.i,

@@ -1,8 +1,9 @@
-// Circulant graphs: i talks to i + s mod n for each s of a set of offsets. Rings and exponential
-// graphs are such; what they have in common is here.
+// Circulant graphs, in which node i is connected to i + s mod n for each offset s in a set. Shared
+// by rings and exponential graphs.
 //
-// Eigenvalues of D − A, k = 0, …, n − 1, ω = e^{2πi/n}: Σ_s (1 − ω^{ks}); real (up to a rounding of
-// the imaginary parts) if −s is in the set with s. Source: gray2006toeplitz.
+// The eigenvalues of the Laplacian D − A are Σ_s (1 − ω^{ks}) for k = 0, …, n − 1, with ω =
+// e^{2πi/n}. They are real, up to rounding, if the set is closed under negation. Source:
+// gray2006toeplitz.
 //
 //   circulant_laplacian_eigenvalues(8, std::vector{1, 7});   // the ring of 8: 4 sin²(πk/8)
 #pragma once
@@ -17,30 +18,32 @@
 
 namespace consim::topologies {
 
-/// Requires offsets within 1 … n − 1, each once. Undirected: −s with each s. O(n · offsets).
+/// Requires distinct offsets in 1 … n − 1, closed under negation if the graph is undirected. O(n ·
+/// offsets).
 Graph circulant_graph(int nodes, std::span<const int> offsets, bool directed);
 std::vector<std::complex<double>> circulant_laplacian_eigenvalues(int nodes,
                                                                   std::span<const int> offsets);
 
-/// The offsets with their negatives, each once, ascending.
+/// Returns the offsets and their negatives mod n, sorted and without duplicates.
 std::vector<int> with_negatives(int nodes, std::vector<int> offsets);
 
-// Mixing matrices that are the same for every node: i takes weight w from i − a for each shift a.
+// Circulant mixing matrices: for each shift a with weight w, node i gives weight w to node i − a.
 //
-//   MixingMatrix w = circulant_weights(8, {{1, 0.25}, {7, 0.25}});   // own weight 1/2
+//   MixingMatrix w = circulant_weights(8, {{1, 0.25}, {7, 0.25}});   // self-weight 1/2
 
 struct ShiftWeight {
   int shift = 0;  ///< within 1 … n − 1: i sends to i + shift mod n
   double weight = 0;
 };
 
-/// The own weight makes the rows sum to 1; weights of one shift given twice add up. O(n · shifts).
+/// The self-weights make the rows sum to 1. Weights of a repeated shift are added up. O(n ·
+/// shifts).
 MixingMatrix circulant_weights(int nodes, std::vector<ShiftWeight> weights);
 
-// Mixing matrices from weights of edges.
+// Mixing matrices built from edge weights.
 //
-//   MixingMatrix w = symmetric_weights(3, {{0, 1, 0.5}});   // node 2 keeps what it has
-//   MixingMatrix v = directed_weights(3, {{0, 1, 0.5}});    // so does node 0: only v_01 = 0.5
+//   MixingMatrix w = symmetric_weights(3, {{0, 1, 0.5}});   // node 2 doesn't mix
+//   MixingMatrix v = directed_weights(3, {{0, 1, 0.5}});    // v_01 = 0.5, but v_10 = 0
 
 struct EdgeWeight {
   base::NodeId i = 0;
@@ -48,12 +51,12 @@ struct EdgeWeight {
   double weight = 0;
 };
 
-/// w_ij = w_ji as given, own weights 1 − Σ. Requires each pair at most once, i != j. O(n + E log
-/// degree).
+/// Sets w_ij = w_ji to the given weights, with self-weights that make the rows sum to 1. Requires i
+/// != j and each pair at most once. O(n + E log degree).
 MixingMatrix symmetric_weights(int nodes, std::span<const EdgeWeight> edges);
-/// w_ij as given, what node i takes of node j; the same otherwise.
+/// Like symmetric_weights, but sets only w_ij, the weight that node i gives to node j.
 MixingMatrix directed_weights(int nodes, std::span<const EdgeWeight> edges);
-/// The same with own weights that make columns sum to 1, for push-sum.
+/// Like directed_weights, but the self-weights make the columns sum to 1, for push-sum.
 MixingMatrix column_stochastic_weights(int nodes, std::span<const EdgeWeight> edges);
 
 }  // namespace consim::topologies

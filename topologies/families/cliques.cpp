@@ -11,7 +11,7 @@ namespace consim::topologies {
 
 description::Part<Complete> Complete::part() {
   using namespace description;
-  return {"complete", "everybody talks to everybody: one round averages exactly",
+  return {"complete", "fully connected: exact average in one round",
           with_nodes<Complete>().check([](Complete& complete, const Given& given) {
             return affordable(given, complete.nodes, complete.nodes - 1);
           }),
@@ -40,12 +40,12 @@ std::vector<double> laplacian_eigenvalues(const Complete& complete) {
 
 description::Part<RingOfCliques> RingOfCliques::part() {
   using namespace description;
-  return {"ring_of_cliques", "complete groups, joined one to the next",
+  return {"ring_of_cliques", "cliques in a ring, each joined to the next by one edge",
           Fields<RingOfCliques>()
               .add(&RingOfCliques::cliques, node_count(),
-                   {.name = "cliques", .doc = "groups around the ring", .required = true})
+                   {.name = "cliques", .doc = "number of cliques", .required = true})
               .add(&RingOfCliques::size, node_count(),
-                   {.name = "size", .doc = "nodes of each group", .required = true})
+                   {.name = "size", .doc = "number of nodes per clique", .required = true})
               .check([](RingOfCliques& ring, const Given& given) {
                 return countable(given, "cliques", ring.cliques, ring.size) &&
                        affordable(given, ring.cliques * ring.size, ring.size + 1, "size");
@@ -71,12 +71,12 @@ Graph make_graph(const RingOfCliques& graph) {
 
 description::Part<Barbell> Barbell::part() {
   using namespace description;
-  return {"barbell", "two complete groups joined by a path: a bottleneck",
+  return {"barbell", "two cliques joined by a path, which is a bottleneck",
           Fields<Barbell>()
-              .add(&Barbell::size, whole<int>(1, kMaxNodes / 2),
-                   {.name = "size", .doc = "nodes of each of the two cliques", .required = true})
-              .add(&Barbell::path, whole<int>(0, kMaxNodes / 2),
-                   {.name = "path", .doc = "nodes of the path between them"})
+              .add(&Barbell::size, integer<int>(1, kMaxNodes / 2),
+                   {.name = "size", .doc = "number of nodes per clique", .required = true})
+              .add(&Barbell::path, integer<int>(0, kMaxNodes / 2),
+                   {.name = "path", .doc = "number of nodes on the path between the cliques"})
               .check([](Barbell& barbell, const Given& given) {
                 if (2 * std::int64_t{barbell.size} + barbell.path > kMaxNodes)
                   return given.refuse("size", fmt::format("more than {} nodes", kMaxNodes));

@@ -1,5 +1,4 @@
-// Graphs of nodes that all talk to each other: one clique, a ring of them, and two with a path
-// between.
+// Graphs made of cliques: the complete graph, the ring of cliques and the barbell.
 #pragma once
 
 #include <vector>
@@ -9,10 +8,11 @@
 
 namespace consim::topologies {
 
-// The complete graph: everybody talks to everybody, one round averages exactly.
+// The complete (fully connected) graph, on which one round gives the exact average.
 //
-// n(n − 1)/2 edges, diameter 1 (n >= 2). All weights 1/n; eigenvalues 1 and 0. Gossip on it is what
-// an all-reduce computes, at the price of n − 1 messages a node. Source: kong2021consensus.
+// It has n(n − 1)/2 edges and diameter 1 (n >= 2). All weights are 1/n, and the eigenvalues are 1
+// and 0. Gossip on it computes the same result as an all-reduce, but with n − 1 messages per node.
+// Source: kong2021consensus.
 //
 //   Graph graph = make_graph(Complete{.nodes = 8});
 
@@ -27,15 +27,14 @@ struct Complete {
 /// Requires nodes >= 1. O(n²).
 Graph make_graph(const Complete& complete);
 
-/// Of D − A, all n, see topologies/report.h. O(n).
+/// Returns all n eigenvalues of the Laplacian D − A; see topologies/report.h. O(n).
 std::vector<double> laplacian_eigenvalues(const Complete& complete);
 
-// A ring of cliques: groups in which everybody talks to everybody, joined one to the next by an
-// edge.
+// A ring of cliques, in which each clique is joined to the next by one edge.
 //
-// Clique c is nodes c·size … c·size + size − 1; its second node is joined to the first of the next
-// (for size 1 its only node). What clusters with fast links within and slow ones between look like.
-// Source: watts1999small.
+// Clique c consists of nodes c·size … c·size + size − 1. Its second node (or its only node, for
+// size 1) is joined to the first node of the next clique. This models clusters with fast internal
+// links and slow links between them. Source: watts1999small.
 //
 //   Graph graph = make_graph(RingOfCliques{.cliques = 4, .size = 8});
 
@@ -51,18 +50,18 @@ struct RingOfCliques {
 /// Requires cliques, size >= 1. O(cliques · size²).
 Graph make_graph(const RingOfCliques& graph);
 
-// The barbell: two cliques joined by a path, a bottleneck that all agreement has to pass.
+// The barbell graph: two cliques joined by a path, which is a bottleneck for consensus.
 //
-// Nodes 0 … size − 1 are one clique, then `path` nodes, then the other clique. For paths
-// shorter than size the gap is about 2/(size² (path + 1)) with max_degree weights, and with
-// metropolis, whose weights along the path are 1/3, about 2/(size (2 size + 3 path)). Source:
+// Nodes 0 … size − 1 form one clique, followed by `path` path nodes and the other clique. For paths
+// shorter than `size`, the spectral gap is about 2/(size² (path + 1)) with max_degree weights. With
+// metropolis weights, which are 1/3 along the path, it is about 2/(size (2 size + 3 path)). Source:
 // aldous2002reversible.
 //
 //   Graph graph = make_graph(Barbell{.size = 5, .path = 2});   // 12 nodes
 
 struct Barbell {
-  int size = 1;  ///< of each clique
-  int path = 0;  ///< nodes between them
+  int size = 1;  ///< nodes per clique
+  int path = 0;  ///< nodes on the path
   bool operator==(const Barbell&) const = default;
 
   static description::Part<Barbell> part();

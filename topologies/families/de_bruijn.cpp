@@ -10,7 +10,7 @@ namespace consim::topologies {
 
 namespace {
 
-// symbols^length, or more than kMaxNodes.
+// Returns symbols^length, or some value above kMaxNodes if it is too large.
 std::int64_t word_count(int symbols, int length) {
   std::int64_t nodes = 1;
   for (int i = 0; i < length && nodes <= kMaxNodes; ++i) nodes *= symbols;
@@ -21,16 +21,15 @@ std::int64_t word_count(int symbols, int length) {
 
 description::Part<DeBruijn> DeBruijn::part() {
   using namespace description;
-  return {"de_bruijn",
-          "directed: words, shifted by one symbol; averages exactly in `length` rounds",
+  return {"de_bruijn", "directed de Bruijn graph: exact average after `length` rounds",
           Fields<DeBruijn>()
-              .add(&DeBruijn::symbols, whole<int>(2, kMaxNodes),
+              .add(&DeBruijn::symbols, integer<int>(2, kMaxNodes),
                    {.name = "symbols",
-                    .doc = "number of symbols; a node sends as many messages",
+                    .doc = "alphabet size, which is also the out-degree",
                     .required = true})
-              .add(&DeBruijn::length, whole<int>(1, 24),
+              .add(&DeBruijn::length, integer<int>(1, 24),
                    {.name = "length",
-                    .doc = "length of the words; nodes = symbols^length",
+                    .doc = "length of the strings that label the nodes; nodes = symbols^length",
                     .required = true})
               .check([](DeBruijn& graph, const Given& given) {
                 const std::int64_t nodes = word_count(graph.symbols, graph.length);
@@ -57,7 +56,7 @@ Graph make_graph(const DeBruijn& graph) {
   return Graph::directed(static_cast<int>(n), edges);
 }
 
-// Node i hears from i div k + t n/k, t = 0 … k − 1.
+// Node i receives from i div k + t n/k, t = 0 … k − 1.
 MixingMatrix native_weights(const DeBruijn& graph, std::int64_t) {
   const int n = graph.facts().nodes, k = graph.symbols;
   const double weight = 1.0 / k;
@@ -79,7 +78,7 @@ MixingMatrix native_weights(const DeBruijn& graph, std::int64_t) {
 
 namespace {
 
-// k^(L−1) (k + 1), or more than kMaxNodes.
+// Returns k^(L−1) (k + 1), or some value above kMaxNodes if it is too large.
 std::int64_t kautz_size(int degree, int length) {
   std::int64_t nodes = degree + 1;
   for (int i = 1; i < length && nodes <= kMaxNodes; ++i) nodes *= degree;
@@ -90,22 +89,24 @@ std::int64_t kautz_size(int degree, int length) {
 
 description::Part<Kautz> Kautz::part() {
   using namespace description;
-  return {
-      "kautz", "directed: words without repeats, shifted by one symbol; short ways, few messages",
-      Fields<Kautz>()
-          .add(&Kautz::degree, whole<int>(1, kMaxNodes - 1),
-               {.name = "degree", .doc = "number of messages that a node sends", .required = true})
-          .add(&Kautz::length, whole<int>(1, 64),
-               {.name = "length",
-                .doc = "length of the words; nodes = degree^length + degree^(length-1)",
-                .required = true})
-          .check([](Kautz& graph, const Given& given) {
-            const std::int64_t nodes = kautz_size(graph.degree, graph.length);
-            if (nodes > kMaxNodes)
-              return given.refuse("length", fmt::format("more than {} nodes", kMaxNodes));
-            return affordable(given, nodes, graph.degree);
-          }),
-      "kautz:degree=2,length=4"};
+  return {"kautz", "directed Kautz graph: small diameter with few messages per node",
+          Fields<Kautz>()
+              .add(&Kautz::degree, integer<int>(1, kMaxNodes - 1),
+                   {.name = "degree",
+                    .doc = "out-degree: messages per node and round",
+                    .required = true})
+              .add(&Kautz::length, integer<int>(1, 64),
+                   {.name = "length",
+                    .doc = "length of the strings that label the nodes; nodes = degree^length + "
+                           "degree^(length-1)",
+                    .required = true})
+              .check([](Kautz& graph, const Given& given) {
+                const std::int64_t nodes = kautz_size(graph.degree, graph.length);
+                if (nodes > kMaxNodes)
+                  return given.refuse("length", fmt::format("more than {} nodes", kMaxNodes));
+                return affordable(given, nodes, graph.degree);
+              }),
+          "kautz:degree=2,length=4"};
 }
 
 FamilyFacts Kautz::facts() const {

@@ -1,4 +1,4 @@
-// Graphs of words: a node sends to the words that begin as it ends.
+// De Bruijn and Kautz graphs: directed graphs whose nodes are strings and whose edges are shifts.
 #pragma once
 
 #include <cstdint>
@@ -9,13 +9,14 @@
 
 namespace consim::topologies {
 
-// The de Bruijn graph: nodes are words of L symbols out of k; a word sends to those that it becomes
-// when a symbol is pushed in at the end.
+// The de Bruijn graph. Nodes are the strings of length L over k symbols. A string sends to the
+// strings obtained by dropping its first symbol and appending one.
 //
-// n = k^L; node i sends to (k i + s) mod n, s = 0 … k − 1. Native weights: 1/k for each of these
-// arrows, the loops of words like 000 among them and no other own weight. W is doubly stochastic, β
-// = 1 (L >= 2), and yet W^L = J exactly: powers of a matrix that isn't normal don't follow β.
-// Source: debruijn1946combinatorial, delorme1998spectrum.
+// There are n = k^L nodes, and node i sends to (k i + s) mod n for s = 0 … k − 1. The native
+// weights are 1/k on each of these edges, including the self-loops of strings like 000; all other
+// self-weights are 0. W is doubly stochastic with β = 1 (for L >= 2), yet W^L = J exactly, because
+// β doesn't govern the powers of a non-normal matrix. Source: debruijn1946combinatorial,
+// delorme1998spectrum.
 //
 //   MixingMatrix w = native_weights(DeBruijn{.symbols = 2, .length = 3}, 0);   // W³ = J
 
@@ -28,17 +29,17 @@ struct DeBruijn {
   FamilyFacts facts() const;
 };
 
-/// Without the loops. Requires symbols >= 2, length >= 1. O(n k).
+/// Returns the graph without self-loops. Requires symbols >= 2, length >= 1. O(n k).
 Graph make_graph(const DeBruijn& graph);
-/// The same W in each round.
+/// Returns the native weights, which don't depend on the round.
 MixingMatrix native_weights(const DeBruijn& graph, std::int64_t round);
 
-// The Kautz graph: nodes are words of L symbols out of k + 1 in which neighbours differ; a word
-// sends to those that it becomes when a symbol is pushed in at the end.
+// The Kautz graph. Nodes are the strings of length L over k + 1 symbols in which adjacent symbols
+// differ. A string sends to the strings obtained by dropping its first symbol and appending one.
 //
-// n = k^L + k^(L−1) nodes, k messages each, diameter L: among the most nodes that k and L allow.
-// Numbered as Imase and Itoh do: node i sends to (−k i − s) mod n, s = 1 … k. Source:
-// kautz1968bounds, imase1981design.
+// It has n = k^L + k^(L−1) nodes, out-degree k and diameter L, which is close to the maximum number
+// of nodes for that degree and diameter. With the numbering of Imase and Itoh, node i sends to (−k
+// i − s) mod n for s = 1 … k. Source: kautz1968bounds, imase1981design.
 //
 //   Graph graph = make_graph(Kautz{.degree = 2, .length = 3});   // 12 nodes
 

@@ -26,11 +26,11 @@ std::vector<int> drawn_shifts(const EquiStatic& graph) {
 description::Part<EquiStatic> EquiStatic::part() {
   using namespace description;
   return {
-      "equistatic", "EquiTopo: random shifts, a gap that doesn't depend on n",
+      "equistatic", "EquiTopo: static random shifts, with a spectral gap independent of n",
       with_nodes<EquiStatic>()
-          .add(&EquiStatic::shifts, whole<int>(1, kMaxNodes),
+          .add(&EquiStatic::shifts, integer<int>(1, kMaxNodes),
                {.name = "shifts",
-                .doc = "number of shifts M: a node sends M messages in a round, or 2M if the graph "
+                .doc = "number of shifts M: a node sends M messages per round, or 2M if the graph "
                        "is undirected",
                 .required = true})
           .add(&EquiStatic::directed, flag(),
@@ -75,7 +75,7 @@ namespace {
 
 constexpr double kEta = 0.5;
 
-// The weight that a partner gets.
+// Returns the weight that a node gives to its peer.
 double share(int nodes) { return kEta * (nodes - 1) / nodes; }
 
 std::vector<EdgeWeight> pairs(int nodes, int shift, int start) {
@@ -94,10 +94,12 @@ std::vector<EdgeWeight> pairs(int nodes, int shift, int start) {
 
 description::Part<EquiDyn> EquiDyn::part() {
   using namespace description;
-  return {"equidyn", "EquiTopo: one random shift a round, for all nodes; never repeats",
+  return {"equidyn", "EquiTopo: one random shift per round, shared by all nodes; aperiodic",
           with_nodes<EquiDyn>()
               .add(&EquiDyn::directed, flag(),
-                   {.name = "directed", .doc = "OD-EquiDyn; false: pairs, OU-EquiDyn"})
+                   {.name = "directed",
+                    .doc = "true for directed shifts (OD-EquiDyn), false for undirected pairs "
+                           "(OU-EquiDyn)"})
               .add(&EquiDyn::seed, topologies::seed(), seed_key()),
           "equidyn:n=32,seed=7"};
 }

@@ -1,4 +1,4 @@
-// The EquiTopo graphs: shifts by random distances, fixed or new in each round.
+// The EquiTopo graphs: random cyclic shifts, either static or resampled in each round.
 #pragma once
 
 #include <complex>
@@ -11,14 +11,14 @@
 
 namespace consim::topologies {
 
-// EquiStatic: shifts by random distances, whose gap doesn't depend on the number of nodes.
+// EquiStatic: an average of random cyclic shifts, whose spectral gap is independent of n.
 //
-// A_a = ((n − 1)/n) P_a + I/n, P_a the shift of all nodes by a places; W = (1/M) Σ A_{a_i} for M
-// distances a_i drawn uniformly from 1 … n − 1 (directed: D-EquiStatic), or ½ (W + Wᵀ) (undirected:
-// U-EquiStatic). M messages a round, or 2M. Native weights; eigenvalues of I − W:
-// ((n − 1)/(nM)) Σ_i (1 − ω^{k a_i}), its real part if undirected. With M of the order of ln n the
-// gap is a constant with high probability. A function of the seed alone. Source:
-// song2022communication.
+// Let P_a be the cyclic shift by a, and A_a = ((n − 1)/n) P_a + I/n. The directed version
+// (D-EquiStatic) has the native weights W = (1/M) Σ A_{a_i}, for M shifts a_i drawn uniformly from
+// 1 … n − 1. The undirected version (U-EquiStatic) uses ½ (W + Wᵀ). A node sends M or 2M messages
+// per round, respectively. The eigenvalues of I − W are ((n − 1)/(nM)) Σ_i (1 − ω^{k a_i}), or
+// their real parts if undirected. For M on the order of ln n, the gap is constant with high
+// probability. The graph is determined by the seed. Source: song2022communication.
 //
 //   MixingMatrix w = native_weights(EquiStatic{.nodes = 100, .shifts = 5, .seed = 7}, 0);
 
@@ -33,19 +33,21 @@ struct EquiStatic {
   FamilyFacts facts() const;
 };
 
-/// Requires nodes >= 1, shifts >= 1. The same W in each round. O(n M).
+/// Requires nodes >= 1, shifts >= 1. The result doesn't depend on the round. O(n M).
 MixingMatrix native_weights(const EquiStatic& graph, std::int64_t round);
-/// Of I − W, all n, see topologies/report.h. O(n M).
+/// Returns all n eigenvalues of I − W; see topologies/report.h. O(n M).
 std::vector<std::complex<double>> native_eigenvalues(const EquiStatic& graph);
 
-// EquiDyn: one random shift a round, for all nodes.
+// EquiDyn: one random cyclic shift per round, shared by all nodes.
 //
-// Directed (OD-EquiDyn): W = (1 − η) I + η A_a, A_a = ((n − 1)/n) P_a + I/n, η = ½, the shift a
-// drawn uniformly from 1 … n − 1. Undirected (OU-EquiDyn): from a random start s on, node i is
-// paired with i + a if both are still free; partners take η (n − 1)/n of each other, who is left
-// over keeps what it has. A round is a function of the seed and its number. Native weights. For the
-// directed one E WᵀW is the same in all directions off the average: 1 − p = c² + s² − 2cs/(n − 1),
-// c = 1 − η + η/n, s = η (n − 1)/n. Source: song2022communication.
+// The directed version (OD-EquiDyn) has the native weights W = (1 − η) I + η A_a, with A_a = ((n −
+// 1)/n) P_a + I/n, η = ½, and the shift a drawn uniformly from 1 … n − 1. E WᵀW is isotropic on the
+// complement of 1, with 1 − p = c² + s² − 2cs/(n − 1), c = 1 − η + η/n, s = η (n − 1)/n.
+//
+// The undirected version (OU-EquiDyn) visits the nodes from a random start, and pairs i with i + a
+// if both are still unpaired. Partners give each other the weight η (n − 1)/n, and unpaired nodes
+// don't mix. Each round is determined by the seed and the round index. Source:
+// song2022communication.
 //
 //   MixingMatrix tenth = native_weights(EquiDyn{.nodes = 100, .seed = 7}, 10);
 

@@ -14,7 +14,7 @@ namespace consim::topologies {
 
 namespace {
 
-// m, given as a number of nodes m².
+// Format of a side length m that is written as the node count m².
 description::Format<int> square() {
   using namespace description;
   Format<int> format = node_count();
@@ -35,7 +35,7 @@ description::Format<int> square() {
 
 description::Part<Margulis> Margulis::part() {
   using namespace description;
-  return {"margulis", "Margulis-Gabber-Galil: an expander of degree 8 at most, nodes = m²",
+  return {"margulis", "Margulis-Gabber-Galil expander of degree at most 8; nodes = m²",
           Fields<Margulis>().add(&Margulis::side, square(), nodes_key()), "margulis:n=100"};
 }
 
@@ -86,15 +86,15 @@ std::vector<int> squares(int n) {
 
 description::Part<Paley> Paley::part() {
   using namespace description;
-  return {"paley", "differences that are squares modulo a prime n = 1 (mod 4): half of all pairs",
-          with_nodes<Paley>().check([](Paley& graph, const Given& given) {
-            if (!affordable(given, graph.nodes, graph.nodes / 2)) return false;
-            return fits(graph.nodes) ||
-                   given.refuse("nodes",
-                                fmt::format("{} isn't a prime that is 1 mod 4", graph.nodes),
-                                fmt::format("the nearest: {}", nearest(graph.nodes)));
-          }),
-          "paley:n=29"};
+  return {
+      "paley", "Paley graph: joins nodes whose difference is a square modulo a prime n = 1 (mod 4)",
+      with_nodes<Paley>().check([](Paley& graph, const Given& given) {
+        if (!affordable(given, graph.nodes, graph.nodes / 2)) return false;
+        return fits(graph.nodes) ||
+               given.refuse("nodes", fmt::format("{} isn't a prime that is 1 mod 4", graph.nodes),
+                            fmt::format("the nearest: {}", nearest(graph.nodes)));
+      }),
+      "paley:n=29"};
 }
 
 FamilyFacts Paley::facts() const {

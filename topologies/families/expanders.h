@@ -1,4 +1,4 @@
-// Expanders: few neighbours, and a spectral gap that doesn't vanish as the graph grows.
+// Expander graphs, whose spectral gap stays bounded away from 0 as they grow.
 #pragma once
 
 #include <vector>
@@ -10,10 +10,10 @@ namespace consim::topologies {
 
 // The Margulis–Gabber–Galil expander on the m × m torus: constant degree, constant gap.
 //
-// Node (x, y), number x·m + y, is joined to (x + 2y, y), (x + 2y + 1, y), (x, y + 2x) and
-// (x, y + 2x + 1), all mod m, and they to it: degree 8 as a multigraph, whose λ₂ is at most 5√2 for
-// every m. Here loops are left out and double edges merged, so degrees are up to 8. Source:
-// gabber1981explicit, hoory2006expander.
+// Node (x, y) has index x·m + y, and undirected edges to (x + 2y, y), (x + 2y + 1, y), (x, y + 2x)
+// and (x, y + 2x + 1), all mod m. As a multigraph it has degree 8, and λ₂ of its adjacency matrix
+// is at most 5√2 for every m. Here, self-loops are dropped and parallel edges merged, so degrees
+// are at most 8. Source: gabber1981explicit, hoory2006expander.
 //
 //   Graph graph = make_graph(Margulis{.side = 10});   // 100 nodes
 
@@ -30,9 +30,10 @@ Graph make_graph(const Margulis& graph);
 
 // The Paley graph: nodes are joined if their difference is a square modulo the prime n.
 //
-// n ≡ 1 (mod 4), so that −1 is a square and the graph undirected. Degree (n − 1)/2, diameter 2. A
-// has the eigenvalues (n − 1)/2 and (−1 ± √n)/2, (n − 1)/2 times each: as good as a random graph,
-// without chance. Source: paley1933orthogonal, brouwer2012spectra.
+// Requires n ≡ 1 (mod 4), so that −1 is a square and the graph is undirected. It has degree (n −
+// 1)/2 and diameter 2. The adjacency matrix has the eigenvalue (n − 1)/2 once, and (−1 ± √n)/2 with
+// multiplicity (n − 1)/2 each, so this deterministic graph mixes as well as a random one. Source:
+// paley1933orthogonal, brouwer2012spectra.
 //
 //   Graph graph = make_graph(Paley{.nodes = 13});
 
@@ -47,7 +48,7 @@ struct Paley {
 /// Requires a prime that is 1 mod 4. O(n²).
 Graph make_graph(const Paley& paley);
 
-/// Of D − A, all n, see topologies/report.h. O(n).
+/// Returns all n eigenvalues of the Laplacian D − A; see topologies/report.h. O(n).
 std::vector<double> laplacian_eigenvalues(const Paley& paley);
 
 }  // namespace consim::topologies

@@ -27,7 +27,7 @@ std::vector<int> offsets(const Exponential& exponential) {
 
 description::Part<Exponential> Exponential::part() {
   using namespace description;
-  return {"exponential", "neighbours 1, 2, 4, 8, … places away around a circle",
+  return {"exponential", "neighbors at distances 1, 2, 4, 8, … on a ring",
           with_nodes<Exponential>()
               .add(&Exponential::directed, flag(),
                    {.name = "directed", .doc = "node i only sends to i + 2^j, not back"})
@@ -58,12 +58,13 @@ int rounds(int nodes) { return std::bit_width(static_cast<unsigned>(nodes - 1));
 
 description::Part<OnePeerExponential> OnePeerExponential::part() {
   using namespace description;
-  return {"one_peer_exponential",
-          "each round one message, 1, 2, 4, … places on; exact after log2(n) rounds if n = 2^k",
-          with_nodes<OnePeerExponential>().check([](OnePeerExponential& graph, const Given& given) {
-            return affordable(given, graph.nodes, rounds(graph.nodes));
-          }),
-          "one_peer_exponential:n=32"};
+  return {
+      "one_peer_exponential",
+      "one peer per round, at distance 1, 2, 4, …; exact average after log2(n) rounds if n = 2^k",
+      with_nodes<OnePeerExponential>().check([](OnePeerExponential& graph, const Given& given) {
+        return affordable(given, graph.nodes, rounds(graph.nodes));
+      }),
+      "one_peer_exponential:n=32"};
 }
 
 FamilyFacts OnePeerExponential::facts() const {
@@ -79,7 +80,7 @@ Graph round_graph(const OnePeerExponential& graph, std::int64_t round) {
 
 namespace {
 
-// How many powers of two are less than `places`; at least 1.
+// Returns the number of powers of two below `places`, but at least 1.
 std::int64_t distance_count(std::int64_t places) {
   return places <= 2 ? 1 : std::bit_width(static_cast<std::uint64_t>(places - 1));
 }
@@ -94,16 +95,16 @@ std::int64_t period(const InnerOuterExponential& graph) {
 description::Part<InnerOuterExponential> InnerOuterExponential::part() {
   using namespace description;
   return {"inner_outer_exponential",
-          "each round one message, and one node of each server sends to another server",
+          "one peer per round; only one node per server sends to another server",
           Fields<InnerOuterExponential>()
               .add(&InnerOuterExponential::servers, node_count(),
                    {.name = "servers", .doc = "number of servers", .required = true})
               .add(&InnerOuterExponential::size, node_count(),
-                   {.name = "size", .doc = "nodes of each server", .required = true})
+                   {.name = "size", .doc = "number of nodes per server", .required = true})
               .check([](InnerOuterExponential& graph, const Given& given) {
                 if (graph.size == 2)
                   return given.refuse("size", "the two nodes of a server never exchange anything",
-                                      "1, or 3 and more");
+                                      "1, or at least 3");
                 return countable(given, "servers", graph.servers, graph.size) &&
                        affordable(given, graph.servers * graph.size, period(graph), "size");
               }),
@@ -124,7 +125,7 @@ Graph round_graph(const InnerOuterExponential& graph, std::int64_t round) {
   for (int first = 0; first < nodes; first += graph.size) {
     if (graph.servers > 1)
       edges.push_back({first + leaving, (first + leaving + servers_on * graph.size) % nodes});
-    // The others in their circle, which begins after the one that leaves.
+    // The other nodes form a ring that starts after the node that sends to another server.
     const auto other = [&](int place) { return first + (leaving + 1 + place) % graph.size; };
     for (int place = 0; inside > 1 && place < inside; ++place)
       edges.push_back({other(place), other((place + places_on) % inside)});
@@ -134,7 +135,7 @@ Graph round_graph(const InnerOuterExponential& graph, std::int64_t round) {
 
 namespace {
 
-// 1, 3, 5, 9, … below n.
+// Returns the offsets 1, 3, 5, 9, … below n.
 std::vector<std::int64_t> distances(int nodes) {
   std::vector<std::int64_t> result = {1};
   for (std::int64_t power = 2; 1 + power < nodes; power *= 2) result.push_back(1 + power);
@@ -147,11 +148,11 @@ description::Part<BipartiteExponential> BipartiteExponential::part() {
   using namespace description;
   return {
       "bipartite_exponential",
-      "each round pairs of an even and an odd node, 1, 3, 5, 9, … places apart; n even",
+      "each round pairs even with odd nodes, at distance 1, 3, 5, 9, …; n must be even",
       with_nodes<BipartiteExponential>().check([](BipartiteExponential& graph, const Given& given) {
         if (graph.nodes % 2 != 0)
           return given.refuse("nodes", fmt::format("{} is odd", graph.nodes),
-                              "as many odd as even nodes");
+                              "an even number of nodes");
         return affordable(given, graph.nodes, std::ssize(distances(graph.nodes)));
       }),
       "bipartite_exponential:n=32"};

@@ -1,4 +1,4 @@
-// Exponential graphs: neighbours at distances 1, 2, 4, …, all at once or one in each round.
+// Exponential graphs: neighbors at distances 1, 2, 4, …, either all at once or one per round.
 #pragma once
 
 #include <complex>
@@ -10,13 +10,14 @@
 
 namespace consim::topologies {
 
-// The static exponential graph: neighbours at distances 1, 2, 4, … around a circle of any n nodes.
+// The static exponential graph: neighbors at distances 1, 2, 4, … on a ring of n nodes, for any n.
 //
-// Undirected: i talks to i ± 2^j mod n for 0 <= j < ⌈log₂ n⌉ (the distances as a set: n = 4 has ±1
-// and 2, three neighbours). Directed: i sends to i + 2^j mod n, τ = ⌈log₂ n⌉ messages out and in,
-// weights 1/(τ + 1). Diameter about (log₂ n)/2 undirected, at most τ directed.
+// If undirected, i is connected to i ± 2^j mod n for 0 <= j < ⌈log₂ n⌉, with duplicates merged (n =
+// 4 has the offsets ±1 and 2, so three neighbors). If directed, i sends to i + 2^j mod n, so it
+// sends and receives τ = ⌈log₂ n⌉ messages, with weights 1/(τ + 1). The diameter is about (log₂
+// n)/2 if undirected, and at most τ if directed.
 //
-// Eigenvalues, k = 0, …, n − 1, S the set of distances, ω = e^{2πi/n}:
+// Eigenvalues for k = 0, …, n − 1, where S is the set of offsets and ω = e^{2πi/n}:
 //   undirected  (1 + Σ_{s∈S} cos(2πks/n)) / (1 + |S|)
 //   directed    (1 + Σ_{j<τ} ω^{k 2^j}) / (τ + 1), W normal; β = (τ − 1)/(τ + 1) for even n
 //
@@ -36,14 +37,15 @@ struct Exponential {
 /// Requires nodes >= 1. O(n log n).
 Graph make_graph(const Exponential& exponential);
 
-/// Of D − A, all n, see topologies/report.h. O(n log n).
+/// Returns all n eigenvalues of the Laplacian D − A; see topologies/report.h. O(n log n).
 std::vector<std::complex<double>> laplacian_eigenvalues(const Exponential& exponential);
 
-// The one-peer exponential graph: in round k every node sends to one other, 2^(k mod τ) places on.
+// The one-peer exponential graph: in round k, node i sends only to i + 2^(k mod τ) mod n.
 //
-// τ = ⌈log₂ n⌉ rounds a period, weights ½ (uniform). For n = 2^τ any τ rounds in a row average
-// exactly: what the static exponential graph does with τ messages a round, approximately, takes one
-// message a round. For no other n it is exact. Source: ying2021exponential, assran2019stochastic.
+// The period is τ = ⌈log₂ n⌉ and the weights are ½ (uniform). If n = 2^τ, any τ consecutive rounds
+// give the exact average, with one message per round; the static exponential graph sends τ messages
+// per round and only averages approximately. For other n, the average isn't exact. Source:
+// ying2021exponential, assran2019stochastic.
 //
 //   Graph second = round_graph(OnePeerExponential{.nodes = 8}, 1);   // i -> i + 2
 
@@ -58,13 +60,13 @@ struct OnePeerExponential {
 /// Requires nodes >= 1, round >= 0. O(n).
 Graph round_graph(const OnePeerExponential& graph, std::int64_t round);
 
-// For servers with several nodes: each node sends one message a round, and only one node of each
-// server sends it to another server.
+// The inner-outer exponential graph, for servers that host several nodes. Each node sends one
+// message per round, and only one message per server crosses to another server.
 //
-// s servers have g nodes each. In round k, one node of each server, number k mod g, sends to the
-// same number in another server, 2^(k mod ⌈log₂ s⌉) servers on. The others send within their
-// server: they stand in a circle, and each sends 2^(k mod ⌈log₂ (g − 1)⌉) places on. With g = 2
-// only one node would be left, so g is 1 or at least 3. Weights ½ (uniform). Source:
+// There are s servers with g nodes each. In round k, the node with local rank k mod g sends to the
+// same local rank on the server that is 2^(k mod ⌈log₂ s⌉) positions ahead. The other nodes of a
+// server form a ring, in which each sends 2^(k mod ⌈log₂ (g − 1)⌉) positions ahead. With g = 2 that
+// ring would have a single node, so g must be 1 or at least 3. The weights are ½ (uniform). Source:
 // ying2021bluefog.
 //
 //   Graph first = round_graph(InnerOuterExponential{.servers = 2, .size = 3}, 0);
@@ -72,7 +74,7 @@ Graph round_graph(const OnePeerExponential& graph, std::int64_t round);
 
 struct InnerOuterExponential {
   int servers = 1;
-  int size = 1;  ///< nodes of each
+  int size = 1;  ///< nodes per server
   bool operator==(const InnerOuterExponential&) const = default;
 
   static description::Part<InnerOuterExponential> part();
@@ -82,12 +84,12 @@ struct InnerOuterExponential {
 /// Requires servers >= 1, size 1 or at least 3, round >= 0. O(n).
 Graph round_graph(const InnerOuterExponential& graph, std::int64_t round);
 
-// The bipartite exponential graph: in each round every even node exchanges with one odd node, 1, 3,
-// 5, 9, … places on.
+// The bipartite exponential graph: in each round, every even node exchanges with the odd node that
+// is 1, 3, 5, 9, … positions ahead.
 //
-// n even; the distances are 1 and 1 + 2^j below n, one a round in turn: perfect matchings, weights
-// ½. No node waits for one of its own side, so sends and receives never form a cycle. Source:
-// lian2018asynchronous, assran2019stochastic.
+// n must be even. The rounds cycle through the offsets 1 and 1 + 2^j < n. Each round is a perfect
+// matching with weights ½. Nodes only wait for nodes of the other parity, so sends and receives
+// never form a cycle. Source: lian2018asynchronous, assran2019stochastic.
 //
 //   Graph first = round_graph(BipartiteExponential{.nodes = 8}, 1);   // 0-3, 2-5, 4-7, 6-1
 

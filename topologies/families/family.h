@@ -1,9 +1,10 @@
-// What a family of graphs is: a struct of its sizes with
+// The interface of a graph family. A family is a struct of its parameters, with
 //
-//   static description::Part<Ring> part();    // its name and keys, for scenarios and command lines
+// name and keys, for scenarios and commands
 //   FamilyFacts facts() const;
 //
-// and functions that build it: make_graph, round_graph, native_weights or native_rounds (spec.h).
+// and free functions that build it: make_graph, round_graph, native_weights or native_rounds
+// (spec.h).
 #pragma once
 
 #include <cstdint>
@@ -18,22 +19,22 @@ namespace consim::topologies {
 
 inline constexpr std::uint64_t kDefaultSeed = 1;
 
-/// Whether the construction gives W itself, and whether that is what it is meant for.
+/// Whether a family defines its own mixing weights, and whether they are its default.
 enum class Native : std::uint8_t { kNone, kAllowed, kDefault };
 
-/// What a described graph is, known before it is built.
+/// Properties of a topology that are known without building it.
 struct FamilyFacts {
   int nodes = 1;
   bool directed = false;
   Symmetry symmetry = Symmetry::kNone;
-  std::int64_t period = 1;  ///< rounds after which the graphs repeat; 0: they never do
+  std::int64_t period = 1;  ///< rounds after which the graphs repeat; 0 if aperiodic
   Native native = Native::kNone;
-  /// Of random rounds, with the default mixing: 1 − p, the least number with
-  /// E‖WX − X̄‖² <= (1 − p) ‖X − X̄‖² for every X. Equal for every X in most families.
+  /// For random sequences with the default mixing rule: the smallest 1 − p such that E‖WX − X̄‖² <=
+  /// (1 − p) ‖X − X̄‖² for every X. In most families this holds with equality.
   std::optional<double> mean_square_contraction = {};
-  /// The mean over random rounds, where they don't all send as much as the first.
+  /// Expected traffic per round, for random sequences in which it varies between rounds.
   std::optional<RoundTraffic> traffic = {};
-  std::string note = {};  ///< what a reader of its report should know
+  std::string note = {};  ///< added to the note of the topology report
 };
 
 }  // namespace consim::topologies

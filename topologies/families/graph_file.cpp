@@ -17,10 +17,9 @@ std::string left_out(const FileGraph& file) {
   };
   std::vector<std::string> parts;
   if (file.self_loops > 0)
-    parts.push_back(counted(file.self_loops, "self loop left out", "self loops left out"));
+    parts.push_back(counted(file.self_loops, "self-loop dropped", "self-loops dropped"));
   if (file.duplicates > 0)
-    parts.push_back(
-        counted(file.duplicates, "edge given again merged", "edges given again merged"));
+    parts.push_back(counted(file.duplicates, "duplicate edge merged", "duplicate edges merged"));
   if (!file.remark.empty()) parts.push_back(file.remark);
   return parts.empty() ? "" : fmt::format("in the file: {}", fmt::join(parts, ", "));
 }
@@ -54,7 +53,7 @@ bool GraphFile::operator==(const GraphFile& other) const {
 description::Part<GraphFile> GraphFile::part() {
   using namespace description;
   const auto nodes = [](const GraphFile& file) { return std::optional(file.facts().nodes); };
-  // Lists of edges have no arrows unless this key says so: false needn't be written for them.
+  // Edge lists are undirected by default, so `directed = false` isn't written for them.
   const auto arrows = [](const GraphFile& file) {
     const bool is_usual =
         file.directed == false && file.content && file.content->format == GraphFormat::kEdgeList;
@@ -63,17 +62,17 @@ description::Part<GraphFile> GraphFile::part() {
   Fields<GraphFile> keys;
   keys.add(&GraphFile::path, description::path("the path of a file"),
            {.name = "path",
-            .doc = "the file: " + graph_extensions() + "; `file` is short for it",
+            .doc = "path of the graph file: " + graph_extensions() + "; alias `file`",
             .required = true,
             .alias = "file"})
       .add(std::identity(), derived<GraphFile, int>(node_count(), nodes),
-           nodes_key("the file's; another number is an error"))
+           nodes_key("from the file; a different value is an error"))
       .add(std::identity(), derived<GraphFile, bool>(flag(), arrows),
            {.name = "directed",
-            .doc = "whether edges are arrows, in place of what the file says",
-            .default_text = "the file's; `false` for lists of edges"})
+            .doc = "whether edges are directed; overrides the file",
+            .default_text = "from the file; `false` for edge lists"})
       .check(read_content);
-  return {"file", "a graph file: GraphML, GML, DOT, Pajek, METIS, Matrix Market, a list of edges",
+  return {"file", "a graph file: GraphML, GML, DOT, Pajek, METIS, Matrix Market or an edge list",
           keys, "file:path=g.graphml"};
 }
 

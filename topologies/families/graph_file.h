@@ -1,12 +1,12 @@
-// A graph from a file, such as GraphML, DOT or a list of edges.
+// A graph loaded from a file, such as GraphML, DOT or an edge list.
 //
-// Formats, numbering of the nodes and what becomes of self loops and edges given twice:
-// files/graph_file.h. Edge weights are the mixing rule `native`: node j takes w of what i sends
-// over the edge i -> j (an undirected edge works both ways). Own weights make rows sum to 1, or
-// columns if the file's self loops do so.
+// See files/graph_file.h for the formats, the node numbering, and the handling of self-loops and
+// duplicate edges. Edge weights define the mixing rule `native`: the weight of the edge i -> j is
+// the weight that node j gives to node i, and an undirected edge applies in both directions.
+// Self-weights make the rows sum to 1, or the columns if the file's self-loops do.
 //
-// The file is read once, with the options; what is built from the family later doesn't look at it
-// again. Two are equal if path and content are.
+// The file is read once, when the spec is parsed. Two GraphFiles are equal if their paths and
+// contents are.
 //
 //   TopologySpec spec = parse_topology_spec("file:path=club.graphml");
 //   Graph graph = make_graph(spec);
@@ -27,7 +27,7 @@ namespace consim::topologies {
 
 struct GraphFile {
   std::string path;
-  std::optional<bool> directed = {};  ///< in place of what the file says
+  std::optional<bool> directed = {};  ///< overrides the file's directedness
   std::shared_ptr<const FileGraph> content;
   bool operator==(const GraphFile& other) const;
 
@@ -35,9 +35,9 @@ struct GraphFile {
   FamilyFacts facts() const;
 };
 
-/// Requires content. O(n + E), a copy.
+/// Returns a copy of the graph. Requires `content`. O(n + E).
 Graph make_graph(const GraphFile& file);
-/// Requires content with weights.
+/// Returns the mixing matrix of the file's edge weights. Requires `content` with weights.
 MixingMatrix native_weights(const GraphFile& file, std::int64_t round);
 
 }  // namespace consim::topologies

@@ -11,7 +11,8 @@ namespace consim::topologies {
 
 description::Part<Hypercube> Hypercube::part() {
   using namespace description;
-  return {"hypercube", "nodes = 2^d; numbers that differ in one binary digit talk: d neighbours",
+  return {"hypercube",
+          "nodes = 2^d; nodes whose indices differ in one bit are neighbors (degree d)",
           Fields<Hypercube>()
               .add(&Hypercube::dimension, power_of_two(), nodes_key())
               .check([](Hypercube& cube, const Given& given) {
@@ -35,7 +36,7 @@ Graph make_graph(const Hypercube& hypercube) {
   return Graph::undirected(n, edges);
 }
 
-// A node's number is also a character's: twice its binary ones.
+// Eigenvalue i is twice the number of set bits in i.
 std::vector<double> laplacian_eigenvalues(const Hypercube& hypercube) {
   std::vector<double> values(std::size_t{1} << hypercube.dimension);
   for (std::size_t k = 0; k < values.size(); ++k) values[k] = 2.0 * std::popcount(k);
@@ -44,14 +45,15 @@ std::vector<double> laplacian_eigenvalues(const Hypercube& hypercube) {
 
 description::Part<OnePeerHypercube> OnePeerHypercube::part() {
   using namespace description;
-  return {"one_peer_hypercube",
-          "nodes = 2^d; each round pairs that differ in one binary digit; exact after d rounds",
-          Fields<OnePeerHypercube>()
-              .add(&OnePeerHypercube::dimension, power_of_two(), nodes_key())
-              .check([](OnePeerHypercube& cube, const Given& given) {
-                return affordable(given, std::int64_t{1} << cube.dimension, cube.dimension);
-              }),
-          "one_peer_hypercube:n=32"};
+  return {
+      "one_peer_hypercube",
+      "nodes = 2^d; each round pairs nodes that differ in one bit; exact average after d rounds",
+      Fields<OnePeerHypercube>()
+          .add(&OnePeerHypercube::dimension, power_of_two(), nodes_key())
+          .check([](OnePeerHypercube& cube, const Given& given) {
+            return affordable(given, std::int64_t{1} << cube.dimension, cube.dimension);
+          }),
+      "one_peer_hypercube:n=32"};
 }
 
 FamilyFacts OnePeerHypercube::facts() const {

@@ -1,4 +1,4 @@
-// The hypercube, whole or with one neighbour in each round.
+// The hypercube, either static or with one neighbor per round.
 #pragma once
 
 #include <cstdint>
@@ -9,10 +9,10 @@
 
 namespace consim::topologies {
 
-// The hypercube of n = 2^d nodes: two nodes talk if their numbers differ in one binary digit.
+// The hypercube of n = 2^d nodes: two nodes are neighbors if their indices differ in one bit.
 //
-// Degree and diameter d, bipartite. Eigenvalues 1 − 2j/(d + 1) with multiplicity C(d, j);
-// β = (d − 1)/(d + 1). Source: brouwer2012spectra.
+// It is bipartite, with degree and diameter d. The eigenvalues of W are 1 − 2j/(d + 1) with
+// multiplicity C(d, j), so β = (d − 1)/(d + 1). Source: brouwer2012spectra.
 //
 //   Graph graph = make_graph(Hypercube{.dimension = 5});   // 32 nodes
 
@@ -27,14 +27,14 @@ struct Hypercube {
 /// Requires 0 <= dimension <= 24. O(n log n).
 Graph make_graph(const Hypercube& hypercube);
 
-/// Of D − A, all n, see topologies/report.h. O(n).
+/// Returns all n eigenvalues of the Laplacian D − A; see topologies/report.h. O(n).
 std::vector<double> laplacian_eigenvalues(const Hypercube& hypercube);
 
-// The one-peer hypercube: in round k every node exchanges with the one whose number differs in
-// binary digit k mod d.
+// The one-peer hypercube: in round k, each node exchanges with the node whose index differs in bit
+// k mod d.
 //
-// n = 2^d, perfect matchings, weights ½: any d rounds in a row average exactly (recursive
-// doubling). Source: ying2021exponential.
+// There are n = 2^d nodes, and each round is a perfect matching with weights ½. Any d consecutive
+// rounds give the exact average (recursive doubling). Source: ying2021exponential.
 //
 //   Graph first = round_graph(OnePeerHypercube{.dimension = 3}, 0);   // 0-1, 2-3, 4-5, 6-7
 

@@ -9,7 +9,7 @@ namespace consim::topologies {
 
 using namespace description;
 
-Format<int> node_count() { return whole<int>(1, kMaxNodes); }
+Format<int> node_count() { return integer<int>(1, kMaxNodes); }
 
 Format<int> power_of_two() {
   Format<int> format = node_count();
@@ -30,14 +30,14 @@ Format<int> power_of_two() {
 
 Key nodes_key(const std::string& default_text) {
   return {.name = "nodes",
-          .doc = "number of nodes n; `n` is short for it",
+          .doc = "number of nodes n; alias `n`",
           .required = default_text.empty(),
           .alias = "n",
           .default_text = default_text};
 }
 
 Format<std::uint64_t> seed() {
-  return whole<std::uint64_t>(0, std::numeric_limits<std::int64_t>::max());
+  return integer<std::uint64_t>(0, std::numeric_limits<std::int64_t>::max());
 }
 
 Key seed_key() { return {.name = "seed", .doc = "seed of the random graph, below 2^63"}; }
@@ -52,8 +52,8 @@ bool affordable(const Given& given, std::int64_t nodes, std::int64_t degree,
                 const std::string& key) {
   if (nodes * degree <= kMaxArcs) return true;
   return given.refuse(
-      key, fmt::format("{} nodes with {} neighbours each are too many to store", nodes, degree),
-      fmt::format("nodes × neighbours up to {}", kMaxArcs));
+      key, fmt::format("{} nodes with {} neighbors each are too many to store", nodes, degree),
+      fmt::format("nodes × neighbors up to {}", kMaxArcs));
 }
 
 bool countable(const description::Given& given, const std::string& key, int groups, int size) {

@@ -1,4 +1,4 @@
-// Keys that many families have, and what many of them check. For the families' sources.
+// Keys and validation shared by several graph families. Only for the families' source files.
 #pragma once
 
 #include <cstdint>
@@ -11,14 +11,14 @@
 
 namespace consim::topologies {
 
-/// 1 to kMaxNodes.
+/// Format of a node count, from 1 to kMaxNodes.
 description::Format<int> node_count();
-/// d, given as a number of nodes 2^d.
+/// Format of a dimension d that is written as the node count 2^d.
 description::Format<int> power_of_two();
-/// `nodes`, or `n` for short; required if `default_text` is empty.
+/// Returns the key `nodes`, with the alias `n`. It is required if `default_text` is empty.
 description::Key nodes_key(const std::string& default_text = {});
 
-/// What the draws of a random graph are a function of.
+/// Format of the seed of a random graph.
 description::Format<std::uint64_t> seed();
 description::Key seed_key();
 
@@ -27,8 +27,8 @@ description::Fields<F> with_nodes() {
   return description::Fields<F>().add(&F::nodes, node_count(), nodes_key());
 }
 
-/// A key that no member of F holds: `value` finds it when F is written, and a check of the whole
-/// table uses it when F is read.
+/// Format of a key that isn't stored in a member of F. When F is written, `value` computes it. When
+/// F is read, it is only validated, and a check of the whole table uses it.
 template <class F, class V>
 description::Format<F> derived(const description::Format<V>& format,
                                const std::function<std::optional<V>(const F&)>& value) {
@@ -43,27 +43,27 @@ description::Format<F> derived(const description::Format<V>& format,
   return {format.allowed, format.schema, read, write};
 }
 
-/// A whole number that is given.
+/// Returns the integer value of a key, or nullopt if the key is absent.
 std::optional<std::int64_t> number_of(const description::Given& given, const std::string& key);
 
-/// Refuses graphs with more than kMaxArcs ordered pairs of neighbours.
+/// Rejects graphs with more than kMaxArcs arcs. Returns true if the graph is within the limit.
 bool affordable(const description::Given& given, std::int64_t nodes, std::int64_t degree,
                 const std::string& key = "nodes");
 
-/// Refuses more than kMaxNodes nodes in `groups` groups of `size`.
+/// Rejects `groups` groups of `size` nodes if they exceed kMaxNodes. Returns true otherwise.
 bool countable(const description::Given& given, const std::string& key, int groups, int size);
 
-/// Whether there is a graph in which all of so many nodes have so many neighbours.
+/// Checks that a regular graph with this number of nodes and this degree exists and fits in memory.
 bool can_be_regular(const description::Given& given, int nodes, int degree);
 
-/// Keys of graphs in which all nodes have `degree` neighbours, drawn at random.
+/// Returns the keys of a random regular graph: `nodes`, `degree` and `seed`.
 template <class F>
 description::Fields<F> regular_keys() {
   using namespace description;
   return with_nodes<F>()
-      .add(&F::degree, whole<int>(0, kMaxNodes),
+      .add(&F::degree, integer<int>(0, kMaxNodes),
            {.name = "degree",
-            .doc = "neighbours of each node; nodes · degree even",
+            .doc = "number of neighbors of each node; nodes · degree must be even",
             .required = true})
       .add(&F::seed, topologies::seed(), seed_key())
       .check([](F& graph, const Given& given) {

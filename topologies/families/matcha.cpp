@@ -30,7 +30,7 @@ void add_to_set(Matchings& sets, std::size_t set, const Edge& edge) {
 }
 
 Matchings first_free(const Graph& graph) {
-  std::vector<std::vector<bool>> taken;  // by set, then by node
+  std::vector<std::vector<bool>> taken;  // indexed by matching, then by node
   Matchings sets;
   for (const Edge& edge : graph.edge_list()) {
     const auto from = static_cast<std::size_t>(edge.from), to = static_cast<std::size_t>(edge.to);
@@ -56,7 +56,7 @@ Matchings by_misra_and_gries(const Graph& graph) {
   return sets;
 }
 
-// Σ_j weight_j L_j.
+// Returns Σ_j weight_j L_j.
 Eigen::MatrixXd sum_of_laplacians(int nodes, const Matchings& sets,
                                   const Eigen::VectorXd& weights) {
   Eigen::MatrixXd sum = Eigen::MatrixXd::Zero(nodes, nodes);
@@ -71,12 +71,12 @@ Eigen::MatrixXd sum_of_laplacians(int nodes, const Matchings& sets,
   return sum;
 }
 
-// Eigenvectors of L̄ this near to λ₂ give cuts; those of one eigenvalue together give one, their
-// mean, which keeps the graph's symmetries.
+// Cuts come from the eigenvectors of L̄ whose eigenvalues are this close to λ₂. The eigenvectors of
+// a repeated eigenvalue are averaged into one cut, which preserves the graph's symmetries.
 constexpr double kNearLambda2 = 0.02, kSameEigenvalue = 1e-9;
-constexpr std::size_t kMostCutsAtOnce = 5;
+constexpr std::size_t kMaxCutsAtOnce = 5;
 
-// vᵀL_j v for each j, in the mean over each eigenvalue's vectors.
+// Returns vᵀL_j v for each j, averaged over the eigenvectors of each eigenvalue.
 std::vector<Eigen::VectorXd> cuts_at(const Matchings& sets, const Solver& found) {
   const Eigen::VectorXd& values = found.eigenvalues();
   const auto within = [&](Eigen::Index k, Eigen::Index first, double distance) {
@@ -84,7 +84,7 @@ std::vector<Eigen::VectorXd> cuts_at(const Matchings& sets, const Solver& found)
   };
   std::vector<Eigen::VectorXd> cuts;
   for (Eigen::Index first = 0, last = 0;
-       within(first, 0, kNearLambda2) && cuts.size() < kMostCutsAtOnce; first = last) {
+       within(first, 0, kNearLambda2) && cuts.size() < kMaxCutsAtOnce; first = last) {
     while (within(last, first, kSameEigenvalue)) ++last;
     const auto vectors = found.eigenvectors().middleCols(first, last - first);
     Eigen::VectorXd& cut = cuts.emplace_back(Eigen::VectorXd::Zero(std::ssize(sets)));
@@ -96,8 +96,9 @@ std::vector<Eigen::VectorXd> cuts_at(const Matchings& sets, const Solver& found)
   return cuts;
 }
 
-// The largest Σ gain_j p_j with Σ p_j <= total and 0 <= p_j <= 1: all of the largest gains.
-double most_within(Eigen::VectorXd gain, double total) {
+// Returns max Σ gain_j p_j subject to Σ p_j <= total and 0 <= p_j <= 1, by taking the largest
+// gains.
+double max_gain_within(Eigen::VectorXd gain, double total) {
   std::sort(gain.begin(), gain.end(), std::greater());
   double sum = 0;
   for (const double one : gain) {
@@ -107,12 +108,12 @@ double most_within(Eigen::VectorXd gain, double total) {
   return sum;
 }
 
-// Maximise t <= Σ gain_j p_j of each cut, subject to Σ p_j <= total and 0 <= p_j <= 1.
+// Maximizes t subject to t <= Σ gain_j p_j for each cut, Σ p_j <= total and 0 <= p_j <= 1.
 class CutsProgram {
  public:
   CutsProgram(int matchings, double total) : count_(matchings), total_(total) {
     model_.setLogLevel(0);
-    model_.scaling(0);  // scaled, it may end before the optimum
+    model_.scaling(0);  // with scaling, the solver may stop before the optimum
     model_.setOptimizationDirection(-1);
     model_.resize(0, count_ + 1);
     model_.setObjectiveCoefficient(count_, 1);
@@ -123,14 +124,15 @@ class CutsProgram {
     add_row(-gain, 1, 0);
     cuts_.push_back(gain);
   }
-  /// False if the solver gave up.
+  /// Returns false if the solver fails.
   bool solve() { return model_.dual() == 0; }
   Eigen::VectorXd solution() const {
     return Eigen::Map<const Eigen::VectorXd>(model_.primalColumnSolution(), count_)
         .cwiseMax(0)
         .cwiseMin(1);
   }
-  /// Any mean of cuts is a cut. That with the program's multipliers proves its optimum.
+  /// Returns a certified bound: the average of the cuts, weighted by the dual variables, is itself
+  /// a cut.
   double proven_bound() const {
     Eigen::VectorXd mean = Eigen::VectorXd::Zero(count_);
     double sum = 0;
@@ -139,7 +141,7 @@ class CutsProgram {
       mean += share * cuts_[c];
       sum += share;
     }
-    return most_within(mean / sum, total_);
+    return max_gain_within(mean / sum, total_);
   }
 
  private:
@@ -159,17 +161,17 @@ class CutsProgram {
 };
 
 constexpr double kConnectivityTolerance = 1e-4;  // relative
-constexpr int kMostChoices = 100;
+constexpr int kMaxIterates = 100;
 
-// Each next choice is halfway from the best one yet to the program's solution, which is a corner.
+// Each iterate is halfway between the best one so far and the LP solution, which is a vertex.
 Eigen::VectorXd best_probabilities(const Graph& graph, double budget, MatchaPlan& plan) {
   const int count = static_cast<int>(plan.matchings.size());
   Eigen::VectorXd now = Eigen::VectorXd::Constant(count, budget), best = now;
   CutsProgram program(count, budget * count);
-  double unit = 0;  // λ₂ of the first choice: the program's numbers are near 1
-  for (int k = 0; k < kMostChoices; ++k) {
+  double unit = 0;  // λ₂ of the first iterate; scales the LP's coefficients to about 1
+  for (int k = 0; k < kMaxIterates; ++k) {
     Eigen::MatrixXd mean = sum_of_laplacians(graph.nodes(), plan.matchings, now);
-    mean.array() += 2;  // the constant vector has the largest eigenvalue now, 2n
+    mean.array() += 2;  // moves the constant vector's eigenvalue to the top, 2n
     const Solver found(mean);
     const double lambda2 = found.eigenvalues()(0);
     if (k == 0) {
@@ -189,17 +191,17 @@ Eigen::VectorXd best_probabilities(const Graph& graph, double budget, MatchaPlan
   return best;
 }
 
-// The α with the smallest ρ, a convex function of it. ρ is more than 1 above 2/λ₁(L̄), and so above
-// 2/max L̄_ii.
+// Finds the α that minimizes ρ, which is convex in α. ρ exceeds 1 for α > 2/λ₁(L̄), and therefore
+// for α > 2/max L̄_ii.
 void choose_alpha(int nodes, const Eigen::VectorXd& p, MatchaPlan& plan) {
   const Eigen::MatrixXd mean = sum_of_laplacians(nodes, plan.matchings, p);
   const Eigen::VectorXd variances = p.array() * (1 - p.array());
   const Eigen::MatrixXd square =
       mean * mean + 2 * sum_of_laplacians(nodes, plan.matchings, variances);
-  Eigen::MatrixXd centring = Eigen::MatrixXd::Identity(nodes, nodes);
-  centring.array() -= 1.0 / nodes;
+  Eigen::MatrixXd centering = Eigen::MatrixXd::Identity(nodes, nodes);
+  centering.array() -= 1.0 / nodes;
   const auto rho = [&](double alpha) {
-    const Eigen::MatrixXd left = centring - 2 * alpha * mean + alpha * alpha * square;
+    const Eigen::MatrixXd left = centering - 2 * alpha * mean + alpha * alpha * square;
     return Solver(left, Eigen::EigenvaluesOnly).eigenvalues()(nodes - 1);
   };
   constexpr int kBits = 24;
@@ -209,7 +211,7 @@ void choose_alpha(int nodes, const Eigen::VectorXd& p, MatchaPlan& plan) {
 
 constexpr const char* kBaseGraph = "graph";
 
-// Whether matchings of the graph can be planned.
+// Checks that a topology can serve as MATCHA's base graph.
 bool is_usable(const TopologySpec& base, const description::Given& given) {
   const FamilyFacts known = facts(base);
   const std::string text = to_string(base);
@@ -220,15 +222,15 @@ bool is_usable(const TopologySpec& base, const description::Given& given) {
   if (known.period != 1 || text.find(",budget=") != std::string::npos)
     return refuse("is a sequence of graphs", "one graph");
   if (base.mixing != default_mixing(known))
-    return refuse("has a mixing rule", "a graph alone: its edges get MATCHA's weights");
+    return refuse("has a mixing rule", "a graph without one, because MATCHA sets the weights");
   if (has_comma_in_path(base)) return refuse("has a comma in its path", "a path without commas");
-  if (known.nodes > kMostMatchaNodes)
+  if (known.nodes > kMaxMatchaNodes)
     return refuse(fmt::format("has {} nodes: eigenvalues take too long", known.nodes),
-                  fmt::format("up to {} nodes", kMostMatchaNodes));
+                  fmt::format("up to {} nodes", kMaxMatchaNodes));
   const Graph graph = make_graph(base);
-  if (graph.edges() > kMostMatchaEdges)
+  if (graph.edges() > kMaxMatchaEdges)
     return refuse(fmt::format("has {} edges: matchings take too long", graph.edges()),
-                  fmt::format("up to {} edges", kMostMatchaEdges));
+                  fmt::format("up to {} edges", kMaxMatchaEdges));
   return component_count(graph) == 1 ||
          refuse("isn't connected: its nodes would never agree", "a connected graph");
 }
@@ -282,17 +284,18 @@ description::Part<Matcha> Matcha::part() {
   Fields<Matcha> keys;
   keys.add(&Matcha::graph, any_text(),
            {.name = kBaseGraph,
-            .doc = "the graph whose edges are used, such as \"torus:n=16\"; undirected, connected",
+            .doc = "the base graph, such as \"torus:n=16\"; must be undirected and connected",
             .required = true})
       .add(&Matcha::budget, number({.above = 0, .most = 1}),
            {.name = "budget",
-            .doc = "share of the graph's matchings that are active in a round, in the mean",
+            .doc = "communication budget: the expected fraction of the matchings that are active "
+                   "in a round",
             .required = true})
       .add(&Matcha::seed, topologies::seed(), seed_key())
       .check(read_base_graph);
   return {"matcha",
-          "MATCHA: random matchings of a graph, as many as a budget allows; never repeats", keys,
-          "matcha:graph=torus:n=16,budget=0.5"};
+          "MATCHA: random matchings of a base graph, within a communication budget; aperiodic",
+          keys, "matcha:graph=torus:n=16,budget=0.5"};
 }
 
 FamilyFacts Matcha::facts() const {

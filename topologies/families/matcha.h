@@ -1,23 +1,24 @@
-// MATCHA: in each round, random matchings of a graph, as many as a budget allows.
+// MATCHA: each round activates a random subset of a graph's matchings, within a communication
+// budget.
 //
-// The graph's edges are split into M matchings, in which each node has at most one partner. In a
-// round matching j is active with probability p_j, independently of all others:
+// The graph's edges are decomposed into M matchings. In each round, matching j is active with
+// probability p_j, independently of the others:
 //
 //   W_k = I − α Σ_j B_j(k) L_j,   B_j(k) 0 or 1, L_j the Laplacian of matching j.
 //
-// The p_j maximise λ₂(L̄), L̄ = Σ p_j L_j, subject to Σ p_j <= budget · M: edges that hold the
-// graph together are used more often than others. α minimises what a round leaves of a disagreement
-// in the mean square: E‖WX − X̄‖² <= ρ ‖X − X̄‖², with equality for some X. Since L_j² = 2 L_j,
+// The p_j maximize the algebraic connectivity λ₂(L̄), L̄ = Σ p_j L_j, subject to Σ p_j <= budget · M,
+// so edges that are critical for connectivity are used more often. α minimizes the mean-square
+// contraction ρ in E‖WX − X̄‖² <= ρ ‖X − X̄‖², which is tight for some X. Since L_j² = 2 L_j,
 //
 //   ρ = ‖E WᵀW − J‖₂ = ‖(I − α L̄)² + 2α² Σ p_j (1 − p_j) L_j − J‖₂.
 //
-// With budget 1, W is the same in each round: that of the mixing rule best_constant. Own weights
-// may be negative, as there. Source: wang2019matcha.
+// With budget 1, W is static and equals the best_constant mixing matrix. As with that rule,
+// self-weights may be negative. Source: wang2019matcha.
 //
 //   TopologySpec spec = parse_topology_spec("matcha:graph=torus:n=16,budget=0.5");
 //   MixingMatrix tenth = mixing_matrix(spec, 10);
 //
-// In such a text the key `graph` takes all that comes before `budget`, commas too.
+// In this form, the value of `graph` extends up to `budget`, and may contain commas.
 #pragma once
 
 #include <cstdint>
@@ -31,14 +32,16 @@
 
 namespace consim::topologies {
 
-/// Larger graphs take too long: up to 3 s for these.
-inline constexpr int kMostMatchaNodes = 256;
-inline constexpr int kMostMatchaEdges = 4000;
+/// Size limits of MATCHA's base graph. Planning takes up to 3 s at this size.
+inline constexpr int kMaxMatchaNodes = 256;
+inline constexpr int kMaxMatchaEdges = 4000;
+inline constexpr auto kMostMatchaNodes = kMaxMatchaNodes;  // former name
+inline constexpr auto kMostMatchaEdges = kMaxMatchaEdges;  // former name
 
-/// The edges in sets that share no node: at most one more than the largest degree. The better of
-/// two ways: each edge in the first set that is free at both ends, which needs no more than the
-/// degree on even rings, tori and hypercubes, and Misra and Gries's. Requires an undirected graph.
-/// The same sets each time. Source: misra1992constructive.
+/// Decomposes an undirected graph into at most (maximum degree + 1) matchings. Returns the smaller
+/// of two edge colorings: the greedy one, which needs only as many colors as the degree on even
+/// rings, tori and hypercubes, and that of Misra and Gries. The result is deterministic. Source:
+/// misra1992constructive.
 std::vector<std::vector<Edge>> matchings(const Graph& graph);
 
 struct MatchaPlan {
@@ -46,23 +49,24 @@ struct MatchaPlan {
   std::vector<std::vector<Edge>> matchings;
   std::vector<double> probabilities;  ///< p_j
   double connectivity = 0;            ///< λ₂(L̄)
-  double connectivity_bound = 0;      ///< no p within the budget gives more
+  double connectivity_bound = 0;      ///< upper bound on λ₂(L̄) within the budget
   double alpha = 0;
   double rho = 0;
   bool operator==(const MatchaPlan&) const = default;
 };
 
-/// Cutting planes: each unit vector v off the constant one gives λ₂(L̄) <= Σ p_j vᵀL_j v. A linear
-/// program over all cuts so far says which p to try next, and its multipliers prove the bound. Ends
-/// within 1e-4 of the bound, or after 100 tries: within 1e-2 then, on dense random graphs. Requires
-/// a connected undirected graph, 0 < budget <= 1. O(n³) a try. Source: benameur2007acceleration.
+/// Optimizes the activation probabilities and α. Uses cutting planes: each unit vector v orthogonal
+/// to 1 gives the cut λ₂(L̄) <= Σ p_j vᵀL_j v. A linear program over all cuts so far proposes the
+/// next p, and its dual variables certify the bound. Stops within 1e-4 of the bound or after 100
+/// iterations, which on dense random graphs gets within 1e-2. Requires a connected undirected graph
+/// and 0 < budget <= 1. O(n³) per iteration. Source: benameur2007acceleration.
 MatchaPlan plan_matcha(const Graph& graph, double budget);
 
 struct Matcha {
-  std::string graph;  ///< as text, "torus:nodes=16"
-  double budget = 1;  ///< share of the matchings that are active, in the mean
+  std::string graph;  ///< spec of the base graph, such as "torus:nodes=16"
+  double budget = 1;  ///< expected fraction of active matchings
   std::uint64_t seed = kDefaultSeed;
-  std::shared_ptr<const MatchaPlan> plan = {};  ///< made when the description is read
+  std::shared_ptr<const MatchaPlan> plan = {};  ///< computed when the spec is parsed
   bool operator==(const Matcha& other) const;
 
   static description::Part<Matcha> part();

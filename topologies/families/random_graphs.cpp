@@ -17,7 +17,7 @@ namespace consim::topologies {
 
 description::Part<ErdosRenyi> ErdosRenyi::part() {
   using namespace description;
-  return {"erdos_renyi", "each pair joined with one probability, independently",
+  return {"erdos_renyi", "G(n, p): each pair of nodes is joined independently with probability p",
           with_nodes<ErdosRenyi>()
               .add(&ErdosRenyi::probability, number({.least = 0, .most = 1}),
                    {.name = "probability",
@@ -37,7 +37,7 @@ Graph make_graph(const ErdosRenyi& graph) {
   base::RandomStream random(graph.seed, base::Purpose::kTopology);
   const std::int64_t n = graph.nodes;
   std::vector<Edge> edges;
-  // Pairs (i, j), j < i, are numbered row by row; the chosen ones come in order.
+  // Pairs (i, j) with j < i are numbered row by row, and the selected ones arrive in order.
   std::int64_t i = 1, first_of_row = 0;
   for_each_chosen(random, n * (n - 1) / 2, graph.probability, [&](std::int64_t pair) {
     for (; pair >= first_of_row + i; ++i) first_of_row += i;
@@ -48,7 +48,7 @@ Graph make_graph(const ErdosRenyi& graph) {
 
 namespace {
 
-// d places a node, filled from the left.
+// Adjacency lists with d slots per node, filled in order.
 class Neighbours {
  public:
   Neighbours(int nodes, int degree)
@@ -87,10 +87,10 @@ bool some_fit(const Neighbours& neighbours, const std::vector<NodeId>& left) {
   return false;
 }
 
-// Nothing if the ends that are left don't fit together.
+// Makes one attempt at pairing all stubs. Returns nullopt if the remaining ones can't be paired.
 std::optional<Neighbours> pair_ends(int nodes, int degree, base::RandomStream& random) {
   Neighbours neighbours(nodes, degree);
-  std::vector<NodeId> left;  // each node as often as it has ends
+  std::vector<NodeId> left;  // each node, once per free stub
   left.reserve(static_cast<std::size_t>(nodes) * static_cast<std::size_t>(degree));
   for (NodeId i = 0; i < nodes; ++i) left.insert(left.end(), static_cast<std::size_t>(degree), i);
   for (std::size_t misfits = 0; !left.empty();) {
@@ -101,7 +101,7 @@ std::optional<Neighbours> pair_ends(int nodes, int degree, base::RandomStream& r
       neighbours.join(left[last - 1], left[last]);
       left.resize(last - 1);
       misfits = 0;
-    } else if (++misfits > left.size()) {  // few ends are left then
+    } else if (++misfits > left.size()) {  // only happens when few stubs remain
       if (!some_fit(neighbours, left)) return std::nullopt;
       misfits = 0;
     }
@@ -121,8 +121,7 @@ Graph complement(const Graph& graph) {
 
 description::Part<RandomRegular> RandomRegular::part() {
   using namespace description;
-  return {"random_regular",
-          "a random graph in which all nodes have the same number of neighbours: an expander",
+  return {"random_regular", "a random graph in which all nodes have the same degree; an expander",
           regular_keys<RandomRegular>(), "random_regular:n=100,degree=4,seed=7"};
 }
 
@@ -148,9 +147,9 @@ Graph make_graph(const RandomRegular& graph) {
 
 namespace {
 
-constexpr int kMostBlocks = 10'000;
+constexpr int kMaxBlocks = 10'000;
 
-// The first node of a block.
+// Returns the first node of a block.
 std::int64_t first_of(const StochasticBlock& graph, std::int64_t block) {
   const std::int64_t size = graph.nodes / graph.blocks, larger = graph.nodes % graph.blocks;
   return block * size + std::min(block, larger);
@@ -174,10 +173,8 @@ description::Part<StochasticBlock> StochasticBlock::part() {
   return {
       "stochastic_block", "communities with many edges inside and few between them",
       with_nodes<StochasticBlock>()
-          .add(&StochasticBlock::blocks, whole<int>(1, kMostBlocks),
-               {.name = "blocks",
-                .doc = "number of communities, which have equal sizes",
-                .required = true})
+          .add(&StochasticBlock::blocks, integer<int>(1, kMaxBlocks),
+               {.name = "blocks", .doc = "number of equally sized communities", .required = true})
           .add(&StochasticBlock::within, probability,
                {.name = "within", .doc = "probability of an edge within a block", .required = true})
           .add(&StochasticBlock::between, probability,
@@ -216,10 +213,10 @@ Graph make_graph(const StochasticBlock& graph) {
 
 namespace {
 
-// To find out whether two nodes are joined, k/2 edges of each are looked through.
-constexpr int kMostNeighbours = 1000;
+// Limits the degree, because an adjacency test scans k/2 edges of both nodes.
+constexpr int kMaxNeighbors = 1000;
 
-// Each node's own k/2 edges, by where they lead: to i + 1, …, i + k/2 on the ring.
+// The targets of each node's k/2 forward edges, initially i + 1, …, i + k/2.
 class OwnEdges {
  public:
   OwnEdges(int nodes, int own)
@@ -243,25 +240,23 @@ class OwnEdges {
 
 description::Part<WattsStrogatz> WattsStrogatz::part() {
   using namespace description;
-  return {
-      "watts_strogatz", "small world: a ring of nearest neighbours, some edges rewired",
-      with_nodes<WattsStrogatz>()
-          .add(&WattsStrogatz::neighbours, whole<int>(2, kMostNeighbours),
-               {.name = "neighbours",
-                .doc = "number of nearest neighbours on the ring before rewiring; even",
-                .required = true})
-          .add(
-              &WattsStrogatz::rewire, number({.least = 0, .most = 1}),
-              {.name = "rewire", .doc = "probability of each edge to be rewired", .required = true})
-          .add(&WattsStrogatz::seed, topologies::seed(), seed_key())
-          .check([](WattsStrogatz& graph, const Given& given) {
-            if (graph.neighbours % 2 != 0 || graph.neighbours >= graph.nodes)
-              return given.refuse("neighbours",
-                                  fmt::format("{} of {} nodes", graph.neighbours, graph.nodes),
-                                  "an even number below nodes");
-            return affordable(given, graph.nodes, graph.neighbours);
-          }),
-      "watts_strogatz:n=100,neighbours=6,rewire=0.1,seed=7"};
+  return {"watts_strogatz", "small world: a ring of nearest neighbors, some edges rewired",
+          with_nodes<WattsStrogatz>()
+              .add(&WattsStrogatz::neighbours, integer<int>(2, kMaxNeighbors),
+                   {.name = "neighbours",
+                    .doc = "number of nearest neighbors on the ring before rewiring; must be even",
+                    .required = true})
+              .add(&WattsStrogatz::rewire, number({.least = 0, .most = 1}),
+                   {.name = "rewire", .doc = "probability of rewiring each edge", .required = true})
+              .add(&WattsStrogatz::seed, topologies::seed(), seed_key())
+              .check([](WattsStrogatz& graph, const Given& given) {
+                if (graph.neighbours % 2 != 0 || graph.neighbours >= graph.nodes)
+                  return given.refuse("neighbours",
+                                      fmt::format("{} of {} nodes", graph.neighbours, graph.nodes),
+                                      "an even number below nodes");
+                return affordable(given, graph.nodes, graph.neighbours);
+              }),
+          "watts_strogatz:n=100,neighbours=6,rewire=0.1,seed=7"};
 }
 
 FamilyFacts WattsStrogatz::facts() const { return {.nodes = nodes}; }
@@ -294,8 +289,8 @@ Graph make_graph(const WattsStrogatz& graph) {
 
 namespace {
 
-// A new node looks through those it has chosen already.
-constexpr int kMostAttachments = 1000;
+// Limits m, because a new node scans its earlier choices for duplicates.
+constexpr int kMaxAttachments = 1000;
 
 }  // namespace
 
@@ -303,7 +298,7 @@ description::Part<BarabasiAlbert> BarabasiAlbert::part() {
   using namespace description;
   return {"barabasi_albert", "preferential attachment: some nodes are hubs",
           with_nodes<BarabasiAlbert>()
-              .add(&BarabasiAlbert::attachments, whole<int>(1, kMostAttachments),
+              .add(&BarabasiAlbert::attachments, integer<int>(1, kMaxAttachments),
                    {.name = "attachments",
                     .doc = "number of nodes that each new node connects to",
                     .required = true})
@@ -325,7 +320,7 @@ Graph make_graph(const BarabasiAlbert& graph) {
   CONSIM_ASSERT(1 <= m && m < n, m, n);
   base::RandomStream random(graph.seed, base::Purpose::kTopology);
   std::vector<Edge> edges;
-  std::vector<NodeId> ends;  // each node as often as its degree
+  std::vector<NodeId> ends;  // each node, repeated as often as its degree
   ends.reserve(2 * static_cast<std::size_t>(m) * static_cast<std::size_t>(n - m));
   edges.reserve(ends.capacity() / 2);
   const auto join = [&](NodeId i, NodeId j) {
@@ -353,13 +348,13 @@ struct Place {
   double x = 0, y = 0;
 };
 
-// How far apart on a line of length 1, whose ends are joined if it wraps.
+// Returns the distance in the unit interval, with periodic boundaries if `wrap`.
 double apart(double a, double b, bool wrap) {
   const double distance = std::abs(a - b);
   return wrap ? std::min(distance, 1 - distance) : distance;
 }
 
-// The places by square cells of a side of at least the radius, about as many as places at most.
+// Buckets points into square cells with sides of at least the radius, at most about one per point.
 class Cells {
  public:
   Cells(std::span<const Place> places, double radius) : places_(places.size()) {
@@ -392,7 +387,7 @@ class Cells {
   std::vector<Place> places_;
 };
 
-// The cells beside one and itself, each once.
+// Returns a cell and its adjacent cells along one axis, without duplicates.
 std::vector<int> beside(int cell, int side, bool wrap) {
   std::vector<int> cells;
   for (int step = -1; step <= 1; ++step) {
@@ -407,21 +402,22 @@ std::vector<int> beside(int cell, int side, bool wrap) {
 
 description::Part<RandomGeometric> RandomGeometric::part() {
   using namespace description;
-  return {"random_geometric", "random places in the unit square, the near ones joined",
-          with_nodes<RandomGeometric>()
-              .add(&RandomGeometric::radius, number({.least = 0, .most = 1}),
-                   {.name = "radius",
-                    .doc = "nodes are joined if their distance in the unit square is at most this",
-                    .required = true})
-              .add(&RandomGeometric::wrap, flag(),
-                   {.name = "wrap", .doc = "opposite borders of the square are joined"})
-              .add(&RandomGeometric::seed, topologies::seed(), seed_key())
-              .check([](RandomGeometric& graph, const Given& given) {
-                const double disc = std::numbers::pi * graph.radius * graph.radius;
-                const double degree = static_cast<double>(graph.nodes - 1) * std::min(1.0, disc);
-                return affordable(given, graph.nodes, static_cast<std::int64_t>(1.1 * degree));
-              }),
-          "random_geometric:n=100,radius=0.2,seed=7"};
+  return {
+      "random_geometric", "random points in the unit square, joined if they are within a radius",
+      with_nodes<RandomGeometric>()
+          .add(&RandomGeometric::radius, number({.least = 0, .most = 1}),
+               {.name = "radius",
+                .doc = "nodes are joined if their distance in the unit square is at most this",
+                .required = true})
+          .add(&RandomGeometric::wrap, flag(),
+               {.name = "wrap", .doc = "measure distances with periodic boundaries, as on a torus"})
+          .add(&RandomGeometric::seed, topologies::seed(), seed_key())
+          .check([](RandomGeometric& graph, const Given& given) {
+            const double disc = std::numbers::pi * graph.radius * graph.radius;
+            const double degree = static_cast<double>(graph.nodes - 1) * std::min(1.0, disc);
+            return affordable(given, graph.nodes, static_cast<std::int64_t>(1.1 * degree));
+          }),
+      "random_geometric:n=100,radius=0.2,seed=7"};
 }
 
 FamilyFacts RandomGeometric::facts() const { return {.nodes = nodes}; }

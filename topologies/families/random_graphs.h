@@ -1,4 +1,4 @@
-// Random graphs that stay as they are through the run, each a function of its seed alone.
+// Static random graphs. Each is generated from its own seed and stays fixed during the run.
 #pragma once
 
 #include <cstdint>
@@ -11,9 +11,9 @@ namespace consim::topologies {
 
 // The Erdős–Rényi graph G(n, p): each pair of nodes is joined with probability p, independently.
 //
-// About p n (n − 1)/2 edges; connected with high probability for p > ln(n)/n. A function of the
-// seed alone (up to the last bit of the C library's logarithm). Source: gilbert1959random,
-// batagelj2005efficient.
+// It has about p n (n − 1)/2 edges, and is connected with high probability if p > ln(n)/n. The
+// graph is determined by the seed, up to last-bit differences in the C library's logarithm. Source:
+// gilbert1959random, batagelj2005efficient.
 //
 //   Graph graph = make_graph(ErdosRenyi{.nodes = 1000, .probability = 0.01, .seed = 7});
 
@@ -30,13 +30,14 @@ struct ErdosRenyi {
 /// Requires nodes >= 1, 0 <= probability <= 1. O(n + E).
 Graph make_graph(const ErdosRenyi& graph);
 
-// A random regular graph: every node has d neighbours, all such graphs about equally likely.
+// A random d-regular graph, sampled approximately uniformly.
 //
-// Drawn by the pairing model: each node has d ends; two of those left are joined at random unless
-// that makes a loop or a double edge, again and again, all of it once more if nothing fits any
-// more. Asymptotically uniform for d <= n^(1/3 − ε) (kim2003generating); for d > (n − 1)/2 the
-// complement is drawn. Almost surely an expander for d >= 3: λ₂ of A near 2√(d − 1). A function of
-// the seed alone. Source: steger1999generating, friedman2008proof.
+// Sampled with the pairing model: each node has d stubs, and two random free stubs are joined
+// repeatedly, unless that would create a self-loop or a parallel edge. If no valid pair remains,
+// sampling restarts. The distribution is asymptotically uniform for d <= n^(1/3 − ε)
+// (kim2003generating). For d > (n − 1)/2, the complement graph is sampled. For d >= 3 it is almost
+// surely an expander, with λ₂ of the adjacency matrix near 2√(d − 1). The graph is determined by
+// the seed. Source: steger1999generating, friedman2008proof.
 //
 //   Graph graph = make_graph(RandomRegular{.nodes = 1000, .degree = 4, .seed = 7});
 
@@ -53,15 +54,15 @@ struct RandomRegular {
 /// Requires 0 <= degree < nodes, nodes · degree even. O(n d²).
 Graph make_graph(const RandomRegular& graph);
 
-/// The same from a stream of one's own.
+/// Samples a random regular graph from the given random stream.
 Graph draw_regular(int nodes, int degree, base::RandomStream& random);
 
-// The stochastic block model: communities of nodes, joined densely within and thinly between.
+// The stochastic block model: communities that are densely connected inside and sparsely between.
 //
-// The n nodes are cut into `blocks` of equal size (the first n mod blocks have one more), in the
-// order of their numbers. A pair within a block is joined with probability `within`, any other with
-// `between`. A function of the seed alone (up to the last bit of the C library's logarithm).
-// Source: holland1983stochastic.
+// The n nodes are split, in index order, into `blocks` blocks of equal size (the first n mod blocks
+// get one extra node). A pair in the same block is joined with probability `within`, and any other
+// pair with probability `between`. The graph is determined by the seed, up to last-bit differences
+// in the C library's logarithm. Source: holland1983stochastic.
 //
 //   Graph graph = make_graph(StochasticBlock{60, 3, 0.5, 0.01});
 
@@ -77,15 +78,15 @@ struct StochasticBlock {
   FamilyFacts facts() const;
 };
 
-/// Requires nodes >= blocks >= 1 and probabilities. O(n + E + blocks²).
+/// Requires nodes >= blocks >= 1 and probabilities in [0, 1]. O(n + E + blocks²).
 Graph make_graph(const StochasticBlock& graph);
 
-// The Watts–Strogatz small world: a ring of k nearest neighbours, each edge of which is rewired
-// with probability p.
+// The Watts–Strogatz small-world graph: a ring with k nearest neighbors, in which each edge is
+// rewired with probability p.
 //
-// Edge {i, i + s}, s = 1 … k/2, becomes {i, j} with j uniform among the nodes that i isn't joined
-// to yet; it stays where it is if i is joined to all. n k/2 edges. A function of the seed alone.
-// Source: watts1998collective.
+// Rewiring replaces the edge {i, i + s}, s = 1 … k/2, with {i, j}, where j is uniform among the
+// nodes that aren't yet neighbors of i. The edge is kept if there is no such node. The graph has n
+// k/2 edges and is determined by the seed. Source: watts1998collective.
 //
 //   Graph graph = make_graph(WattsStrogatz{.nodes = 1000, .neighbours = 6, .rewire = 0.1});
 
@@ -100,16 +101,17 @@ struct WattsStrogatz {
   FamilyFacts facts() const;
 };
 
-/// Requires nodes > neighbours >= 2, an even number of these, 0 <= rewire <= 1. O(n k + R k) for R
-/// rewired edges.
+/// Requires an even `neighbours` with nodes > neighbours >= 2, and 0 <= rewire <= 1. O(n k + R k)
+/// for R rewired edges.
 Graph make_graph(const WattsStrogatz& graph);
 
-// The Barabási–Albert graph: nodes come one after another and join m others, each with probability
-// proportional to its degree.
+// The Barabási–Albert graph (preferential attachment): each new node connects to m existing nodes,
+// chosen with probability proportional to their degree.
 //
-// Begins with a star of m + 1 nodes around node 0; each further node takes m different ones. m (n −
-// m) edges, degrees fall like k⁻³, the oldest nodes are hubs. A function of the seed alone. Source:
-// barabasi1999emergence, batagelj2005efficient.
+// It starts from a star of m + 1 nodes centered on node 0, and each later node picks m distinct
+// neighbors. It has m (n − m) edges, the degree distribution decays like k⁻³, and the oldest nodes
+// become hubs. The graph is determined by the seed. Source: barabasi1999emergence,
+// batagelj2005efficient.
 //
 //   Graph graph = make_graph(BarabasiAlbert{.nodes = 1000, .attachments = 3});
 
@@ -126,11 +128,13 @@ struct BarabasiAlbert {
 /// Requires nodes > attachments >= 1. O(n m²).
 Graph make_graph(const BarabasiAlbert& graph);
 
-// The random geometric graph: nodes at random places of the unit square, joined if they are near.
+// The random geometric graph: nodes are uniform points in the unit square, joined if they are
+// close.
 //
-// Pairs at a distance of at most `radius` are joined, across the borders too if `wrap` (a torus).
-// Mean degree about n π radius²; connected with high probability if that is above ln n. A function
-// of the seed alone. Source: gilbert1961random, penrose2003random.
+// Pairs within distance `radius` are joined. If `wrap` is set, distances wrap around the borders,
+// as on a torus. The mean degree is about n π radius², and the graph is connected with high
+// probability if that exceeds ln n. It is determined by the seed. Source: gilbert1961random,
+// penrose2003random.
 //
 //   Graph graph = make_graph(RandomGeometric{.nodes = 100, .radius = 0.2});
 
@@ -145,7 +149,7 @@ struct RandomGeometric {
   FamilyFacts facts() const;
 };
 
-/// Requires nodes >= 1, 0 <= radius <= 1. O(n + E) by cells of the radius.
+/// Requires nodes >= 1, 0 <= radius <= 1. O(n + E), using a grid of cells.
 Graph make_graph(const RandomGeometric& graph);
 
 }  // namespace consim::topologies

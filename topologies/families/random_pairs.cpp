@@ -12,7 +12,7 @@ namespace consim::topologies {
 
 description::Part<RandomMatching> RandomMatching::part() {
   using namespace description;
-  return {"random_matching", "random pairs in each round; never repeats",
+  return {"random_matching", "a new random pairing of the nodes in each round; aperiodic",
           with_nodes<RandomMatching>().add(&RandomMatching::seed, topologies::seed(), seed_key()),
           "random_matching:n=32,seed=7"};
 }
@@ -20,7 +20,7 @@ description::Part<RandomMatching> RandomMatching::part() {
 FamilyFacts RandomMatching::facts() const {
   const double n = nodes;
   FamilyFacts facts{.nodes = nodes};
-  if (nodes <= 2) return facts;  // the same pair each time
+  if (nodes <= 2) return facts;  // only one matching exists
   facts.period = 0;
   facts.mean_square_contraction = nodes % 2 == 0 ? (n - 2) / (2 * (n - 1)) : 0.5;
   return facts;
@@ -40,13 +40,13 @@ Graph round_graph(const RandomMatching& graph, std::int64_t round) {
 
 description::Part<Epidemic> Epidemic::part() {
   using namespace description;
-  return {"epidemic", "epidemic learning: a random regular graph anew each round; never repeats",
+  return {"epidemic", "Epidemic Learning: a new random regular graph in each round; aperiodic",
           regular_keys<Epidemic>(), "epidemic:n=32,degree=4,seed=7"};
 }
 
 FamilyFacts Epidemic::facts() const {
   FamilyFacts facts{.nodes = nodes};
-  if (degree == 0 || degree == nodes - 1) return facts;  // there is one such graph only
+  if (degree == 0 || degree == nodes - 1) return facts;  // only one such graph exists
   facts.period = 0;
   facts.mean_square_contraction = (static_cast<double>(nodes) / (1 + degree) - 1) / (nodes - 1);
   return facts;

@@ -1,4 +1,4 @@
-// Random graphs that change in every round: matchings, and an epidemic. With a way to choose pairs.
+// Random graphs that are resampled in every round: random matchings and Epidemic Learning.
 #pragma once
 
 #include <cmath>
@@ -10,14 +10,15 @@
 
 namespace consim::topologies {
 
-// Choosing each of many things independently with one probability, in time of what is chosen.
+// Bernoulli sampling of indices, in time proportional to the number of selected ones.
 //
 //   for_each_chosen(random, 1'000'000, 0.001, use);   // about 1000 calls
 //
 // The gaps between chosen indices are geometric: ⌊ln(1 − U)/ln(1 − p)⌋. Source:
 // batagelj2005efficient.
 
-/// f(k) for each chosen k of 0 … count − 1, ascending. Requires 0 <= probability <= 1.
+/// Selects each k in 0 … count − 1 independently with the given probability, and calls f(k) for the
+/// selected ones in ascending order. Requires 0 <= probability <= 1.
 template <class F>
 void for_each_chosen(base::RandomStream& random, std::int64_t count, double probability, F&& f) {
   if (probability <= 0) return;
@@ -34,12 +35,12 @@ void for_each_chosen(base::RandomStream& random, std::int64_t count, double prob
   }
 }
 
-// Random matchings: in each round the nodes are paired at random, everybody with one other.
+// Random matchings: in each round, the nodes are paired uniformly at random.
 //
-// Weights ½; n odd: one node, another each time, is left alone. Rounds are independent, each a
-// function of the seed and its number, and all pairings equally likely, so that E WᵀW is the same
-// in all directions off the average: E‖WX − X̄‖² = (1 − p) ‖X − X̄‖² for every X, with 1 − p =
-// (E‖W‖²_F − 1)/(n − 1) = (n − 2)/(2(n − 1)) for even n and 1/2 for odd n. Source:
+// The weights are ½. If n is odd, one random node stays unpaired. Rounds are independent, and each
+// is determined by the seed and the round index. Since all matchings are equally likely, E WᵀW is
+// isotropic on the complement of 1, and E‖WX − X̄‖² = (1 − p) ‖X − X̄‖² for every X. Here 1 − p =
+// (E‖W‖²_F − 1)/(n − 1), which is (n − 2)/(2(n − 1)) for even n and 1/2 for odd n. Source:
 // boyd2006randomized.
 //
 //   Graph tenth = round_graph(RandomMatching{.nodes = 32, .seed = 7}, 10);
@@ -56,13 +57,13 @@ struct RandomMatching {
 /// Requires nodes >= 1, 0 <= round < 2^32. O(n).
 Graph round_graph(const RandomMatching& graph, std::int64_t round);
 
-// Epidemic learning: a random regular graph, drawn anew in each round.
+// Epidemic Learning: a random d-regular graph that is resampled in each round.
 //
-// Each round is a function of the seed and its number. Metropolis weights 1/(1 + d). A round's
-// graph is as likely as any renaming of it, so that E WᵀW is the same in all directions off the
-// average and 1 − p = (E‖W‖²_F − 1)/(n − 1) = (n/(1 + d) − 1)/(n − 1). (De Vos et al. send to d
-// random nodes, which keeps the average only in the mean; a regular graph keeps it exactly.)
-// Source: devos2023epidemic.
+// Each round is determined by the seed and the round index. The Metropolis weights are 1/(1 + d).
+// The distribution is invariant under relabeling the nodes, so E WᵀW is isotropic on the complement
+// of 1, and 1 − p = (E‖W‖²_F − 1)/(n − 1) = (n/(1 + d) − 1)/(n − 1). De Vos et al. also let each
+// node send to d random nodes, which preserves the average only in expectation; a regular graph
+// preserves it exactly. Source: devos2023epidemic.
 //
 //   Graph tenth = round_graph(Epidemic{.nodes = 32, .degree = 4, .seed = 7}, 10);
 

@@ -27,14 +27,14 @@ std::vector<int> offsets(const Ring& ring) {
 
 description::Part<Ring> Ring::part() {
   using namespace description;
-  return {"ring", "a circle: each node talks to the nearest on both sides",
+  return {"ring", "a cycle: each node is connected to its nearest neighbors on both sides",
           with_nodes<Ring>()
-              .add(&Ring::neighbours, whole<int>(2, kMaxNodes),
-                   {.name = "neighbours", .doc = "number of neighbours of each node; even"})
+              .add(&Ring::neighbours, integer<int>(2, kMaxNodes),
+                   {.name = "neighbours", .doc = "number of neighbors of each node; must be even"})
               .check([](Ring& ring, const Given& given) {
                 if (ring.neighbours % 2 != 0)
                   return given.refuse("neighbours", fmt::format("{} is odd", ring.neighbours),
-                                      "as many on each side: an even number");
+                                      "an even number, half on each side");
                 return affordable(given, ring.nodes, std::min(ring.neighbours, ring.nodes - 1));
               }),
           "ring:n=32"};
@@ -52,8 +52,8 @@ std::vector<std::complex<double>> laplacian_eigenvalues(const Ring& ring) {
 
 description::Part<Path> Path::part() {
   using namespace description;
-  return {"path", "a line: each node talks to the one before and the one after", with_nodes<Path>(),
-          "path:n=8"};
+  return {"path", "a line: each node is connected to the previous and the next one",
+          with_nodes<Path>(), "path:n=8"};
 }
 
 FamilyFacts Path::facts() const { return {.nodes = nodes}; }

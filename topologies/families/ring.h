@@ -9,12 +9,12 @@
 
 namespace consim::topologies {
 
-// The ring: node i talks to the k nearest nodes around a circle, i ± 1, …, i ± k/2 (mod n).
+// The ring: node i is connected to its k nearest nodes, i ± 1, …, i ± k/2 (mod n).
 //
-// k = 2 is the cycle: n = 1 has no edge, n = 2 one edge, n >= 3 n edges of degree 2. If k >= n − 1
-// everybody talks to everybody. Diameter ⌈⌊n/2⌋ / (k/2)⌉; for k = 2 bipartite if n is even. The
-// cycle's metropolis weights for n >= 3 are 1/3; eigenvalues 1/3 + (2/3) cos(2πk/n), spectral gap
-// (4/3) sin²(π/n). Source: lian2017can, kong2021consensus.
+// k = 2 gives the cycle graph, which has no edge for n = 1, one edge for n = 2, and n edges for n
+// >= 3. It is bipartite if n is even. For k >= n − 1 the graph is complete. The diameter is ⌈⌊n/2⌋
+// / (k/2)⌉. For n >= 3, the cycle has Metropolis weights 1/3, eigenvalues 1/3 + (2/3) cos(2πk/n)
+// and spectral gap (4/3) sin²(π/n). Source: lian2017can, kong2021consensus.
 //
 //   Graph graph = make_graph(Ring{.nodes = 32});
 //   Graph wider = make_graph(Ring{.nodes = 32, .neighbours = 4});
@@ -31,13 +31,14 @@ struct Ring {
 /// Requires nodes >= 1 and an even neighbours >= 2. O(n k).
 Graph make_graph(const Ring& ring);
 
-/// Of D − A, all n, see topologies/report.h. O(n k).
+/// Returns all n eigenvalues of the Laplacian D − A; see topologies/report.h. O(n k).
 std::vector<std::complex<double>> laplacian_eigenvalues(const Ring& ring);
 
-// The path (line, chain): node i talks to i − 1 and i + 1, the ends to one.
+// The path (line, chain): node i is connected to i − 1 and i + 1, where they exist.
 //
-// n − 1 edges, diameter n − 1, bipartite; four times slower to average than the ring. Metropolis
-// eigenvalues for n >= 3: 1/3 + (2/3) cos(πk/n), gap (4/3) sin²(π/(2n)). Source: boyd2004fastest.
+// It is bipartite, has n − 1 edges and diameter n − 1, and mixes four times more slowly than the
+// ring. For n >= 3, Metropolis weights give the eigenvalues 1/3 + (2/3) cos(πk/n) and the spectral
+// gap (4/3) sin²(π/(2n)). Source: boyd2004fastest.
 //
 //   Graph graph = make_graph(Path{.nodes = 8});
 
@@ -52,7 +53,7 @@ struct Path {
 /// Requires nodes >= 1. O(n).
 Graph make_graph(const Path& path);
 
-/// Of D − A, all n, see topologies/report.h. O(n).
+/// Returns all n eigenvalues of the Laplacian D − A; see topologies/report.h. O(n).
 std::vector<double> laplacian_eigenvalues(const Path& path);
 
 }  // namespace consim::topologies

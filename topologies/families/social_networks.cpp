@@ -47,7 +47,7 @@ constexpr std::array<Edge, 89> kVisits = {{
 
 description::Part<DavisWomen> DavisWomen::part() {
   return {"davis_women",
-          "Davis's Southern Women: 18 women and the 14 events they went to",
+          "Davis's Southern Women: 18 women and the 14 events they attended",
           {},
           "davis_women"};
 }

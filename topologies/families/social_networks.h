@@ -1,4 +1,4 @@
-// Graphs of real people.
+// Two classic real-world social networks.
 #pragma once
 
 #include "topologies/families/family.h"
@@ -6,10 +6,9 @@
 
 namespace consim::topologies {
 
-// Zachary's karate club: 34 members, 78 friendships, which split into two clubs around nodes 0
-// and 33.
+// Zachary's karate club: 34 members and 78 friendships, with two communities around nodes 0 and 33.
 //
-// Numbered as in the paper, from 0. Source: zachary1977information.
+// Nodes are in the paper's order, numbered from 0. Source: zachary1977information.
 //
 //   Graph graph = make_graph(Karate{});
 
@@ -20,14 +19,14 @@ struct Karate {
   FamilyFacts facts() const;
 };
 
-/// 34 nodes, 78 edges.
+/// Returns the graph, with 34 nodes and 78 edges.
 Graph make_graph(const Karate& graph);
 
 // The Davis Southern Women graph: 18 women (nodes 0 to 17) and the 14 events (18 to 31) they
 // attended, 89 edges, bipartite.
 //
-// The women in the order of the book's table, then the events by date. The reference study trains
-// on it. Source: davis1941deep, kong2021consensus.
+// The women are in the order of the book's table, followed by the events in order of date. The
+// reference study uses this graph. Source: davis1941deep, kong2021consensus.
 //
 //   Graph graph = make_graph(DavisWomen{});
 
@@ -38,7 +37,7 @@ struct DavisWomen {
   FamilyFacts facts() const;
 };
 
-/// 32 nodes, 89 edges.
+/// Returns the graph, with 32 nodes and 89 edges.
 Graph make_graph(const DavisWomen& graph);
 
 }  // namespace consim::topologies

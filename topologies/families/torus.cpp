@@ -16,9 +16,9 @@
 namespace consim::topologies {
 namespace {
 
-constexpr std::size_t kMostSides = 24;
+constexpr std::size_t kMaxSides = 24;
 
-// The largest divisor of n that is at most √n.
+// Returns the largest divisor of n that is at most √n.
 std::int64_t smaller_side(std::int64_t n) {
   std::int64_t best = 1;
   for (std::int64_t side = 1; side * side <= n; ++side)
@@ -26,7 +26,7 @@ std::int64_t smaller_side(std::int64_t n) {
   return best;
 }
 
-// "4x4x4".
+// Parses side lengths such as "4x4x4".
 std::optional<std::vector<int>> parse_sides(const std::string& text) {
   std::vector<int> sides;
   std::int64_t nodes = 1;
@@ -38,25 +38,25 @@ std::optional<std::vector<int>> parse_sides(const std::string& text) {
     if (error != std::errc() || side < 1) return std::nullopt;
     sides.push_back(side);
     nodes *= side;
-    if (nodes > kMaxNodes || sides.size() > kMostSides) return std::nullopt;
+    if (nodes > kMaxNodes || sides.size() > kMaxSides) return std::nullopt;
     if (after == end) return sides;
     if (*after != 'x') return std::nullopt;
     at = after + 1;
   }
 }
 
-// Of the torus; nodes of the grid have as many at most.
+// Returns the degree of the torus, which is an upper bound on the degrees of the grid.
 int degree(const std::vector<int>& sides) {
   int sum = 0;
   for (const int side : sides) sum += std::min(side - 1, 2);
   return sum;
 }
 
-// Also a single side, which the command line takes for a number.
+// Format of `sides`. It also accepts an integer, because a single side is parsed as one.
 description::Format<std::string> side_list() {
   using namespace description;
   return plain_format<std::string>(
-      {fmt::format("whole numbers with x between them, such as 4x4x4; product up to {}", kMaxNodes),
+      {fmt::format("integers separated by x, such as 4x4x4; product up to {}", kMaxNodes),
        keywords({{"type", "string"}})},
       [](const Value& value, const At&) -> std::optional<std::string> {
         const auto* side = value.get<std::int64_t>();
@@ -93,7 +93,7 @@ bool from_both_sides(Torus& torus, const description::Given& given) {
                                               "rows × cols must be nodes");
 }
 
-// Of the sides that aren't given.
+// Infers the side lengths that aren't given.
 bool find_sides(Torus& torus, const description::Given& given) {
   if (given.has("sides")) return from_list(torus, given);
   const std::optional<std::int64_t> rows = number_of(given, "rows"),
@@ -118,13 +118,13 @@ bool find_sides(Torus& torus, const description::Given& given) {
   return true;
 }
 
-// Of D − A of the cycle or the path of one side.
+// Returns the Laplacian eigenvalues along one dimension, which is a cycle or a path.
 std::vector<double> side_eigenvalues(int side, bool periodic) {
   std::vector<double> values;
   for (int k = 0; k < side; ++k) {
     const double sine = periodic ? std::sin(std::numbers::pi * std::min(k, side - k) / side)
                                  : std::sin(std::numbers::pi * k / (2.0 * side));
-    const double edges = periodic && side == 2 ? 2 : 4;  // the double edge is one
+    const double edges = periodic && side == 2 ? 2 : 4;  // parallel edges are merged
     values.push_back(edges * sine * sine);
   }
   return values;
@@ -147,22 +147,22 @@ description::Part<Torus> Torus::part() {
   };
   Fields<Torus> keys;
   keys.add(std::identity(), derived<Torus, int>(node_count(), nodes),
-           nodes_key("the sides' product"))
+           nodes_key("the product of the sides"))
       .add(std::identity(), derived<Torus, int>(node_count(), side(0)),
            {.name = "rows",
-            .doc = "nodes in a column",
-            .default_text = "nodes / cols, else the most even sides"})
+            .doc = "number of rows",
+            .default_text = "nodes / cols, or else as square as possible"})
       .add(std::identity(), derived<Torus, int>(node_count(), side(1)),
-           {.name = "cols", .doc = "nodes in a row", .default_text = "nodes / rows"})
+           {.name = "cols", .doc = "number of columns", .default_text = "nodes / rows"})
       .add(std::identity(), derived<Torus, std::string>(side_list(), list),
            {.name = "sides",
-            .doc = "lengths of all sides, for any number of dimensions: 4x4x4",
+            .doc = "side lengths for any number of dimensions, such as 4x4x4",
             .default_text = "rows and cols"})
       .add(&Torus::periodic, flag(),
-           {.name = "periodic", .doc = "opposite sides are joined; false: the grid"})
+           {.name = "periodic", .doc = "wrap around at the borders; false gives a plain grid"})
       .check(find_sides);
-  return {"torus", "a grid whose opposite sides are joined: four neighbours in two dimensions",
-          keys, "torus:rows=4,cols=8"};
+  return {"torus", "a grid with periodic boundaries: four neighbors in two dimensions", keys,
+          "torus:rows=4,cols=8"};
 }
 
 FamilyFacts Torus::facts() const {

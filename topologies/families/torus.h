@@ -1,17 +1,19 @@
-// The torus: a grid whose opposite sides are joined, in any number of dimensions; or the grid
-// alone.
+// The torus, a grid with periodic boundaries, and the plain grid, in any number of dimensions.
 //
-// A node has one coordinate for each side, the last one fastest: in two dimensions node (r, c) is
-// number r·cols + c. It talks to those whose coordinates differ by ±1 in one place, modulo the side
-// if periodic. A periodic side of 2 would give double edges, which are merged (2 × 2 is the ring of
-// 4); a side of 1 adds nothing. Degree 2 for each side >= 3.
+// Nodes are numbered in row-major order: in two dimensions, node (r, c) has index r·cols + c. Two
+// nodes are neighbors if they differ by ±1 in exactly one coordinate, modulo the side length if
+// periodic. Each periodic side of length >= 3 adds 2 to the degree. A periodic side of length 2
+// would give parallel edges, which are merged (2 × 2 is the ring of 4), and a side of length 1 adds
+// no edges.
 //
-// Eigenvalues of D − A: Σ_d 4 sin²(πk_d/s_d) periodic (sides >= 3; 4 sin²(πk_d/s_d)/2 of a side of
-// 2), Σ_d 4 sin²(πk_d/(2 s_d)) of the grid. Metropolis on r × c, r, c >= 3:
-// (1 + 2cos(2πk/r) + 2cos(2πl/c))/5. Source: kong2021consensus.
+// The Laplacian D − A has the eigenvalues Σ_d 4 sin²(πk_d/s_d) on the torus (a side of length 2
+// contributes half of its term), and Σ_d 4 sin²(πk_d/(2 s_d)) on the grid. With Metropolis weights
+// on an r × c torus, r, c >= 3, W has the eigenvalues (1 + 2cos(2πk/r) + 2cos(2πl/c))/5. Source:
+// kong2021consensus.
 //
-// Keys: rows and cols; or one of them and nodes; or nodes alone, which gives the most even sides
-// (32 = 4 × 8) and refuses primes, whose only torus is a ring; or sides=4x4x4.
+// The shape is given by `rows` and `cols`, by one of them and `nodes`, by sides=4x4x4, or by
+// `nodes` alone. The last picks the shape closest to a square (32 = 4 × 8), and rejects primes,
+// whose only torus is a ring.
 //
 //   Graph graph = make_graph(Torus{.sides = {4, 8}});
 #pragma once
@@ -32,10 +34,10 @@ struct Torus {
   FamilyFacts facts() const;
 };
 
-/// Requires sides >= 1, at least one. O(n · dimensions).
+/// Requires at least one side, each >= 1. O(n · dimensions).
 Graph make_graph(const Torus& torus);
 
-/// Of D − A, all n, see topologies/report.h. O(n).
+/// Returns all n eigenvalues of the Laplacian D − A; see topologies/report.h. O(n).
 std::vector<double> laplacian_eigenvalues(const Torus& torus);
 
 }  // namespace consim::topologies

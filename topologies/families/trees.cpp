@@ -11,7 +11,8 @@ namespace consim::topologies {
 
 description::Part<Star> Star::part() {
   using namespace description;
-  return {"star", "node 0 talks to all others, they only to it", with_nodes<Star>(), "star:n=8"};
+  return {"star", "node 0 is the hub, connected to all other nodes", with_nodes<Star>(),
+          "star:n=8"};
 }
 
 FamilyFacts Star::facts() const { return {.nodes = nodes}; }
@@ -48,7 +49,7 @@ Graph make_graph(const BinaryTree& tree) {
 
 namespace {
 
-// 1 + r + … + r^h, or more than kMaxNodes.
+// Returns 1 + r + … + r^h, or some value above kMaxNodes if it is too large.
 std::int64_t tree_size(int branching, int height) {
   std::int64_t nodes = 1, level = 1;
   for (int depth = 1; depth <= height && nodes <= kMaxNodes; ++depth) {
@@ -64,11 +65,11 @@ description::Part<BalancedTree> BalancedTree::part() {
   using namespace description;
   return {"balanced_tree", "a tree whose leaves all have the same depth",
           Fields<BalancedTree>()
-              .add(&BalancedTree::branching, whole<int>(1, kMaxNodes),
+              .add(&BalancedTree::branching, integer<int>(1, kMaxNodes),
                    {.name = "branching",
                     .doc = "number of children of each node that isn't a leaf",
                     .required = true})
-              .add(&BalancedTree::height, whole<int>(0, kMaxNodes),
+              .add(&BalancedTree::height, integer<int>(0, kMaxNodes),
                    {.name = "height",
                     .doc = "number of edges from the root to a leaf",
                     .required = true})

@@ -1,4 +1,4 @@
-// Trees: the star, the binary tree and balanced ones.
+// Trees: the star, the binary tree and the balanced r-ary tree.
 #pragma once
 
 #include <vector>
@@ -8,11 +8,11 @@
 
 namespace consim::topologies {
 
-// The star: node 0 talks to every other node, nobody else to each other.
+// The star: node 0 is connected to every other node, and there are no other edges.
 //
-// n − 1 edges, diameter 2 (n >= 3), degree n − 1 at the centre: few edges, but the centre's link
-// carries them all. Metropolis eigenvalues 1, 1 − 1/n (n − 2 times) and 0; gap 1/n for n >= 3.
-// Source: boyd2004fastest.
+// It has n − 1 edges and diameter 2 (n >= 3). The center has degree n − 1, so its link carries all
+// the traffic. Metropolis weights give the eigenvalues 1, 1 − 1/n (n − 2 times) and 0, and the
+// spectral gap 1/n for n >= 3. Source: boyd2004fastest.
 //
 //   Graph graph = make_graph(Star{.nodes = 8});
 
@@ -27,13 +27,14 @@ struct Star {
 /// Requires nodes >= 1. O(n).
 Graph make_graph(const Star& star);
 
-/// Of D − A, all n, see topologies/report.h. O(n).
+/// Returns all n eigenvalues of the Laplacian D − A; see topologies/report.h. O(n).
 std::vector<double> laplacian_eigenvalues(const Star& star);
 
 // The complete binary tree of any number of nodes: node i has the children 2i + 1 and 2i + 2.
 //
-// Diameter about 2 log₂ n with three neighbours at most; all traffic between the halves passes the
-// root, so the gap of metropolis weights is about 1/(4n). Source: boyd2004fastest.
+// The diameter is about 2 log₂ n, and the degree at most 3. All traffic between the two halves
+// passes through the root, so the spectral gap with Metropolis weights is about 1/(4n). Source:
+// boyd2004fastest.
 //
 //   Graph graph = make_graph(BinaryTree{.nodes = 10});
 
@@ -48,10 +49,10 @@ struct BinaryTree {
 /// Requires nodes >= 1. O(n).
 Graph make_graph(const BinaryTree& tree);
 
-// The balanced tree: a root, every node but the leaves has r children, all leaves at one depth h.
+// The balanced tree: every internal node has r children, and all leaves are at depth h.
 //
-// (r^(h+1) − 1)/(r − 1) nodes, numbered level by level; diameter 2h. Agreement has to pass the
-// root: for r >= 2 the gap falls like 1/n. Source: rojo2005spectra.
+// It has (r^(h+1) − 1)/(r − 1) nodes, numbered level by level, and diameter 2h. The root is a
+// bottleneck: for r >= 2, the spectral gap decays like 1/n. Source: rojo2005spectra.
 //
 //   Graph graph = make_graph(BalancedTree{.branching = 2, .height = 4});   // 31 nodes
 

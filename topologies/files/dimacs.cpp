@@ -1,12 +1,12 @@
-// Graphs of the DIMACS challenges. Source: dimacs.rutgers.edu, "Clique and coloring problems: graph
-// format", and the formats of the ninth challenge.
+// Reader for DIMACS challenge graphs. Source: dimacs.rutgers.edu, "Clique and coloring problems:
+// graph format", and the formats of the ninth challenge.
 //
 //   c a comment
 //   p edge 3 2        nodes and edges
 //   e 1 2             an edge; or `a 1 2 5`, an arc and its length
 //   e 2 3
 //
-// Arcs that all go both ways are undirected edges.
+// If every arc has a reverse arc, the graph is undirected.
 #include <algorithm>
 #include <array>
 
@@ -15,7 +15,7 @@
 namespace consim::topologies {
 namespace {
 
-// Goes to the next line that isn't a comment. False: there is none.
+// Advances to the next line that isn't a comment. Returns false at the end of the text.
 bool next_entry(Lines& lines) {
   while (lines.next())
     if (!lines.line().empty() && lines.line() != "c" && !lines.line().starts_with("c "))

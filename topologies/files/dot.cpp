@@ -1,7 +1,7 @@
-// Graphviz DOT, by its grammar: graphviz.org/doc/info/lang.html.
+// Reader and writer for Graphviz DOT, following the grammar at graphviz.org/doc/info/lang.html.
 //
-// Graphviz's own reader (libcgraph) doesn't say where an edge stands, and can only read one file at
-// a time in a process.
+// Graphviz's own parser (libcgraph) isn't used because it doesn't report the locations of edges,
+// and can only read one file at a time per process.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -18,15 +18,15 @@ namespace {
 enum class TokenKind : std::uint8_t { kWord, kText, kEdge, kSign, kEnd };
 struct Token {
   TokenKind kind = TokenKind::kEnd;
-  std::string text;  // a name without its quotation marks
+  std::string text;  // without enclosing quotes
   std::size_t offset = 0;
 
-  /// Keywords are in letters of any size, and never in quotation marks.
+  /// Tests for a keyword. Keywords are case-insensitive and never quoted.
   bool is(std::string_view word) const { return kind == TokenKind::kWord && is_word(text, word); }
   bool is(char sign) const { return kind == TokenKind::kSign && text[0] == sign; }
 };
 
-// -?(.5|5|5.|5.5), the only names that don't begin with a letter.
+// Matches -?(.5|5|5.|5.5), the only unquoted names that don't begin with a letter.
 bool is_numeral(std::string_view word) {
   if (word.starts_with('-')) word.remove_prefix(1);
   const auto digits = [&] {
@@ -80,7 +80,7 @@ class Tokens {
         at_ = std::min(text_.find('\n', at_), text_.size());
       } else if (rest.starts_with("/*")) {
         const std::size_t end = text_.find("*/", at_ + 2);
-        if (end == std::string_view::npos) source_.refuse(at_, "a comment that doesn't end");
+        if (end == std::string_view::npos) source_.refuse(at_, "unterminated comment");
         at_ = end + 2;
       } else {
         return;
@@ -88,18 +88,19 @@ class Tokens {
     }
   }
 
-  // Graphviz would take 10.0.0.1 or 4f2a for several.
+  // Reads an unquoted name. Rejects 10.0.0.1 or 4f2a, which Graphviz would split into several.
   std::string word() {
     const std::size_t begin = at_++;
     while (at_ < text_.size() && in_word(text_[at_])) ++at_;
     const std::string_view word = text_.substr(begin, at_ - begin);
     if (is_letter(word.front()) ? word.find('.') != std::string_view::npos : !is_numeral(word))
-      source_.refuse(begin, fmt::format("\"{}\" isn't a name by itself", word.substr(0, 60)),
-                     "quotation marks around names with other signs than letters, digits and _");
+      source_.refuse(begin, fmt::format("\"{}\" isn't a valid unquoted name", word.substr(0, 60)),
+                     "quote names that contain characters other than letters, digits and _");
     return std::string(word);
   }
 
-  // "a \"b\"" + "c": a quotation mark is escaped, a line that ends in \ goes on, texts are joined.
+  // Reads a quoted string, with escaped quotes, line continuations and concatenation: "a \"b\"" +
+  // "c".
   std::string quoted() {
     std::string text;
     while (true) {
@@ -114,17 +115,17 @@ class Tokens {
         text += text_[at_];
         if (two == "\\\\") text += text_[++at_];
       }
-      if (at_ == text_.size()) source_.refuse(begin, "a text that doesn't end", "\"");
+      if (at_ == text_.size()) source_.refuse(begin, "unterminated string", "\"");
       ++at_;
       skip();
       if (at_ == text_.size() || text_[at_] != '+') return text;
       ++at_;
       skip();
-      if (at_ == text_.size() || text_[at_] != '"') source_.refuse(at_, "no text behind a +", "\"");
+      if (at_ == text_.size() || text_[at_] != '"') source_.refuse(at_, "no string after +", "\"");
     }
   }
 
-  // To the > that belongs to the first <.
+  // Reads an HTML string up to the > that matches the first <.
   std::string html() {
     const std::size_t begin = at_;
     int depth = 0;
@@ -135,7 +136,7 @@ class Tokens {
         return std::string(text_.substr(begin, at_ - begin));
       }
     }
-    source_.refuse(begin, "an HTML label that doesn't end", ">");
+    source_.refuse(begin, "unterminated HTML label", ">");
   }
 
   const GraphSource& source_;
@@ -143,10 +144,10 @@ class Tokens {
   std::size_t at_ = 0;
 };
 
-/// The whole graph, or what stands between { and } in it.
+/// The whole graph, or a subgraph in braces.
 struct Group {
-  std::optional<std::string> number;  // of edges that don't say it themselves
-  std::vector<NodeId> nodes;          // may have one several times
+  std::optional<std::string> number;  // default weight of its edges
+  std::vector<NodeId> nodes;          // may contain duplicates
   int depth = 0;
 };
 
@@ -155,7 +156,7 @@ class DotReader {
   explicit DotReader(const GraphSource& source) : source_(source), tokens_(source) { next(); }
 
   SourceGraph read() {
-    if (token_.is("strict")) next();  // edges given twice are counted anyway
+    if (token_.is("strict")) next();  // duplicate edges are merged anyway
     if (!token_.is("graph") && !token_.is("digraph")) refuse("graph or digraph");
     arrow_ = token_.is("graph") ? "--" : "->";
     next();
@@ -181,8 +182,8 @@ class DotReader {
   }
 
   void read_group(Group& group) {
-    if (group.depth > kMostDepth)
-      source_.refuse(token_.offset, fmt::format("groups within {} groups", kMostDepth));
+    if (group.depth > kMaxGroupDepth)
+      source_.refuse(token_.offset, fmt::format("groups within {} groups", kMaxGroupDepth));
     next();
     while (!token_.is('}')) {
       if (token_.kind == TokenKind::kEnd) refuse("}");
@@ -227,7 +228,7 @@ class DotReader {
     graph_.edges.insert(graph_.edges.end(), edges.begin(), edges.end());
   }
 
-  // Nodes apart by commas, or all nodes of a group. Nothing if it is the name of an attribute.
+  // Reads an edge endpoint: comma-separated nodes or a subgraph. Empty for an attribute name.
   std::vector<NodeId> read_end(Group& group) {
     if (token_.is("subgraph") || token_.is('{')) return read_subgraph(group);
     std::vector<NodeId> nodes;
@@ -254,7 +255,7 @@ class DotReader {
     return name;
   }
 
-  // A group may be opened again, or named without its nodes.
+  // A named subgraph may be reopened, or referenced without a body.
   std::vector<NodeId> read_subgraph(Group& group) {
     std::string name;
     if (token_.is("subgraph")) {
@@ -275,7 +276,8 @@ class DotReader {
     return std::move(inner.nodes);
   }
 
-  // Groups can make more edges and members than the text is long.
+  // Enforces the size limit, because subgraphs can expand to far more edges than the text has
+  // bytes.
   void count(std::size_t made) {
     made_ += made;
     if (made_ > static_cast<std::size_t>(kMaxArcs))
@@ -283,7 +285,7 @@ class DotReader {
                      fmt::format("more than {} edges and nodes in groups", kMaxArcs));
   }
 
-  // [a=1, b=2][c=3]: what the text says of the number.
+  // Reads attribute lists like [a=1, b=2][c=3], and returns the weight attribute if there is one.
   std::optional<std::string> read_attributes() {
     std::optional<std::string> number;
     while (token_.is('[')) {
@@ -313,7 +315,7 @@ class DotReader {
 
   const GraphSource& source_;
   Tokens tokens_;
-  Token token_;  // the next to be read
+  Token token_;  // lookahead
   std::string_view arrow_;
   std::deque<std::string> names_;
   NodeNames nodes_;
@@ -332,7 +334,7 @@ std::string dot_text(const Graph& graph, std::span<const double> weights) {
   std::size_t k = 0;
   for (const Edge& edge : graph.edge_list()) {
     text += fmt::format("{}{}{} ", edge.from, graph.directed() ? "->" : "--", edge.to);
-    // In quotation marks, since DOT's bare numbers have no exponents.
+    // Quote the weight, because unquoted DOT numerals can't have exponents.
     if (!weights.empty()) text += fmt::format("[weight=\"{}\"]", weights[k++]);
     text += ";\n";
   }

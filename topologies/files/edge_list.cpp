@@ -1,4 +1,4 @@
-// Lists of edges, one a line, as other programs write them.
+// Reader and writer for edge lists. The reader accepts the variants that common tools export.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -16,13 +16,13 @@ namespace {
 
 using Field = base::TextTable::Field;
 
-constexpr int kMostTitles = 10;  // rows above the names of the columns
+constexpr int kMaxTitleRows = 10;  // maximum number of rows above the header
 
 bool is_whole_number(std::string_view name) {
   return !name.empty() && name.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
-// pandas writes whole numbers as floats if the column once had a gap: 2.0.
+// Strips the ".0" that pandas appends to integers in a column that once had missing values.
 std::string_view without_zeros(std::string_view name) {
   const std::size_t point = name.find('.');
   const bool is_whole = is_whole_number(name.substr(0, point)) && point != std::string_view::npos &&
@@ -47,8 +47,9 @@ class EdgeListReader {
       case LayoutKind::kNeighbours:
         return read_neighbours(layout.left);
       case LayoutKind::kUnknown:
-        source_.refuse(0, "lines of different lengths",
-                       "from, to and a weight in each line; METIS graphs are called .graph");
+        source_.refuse(
+            0, "lines of different lengths",
+            "expected from, to and a weight in each line; METIS files need the extension .graph");
       case LayoutKind::kRelations:
         columns_ = {.from = 0, .to = 2, .weight = 3, .are_named = true};
         if (!has_numbers_below(table_)) columns_.weight = std::size_t(-1);
@@ -63,23 +64,23 @@ class EdgeListReader {
     if (!first.empty()) read_first(first);
     if (!columns_.are_named && remark_.empty() && may_be_neighbours())
       remark_ =
-          "the third fields are read as weights; they are nodes too, as in a list of neighbours";
+          "the third fields are read as weights, but they also name nodes, as in an adjacency list";
     return finish();
   }
 
  private:
   bool is_directed() const { return source_.directed.value_or(false); }
 
-  // The names of the columns may stand below a title.
+  // Skips a title above the header row.
   void skip_to_names() {
     base::TextTable ahead(source_.text);
-    for (int titles = 0; titles <= kMostTitles && ahead.next(); ++titles) {
+    for (int titles = 0; titles <= kMaxTitleRows && ahead.next(); ++titles) {
       const std::optional<Columns> named = named_columns(ahead.row(), source_.number.name);
-      // Above names there is a title, no edges: u and v are nodes in "a,u" and "u,v".
+      // Only a title may precede the header: after the edge "a,u", the row "u,v" is an edge too.
       const auto has_text = [](const Field& field) { return !field.text.empty(); };
       if (place_of(ahead.row(), "shared name") < ahead.row().size() && !named)
-        source_.refuse(ahead.row()[0].offset, "a table of edges from Cytoscape, which has no nodes",
-                       "the network, exported as SIF and called .txt, or as GraphML");
+        source_.refuse(ahead.row()[0].offset, "a Cytoscape edge table, which has no node columns",
+                       "export the network as GraphML, or as SIF with the extension .txt");
       if (!named && std::ranges::count_if(ahead.row(), has_text) > 1) return;
       if (!named) continue;
       if (are_nodes(ahead, *named)) return;
@@ -91,12 +92,12 @@ class EdgeListReader {
     }
   }
 
-  // A node's name has no blanks where something else separates, so such a line by itself is a
-  // title.
+  // Skips title lines. Unless spaces are the separator, a line with a single field that contains
+  // spaces is a title rather than a node name.
   void skip_titles() {
     if (table_.separator() == ' ') return;
     base::TextTable ahead = table_;
-    for (int titles = 0; titles < kMostTitles && ahead.next(); ++titles) {
+    for (int titles = 0; titles < kMaxTitleRows && ahead.next(); ++titles) {
       const std::span<const Field> row = ahead.row();
       const bool is_title = !row[0].is_quoted && row[0].text.find(' ') != std::string_view::npos &&
                             colon_in(row[0].text) == std::string_view::npos &&
@@ -108,8 +109,8 @@ class EdgeListReader {
     }
   }
 
-  // Whether the column that may have weights begins with a number, or with a gap. Others have
-  // labels and the like.
+  // Returns whether the candidate weight column starts with a number or an empty field, rather than
+  // a label.
   bool has_numbers_below(base::TextTable table) const {
     const std::size_t column = columns_.weight;
     if (!table.next() || table.row().size() <= column || table.row()[column].text.empty())
@@ -119,7 +120,7 @@ class EdgeListReader {
                                 : table.number(text).has_value();
   }
 
-  // R and pandas may write a name for each row, and none above them.
+  // Skips row labels, which R and pandas may write without a column name.
   void skip_names_of_rows() {
     base::TextTable ahead = table_;
     const std::size_t names = ahead.row().size();
@@ -134,13 +135,13 @@ class EdgeListReader {
     return nodes_.add(without_zeros(field.text));
   }
 
-  // What another separator would cut, and text that Python prints: (1, 2), [[0 1], {}.
+  // Rejects names that contain another separator or look like printed Python: (1, 2), [[0 1], {}.
   void check_name(const Field& field) const {
     if (field.text.empty()) source_.refuse(field.offset, "an empty field", "a node's name");
     if (field.is_quoted) return;
     if (field.text.starts_with('{'))
-      source_.refuse(field.offset, "attributes in place of a node",
-                     "a list as networkx.write_edgelist or write_adjlist writes it");
+      source_.refuse(field.offset, "attributes instead of a node",
+                     "export it with networkx.write_edgelist or write_adjlist");
     int open = 0;
     for (std::size_t i = 0; i < field.text.size(); ++i) {
       const char c = field.text[i];
@@ -153,19 +154,20 @@ class EdgeListReader {
       open += c == '(' || c == '[' ? 1 : c == ')' || c == ']' ? -1 : 0;
     }
     if (open != 0)
-      source_.refuse(field.offset, "a bracket without its second in a field",
-                     "names in quotation marks, and matrices as numpy.savetxt writes them");
+      source_.refuse(field.offset, "an unmatched bracket in a field",
+                     "quote such names, or write matrices with numpy.savetxt");
   }
 
   std::string allowed() const {
     const char separator = table_.separator();
-    return fmt::format("fields apart by {} as in the other lines", separator == ','   ? "commas"
-                                                                   : separator == ';' ? "semicolons"
-                                                                   : separator == '\t' ? "tabs"
-                                                                                       : "blanks");
+    return fmt::format("expected fields separated by {} as in the other lines",
+                       separator == ','    ? "commas"
+                       : separator == ';'  ? "semicolons"
+                       : separator == '\t' ? "tabs"
+                                           : "blanks");
   }
 
-  // A weight, or what networkx writes in its place: {}, {'weight': 0.5, 'colour': 'red'}.
+  // Parses a weight, or a networkx attribute dict: {}, {'weight': 0.5, 'color': 'red'}.
   double weight(const Field& field) const {
     std::string_view text = field.text;
     if (text.starts_with('{')) {
@@ -182,12 +184,12 @@ class EdgeListReader {
     const Field& from = row[std::min(columns_.from, row.size() - 1)];
     if (row.size() == 1) {
       if (!from.is_quoted && table_.separator() != ' ' && from.text.find(' ') != from.text.npos)
-        source_.refuse(from.offset, "a blank in the only field", allowed());
+        source_.refuse(from.offset, "a space in the only field", allowed());
       node(from);
       return;
     }
     if (std::max(columns_.from, columns_.to) >= row.size())
-      source_.refuse(from.offset, "fields missing", "as many as names of columns");
+      source_.refuse(from.offset, "fields missing", "expected one per column of the header");
     edges_.push_back(edge_of(row));
     if (std::ssize(edges_) > kMaxArcs)
       source_.refuse(from.offset, fmt::format("more than {} edges", kMaxArcs));
@@ -198,11 +200,11 @@ class EdgeListReader {
     SourceEdge edge{.edge = {from, node(row[columns_.to])}, .offset = row[columns_.from].offset};
     if (columns_.weight < row.size()) edge.weight = weight(row[columns_.weight]);
     if (!columns_.are_named && row.size() > 3 && remark_.empty())
-      remark_ = "of more than three fields in a line, the first three are read";
+      remark_ = "only the first three fields of each line are read";
     return edge;
   }
 
-  // The first line may say how many nodes and edges there are, or name the columns.
+  // Handles the first line, which may be an edge, a header, or the numbers of nodes and edges.
   void read_first(const std::vector<Field>& first) {
     if (counts(first)) return;
     const bool others_are_numbers =
@@ -214,21 +216,22 @@ class EdgeListReader {
     if (first.size() > 1 && strange && names_columns(first)) {
       const std::size_t weight = place_of(first, source_.number.name);
       if (weight < 2)
-        source_.refuse(first[weight].offset, "numbers in place of nodes",
+        source_.refuse(first[weight].offset, "numbers instead of nodes",
                        "columns of two nodes and a " + std::string(source_.number.name));
       return;
     }
     if (first.size() > 1 && strange && !edges_.empty() && first[0].text != first[1].text &&
         !is_within_numbers(first))
-      remark_ =
-          fmt::format("the first line, {} to {}, is read as an edge, and neither is named again",
-                      first[0].text.substr(0, 60), first[1].text.substr(0, 60));
+      remark_ = fmt::format(
+          "the first line, {} to {}, is read as an edge, but neither node appears again",
+          first[0].text.substr(0, 60), first[1].text.substr(0, 60));
     const std::size_t edges = edges_.size();
     add(first);
     if (edges_.size() > edges) std::ranges::rotate(edges_, edges_.end() - 1);
   }
 
-  // Whether both are numbers like those of the other nodes: in a matching, each stands once.
+  // Returns whether both names fit the other nodes' numbering. In a matching, each occurs only
+  // once.
   bool is_within_numbers(const std::vector<Field>& first) const {
     if (!std::ranges::all_of(nodes_.names(), is_whole_number)) return false;
     double largest = 0;
@@ -247,7 +250,7 @@ class EdgeListReader {
            !nodes_.names().empty() && std::ranges::all_of(nodes_.names(), is_whole_number);
   }
 
-  // n, or n and m, of a graph with n nodes and m edges.
+  // Returns whether the first line is "n" or "n m" for a graph with n nodes and m edges.
   bool counts(const std::vector<Field>& first) {
     const auto is = [&](std::size_t field, std::size_t number) {
       return first[field].text == fmt::format("{}", number);
@@ -259,12 +262,12 @@ class EdgeListReader {
     const bool is_strange = !nodes_.contains(first[last].text);
     if (is_strange && (last == 1 || !is_as_written())) return true;
     if (last == 1 || is_strange)
-      remark_ = fmt::format("the first line is read as {}; it may also say how many there are",
+      remark_ = fmt::format("the first line is read as {}; it could also be a header with counts",
                             last == 1 ? "an edge" : "a node");
     return false;
   }
 
-  // As edge_list_text() writes them: in ascending order, each once.
+  // Returns whether the edges are sorted and distinct, as edge_list_text() writes them.
   bool is_as_written() const {
     const auto ends = [&](const SourceEdge& edge) {
       const auto number = [&](NodeId node) {
@@ -279,7 +282,8 @@ class EdgeListReader {
            });
   }
 
-  // Each line begins with another node, and ends with one that isn't always the same.
+  // Could this be an adjacency list? Then first fields are distinct, and third fields are varying
+  // nodes.
   bool may_be_neighbours() const {
     std::vector<bool> begins(nodes_.names().size());
     bool differ = false;
@@ -292,8 +296,8 @@ class EdgeListReader {
     return differ;
   }
 
-  // Each line has a node and those that it is linked with, behind `between` other fields. Commas
-  // may separate the neighbours in "a: b, c", so that the first field has two nodes.
+  // Reads an adjacency list: each line has a node, `between` other fields, and its neighbors. In
+  // the comma-separated form "a: b, c", the first field contains two nodes.
   SourceGraph read_neighbours(std::size_t between) {
     while (table_.next()) {
       Field first = table_.row()[0], second = first;
@@ -316,15 +320,15 @@ class EdgeListReader {
     edges_.push_back({.edge = {from, node(to)}, .offset = to.offset});
   }
 
-  // Row i and column j have the edge from i to j, or 0. `names`: fields of a row before its
-  // numbers.
+  // Reads an adjacency matrix, whose entry (i, j) is the weight of the edge from i to j, or 0.
+  // `names` is the number of label fields at the start of each row.
   SourceGraph read_matrix(std::size_t names) {
     bool has_weights = false;
     std::size_t row = 0, nodes = 0;
     for (; table_.next(); ++row) {
       if (row == 0) nodes = table_.row().size() - names;
       if (table_.row().size() != nodes + names || row == nodes)
-        source_.refuse(table_.row()[0].offset, "a row that doesn't fit to the first",
+        source_.refuse(table_.row()[0].offset, "a row that doesn't match the first",
                        fmt::format("{0} rows of {0} numbers", nodes));
       for (std::size_t column = 0; column < nodes; ++column) {
         const Field& field = table_.row()[column + names];
@@ -345,7 +349,7 @@ class EdgeListReader {
 
   SourceGraph finish() {
     if (edges_.empty() && nodes_.names().size() > 1 && remark_.empty())
-      remark_ = "no line has two names apart by blanks, tabs, commas or semicolons: no edges";
+      remark_ = "no line has two names separated by spaces, tabs, commas or semicolons: no edges";
     SourceGraph graph{.directed = is_directed(), .edges = std::move(edges_), .remark = remark_};
     number_by_name(graph, nodes_.names());
     return graph;

@@ -1,4 +1,4 @@
-// GML: pairs of a key and a value, which is a number, a text or a list of pairs in brackets.
+// Reader and writer for GML: key-value pairs whose values are numbers, strings or bracketed lists.
 // Source: M. Himsolt, GML: a portable graph file format (1997).
 //
 //   graph [ directed 0  node [ id 1 label "a" ]  node [ id 2 ]  edge [ source 1 target 2 ] ]
@@ -15,7 +15,7 @@ namespace {
 constexpr std::string_view kSpaces = " \t\r\n";
 
 struct Pair {
-  std::string_view key, value;  // "[" begins a list, which is to be read or skipped
+  std::string_view key, value;  // the value "[" opens a list, which must be read or skipped
   std::size_t offset = 0;
   bool is_list() const { return value == "["; }
 };
@@ -51,7 +51,7 @@ class GmlReader {
     if (at_ == text_.size()) return {};
     if (text_[at_] == '"') {
       at_ = text_.find('"', at_ + 1);
-      if (at_ == std::string_view::npos) source_.refuse(begin_, "a text that doesn't end", "\"");
+      if (at_ == std::string_view::npos) source_.refuse(begin_, "unterminated string", "\"");
       ++at_;
     } else if (text_[at_] == '[' || text_[at_] == ']') {
       ++at_;
@@ -61,7 +61,8 @@ class GmlReader {
     return text_.substr(begin_, at_ - begin_);
   }
 
-  // False: the list or the text ends here. The ] remains for end_list().
+  // Reads the next pair. Returns false at the end of the list or text, leaving the ] for
+  // end_list().
   bool next(Pair& pair) {
     pair.key = word();
     pair.offset = begin_;
@@ -70,7 +71,7 @@ class GmlReader {
       return false;
     }
     if (pair.key == "[" || pair.key.front() == '"')
-      source_.refuse(begin_, fmt::format("{} in place of a key", pair.key.substr(0, 60)));
+      source_.refuse(begin_, fmt::format("{} instead of a key", pair.key.substr(0, 60)));
     pair.value = word();
     if (pair.value.empty() || pair.value == "]")
       source_.refuse(begin_, fmt::format("{} without a value", pair.key.substr(0, 60)));
@@ -78,14 +79,14 @@ class GmlReader {
   }
 
   void end_list() {
-    if (word() != "]") source_.refuse(text_.size(), "a list that doesn't end", "]");
+    if (word() != "]") source_.refuse(text_.size(), "unterminated list", "]");
   }
 
   void skip(const Pair& pair) {
     if (!pair.is_list()) return;
     for (int depth = 1; depth > 0;) {
       const std::string_view found = word();
-      if (found.empty()) source_.refuse(pair.offset, "a list that doesn't end", "]");
+      if (found.empty()) source_.refuse(pair.offset, "unterminated list", "]");
       depth += found == "[" ? 1 : found == "]" ? -1 : 0;
     }
   }
@@ -134,13 +135,13 @@ class GmlReader {
     return value.starts_with('"') ? value.substr(1, value.size() - 2) : value;
   }
 
-  // Nodes may stand behind their edges.
+  // Resolves edge endpoints last, because nodes may be declared after their edges.
   SourceGraph finish() {
     const auto node = [&](std::string_view id, std::size_t offset) {
       const std::optional<NodeId> found = nodes_.find(id);
       if (!found)
         source_.refuse(offset,
-                       fmt::format("an edge of node {}, which isn't there", id.substr(0, 60)));
+                       fmt::format("an edge of node {}, which isn't declared", id.substr(0, 60)));
       return *found;
     };
     for (std::size_t k = 0; k < ends_.size(); ++k) {
@@ -160,9 +161,9 @@ class GmlReader {
 
   const GraphSource& source_;
   std::string_view text_;
-  std::size_t at_ = 0, begin_ = 0;  // behind the last word, and where it begins
+  std::size_t at_ = 0, begin_ = 0;  // end and start of the last word
   NodeNames nodes_;                 // by id
-  std::vector<Ends> ends_;          // of graph_.edges
+  std::vector<Ends> ends_;          // endpoint IDs of graph_.edges
   SourceGraph graph_;
 };
 
@@ -176,7 +177,7 @@ std::string gml_text(const Graph& graph, std::span<const double> weights) {
   std::size_t k = 0;
   for (const Edge& edge : graph.edge_list()) {
     text += fmt::format("  edge [ source {} target {}", edge.from, edge.to);
-    // GML's numbers have a decimal point.
+    // GML reals need a decimal point.
     if (!weights.empty()) text += fmt::format(" weight {:#}", weights[k++]);
     text += " ]\n";
   }

@@ -21,7 +21,7 @@ namespace {
 struct Extension {
   std::string_view text;
   GraphFormat format;
-  Separator separator = Separator::kComma;  // that a list of edges is written with
+  Separator separator = Separator::kComma;  // for writing edge lists
 };
 constexpr Extension kExtensions[] = {
     {".graphml", GraphFormat::kGraphMl},
@@ -48,7 +48,7 @@ const Extension* extension_of(const std::string& path) {
   return found == std::end(kExtensions) ? nullptr : found;
 }
 
-// What tables never begin with. Other programs call such files .txt too.
+// Prefixes that identify a format and never start a table. Some tools save such files as .txt.
 constexpr struct {
   std::string_view text;
   GraphFormat format;
@@ -67,23 +67,23 @@ bool begins_with(std::string_view text, std::string_view beginning) {
 }
 
 std::optional<GraphFormat> format_by_beginning(std::string_view text) {
-  text = base::without_mark(text);
+  text = base::without_bom(text);
   for (const auto& [beginning, format] : kBeginnings)
     if (begins_with(text, beginning)) return format;
   return is_dimacs(text) ? std::optional(GraphFormat::kEdgeList) : std::nullopt;
 }
 
-// What isn't read, and how to get a graph from it that is.
+// Unsupported formats, with advice on converting them.
 constexpr struct {
   std::string_view beginning, what, instead;
 } kOthers[] = {
-    {"\x93NUMPY", "an array of NumPy", "numpy.savetxt(\"graph.csv\", array, delimiter=\",\")"},
+    {"\x93NUMPY", "a NumPy array", "numpy.savetxt(\"graph.csv\", array, delimiter=\",\")"},
     {"{", "JSON", "GraphML, as networkx.write_graphml writes it"},
     {">>graph6<<", "graph6", "GraphML, as networkx.write_graphml writes it"},
-    {"LEDA.GRAPH", "a graph of LEDA", "GraphML, as igraph writes it"},
-    {"dl n=", "a graph of UCINET", "Pajek, which UCINET exports"},
-    {"dl nr=", "a graph of UCINET", "Pajek, which UCINET exports"},
-    {"dl nm=", "a graph of UCINET", "Pajek, which UCINET exports"},
+    {"LEDA.GRAPH", "a LEDA graph", "GraphML, as igraph writes it"},
+    {"dl n=", "a UCINET graph", "Pajek, which UCINET exports"},
+    {"dl nr=", "a UCINET graph", "Pajek, which UCINET exports"},
+    {"dl nm=", "a UCINET graph", "Pajek, which UCINET exports"},
 };
 
 void refuse_others(const std::string& text, const std::string& path) {
@@ -115,7 +115,7 @@ SourceGraph read(const GraphSource& source, GraphFormat format) {
 }
 
 void check_size(const GraphSource& source, const SourceGraph& graph) {
-  if (graph.nodes == 0) source.refuse(source.text.size(), "no nodes", "one node or more");
+  if (graph.nodes == 0) source.refuse(source.text.size(), "no nodes", "expected at least one node");
   if (graph.nodes > kMaxNodes)
     source.refuse(source.text.size(), fmt::format("{} nodes", graph.nodes),
                   fmt::format("up to {}", kMaxNodes));
@@ -126,11 +126,11 @@ void check_size(const GraphSource& source, const SourceGraph& graph) {
 }
 
 void leave_out(std::string& remark, const std::string& reason) {
-  remark += fmt::format("{}the weights are left out: {}", remark.empty() ? "" : ", ", reason);
+  remark += fmt::format("{}the weights are ignored: {}", remark.empty() ? "" : ", ", reason);
 }
 
-// Weights are at all edges or at none. Those that aren't, or that differ for one edge, are left
-// out, which `remark` says.
+// Returns whether the edges are weighted. If only some are, the weights are ignored and `remark`
+// says so.
 bool is_weighted(const GraphSource& source, std::span<const SourceEdge> edges,
                  std::string& remark) {
   const auto has = [](const SourceEdge& edge) { return !std::isnan(edge.weight); };
@@ -142,8 +142,8 @@ bool is_weighted(const GraphSource& source, std::span<const SourceEdge> edges,
   return false;
 }
 
-// Whether the self loops are own weights of push-sum, with which columns of W sum to 1 but rows
-// don't. Where rows do, own weights follow from them anyway.
+// Returns whether the self-loops are push-sum self-weights, which make the columns of W sum to 1
+// but not the rows. If the rows sum to 1, the default self-weights are the same anyway.
 bool loops_complete_columns(const SourceGraph& read) {
   std::vector<double> rows(static_cast<std::size_t>(read.nodes)), columns(rows);
   bool has_loops = false;
@@ -156,7 +156,7 @@ bool loops_complete_columns(const SourceGraph& read) {
   return has_loops && std::ranges::all_of(columns, is_one) && !std::ranges::all_of(rows, is_one);
 }
 
-// Ascending, one of each; from < to if the graph is undirected.
+// Sorts and deduplicates the edges, with from < to if the graph is undirected.
 FileGraph assemble(const GraphSource& source, SourceGraph read) {
   check_size(source, read);
   FileGraph result;
@@ -198,15 +198,15 @@ FileGraph assemble(const GraphSource& source, SourceGraph read) {
 }
 
 FileGraph parse(GraphSource source, GraphFormat format) {
-  source.text = base::without_mark(source.text);
+  source.text = base::without_bom(source.text);
   if (const std::size_t zero = source.text.find('\0'); zero != std::string_view::npos)
-    source.refuse(zero, "a zero byte", "text in UTF-8");
+    source.refuse(zero, "a null byte", "text in UTF-8");
   FileGraph graph = assemble(source, read(source, format));
   graph.format = format;
   return graph;
 }
 
-// A name as its text and the number that it ends with.
+// A name split into its stem and numeric suffix.
 struct Name {
   std::string_view stem, digits, all;
   explicit Name(std::string_view name) : all(name) {
@@ -318,7 +318,7 @@ FileGraph read_graph_file(const std::string& path, const GraphReading& reading) 
   if (!format || *format == GraphFormat::kEdgeList) refuse_others(text, path);
   if (!format)
     throw base::InputError(base::Problem{.file = path,
-                                         .what = "the ending of its name is no graph format's",
+                                         .what = "unknown file extension for a graph",
                                          .allowed = "allowed: " + graph_extensions()});
   return parse({text, path, reading.directed, reading.number}, *format);
 }

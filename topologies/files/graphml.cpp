@@ -1,6 +1,8 @@
-// GraphML, parsed by pugixml. Source: the GraphML primer, graphml.graphdrawing.org. And Gephi's
-// GEXF, which has the same elements, but nodes and edges in lists of their own, and weights as
-// attributes of edges. Source: the GEXF 1.3 primer, gexf.net.
+// Reader and writer for GraphML, using pugixml. Source: the GraphML primer,
+// graphml.graphdrawing.org.
+//
+// The reader also accepts Gephi's GEXF, which has the same elements but wraps nodes and edges in
+// lists, and stores weights as edge attributes. Source: the GEXF 1.3 primer, gexf.net.
 #include <fmt/format.h>
 
 #include <pugixml.hpp>
@@ -40,7 +42,7 @@ class GraphmlReader {
   }
 
  private:
-  // Without the prefix of a namespace, which some programs write.
+  // Returns an element's name without the namespace prefix that some tools write.
   static std::string_view name_of(pugi::xml_node element) {
     const std::string_view name = element.name();
     return name.substr(name.rfind(':') + 1);
@@ -57,7 +59,7 @@ class GraphmlReader {
     return attribute.value();
   }
 
-  // A key for edges, whose name is that of the number.
+  // Registers a key, and remembers it if it is the requested edge attribute.
   void read_key(pugi::xml_node key) {
     const std::string_view id = required(key, "id"), of = key.attribute("for").value();
     keys_.insert(id);
@@ -70,7 +72,7 @@ class GraphmlReader {
 
   void read_graph(pugi::xml_node graph) {
     graph_.directed = source_.directed ? *source_.directed : is_directed(graph);
-    // Nodes may stand behind their edges.
+    // Read nodes first, because they may be declared after their edges.
     each(graph, "node", [&](pugi::xml_node node) { read_node(node); });
     graph_.nodes = std::ssize(nodes_.names());
     graph_.names.assign(nodes_.names().begin(), nodes_.names().end());
@@ -80,8 +82,8 @@ class GraphmlReader {
     });
   }
 
-  // Those of the graph, and those in GEXF's lists, which nodes may have too: such a node is a
-  // group. Without recursion, since they may lie as deep within each other as a file is long.
+  // Visits the graph's elements with a given name, including those in GEXF's lists, which can be
+  // nested inside group nodes. This is iterative because the nesting depth is unbounded.
   template <class Use>
   static void each(pugi::xml_node graph, std::string_view name, const Use& use) {
     const bool may_have_groups = name_of(graph.parent()) == "gexf";
@@ -135,7 +137,7 @@ class GraphmlReader {
     if (number != nullptr) edge.weight = source_.weight(number, edge.offset);
     graph_.edges.push_back(edge);
     if (!graph_.directed || std::string_view(element.attribute("type").value()) != "mutual") return;
-    std::swap(edge.edge.from, edge.edge.to);  // GEXF: an arrow in each direction
+    std::swap(edge.edge.from, edge.edge.to);  // a mutual GEXF edge goes both ways
     graph_.edges.push_back(edge);
   }
 
@@ -148,7 +150,7 @@ class GraphmlReader {
     return *node;
   }
 
-  // An edge may have a direction of its own. What the user says holds for all.
+  // Rejects an edge whose directedness differs from the graph's, unless the user overrides it.
   void check_direction(pugi::xml_node edge) const {
     const pugi::xml_attribute own = edge.attribute("directed");
     const std::string_view value = own.value();
@@ -165,11 +167,11 @@ class GraphmlReader {
 
   const GraphSource& source_;
   pugi::xml_document document_;
-  // By id. The texts belong to the document.
+  // Node IDs. The strings are owned by the document.
   NodeNames nodes_;
   std::unordered_set<std::string_view> keys_;
   std::string_view number_key_;
-  const char* default_ = nullptr;  // of the number
+  const char* default_ = nullptr;  // default weight
   SourceGraph graph_;
 };
 

@@ -1,12 +1,13 @@
-// Adjacency matrices in Matrix Market's coordinate format: a line that says what follows, one of
-// rows, columns and entries, then an entry a line. Source: math.nist.gov/MatrixMarket/formats.html.
+// Adjacency matrices in Matrix Market's coordinate format: a banner line, a line with the numbers
+// of rows, columns and entries, and then one entry per line. Source:
+// math.nist.gov/MatrixMarket/formats.html.
 //
 //   %%MatrixMarket matrix coordinate real symmetric
 //   3 3 2
 //   2 1 0.5
 //   3 2 0.5
 //
-// A general matrix whose entries all stand in both triangles is an undirected graph too.
+// A `general` matrix with a symmetric pattern is also read as an undirected graph.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -31,9 +32,8 @@ MatrixHeader read_matrix_header(const GraphSource& source, Lines& lines) {
   next("%%MatrixMarket");
   if (!is_word(next("object"), "matrix")) words.refuse("not a matrix");
   if (!is_word(next("format"), "coordinate"))
-    words.refuse("an array of all entries",
-                 "the format coordinate, as scipy.io.mmwrite writes of "
-                 "sparse matrices");
+    words.refuse("dense array format",
+                 "expected the coordinate format, which scipy.io.mmwrite uses for sparse matrices");
   MatrixHeader header;
   const std::string_view type = next("type of the entries");
   header.has_weights = !is_word(type, "pattern");
@@ -49,13 +49,12 @@ MatrixHeader read_matrix_header(const GraphSource& source, Lines& lines) {
   header.nodes = size.number("number of rows");
   if (header.nodes < 1 || header.nodes > kMaxNodes)
     size.refuse(fmt::format("{} rows", header.nodes), fmt::format("1 to {}", kMaxNodes));
-  if (size.number("number of columns") != header.nodes)
-    size.refuse("as many columns as rows are needed");
+  if (size.number("number of columns") != header.nodes) size.refuse("the matrix must be square");
   header.entries = size.number("number of entries");
   return header;
 }
 
-// Of a symmetric matrix, one triangle is stored.
+// Mirrors the entries of a symmetric matrix, which stores only one triangle.
 void add_other_triangle(std::vector<SourceEdge>& edges) {
   const std::size_t stored = edges.size();
   for (std::size_t k = 0; k < stored; ++k) {
@@ -100,7 +99,7 @@ std::string matrix_market_text(const Graph& graph, std::span<const double> weigh
       graph.directed() ? "general" : "symmetric", graph.nodes(), graph.nodes(), graph.edges());
   std::size_t k = 0;
   for (const Edge& edge : graph.edge_list()) {
-    // Of a symmetric matrix, the lower triangle is stored.
+    // A symmetric matrix stores its lower triangle.
     const auto [row, column] = graph.directed() ? edge : Edge{edge.to, edge.from};
     text += fmt::format("{} {}", row + 1, column + 1);
     if (!weights.empty()) text += fmt::format(" {}", weights[k++]);

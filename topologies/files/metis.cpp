@@ -1,6 +1,7 @@
-// METIS graphs: a line `nodes edges [format [constraints]]`, then for each node a line of its
-// neighbours, counted from 1. Format 1 puts a weight after each neighbour, 10 weights of the node
-// before them, 100 its size. Lines that begin with % are comments. Source: the METIS 5 manual, 4.1.
+// METIS graphs: a header line `nodes edges [format [constraints]]`, then one line of 1-based
+// neighbors per node. Format 1 adds an edge weight after each neighbor, 10 adds node weights before
+// the neighbors, and 100 adds the node size. Lines that begin with % are comments. Source: the
+// METIS 5 manual, 4.1.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -11,11 +12,11 @@
 namespace consim::topologies {
 namespace {
 
-constexpr std::int64_t kMostConstraints = 100;
+constexpr std::int64_t kMaxConstraints = 100;
 
 struct Header {
   std::int64_t nodes = 0, edges = 0;
-  std::int64_t before = 0;  // numbers before a node's neighbours
+  std::int64_t before = 0;  // number of fields before a node's neighbors
   bool edge_weights = false;
   std::size_t offset = 0;
 };
@@ -34,16 +35,16 @@ Header read_header(const GraphSource& source, Lines& lines) {
   if (format / 100 > 1 || format / 10 % 10 > 1 || format % 10 > 1)
     words.refuse(fmt::format("format {}", format), "digits 0 and 1, up to three");
   const std::int64_t constraints = words.next_number().value_or(1);
-  if (constraints < 1 || constraints > kMostConstraints)
-    words.refuse(fmt::format("{} weights a node", constraints),
-                 fmt::format("1 to {}", kMostConstraints));
+  if (constraints < 1 || constraints > kMaxConstraints)
+    words.refuse(fmt::format("{} weights per node", constraints),
+                 fmt::format("1 to {}", kMaxConstraints));
   if (words.next_number()) words.refuse("more than four numbers");
   header.edge_weights = format % 10 == 1;
   header.before = format / 100 + (format / 10 % 10) * constraints;
   return header;
 }
 
-// How often an edge is given.
+// Returns how often an edge occurs.
 std::int64_t count(std::span<const SourceEdge> sorted, Edge edge) {
   return std::ssize(std::ranges::equal_range(sorted, edge, {}, &SourceEdge::edge));
 }
@@ -61,8 +62,8 @@ void refuse_unpaired(const GraphSource& source, std::span<const SourceEdge> sort
   }
 }
 
-// Each edge stands at both of its ends; it is kept where it stands at the smaller. Self loops stand
-// once.
+// Checks that each edge is listed at both endpoints, and keeps the copy at the smaller one.
+// Self-loops are listed once.
 SourceGraph check_pairs(const GraphSource& source, const Header& header,
                         std::vector<SourceEdge> arcs) {
   if (sorted_ends(arcs, false) != sorted_ends(arcs, true)) {

@@ -61,7 +61,7 @@ class Parser {
                                          .allowed = std::move(allowed)});
   }
 
-  // In any order, and also beside the numbers of the rows.
+  // Detects the header row,column,weight, in any order and possibly next to an index column.
   bool names_triplets(Fields row) {
     for (std::size_t k = 0; k < triplet_.size(); ++k) triplet_[k] = place_of(row, kTriplet[k]);
     return std::ranges::find(triplet_, row.size()) == triplet_.end();
@@ -75,7 +75,7 @@ class Parser {
   int node(const Field& field) const {
     const double value = number(field);
     if (value != static_cast<double>(static_cast<std::int64_t>(std::clamp(value, -1e15, 1e15))))
-      refuse(field.offset, fmt::format("\"{}\" isn't a node's number", field.text.substr(0, 60)));
+      refuse(field.offset, fmt::format("\"{}\" isn't a node index", field.text.substr(0, 60)));
     if (value < 0 || value >= nodes_)
       refuse(field.offset, fmt::format("node {} of a graph of {}", field.text, nodes_),
              fmt::format("0 to {}", nodes_ - 1));
@@ -88,8 +88,9 @@ class Parser {
     weights_.push_back({node(row[triplet_[0]]), node(row[triplet_[1]]), number(row[triplet_[2]])});
   }
 
-  // Names are texts, or the numbers 0, 1, … of pandas. These, and a text at the left alone, are
-  // names only if there is a row too many: a row may also have a name itself.
+  // Returns whether the first row is a header: strings, or pandas' default labels 0, 1, …. Those
+  // labels, or a single string at the left (which could be a row label), count as a header only if
+  // there is one row too many.
   bool has_names() const {
     const Fields first = table_.row();
     const auto is_text = [&](const Field& field) { return !table_.number(field.text); };
@@ -103,7 +104,7 @@ class Parser {
     return rows == nodes_;
   }
 
-  // pandas and R write a row of names first, and a name or number before each row.
+  // Reads a dense matrix, skipping the header and the row labels that pandas and R write.
   void add_table() {
     const auto width = static_cast<std::size_t>(nodes_);
     bool more = has_names() ? table_.next() : true;
@@ -128,11 +129,11 @@ class Parser {
   base::TextTable table_;
   const std::string& name_;
   int nodes_;
-  std::array<std::size_t, 3> triplet_ = {};  // columns of row, column, weight
+  std::array<std::size_t, 3> triplet_ = {};  // indices of the fields row, column and weight
   std::vector<Weight> weights_;
 };
 
-// A sparse matrix, as scipy.io.mmwrite writes it.
+// Parses a sparse matrix as written by scipy.io.mmwrite.
 std::vector<Weight> parse_matrix_market(std::string_view text, const std::string& name, int nodes) {
   const GraphSource source{.text = text, .name = name, .directed = true};
   const SourceGraph matrix = read_matrix_market(source);
@@ -224,7 +225,7 @@ MixingMatrix with_weights(const MixingMatrix& w, const std::vector<double>& weig
   return {std::move(row_start), std::move(entries)};
 }
 
-// Scaled alike by rows and columns. Own weights take up what is left.
+// Scales rows and columns by the same factors. The self-weights absorb the remaining error.
 MixingMatrix symmetric_with_exact_sums(const MixingMatrix& w) {
   std::vector<double> scale, weights;
   for (int i = 0; i < w.nodes(); ++i) {
@@ -252,7 +253,7 @@ MixingMatrix symmetric_with_exact_sums(const MixingMatrix& w) {
 }  // namespace
 
 std::optional<MixingMatrix> with_exact_sums(const MixingMatrix& w) {
-  constexpr int kMostPasses = 100;
+  constexpr int kMaxPasses = 100;
   const MixingCheck check = check_mixing(w);
   const bool columns = check.max_column_sum_error <= kRoundedSums;
   if (check.max_row_sum_error > kRoundedSums ||
@@ -262,7 +263,7 @@ std::optional<MixingMatrix> with_exact_sums(const MixingMatrix& w) {
   std::vector<double> weights;
   for (int i = 0; i < w.nodes(); ++i)
     for (const MixingWeight& entry : w.row(i)) weights.push_back(entry.weight);
-  for (int pass = 0; pass < kMostPasses; ++pass) {
+  for (int pass = 0; pass < kMaxPasses; ++pass) {
     if (columns) divide(weights, w, true);
     divide(weights, w, false);
     MixingMatrix scaled = with_weights(w, weights);
@@ -272,7 +273,7 @@ std::optional<MixingMatrix> with_exact_sums(const MixingMatrix& w) {
 }
 
 MixingMatrix read_mixing_matrix(const std::string& path, int nodes) {
-  return parse_mixing_matrix(base::read_table_file(path, kMostMixingBytes), path, nodes);
+  return parse_mixing_matrix(base::read_table_file(path, kMaxMixingBytes), path, nodes);
 }
 
 }  // namespace consim::topologies

@@ -1,16 +1,17 @@
-// A mixing matrix from a CSV file, or from what numpy.save or, for sparse ones, scipy.io.mmwrite
-// writes.
+// Reads a mixing matrix from a CSV file, a .npy file (numpy.save) or, for sparse matrices, a Matrix
+// Market file (scipy.io.mmwrite).
 //
-// A CSV file has either n lines of n numbers, w_ij in line i; or a header `row,column,weight`, in
-// any order, and a line for each weight that isn't 0, nodes numbered from 0. Fields are apart as in
-// any table (base/text_table.h). The names and numbers of rows that pandas writes are left out.
-// Weights may be negative; sums are checked elsewhere (check_mixing).
+// A CSV file is either dense, with n lines of n numbers and w_ij in line i, or sparse, with the
+// header `row,column,weight` (in any order) and one line per nonzero weight. Nodes are numbered
+// from 0. For separators, see base/text_table.h. The header and index that pandas writes are
+// skipped. Weights may be negative, and sums are checked separately by check_mixing.
 //
 //   MixingMatrix w = read_mixing_matrix("w.csv", 32);
 //
-// Throws InputError with file, line and column, or the array's row and column: a file that can't be
-// read or is larger than kMostMixingBytes, what isn't a finite number, lines of other lengths, node
-// numbers out of range, a pair given twice. O(size).
+// Throws InputError if the file is unreadable or larger than kMaxMixingBytes, a value isn't a
+// finite number, a line has the wrong length, a node index is out of range, or an entry is
+// duplicated. The error gives the line and column in the file, or the row and column of the array.
+// O(size).
 #pragma once
 
 #include <optional>
@@ -21,17 +22,19 @@
 
 namespace consim::topologies {
 
-inline constexpr std::size_t kMostMixingBytes = std::size_t{1} << 28;
+inline constexpr std::size_t kMaxMixingBytes = std::size_t{1} << 28;
+inline constexpr auto kMostMixingBytes = kMaxMixingBytes;  // former name
 
 /// Requires nodes >= 1.
 MixingMatrix read_mixing_matrix(const std::string& path, int nodes);
-/// The same of a text, `name` in place of the file's.
+/// Parses a matrix from a string. `name` is the file name to use in error messages.
 MixingMatrix parse_mixing_matrix(std::string_view text, const std::string& name, int nodes);
 
-/// Sums may differ from 1 by this much in a file whose weights were rounded, as to 32 bits.
+/// Sums that are this close to 1 are attributed to rounding, for example to float32.
 inline constexpr double kRoundedSums = 1e-6;
-/// W, scaled so that the sums of rows are 1, and those of columns too, if they differ from it by
-/// rounding alone. Nothing if there is nothing to do. O(nonzeros), a hundred times at most.
+/// Rescales W so that its rows sum to 1, and its columns too if their sums are within kRoundedSums
+/// of 1. Returns nullopt if W needs no correction or isn't within that tolerance. Takes at most 100
+/// passes of O(nonzeros).
 std::optional<MixingMatrix> with_exact_sums(const MixingMatrix& w);
 
 }  // namespace consim::topologies

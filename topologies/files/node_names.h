@@ -1,12 +1,12 @@
-// Nodes by their names, numbered in the order in which the names first occur.
+// Maps node names to indices, assigned in order of first occurrence.
 //
 //   NodeNames nodes;
 //   nodes.add("b");  nodes.add("a");  nodes.add("b");   // 0, 1, 0
-//   nodes.find("c");                                    // nothing
+//   nodes.find("c");                                    // nullopt
 //
-// A table of hashes and numbers side by side, half of it free: a name takes one look at memory that
-// isn't cached, so that ten times as many names take little more than ten times as long. Internal:
-// only .cpp files of this folder include it.
+// This is an open-addressing hash table that stores each hash next to its index and is at most half
+// full. A lookup causes about one cache miss, so the total time grows almost linearly with the
+// number of names. Internal: only .cpp files of this folder include it.
 #pragma once
 
 #include <cstdint>
@@ -23,7 +23,7 @@ namespace consim::topologies {
 
 class NodeNames {
  public:
-  /// The node of that name, a new one if there is none yet. The text must outlive this.
+  /// Returns the index of a name, adding it if it is new. The string must outlive this object.
   NodeId add(std::string_view name) {
     if (2 * names_.size() >= places_.size()) grow();
     const std::uint32_t hash = hash_of(name);
@@ -41,7 +41,7 @@ class NodeNames {
   }
   bool contains(std::string_view name) const { return find(name).has_value(); }
 
-  /// By number.
+  /// Returns the names in index order.
   std::span<const std::string_view> names() const { return names_; }
 
  private:
@@ -55,7 +55,7 @@ class NodeNames {
     return static_cast<std::uint32_t>(std::hash<std::string_view>()(name));
   }
 
-  // The place of the name, or the free one where it belongs.
+  // Returns the slot that holds the name, or the free slot where it belongs.
   std::size_t find(std::string_view name, std::uint32_t hash) const {
     std::size_t at = hash % places_.size();
     while (places_[at].node != kNone &&
@@ -75,7 +75,7 @@ class NodeNames {
     }
   }
 
-  std::vector<Place> places_ = std::vector<Place>(64);  // as many as a power of two
+  std::vector<Place> places_ = std::vector<Place>(64);  // the size is a power of two
   std::vector<std::string_view> names_;
 };
 

@@ -1,11 +1,11 @@
-// Pajek networks: sections whose first lines begin with *. Of a project with several networks, the
-// first is read. Source: the reference manual of Pajek, chapter 5.
+// Pajek networks, which consist of sections whose first lines begin with *. Only the first network
+// of a project is read. Source: the reference manual of Pajek, chapter 5.
 //
-//   *Vertices 3            then a line for each vertex, or fewer
+//   *Vertices 3            followed by at most one line per vertex
 //   1 "a"
-//   *Edges                 from, to and perhaps a weight; *Arcs have a direction, and may be none
+//   *Edges                 from, to and an optional weight; *Arcs is the directed version
 //   1 2 0.5
-//   *Edgeslist             a vertex and its neighbours; likewise *Arcslist
+//   *Edgeslist             a vertex and its neighbors; likewise *Arcslist
 //   1 2 3
 //   *Matrix                n rows of n weights, 0 for no arc
 #include <fmt/format.h>
@@ -38,7 +38,7 @@ class PajekReader {
   }
 
  private:
-  // False: another network or partition begins.
+  // Starts a section. Returns false if another network or a partition begins.
   bool begin_section(Words& words) {
     words.next();
     const std::string_view name = words.word();
@@ -64,7 +64,7 @@ class PajekReader {
     if (section_ == Section::kPairs) {
       const NodeId from = words.node(graph_.nodes), to = words.node(graph_.nodes);
       const std::size_t offset = words.offset();
-      // Colours and the like may follow.
+      // Attributes such as colors may follow.
       const bool has_weight =
           source_.wants_weights() && words.next() && !is_letter(words.word()[0]);
       add({from, to}, offset,
@@ -101,7 +101,8 @@ class PajekReader {
       edges_.push_back({edge, weight, offset});
   }
 
-  // Beside arcs, an edge is one in each direction. Pajek also writes *Arcs if there are none.
+  // If there are arcs, each undirected edge becomes two arcs. Pajek writes an *Arcs header even if
+  // there are none.
   SourceGraph finish() {
     graph_.directed &= has_arcs_ || edges_.empty();
     const bool directed = source_.directed.value_or(graph_.directed);
@@ -118,10 +119,10 @@ class PajekReader {
 
   const GraphSource& source_;
   Section section_ = Section::kOther;
-  bool is_arcs_ = false;  // or edges, in this section
+  bool is_arcs_ = false;  // whether the current section is directed
   bool has_arcs_ = false;
   std::int64_t row_ = 0;
-  std::vector<SourceEdge> edges_;  // without a direction; graph_ has the arcs
+  std::vector<SourceEdge> edges_;  // undirected edges; graph_ holds the arcs
   SourceGraph graph_;
 };
 

@@ -15,11 +15,11 @@ namespace {
 using base::TextTable;
 using Field = TextTable::Field;
 
-constexpr std::size_t kFirstRows = 1000;  // that say what a table without names of columns is
-constexpr std::size_t kMostColumns = 9;   // of a list of edges
+constexpr std::size_t kFirstRows = 1000;  // rows used to detect the layout
+constexpr std::size_t kMaxColumns = 9;    // maximum for an edge list
 
-// alone: whether other words may be missing: from and to are nodes, a and b only in node_a and
-// node_b.
+// Words that name the two endpoint columns. `alone` says whether they suffice by themselves: "from"
+// and "to" do, but "a" and "b" count only in names like node_a and node_b.
 struct WordPair {
   std::string_view from, to;
   bool alone = true;
@@ -47,7 +47,7 @@ Sign sign_of(char c) {
                                                                          : Sign::kOther;
 }
 
-// FromNode1, from_node_1 and "from node 1" are " from node 1 ".
+// Splits a name into words: FromNode1, from_node_1 and "from node 1" all give " from node 1 ".
 std::string words_of(std::string_view name) {
   std::string words = " ";
   Sign before = Sign::kOther;
@@ -61,15 +61,15 @@ std::string words_of(std::string_view name) {
   return words.back() == ' ' ? words : words + ' ';
 }
 
-// The other words, if it is one of them.
+// Returns `words` with `word` removed, or nullopt if it doesn't occur.
 std::optional<std::string> without(std::string words, std::string_view word) {
   const std::size_t at = words.find(" " + std::string(word) + " ");
   if (at == std::string::npos) return std::nullopt;
   return words.erase(at, word.size() + 1);
 }
 
-// The others of two names of columns of nodes: none, or what the nodes are. 1.5 and 2.5 are
-// numbers, start_time and end_time are times.
+// Returns whether the remaining words of two column names are plausible for node columns. This
+// excludes numbers (1.5 and 2.5) and times (start_time and end_time).
 bool may_name_nodes(const std::string& others, bool alone) {
   if (others == " ") return alone;
   return others.find_first_not_of(" 0123456789") != std::string::npos &&
@@ -78,7 +78,7 @@ bool may_name_nodes(const std::string& others, bool alone) {
          });
 }
 
-// Whether both are names like node7.
+// Returns whether two names differ only in a numeric suffix, like node1 and node7.
 bool are_alike(std::string_view name, std::string_view other) {
   const auto stem = [](std::string_view text) {
     return text.substr(0, text.find_last_not_of("0123456789") + 1);
@@ -87,15 +87,15 @@ bool are_alike(std::string_view name, std::string_view other) {
          stem(other) != other;
 }
 
-// Whether a square of numbers, row by row, is a matrix rather than edges with other numbers beside
-// them: the smaller it is, the more has to speak for it.
+// Returns whether a square table of numbers (row-major) is an adjacency matrix rather than an edge
+// list with extra columns. Smaller tables need stronger evidence.
 bool is_matrix(std::span<const double> cells, std::size_t nodes) {
-  if (nodes > kMostColumns) return true;
+  if (nodes > kMaxColumns) return true;
   const bool are_shares = std::ranges::all_of(cells, [](double x) { return 0 <= x && x <= 1; });
   bool is_symmetric = true, has_loops = false, has_fractions = false;
   for (std::size_t i = 0; i < nodes; ++i) {
     has_loops |= cells[i * nodes + i] != 0;
-    for (std::size_t j = 0; j < 2; ++j) {  // no names of nodes
+    for (std::size_t j = 0; j < 2; ++j) {  // values that can't be node names
       const double cell = cells[i * nodes + j];
       has_fractions |= cell != std::floor(cell);
     }
@@ -106,8 +106,8 @@ bool is_matrix(std::span<const double> cells, std::size_t nodes) {
                    : (are_shares && has_fractions) || (!has_loops && (are_shares || is_symmetric));
 }
 
-// Whether the other rows are a matrix, right of `left` columns with names. Those of pandas and R
-// are 0, 1, …, those of the rows, or texts.
+// Returns whether the remaining rows form a matrix with `left` label columns. pandas and R label
+// the columns with 0, 1, …, with the row labels, or with other strings.
 bool is_matrix_below(TextTable table, std::span<const Field> names, std::size_t left) {
   std::vector<double> cells;
   std::size_t nodes = 0, rows = 0, same = 0, texts = 0, counted = 0;
@@ -125,12 +125,12 @@ bool is_matrix_below(TextTable table, std::span<const Field> names, std::size_t 
     for (const Field& field : row.subspan(left)) {
       const std::optional<double> number = table.number(field.text);
       if (!number) return false;
-      if (nodes <= kMostColumns) cells.push_back(*number);
+      if (nodes <= kMaxColumns) cells.push_back(*number);
     }
   }
   if (nodes < 2 || rows != std::min(nodes, kFirstRows)) return false;
   if (left > 0 && same == rows) return names.size() == nodes || !table.number(names[0].text);
-  if (nodes < 3) return false;  // the two numbers of an edge
+  if (nodes < 3) return false;  // two numbers could be an edge
   const bool are_names = texts == rows || (left == 0 && counted == rows);
   return (names.empty() || are_names) && is_matrix(cells, nodes);
 }
@@ -140,7 +140,7 @@ bool is_arrow(std::string_view word) {
          std::ranges::all_of(word, [](char c) { return sign_of(c) == Sign::kOther; });
 }
 
-// An arrow, or a word that all rows have between two nodes: "a -> b", "a binds b".
+// Detects a relation: an arrow, or a word that all rows have between two nodes ("a binds b").
 bool is_relation(std::string_view word, const std::set<std::string_view>& before,
                  const std::set<std::string_view>& behind) {
   if (before.contains(word) || behind.contains(word)) return false;
@@ -148,8 +148,9 @@ bool is_relation(std::string_view word, const std::set<std::string_view>& before
          std::ranges::any_of(behind, [&](std::string_view name) { return before.contains(name); });
 }
 
-// Whether more than two names are the words and a letter or number, as those above a matrix: v1,
-// v2, v3, … Beside u and v, a w may be the weight.
+// Returns whether more than two names are `words` plus a letter or number, like the column labels
+// v1, v2, v3, … of a matrix. Single letters need more than three, because u, v, w may be an edge
+// list.
 bool is_series(const std::vector<std::string>& names, std::string_view words) {
   const int most = words == " " ? 3 : 2;
   return std::ranges::count_if(names, [&](std::string_view name) {
@@ -210,7 +211,7 @@ std::size_t colon_in(std::string_view text) {
   return ends_name ? colon : std::string_view::npos;
 }
 
-// Rows of neighbours differ in length, and all of their fields are nodes.
+// In an adjacency list, rows differ in length and all fields are nodes.
 Layout layout_of(const TextTable& table) {
   using enum LayoutKind;
   if (is_matrix_below(table, {}, 0)) return {kMatrix};
@@ -236,13 +237,13 @@ Layout layout_of(const TextTable& table) {
     if (row.size() > 3) ends_in_numbers &= row.size() == 4 && rest.number(row[3].text).has_value();
   }
   if (have_colons) return {kNeighbours};
-  // Behind a word, Cytoscape writes all nodes that are linked in this way.
+  // Cytoscape's SIF format lists all targets after the relation name.
   if (least > 2 && second.size() == 1 && !rest.number(*second.begin()) &&
       is_relation(*second.begin(), first, third))
     return {is_arrow(*second.begin()) || ends_in_numbers ? kRelations : kNeighbours, 0, 1};
   if (most < 3 || least == most) return {};
   if (most > 3) return {first.size() == rows ? kNeighbours : kUnknown};
-  // The last node has no neighbour that isn't said before.
+  // If each edge is listed only once, the last node has a row without neighbors.
   return {least == 1 && std::ranges::includes(first, third) ? kNeighbours : kEdges};
 }
 
