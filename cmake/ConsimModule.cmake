@@ -11,14 +11,16 @@ set(CMAKE_UNITY_BUILD_BATCH_SIZE 25)
 
 find_program(CONSIM_CCACHE ccache DOC "Compiler cache, used where it is installed")
 if(CONSIM_CCACHE AND NOT DEFINED CMAKE_CXX_COMPILER_LAUNCHER)
-  # The compiler tells which headers it has read; by itself ccache would read them all once more.
-  set(CMAKE_CXX_COMPILER_LAUNCHER "${CMAKE_COMMAND}" -E env CCACHE_DEPEND=1 "${CONSIM_CCACHE}")
+  # With paths relative to the source tree, all clones and work trees share the cached objects.
+  set(CMAKE_CXX_COMPILER_LAUNCHER "${CMAKE_COMMAND}" -E env "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}" "${CONSIM_CCACHE}")
 endif()
 
 function(consim_compile_settings target)
   target_compile_features(${target} PUBLIC cxx_std_20)
   set_target_properties(${target} PROPERTIES CXX_EXTENSIONS OFF POSITION_INDEPENDENT_CODE ON)
   target_compile_options(${target} PRIVATE -Wall -Wextra -Wpedantic -Wshadow)
+  # Messages of failed checks name their source file without the path of the checkout.
+  target_compile_options(${target} PRIVATE "-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")
   if(CMAKE_UNITY_BUILD)
     # Keeps GCC from collecting garbage in its memory. A large unit takes 6 % less time and 0.7 GB more.
     target_compile_options(${target} PRIVATE "$<$<CXX_COMPILER_ID:GNU>:SHELL:--param ggc-min-heapsize=4000000>")

@@ -6,7 +6,9 @@ keeps the wheel small: PyTorch, downloads, subword tokenization, and conversion 
 from __future__ import annotations
 
 import contextlib
+import gc
 import hashlib
+import importlib
 import io
 import os
 import re
@@ -37,13 +39,24 @@ def main() -> int:
         return _engine.main([b"consim", *map(os.fsencode, sys.argv[1:])], [sys.executable, "-c", _START], parts)
 
 
-def torch_version() -> str:
-    import torch
+def _import_torch() -> Any:
+    """Imports PyTorch in half the time, by hiding its many permanent objects from the garbage collector."""
+    if "torch" not in sys.modules:
+        gc.disable()
+        try:
+            importlib.import_module("torch")
+        finally:
+            gc.freeze()
+            gc.enable()
+    return sys.modules["torch"]
 
-    return torch.__version__
+
+def torch_version() -> str:
+    return str(_import_torch().__version__)
 
 
 def make_task(data: _engine.Data, model: Mapping[str, Any], *, device: str, **settings: Any) -> Any:
+    _import_torch()
     from consim import built_in, torch_state
 
     chosen = torch_state.device_named(device)
