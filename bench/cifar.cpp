@@ -32,7 +32,7 @@ models::NetworkLearnerConfig config(bool augmented) {
   return result;
 }
 
-const models::Dataset& pictures() {
+const models::Dataset& image_data() {
   static const models::Dataset data =
       models::load(models::SyntheticImages{.train_samples = kNodes * kBatch * 4,
                                            .test_samples = 32,
@@ -53,12 +53,12 @@ void bare_loops(benchmark::State& state) {
   const auto threads = static_cast<int>(state.range(0));
   const bench::LoopSetting setting{threads, kSteps * kNodes / threads};
   for (auto unused : state)
-    state.SetIterationTime(bench::seconds_of_loops(config(false), pictures(), setting));
+    state.SetIterationTime(bench::seconds_of_loops(config(false), image_data(), setting));
   report_images(state);
 }
 
 void simulate(benchmark::State& state, bench::RunSetting setting) {
-  const auto learner = std::make_unique<models::TorchLearner>(config(true), pictures());
+  const auto learner = std::make_unique<models::TorchLearner>(config(true), image_data());
   setting.threads = static_cast<int>(state.range(0));
   setting.steps = kSteps;
   for (auto unused : state) state.SetIterationTime(bench::seconds_of_run(*learner, setting));

@@ -112,10 +112,10 @@ double gradient_seconds(const sim::Learner& learner) {
 }
 
 void recording(benchmark::State& state) {
-  const models::Dataset pictures = models::load(
+  const models::Dataset image_data = models::load(
       models::SyntheticImages{.train_samples = kNodes * 32 * 4, .test_samples = 32}, 0);
   const auto trained =
-      models::make_network_learner(network(static_cast<int>(state.range(0))), pictures);
+      models::make_network_learner(network(static_cast<int>(state.range(0))), image_data);
   const sim::FreeGradient learner(kNodes, sim::Scalar::kFloat, trained->layout().dimension);
   const std::filesystem::path output =
       std::filesystem::temp_directory_path() / ("recording-" + std::to_string(getpid()) + ".h5");

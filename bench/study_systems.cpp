@@ -29,7 +29,7 @@ constexpr int kThreads = 2;
 constexpr std::int64_t kSteps = 4;
 constexpr std::int64_t kSamples = 1024;
 
-models::Dataset pictures() {
+models::Dataset image_data() {
   return models::load(
       models::SyntheticImages{
           .train_samples = kSamples, .test_samples = 32, .channels = 3, .height = 32, .width = 32},
@@ -74,7 +74,7 @@ System system_of(const benchmark::State& state) {
     system.config.translations = 0;
     return system;
   }
-  system.data = pictures();
+  system.data = image_data();
   system.config.network = models::Resnet{.depth = 20, .width = state.range(0) == 1 ? 48 : 16};
   if (state.range(0) == 3)
     system.config.network = models::TorchScript{

@@ -32,7 +32,7 @@ models::NetworkLearnerConfig config(const benchmark::State& state) {
   return result;
 }
 
-const models::Dataset& pictures() {
+const models::Dataset& image_data() {
   static const models::Dataset data = models::load(
       models::SyntheticImages{.train_samples = kNodes * 32 * 4, .test_samples = 32}, 0);
   return data;
@@ -44,7 +44,7 @@ void report_images(benchmark::State& state) {
 }
 
 void run(benchmark::State& state) {
-  const auto learner = std::make_unique<models::TorchLearner>(config(state), pictures());
+  const auto learner = std::make_unique<models::TorchLearner>(config(state), image_data());
   const bench::RunSetting setting{.threads = static_cast<int>(state.range(0)), .steps = kSteps};
   for (auto unused : state) state.SetIterationTime(bench::seconds_of_run(*learner, setting));
   report_images(state);
@@ -54,7 +54,7 @@ void bare_loops(benchmark::State& state) {
   const auto threads = static_cast<int>(state.range(0));
   const bench::LoopSetting setting{threads, kSteps * kNodes / threads};
   for (auto unused : state)
-    state.SetIterationTime(bench::seconds_of_loops(config(state), pictures(), setting));
+    state.SetIterationTime(bench::seconds_of_loops(config(state), image_data(), setting));
   report_images(state);
 }
 
@@ -63,7 +63,7 @@ void sequential(benchmark::State& state) {
   std::iota(nodes.begin(), nodes.end(), 0);
   const auto threads = static_cast<int>(state.range(0));
   const auto step =
-      models::bare_step_of_each(config(state), pictures(), bench::bare_options(nodes, threads));
+      models::bare_step_of_each(config(state), image_data(), bench::bare_options(nodes, threads));
   step(0);
   for (auto unused : state) {
     const auto start = std::chrono::steady_clock::now();

@@ -23,8 +23,7 @@
 // documentation pick it up automatically.
 //
 // Data are validated on loading. Errors: InputError that names the file or the key, and lists
-// several problems at once where possible. Every label is less than the number of
-// classes.
+// several problems at once where possible. Every label is less than the number of classes.
 #pragma once
 
 #include <cstdint>

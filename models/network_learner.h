@@ -82,6 +82,7 @@ void start_with(const Start& start, const std::vector<sim::ParameterBlock>& bloc
 /// Returns a problem for each tensor of the file, and each new layer, that the model doesn't have.
 std::vector<base::Problem> unused(const Start& start, const sim::ParameterLayout& layout);
 
+/// Batch size for gradients of the averaged model.
 inline constexpr std::int64_t kGradientPart = 64;
 
 struct NetworkLearnerConfig {

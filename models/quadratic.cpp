@@ -52,9 +52,9 @@ class QuadraticWorker final : public sim::LearnerWorker {
     double twice_loss = 0;
     for (std::size_t j = 0; j < h.size(); ++j) {
       const double offset = x[j] - b[j];
-      const double slope = h[j] * offset;
-      twice_loss += slope * offset;
-      g[j] = noise > 0 ? slope + noise * g[j] : slope;
+      const double grad = h[j] * offset;
+      twice_loss += grad * offset;
+      g[j] = noise > 0 ? grad + noise * g[j] : grad;
     }
     return 0.5 * twice_loss;
   }
@@ -112,7 +112,7 @@ description::Part<QuadraticConfig> QuadraticConfig::part() {
   const auto deviation = number({.least = 0, .most = 1e6});
   Fields<QuadraticConfig> fields;
   fields
-      .add(&QuadraticConfig::dimension, whole<std::int64_t>(1, 1'000'000'000),
+      .add(&QuadraticConfig::dimension, integer<std::int64_t>(1, 1'000'000'000),
            {.name = "dimension", .doc = "number of parameters d"})
       .add(&QuadraticConfig::curvature,
            one_or_list(number({.least = -1e6, .most = 1e6}), "each coordinate"),
@@ -128,7 +128,7 @@ description::Part<QuadraticConfig> QuadraticConfig::part() {
                 "standard deviation of the initial parameters, drawn independently for each node; "
                 "with 0, all nodes start at the minimum, and gradient noise increases the loss"})
       .add(&QuadraticConfig::steps_per_epoch,
-           whole<std::int64_t>(1, std::numeric_limits<std::uint32_t>::max()),
+           integer<std::int64_t>(1, std::numeric_limits<std::uint32_t>::max()),
            {.name = "steps_per_epoch", .doc = "number of steps that count as an epoch"});
   return {"quadratic", "f_i(x) = ½ Σ_j h_j (x_j − b_ij)², in double precision", fields};
 }

@@ -3,7 +3,7 @@
 //
 //   f_i(x) = ½ Σ_j h_j (x_j − b_ij)²
 //   gradient: h_j (x_j − b_ij) + ξ_ij, with ξ_ij ~ N(0, s²) drawn independently at each step
-//   f(x) = (1/n) Σ_i f_i(x) = ½ Σ_j h_j x_j² + ½ Σ_j h_j (1/n) Σ_i b_ij², since the b_ij are centered
+//   f(x) = (1/n) Σ_i f_i(x) = ½ Σ_j h_j x_j² + ½ Σ_j h_j (1/n) Σ_i b_ij², as Σ_i b_ij = 0
 //
 // Requirements: n ≥ 1, d ≥ 1, h_j finite, s, heterogeneity, initial ≥ 0 and finite, steps_per_epoch
 // ≥ 1, n·d ≤ 2^32. h_j may be 0 (a flat direction) or negative (a saddle); the caller is

@@ -88,7 +88,7 @@ void keep_model(const fs::path& file, const std::string& model) {
     std::ofstream stream(part.path(), std::ios::binary);
     stream << model << fmt::format("{:016x}", hash_of(model));
     stream.close();
-    if (stream) part.take_name();
+    if (stream) part.commit();
   } catch (const base::InputError&) {  // The cache is optional.
   }
 }

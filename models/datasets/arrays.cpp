@@ -124,7 +124,7 @@ description::Part<Arrays> Arrays::part() {
             .doc = "an .npz archive, or a folder of .npy files, with the arrays x_train, y_train, "
                    "x_test and y_test",
             .required = true})
-      .add(&Arrays::train_samples, optional(whole<std::int64_t>(1, 1'000'000'000), "all of them"),
+      .add(&Arrays::train_samples, optional(integer<std::int64_t>(1, 1'000'000'000), "all of them"),
            {.name = "train_samples", .doc = "use only this many training samples, from the start"});
   return {"arrays", "a custom dataset from NumPy arrays", keys};
 }

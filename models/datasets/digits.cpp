@@ -27,7 +27,7 @@ Samples samples_of(std::span<const std::uint8_t> bytes) {
 description::Part<Digits> Digits::part() {
   using namespace description;
   Fields<Digits> keys;
-  keys.add(&Digits::train_samples, whole<std::int64_t>(1, kTrainSamples),
+  keys.add(&Digits::train_samples, integer<std::int64_t>(1, kTrainSamples),
            {.name = "train_samples", .doc = "use only this many training samples, from the start"});
   return {"digits", "1,797 grayscale images of digits, 8 × 8; needs no files", keys};
 }

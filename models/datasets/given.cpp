@@ -9,7 +9,7 @@ description::Part<GivenData> GivenData::part() {
   using namespace description;
   return {"given", "data passed to `consim.run` in Python",
           Fields<GivenData>().add(&GivenData::train_samples,
-                                  optional(whole<std::int64_t>(1, 1'000'000'000), "all of them"),
+                                  optional(integer<std::int64_t>(1, 1'000'000'000), "all of them"),
                                   {.name = "train_samples", .doc = "number of training samples"})};
 }
 

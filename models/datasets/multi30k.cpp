@@ -108,7 +108,7 @@ description::Part<Multi30k> Multi30k::part() {
            {.name = "tokenised",
             .doc = "read the lowercased, pretokenized files instead of the raw ones"})
       .add(
-          &Multi30k::vocabulary, whole<int>(300, 60'000),
+          &Multi30k::vocabulary, integer<int>(300, 60'000),
           {.name = "vocabulary", .doc = "size of the subword vocabulary that both languages share"})
       .check([](Multi30k& set, const Given& given) {
         return set.source != set.target || given.refuse("target", "is also the source language",

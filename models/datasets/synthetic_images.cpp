@@ -124,18 +124,19 @@ Samples paint_all(const Drawn& drawn, Stream which, std::int64_t count) {
 
 description::Part<SyntheticImages> SyntheticImages::part() {
   using namespace description;
-  const auto samples = whole<std::int64_t>(1, kMaxSamples);
+  const auto samples = integer<std::int64_t>(1, kMaxSamples);
   Fields<SyntheticImages> keys;
   keys.add(&SyntheticImages::train_samples, samples,
            {.name = "train_samples", .doc = "number of training images"})
       .add(&SyntheticImages::test_samples, samples,
            {.name = "test_samples", .doc = "number of test images"})
-      .add(&SyntheticImages::channels, whole<int>(1, 16),
+      .add(&SyntheticImages::channels, integer<int>(1, 16),
            {.name = "channels", .doc = "number of channels"})
-      .add(&SyntheticImages::height, whole<int>(4, 512),
+      .add(&SyntheticImages::height, integer<int>(4, 512),
            {.name = "height", .doc = "height in pixels"})
-      .add(&SyntheticImages::width, whole<int>(4, 512), {.name = "width", .doc = "width in pixels"})
-      .add(&SyntheticImages::classes, whole<int>(2, kLargestNumberOfClasses),
+      .add(&SyntheticImages::width, integer<int>(4, 512),
+           {.name = "width", .doc = "width in pixels"})
+      .add(&SyntheticImages::classes, integer<int>(2, kLargestNumberOfClasses),
            {.name = "classes", .doc = "number of classes"});
   return {"synthetic_images", "synthetic images; needs no files", keys};
 }

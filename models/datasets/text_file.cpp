@@ -55,11 +55,12 @@ description::Part<TextFile> TextFile::part() {
   Fields<TextFile> keys;
   keys.add(&TextFile::file, path("a path"),
            {.name = "file", .doc = "UTF-8 text file, which may be gzipped", .required = true})
-      .add(&TextFile::context, whole<std::int64_t>(2, 65'536),
+      .add(&TextFile::context, integer<std::int64_t>(2, 65'536),
            {.name = "context", .doc = "context length in tokens"})
-      .add(&TextFile::vocabulary, optional(whole<int>(300, 60'000), "byte-level tokens"),
+      .add(&TextFile::vocabulary, optional(integer<int>(300, 60'000), "byte-level tokens"),
            {.name = "vocabulary", .doc = "size of the subword (BPE) vocabulary"})
-      .add(&TextFile::train_samples, optional(whole<std::int64_t>(1, 1'000'000'000), "all of them"),
+      .add(&TextFile::train_samples,
+           optional(integer<std::int64_t>(1, 1'000'000'000), "all of them"),
            {.name = "train_samples", .doc = "use only this many training samples, from the start"});
   return {"text", "a custom text file, for language modeling", keys};
 }

@@ -19,7 +19,8 @@ description::Fields<Set> DataFiles::keys(const std::string& data_dir) {
                     "the dataset's folder in $CONSIM_DATA, ~/.local/share/consim or "
                     "/usr/share/datasets"),
            {.name = "data_dir", .doc = data_dir, .incidental = true})
-      .add(&DataFiles::train_samples, optional(whole<std::int64_t>(1, 100'000'000), "all of them"),
+      .add(&DataFiles::train_samples,
+           optional(integer<std::int64_t>(1, 100'000'000), "all of them"),
            {.name = "train_samples", .doc = "use only this many training samples, from the start"});
   return fields.inside<Set>([](auto& set) -> auto& { return set.files; });
 }

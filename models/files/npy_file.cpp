@@ -122,7 +122,7 @@ void write_npz(const std::string& file, const std::vector<base::NamedArray>& arr
   } catch (const std::runtime_error& error) {
     base::refuse_file(file, error.what());
   }
-  part.take_name();
+  part.commit();
 }
 
 }  // namespace consim::models

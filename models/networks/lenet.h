@@ -52,7 +52,7 @@ struct Vgg11 {
   static description::Part<Vgg11> part() {
     using namespace description;
     Fields<Vgg11> keys;
-    keys.add(&Vgg11::width, whole<int>(1, 1024),
+    keys.add(&Vgg11::width, integer<int>(1, 1024),
              {.name = "width", .doc = "number of channels in the first convolution or stage"})
         .add(&Vgg11::norm, norm_format(),
              {.name = "norm", .doc = "normalization after each convolution"});

@@ -21,7 +21,7 @@ struct Mlp {
     using namespace description;
     constexpr std::int64_t kWidest = 1'000'000;
     Fields<Mlp> keys;
-    keys.add(&Mlp::hidden, list_of(whole<std::int64_t>(1, kWidest)),
+    keys.add(&Mlp::hidden, list_of(integer<std::int64_t>(1, kWidest)),
              {.name = "hidden", .doc = "widths of the hidden layers; `[]`: logistic regression"});
     return {"mlp", "fully connected layers with ReLU", keys};
   }

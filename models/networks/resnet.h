@@ -64,7 +64,7 @@ struct Resnet {
   static description::Part<Resnet> part() {
     using namespace description;
     Fields<Resnet> keys;
-    keys.add(&Resnet::width, whole<int>(1, 1024),
+    keys.add(&Resnet::width, integer<int>(1, 1024),
              {.name = "width", .doc = "number of channels in the first convolution or stage"})
         .add(&Resnet::norm, norm_format(),
              {.name = "norm", .doc = "normalization after each convolution"});

@@ -36,13 +36,13 @@ struct TransformerSize {
     using namespace description;
     Fields<TransformerSize> fields;
     fields
-        .add(&TransformerSize::width, whole<std::int64_t>(2, 65'536),
+        .add(&TransformerSize::width, integer<std::int64_t>(2, 65'536),
              {.name = "width", .doc = "embedding dimension (d_model)"})
-        .add(&TransformerSize::layers, whole<int>(1, 1000),
+        .add(&TransformerSize::layers, integer<int>(1, 1000),
              {.name = "layers",
               .doc = "number of layers; `transformer` has this many in both its encoder and its "
                      "decoder"})
-        .add(&TransformerSize::heads, whole<int>(1, 65'536),
+        .add(&TransformerSize::heads, integer<int>(1, 65'536),
              {.name = "heads", .doc = "number of attention heads; must divide `width`"})
         .add(&TransformerSize::dropout, number({.least = 0, .below = 1}),
              {.name = "dropout", .doc = "dropout probability"})

@@ -161,7 +161,7 @@ description::Part<ByLabel> ByLabel::part() {
   constexpr int kClasses = 1'000'000;  // more than any dataset has
   return {"by_label", "non-IID: each node has a fixed number of classes",
           Fields<ByLabel>().add(
-              &ByLabel::classes_per_node, whole<int>(1, kClasses),
+              &ByLabel::classes_per_node, integer<int>(1, kClasses),
               {.name = "classes_per_node", .doc = "number of classes per node", .required = true})};
 }
 

@@ -198,7 +198,7 @@ description::Part<DirichletByClass> DirichletByClass::part() {
                 .doc = "Dirichlet concentration α: large values give nearly IID data, small values "
                        "mostly a single class per node",
                 .required = true})
-          .add(&DirichletByClass::group, optional(whole<int>(1, 1'000'000), "all nodes"),
+          .add(&DirichletByClass::group, optional(integer<int>(1, 1'000'000), "all nodes"),
                {.name = "group",
                 .doc = "partition separately within groups of this many nodes; each group gets a "
                        "proportional part of the samples"})

@@ -56,7 +56,7 @@ description::Part<Shards> Shards::part() {
           "non-IID: samples are sorted by label and cut into shards, which are assigned to nodes "
           "at random",
           Fields<Shards>().add(
-              &Shards::shards_per_node, whole<int>(1, 100'000'000),
+              &Shards::shards_per_node, integer<int>(1, 100'000'000),
               {.name = "shards_per_node",
                .doc = "number of shards per node; must divide the number of samples per node"})};
 }

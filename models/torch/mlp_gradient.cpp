@@ -85,7 +85,7 @@ void MlpGradient::backward(const LabelledBatch& batch, const float* parameters, 
     multiply_(d, matrix(parameters + layer.weight, layer.outputs, layer.inputs), nullptr,
               before.data());
     std::transform(before.begin(), before.end(), h.first, before.begin(),
-                   [](float slope, float value) { return value > 0 ? slope : 0; });
+                   [](float grad, float value) { return value > 0 ? grad : 0; });
   }
 }
 

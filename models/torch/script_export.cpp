@@ -86,7 +86,7 @@ void write_script(const NetworkConfig& network, const DataShape& data,
     require_same(module, model, data);
     module.save(part.path().string());
   }
-  part.take_name();
+  part.commit();
 }
 
 }  // namespace consim::models

@@ -151,12 +151,12 @@ class Failures(BatchTest):
         theta = "algorithm.control = { kind = 'target', distance = 1.0, estimator = 'theta' }"
         for words, says in (
                 (SWEEP.replace("workload.noise = [0.5, 1.0]", budget),
-                 "algorithm.control.bytes: enough for 0 rounds of a step (in control=budget-1_B,gossip_rounds=1,seed=1 and 1 more); expected"),
+                 "algorithm.control.bytes: enough for 0 rounds per step (in control=budget-1_B,gossip_rounds=1,seed=1 and 1 more); expected"),
                 (SWEEP.replace("workload.noise = [0.5, 1.0]", "topology.family = ['ring', 'one_peer_exponential']")
                  + f"[set]\n{theta}\n", 'algorithm.control.estimator: "theta" with a topology that changes'),
                 (SWEEP.replace("workload.noise = [0.5, 1.0]", "cluster.network.loss.probability = [0.0, 0.1]")
                  + "[set]\nalgorithm.kind = 'gradient_tracking'\ncluster.network.loss.kind = 'messages'\n",
-                 'algorithm.kind: "gradient_tracking" with messages that never come')):
+                 'algorithm.kind: "gradient_tracking" with lost messages')):
             for option in ([], ["--dry-run"]):
                 text = self.refused("batch", self.sweep(words), "--output-dir", self.folder / "out", *option, says=[says])
                 # A budget is told for each number of rounds that it isn't enough for.
@@ -292,14 +292,14 @@ class Interruptions(BatchTest):
                            'algorithm.kind = ["dsgd", "diloco", "allreduce"]\n')
         done = consim("batch", sweep, "--output-dir", self.folder / "out", "--dry-run")
         self.assertEqual(done.returncode, 0, done.stderr)
-        self.assertRegex(done.stderr, r"family=ring,kind=(\w+) and family=star,kind=\1 will have the same results.*; so it is with 1 more set")
+        self.assertRegex(done.stderr, r"family=ring,kind=(\w+) and family=star,kind=\1 will have the same results.*; the same holds for 1 more set")
 
     def test_a_network_that_does_not_fit_the_data_is_told_before_anything_runs(self):
         sweep = self.folder / "sweep.toml"
         sweep.write_text('base = "quickstart"\n[axes]\nworkload.model = ["resnet8", "lenet"]\nseed = [1, 2]\n')
         done = consim("batch", sweep, "--output-dir", self.folder / "out", "--dry-run")
         self.assertEqual(done.returncode, 2)
-        self.assertIn("sweep.toml:3:30: workload.model: this network needs pictures", done.stderr)
+        self.assertIn("sweep.toml:3:30: workload.model: this model needs images", done.stderr)
         self.assertIn("(in model=lenet,seed=1)", done.stderr)
 
     def test_without_a_checkpoint_an_interrupted_point_starts_over(self):

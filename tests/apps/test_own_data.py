@@ -158,7 +158,7 @@ class OwnData(program.ProgramTest):
         names = numpy.array(["ant", "bee", "cat", "dog", "elk"])
         for dtype in ("U3", object):
             texts = {name: names[y].astype(dtype) for name, y in CLASSES.items()}
-            told = self.refused_data(*self.arrays(plain | texts), says="y_test.npy: has texts")
+            told = self.refused_data(*self.arrays(plain | texts), says="y_test.npy: has strings")
             exec(re.search(r"for classes, (.*)", told)[1], {"numpy": numpy}, texts)
             numpy.testing.assert_equal(self.train(*self.arrays(plain | texts)), expected)
 
@@ -175,7 +175,7 @@ class OwnData(program.ProgramTest):
                 for command in (["validate"], ["run", "-o", self.folder / "a.h5", "--overwrite"]):
                     told = self.run_ok(*command, self.scenario(SCENARIO), *settings).stderr
                     if says:
-                        self.assertIn(f"this is a regression: y_train has only the whole numbers {says}", told)
+                        self.assertIn(f"this is a regression: y_train has only the integers {says}", told)
                     else:
                         self.assertNotIn("regression", told)
         self.refused_data(*self.arrays(inputs((6,)) | floats), 'workload.loss="cross_entropy"', says="for classes use .astype(int)")
@@ -259,15 +259,15 @@ class OwnData(program.ProgramTest):
             "x_test.npy: value 183 is nan": {"x_test": broken},
             "y_train.npy: value 1 is -1": {"y_train": numpy.array([0, -1] * 20)},
             "y_test.npy: has 15 targets for 14 inputs": {"x_test": good["x_test"][:14]},
-            "y_train.npy: has 2 whole numbers a sample": {"y_train": numpy.zeros((SAMPLES, 2), int)},
+            "y_train.npy: has 2 integers per sample": {"y_train": numpy.zeros((SAMPLES, 2), int)},
             "x_test.npy: has no samples": {"x_test": good["x_test"][:0]},
             "samples of x_train have the shape (3 × 6 × 5), those of x_test (6 × 5)": {"x_test": good["x_test"][:, 0]},
             "x_train.npy: has values of type c8": {"x_train": good["x_train"].astype("complex64")},
             "x_train.npy: has Python objects": {"x_train": good["x_train"].astype(object)},
-            "x_train.npy: is a single Python object; expected an array: of a sparse matrix": {"x_train": scipy.sparse.csr_matrix(numpy.eye(3))},
-            "x_train.npy: has columns with names": {"x_train": numpy.zeros(SAMPLES, [("a", "f8"), ("b", "i4")])},
+            "x_train.npy: is a single Python object; expected an array: for a sparse matrix": {"x_train": scipy.sparse.csr_matrix(numpy.eye(3))},
+            "x_train.npy: is a structured array with named columns": {"x_train": numpy.zeros(SAMPLES, [("a", "f8"), ("b", "i4")])},
             "y_train and y_test have different numbers of values": {"y_train": numpy.eye(5, dtype=int)[good["y_train"]]},
-            "has pictures of 6 × 5 × 3; expected channels": channels_last,
+            "has images of shape 6 × 5 × 3; expected channels": channels_last,
         }
         for says, change in wrong.items():
             with self.subTest(says):
@@ -288,12 +288,12 @@ class OwnData(program.ProgramTest):
         numbers = inputs((6,)) | {"y_train": numpy.zeros(SAMPLES), "y_test": numpy.zeros(TESTS)}
         data = self.arrays(numbers)
         pictures = inputs((3, 6, 6)) | CLASSES
-        self.refused_data(*self.arrays(pictures), "workload.augment=true", says="workload.augment: needs pictures; expected bytes (uint8)")
+        self.refused_data(*self.arrays(pictures), "workload.augment=true", says="workload.augment: needs images; expected bytes (uint8)")
         self.arrays(numbers)
         for setting, says in (('workload.loss="cross_entropy"', "workload.loss: needs classes"),
                               ('workload.partition={ kind = "dirichlet", alpha = 1.0 }', "workload.partition.kind: needs classes"),
-                              ("workload.augment=true", "workload.augment: needs pictures"),
-                              ('workload.model="resnet8"', "workload.model: this network needs pictures"),
+                              ("workload.augment=true", "workload.augment: needs images"),
+                              ('workload.model="resnet8"', "workload.model: this model needs images"),
                               ("workload.train_samples=41", "workload.train_samples: 41 samples of 40")):
             with self.subTest(says):
                 self.refused_data(*data, setting, says=says)

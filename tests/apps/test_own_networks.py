@@ -141,10 +141,10 @@ class OwnNetworks(program.ProgramTest):
                 return super().forward(pictures)[:, :7]
 
         wrong = {
-            "returns 2 × 7 numbers for 2 samples": nn.Sequential(nn.Flatten(), nn.Linear(768, 7)),
+            "returns shape 2 × 7 for 2 samples": nn.Sequential(nn.Flatten(), nn.Linear(768, 7)),
             "has no parameters to train": nn.Flatten(),
             "fails in `forward` for inputs of 2 × 3 × 16 × 16: ": nn.Sequential(nn.Flatten(), nn.Linear(5, 10)),
-            "has numbers of type Double in 1.weight": nn.Sequential(nn.Flatten(), nn.Linear(768, 10)).double(),
+            "has values of type Double in 1.weight": nn.Sequential(nn.Flatten(), nn.Linear(768, 10)).double(),
         }
         for says, network in wrong.items():
             with self.subTest(says):
@@ -178,7 +178,7 @@ class OwnNetworks(program.ProgramTest):
                 saved,
                 "-o",
                 self.folder / "a.h5",
-                says=["workload.model", "was saved by torch.save", "torch.jit.script(network).save"],
+                says=["workload.model", "was saved by torch.save", "torch.jit.script(model).save"],
             )
 
     def test_the_example_of_the_documentation(self):

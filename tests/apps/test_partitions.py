@@ -62,7 +62,7 @@ class Partitions(program.ProgramTest):
 
     def test_files_that_dont_fit_are_refused(self):
         scenario = self.scenario(SCENARIO)
-        for array, says in ((numpy.zeros(402, int), "a node for each of the 403 training samples"), (numpy.full(403, 4), "gives sample 0 to node 4"),
+        for array, says in ((numpy.zeros(402, int), "a node for each of the 403 training samples"), (numpy.full(403, 4), "assigns sample 0 to node 4"),
                             (numpy.zeros(403), "has floats"), (numpy.zeros(403, int), "gives node 1 no samples")):
             numpy.save(self.folder / "split.npy", array)
             self.refused("run", scenario, "--set", 'workload.partition={ kind = "file", file = "split.npy" }', "-o", self.folder / "a.h5",

@@ -100,9 +100,9 @@ class TrainedModels(program.ProgramTest):
         same = ("--set", 'workload.model={ name = "mlp", hidden = [20, 20] }')
         shorter = ("--set", 'workload.model={ name = "mlp", hidden = [20] }')
         self.refused("run", scenario, *same, "--set", f'workload.start_from={{ file = "{first}", new_layers = ["conv"] }}', *output,
-                     says=("the network has no conv", "fc.weight"))
+                     says=("the model has no conv", "fc.weight"))
         self.refused("run", scenario, *shorter, "--set", f'workload.start_from="{first}"', *output,
-                     says=("hidden.1.weight, which the network doesn't have",))
+                     says=("hidden.1.weight, which the model doesn't have",))
         self.refused("validate", scenario, "--set", f'workload.start_from="{self.folder}/none.h5"', says=("none.h5", "no such file"))
 
     def test_quadratic_functions_have_their_optima(self):

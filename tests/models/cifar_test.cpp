@@ -116,8 +116,8 @@ BOOST_AUTO_TEST_CASE(all_that_is_wrong_with_the_files_is_told) {
   files[2].bytes[2 * kRecord] = 10;
   files.erase(files.begin() + 3);
   BOOST_TEST(errors(write(folder, files)) ==
-             "data_batch_1.bin:0: no pictures\n"
-             "data_batch_2.bin:3078: ends within picture 1\n"
+             "data_batch_1.bin:0: no images\n"
+             "data_batch_2.bin:3078: ends within image 1\n"
              "data_batch_3.bin:6146: label 10\n"
              "data_batch_4.bin:-1: no such file\n");
 }

@@ -143,7 +143,7 @@ BOOST_AUTO_TEST_CASE(all_problems_of_all_files_come_in_one_report) {
   folder.write("t10k-labels-idx1-ubyte", {1, 2, 3, 4});
   BOOST_TEST(
       errors() ==
-      "train-images-idx3-ubyte:-1: no such file, nor with .gz\n"
+      "train-images-idx3-ubyte:-1: no such file, with or without .gz\n"
       "train-labels-idx1-ubyte:9: label 10\n"
       "t10k-images-idx3-ubyte:5: ends within the header of an IDX file\n"
       "t10k-labels-idx1-ubyte:0: not an IDX file of this kind: it begins with 01 02 03 04\n");
@@ -153,9 +153,9 @@ BOOST_AUTO_TEST_CASE(files_that_dont_fit_each_other_are_refused) {
   write_small_set();
   folder.write("t10k-images-idx3-ubyte", pictures(2, 4, 5));
   BOOST_TEST(errors() ==
-             "t10k-images-idx3-ubyte:8: pictures of 4 × 5 where those for training have 5 × 4\n");
+             "t10k-images-idx3-ubyte:8: images of 4 × 5, but the training images are 5 × 4\n");
   folder.write("t10k-labels-idx1-ubyte", labels({4}));
-  BOOST_TEST(errors() == "t10k-labels-idx1-ubyte:4: 1 labels for 2 pictures\n");
+  BOOST_TEST(errors() == "t10k-labels-idx1-ubyte:4: 1 labels for 2 images\n");
 }
 
 BOOST_AUTO_TEST_CASE(an_empty_folder_names_the_places_searched) {

@@ -127,7 +127,7 @@ BOOST_AUTO_TEST_CASE(impossible_sizes_are_refused_before_anything_is_allocated) 
   BOOST_TEST(error_of(idx({4294967295u}, 3), 1) == "4: impossible size 4294967295");
   BOOST_TEST(error_of(idx({65536, 65536, 4}, 3), 3) == "8: impossible size 65536");
   BOOST_TEST(error_of(idx({1u << 30}, 3), 1) ==
-             "11: truncated: the header promises 1073741832 bytes");
+             "11: truncated: the header declares 1073741832 bytes");
 }
 
 BOOST_AUTO_TEST_CASE(what_is_left_over_is_refused) {

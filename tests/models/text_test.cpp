@@ -159,7 +159,7 @@ BOOST_AUTO_TEST_CASE(what_is_wrong_with_the_files_is_told) {
              "train.lc.norm.tok.en:5: isn't UTF-8\ntrain.lc.norm.tok.de:13: isn't UTF-8\n");
   std::filesystem::remove(path("train.lc.norm.tok.de"));
   write("train.lc.norm.tok.en", kEnglish);
-  BOOST_TEST(errors() == "train.lc.norm.tok.de:-1: no such file, nor with .gz\n");
+  BOOST_TEST(errors() == "train.lc.norm.tok.de:-1: no such file, with or without .gz\n");
   write("train.lc.norm.tok.de", kGerman);
   BOOST_TEST(tests::loading_problems([&] {
                load(Multi30k{.vocabulary = 5000, .files = {folder.path()}});
