@@ -21,7 +21,7 @@ namespace consim::run {
 using namespace scenarios;
 namespace {
 
-// None if no phase changes anything.
+// Returns an empty list if no phase changes the optimizer.
 std::vector<sim::OptimizerChange> optimizer_changes(const Scenario& scenario,
                                                     const std::vector<PhaseParts>& phases,
                                                     const sim::RunLength& length) {
@@ -60,7 +60,7 @@ sim::Plan plan_of(const RunConfig& run, std::int64_t steps_per_epoch) {
           .may_stop = run.stop_when != sim::StopWhen{}};
 }
 
-/// Phases in a row that one algorithm carries out.
+/// Consecutive phases that one algorithm instance executes.
 struct Stretch {
   std::size_t first = 0, last = 0;
 };
@@ -75,13 +75,13 @@ std::vector<Stretch> stretches(const Assembly& parts, bool joined) {
   return all;
 }
 
-void let_clients_take_turns(const Scenario& scenario, Assembly& parts) {
-  std::vector<models::ClientTurns::Rounds> rounds;
+void enable_client_sampling(const Scenario& scenario, Assembly& parts) {
+  std::vector<models::ClientSampler::Rounds> rounds;
   for (const Stretch& phases : stretches(parts, true)) {
     const PhaseParts& phase = parts.phases[phases.first];
     rounds.push_back({phase.start, sim::rule_of(phase.algorithm.rule)->period()});
   }
-  const models::ClientTurns turns({clients(scenario), scenario.seed}, std::move(rounds));
+  const models::ClientSampler turns({clients(scenario), scenario.seed}, std::move(rounds));
   parts.machine.learner =
       models::on_nodes(std::move(parts.machine.learner), nodes(scenario.topology), turns);
 }
@@ -94,7 +94,7 @@ Assembly assemble(const Scenario& scenario, const std::vector<SharedTopology>& t
   std::vector<PhaseParts> phases =
       make_phases(scenario, topologies, {machine.cluster, length, output});
   std::vector<sim::OptimizerChange> changes = optimizer_changes(scenario, phases, length);
-  // The run may end before the last phase.
+  // With run.end_after_phase, the run ends before the last phase.
   const std::size_t run = phases_run(scenario);
   if (run < phases.size()) plan.steps = phases[run].start;
   phases.resize(run);
@@ -111,7 +111,7 @@ Assembly assemble(const Scenario& scenario, const std::vector<SharedTopology>& t
                  .optimizer_changes = std::move(changes),
                  .clients_take_turns = clients(scenario) > nodes(scenario.topology)};
   if (parts.clients_take_turns && parts.machine.learner && !scenario.run.timing_only)
-    let_clients_take_turns(scenario, parts);
+    enable_client_sampling(scenario, parts);
   check_durations(scenario, parts);
   check_traffic(scenario, parts);
   return parts;
@@ -134,7 +134,7 @@ Assembly assemble(const Scenario& scenario, const std::optional<std::filesystem:
 
 namespace {
 
-/// Whether a node may send the other one something that can be recorded.
+/// Returns whether the phase may send recordable messages along `edge`.
 bool sends(const PhaseParts& phase, const topologies::Edge& edge) {
   if (!gossips(phase)) return false;
   const auto senders = phase.topology->graph.in_neighbours(edge.to);
@@ -179,13 +179,13 @@ std::vector<std::string> notes_on(const Scenario& scenario, const Assembly& part
     const std::int64_t period = sim::rule_of(parts.phases[i].algorithm.rule)->period();
     const std::int64_t steps = parts.end_of(i) - parts.phases[i].start;
     if (period > steps)
-      add(fmt::format("{}.period: {} is more than the {} steps that there are",
-                      algorithm_key(scenario, i), period, steps));
+      add(fmt::format("{}.period: {} exceeds the number of steps, {}", algorithm_key(scenario, i),
+                      period, steps));
   }
   add(rare_clients(scenario, parts));
-  for (const sim::Stay& stay : parts.machine.cluster.stays)
+  for (const sim::MembershipSpan& stay : parts.machine.cluster.stays)
     if (stay.from >= parts.plan.steps)
-      add(fmt::format("cluster.members: node {} never comes: there are {} steps", stay.node,
+      add(fmt::format("cluster.members: node {} never joins: the run has {} steps", stay.node,
                       parts.plan.steps));
   for (const std::string& note : silent_edges(scenario, parts)) add(note);
   for (const std::string& note : unused_keys(scenario, parts)) add(note);
@@ -203,10 +203,10 @@ bool continues(const Assembly& parts, std::size_t phase) {
 
 namespace {
 
-/// The steps of a stretch in which the same nodes take part.
+/// A range of steps with constant membership.
 struct Interval {
   sim::StepRange steps;
-  bool begins_with_others = false;  ///< than there were before
+  bool begins_with_others = false;  ///< membership changes at its first step
 };
 
 std::vector<Interval> intervals(const Assembly& parts, const Stretch& phases,
@@ -242,7 +242,7 @@ sim::Gossip::Config gossip_config(const Assembly& parts, const Stretch& phases) 
   return config;
 }
 
-// One algorithm, or one for each time in which the same nodes take part.
+// Adds one algorithm for the phases, or with churn, one per interval of constant membership.
 void add_algorithms(const Assembly& parts, const Stretch& phases, sim::Variables& variables,
                     sim::Phases::Algorithms& all) {
   const PhaseParts& phase = parts.phases[phases.first];
@@ -256,7 +256,7 @@ void add_algorithms(const Assembly& parts, const Stretch& phases, sim::Variables
     return;
   }
   const sim::Members members(parts.machine.cluster.nodes, parts.machine.cluster.stays);
-  if (members.are_always_all()) {
+  if (members.is_static()) {
     all.push_back(std::make_unique<sim::Gossip>(std::move(rule), mixing, config));
     return;
   }
@@ -277,7 +277,7 @@ void add_algorithms(const Assembly& parts, const Stretch& phases, sim::Variables
 }  // namespace
 
 std::unique_ptr<sim::Algorithm> make_algorithm(const Assembly& parts, sim::Variables& variables) {
-  // First, so that runs which differ in later phases alone have the same variables.
+  // Declare these first, so that runs that differ only in later phases have the same variables.
   declare_states(variables, parts.optimizer, parts.optimizer_changes);
   const auto algorithms = [&parts, &variables](bool joined) {
     sim::Phases::Algorithms all;

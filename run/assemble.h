@@ -1,4 +1,4 @@
-// From a description to the parts of a run: machine, phases, schedule, algorithm.
+// Builds the components of a run from its scenario: machine, phases, schedule and algorithm.
 //
 //   Assembly parts = assemble(scenario, "ring.h5");
 //   sim::Variables variables;
@@ -6,8 +6,8 @@
 //   auto swarm = make_swarm(scenario, parts, variables, threads);
 //   Engine engine(parts.machine.cluster, {*algorithm, swarm.get(), observer});
 //
-// Errors: InputError with the scenario's keys for everything that only data can tell
-// (run/machine.h, run/phases.h), and for a run that its integers can't hold (run/limits.h).
+// Errors: InputError, with the scenario's keys, for problems that show only when the data are
+// loaded (run/machine.h, run/phases.h), and for runs that would overflow an integer (run/limits.h).
 #pragma once
 
 #include <filesystem>
@@ -29,43 +29,46 @@ namespace consim::run {
 struct Assembly {
   Machine machine;
   sim::Plan plan;
-  std::vector<PhaseParts> phases;     ///< that are run: at least one, the first from step 0
-  std::int64_t checkpoint_every = 0;  ///< logical steps; 0: only on signals
+  std::vector<PhaseParts> phases;     ///< the phases that are run; the first starts at step 0
+  std::int64_t checkpoint_every = 0;  ///< in logical steps; 0: no step-based checkpoints
   sim::Optimizer optimizer = {};
   sim::LearningRate learning_rate = {};
-  /// One for each phase from the first that changes the optimizer, even those after the run's end.
+  /// One entry per phase, starting with the first phase that changes the optimizer. Includes phases
+  /// after the end of the run.
   std::vector<sim::OptimizerChange> optimizer_changes = {};
-  bool clients_take_turns = false;  ///< on the nodes (models/clients.h)
+  bool clients_take_turns = false;  ///< client sampling is used (models/clients.h)
 
-  /// The first logical step after a phase.
+  /// Returns the first logical step after `phase`.
   std::int64_t end_of(std::size_t phase) const {
     return phase + 1 < phases.size() ? phases[phase + 1].start : plan.steps;
   }
 };
 
-/// `output` is the result file, beside which pilots lie; without it no reference is read
-/// (PhaseSetting). `device`: that will train; empty: nothing will be trained.
+/// Assembles a run. `output` is the result file, next to which the pilots are stored; without it,
+/// no reference run is read (PhaseSetting). `device` is the training device, or empty if nothing
+/// will be trained.
 Assembly assemble(const scenarios::Scenario& scenario,
                   const std::optional<std::filesystem::path>& output = {},
                   const std::string& device = "");
-/// With a learner of the caller's.
+/// Assembles a run with a custom learner.
 Assembly assemble(const scenarios::Scenario& scenario,
                   const std::optional<std::filesystem::path>& output, Task task);
 
-/// What the user should know: what keeps gossip from reaching the average, periods that are longer
-/// than their phase, and what the owners of graphs and data may have meant otherwise.
+/// Returns warnings for the user: why gossip won't converge to the average, periods longer than
+/// their phase, keys without effect, and graph or data files that may be misinterpreted.
 std::vector<std::string> notes_on(const scenarios::Scenario& scenario, const Assembly& parts);
 
-/// Whether the algorithm of the phase before goes on in this one, with all that it keeps: neither
-/// it nor the topology changes. Requires phase > 0.
+/// Returns whether the previous phase's algorithm continues in `phase` with its state, because
+/// neither the algorithm nor the topology changes. Requires phase > 0.
 bool continues(const Assembly& parts, std::size_t phase);
-/// Declares the algorithms' variables, which the Swarm needs. Both arguments must outlive it: an
-/// older checkpoint may need other algorithms, which are made when it is loaded.
+/// Builds the algorithm and declares its variables, which the Swarm needs. Both arguments must
+/// outlive the result, because loading an older checkpoint may build further algorithms from them.
 std::unique_ptr<sim::Algorithm> make_algorithm(const Assembly& parts, sim::Variables& variables);
-/// Of the variables that are sent compressed. A given `message_size` scales them too. Without a
-/// learner the parameters count as one tensor of floats.
+/// Returns the message sizes of compressed variables, scaled by `cluster.message_size` if it is
+/// set. Without a learner, the parameters are treated as a single float32 tensor.
 sim::MessageSizes message_sizes(const Assembly& parts, const sim::Variables& variables);
-/// Trains with the machine's learner, which must outlive it; null for run.timing_only.
+/// Builds the Swarm that trains the machine's learner, which must outlive it. Returns null for a
+/// timing-only run.
 std::unique_ptr<sim::Swarm> make_swarm(const scenarios::Scenario& scenario, const Assembly& parts,
                                        const sim::Variables& variables,
                                        const sim::Threads& threads);

@@ -28,12 +28,12 @@ namespace fs = std::filesystem;
 
 namespace {
 
-// Pilots are resumed with and without --resume.
+// Pilots resume even without --resume, so --overwrite wouldn't restart them.
 std::string advice_to_start_over(const fs::path& output) {
   return is_pilot_path(output) ? advice_to_remove(output) : "start over with --overwrite";
 }
 
-// By the keys that differ.
+// Throws InputError with the keys in which the stored scenario differs.
 void require_same(const fs::path& file, const std::string& stored, const Scenario& scenario) {
   std::vector<base::Problem> problems;
   for (const Difference& difference : differences(parse_scenario(stored, {}), scenario))
@@ -45,7 +45,7 @@ void require_same(const fs::path& file, const std::string& stored, const Scenari
   if (!problems.empty()) throw base::InputError(std::move(problems));
 }
 
-// These weights are computed by methods that other programs may round differently.
+// These mixing weights are computed numerically, so other builds may round them differently.
 bool are_weights_rounded(const topologies::TopologySpec& topology) {
   using topologies::MixingRule;
   const MixingRule rule = topology.mixing.rule;
@@ -59,10 +59,10 @@ bool are_weights_rounded(const Scenario& scenario) {
          });
 }
 
-// Differs if a file has changed that the first `phases` phases are made from: of a topology, of
-// weights, of a target's reference, of the data or the model. Rounds that never repeat count by
-// their first, the others follow from the same description. `learner`: learner_fingerprint().
-// O(weights).
+// Returns a fingerprint of the input files of the first `phases` phases: topologies, mixing
+// weights, reference runs, data and model. An aperiodic topology contributes only its first round,
+// since the others follow from the same specification. `learner` is learner_fingerprint(). Takes
+// O(number of weights).
 std::string files_fingerprint(const Assembly& parts, std::size_t phases,
                               const std::string& learner) {
   base::Hash64 hash;
@@ -91,7 +91,7 @@ std::string files_fingerprint(const Assembly& parts, std::size_t phases,
   return fmt::format("{:016x}", hash.value());
 }
 
-// Of the data and the model; all programs read the same from a file.
+// Returns a fingerprint of the data and the model that is the same in all builds.
 std::string learner_fingerprint(const Assembly& parts) {
   return parts.machine.learner ? fmt::format("{:016x}", parts.machine.learner->fingerprint()) : "";
 }
@@ -104,7 +104,7 @@ models::EarlierReleases* earlier_releases(const Assembly& parts) {
   return dynamic_cast<models::EarlierReleases*>(parts.machine.learner.get());
 }
 
-// The names and sizes of the parts of a node's rows.
+// Returns a fingerprint of the names and sizes of the parameter and buffer tensors.
 std::string layout_fingerprint(const Assembly& parts) {
   if (!parts.machine.learner) return "";
   const sim::ParameterLayout& layout = parts.machine.learner->layout();
@@ -117,28 +117,29 @@ std::string layout_fingerprint(const Assembly& parts) {
   return fmt::format("{:016x}", hash.value());
 }
 
-bool is_of_python(std::string_view numerics) {
+bool is_from_python(std::string_view numerics) {
   return numerics.find("networks: PyTorch") != std::string_view::npos;
 }
 
-bool is_of_other_build(const record::CheckpointTexts& texts, const Assembly& parts) {
-  return is_of_python(text_of(texts, "numerics")) != is_of_python(numerics(parts));
+bool is_from_other_build(const record::CheckpointTexts& texts, const Assembly& parts) {
+  return is_from_python(text_of(texts, "numerics")) != is_from_python(numerics(parts));
 }
 
-// Whether the checkpoint's data and model are the learner's. The earliest programs didn't say.
+// Returns whether the checkpoint has the learner's data and model. Early versions didn't record
+// them.
 bool has_same_learner(const record::CheckpointTexts& texts, const Assembly& parts) {
   const std::string before = text_of(texts, "learner"), layout = text_of(texts, "layout");
   // Synthetic images can't have changed, but earlier versions generated more of them.
   if (before.empty() || parts.machine.has_one_batch) return true;
-  if (is_of_other_build(texts, parts) && !layout.empty() && layout != layout_fingerprint(parts))
+  if (is_from_other_build(texts, parts) && !layout.empty() && layout != layout_fingerprint(parts))
     return false;
   const models::EarlierReleases* earlier = earlier_releases(parts);
   return before == learner_fingerprint(parts) ||
          (earlier != nullptr && earlier->had_fingerprint(stored_fingerprint(texts)));
 }
 
-// What users' own algorithms keep and exchange: their states are saved by this.
-std::string own_algorithms(const Assembly& parts, std::size_t phases) {
+// Describes the variables and exchanges of custom algorithms, which determine their saved state.
+std::string custom_algorithms_text(const Assembly& parts, std::size_t phases) {
   std::string text;
   for (std::size_t i = 0; i < phases; ++i) {
     const sim::RuleConfig& config = parts.phases[i].algorithm.rule;
@@ -175,7 +176,7 @@ record::CheckpointTexts checkpoint_texts(const Scenario& scenario, const Assembl
           {"files", files_fingerprint(parts, phases, learner_fingerprint(parts))},
           {"learner", learner_fingerprint(parts)},
           {"layout", layout_fingerprint(parts)},
-          {"own_algorithms", own_algorithms(parts, phases)}};
+          {"own_algorithms", custom_algorithms_text(parts, phases)}};
 }
 
 std::string text_of(const record::CheckpointTexts& texts, std::string_view name) {
@@ -186,7 +187,7 @@ std::string text_of(const record::CheckpointTexts& texts, std::string_view name)
 Programs programs_of(const record::CheckpointTexts& texts) {
   const std::string version = text_of(texts, "numerics_version");
   Programs programs{.numerics_version = 2, .continued_by = text_of(texts, "continued_by")};
-  // Without it, revision ddd03a7 has written the checkpoint.
+  // Checkpoints of revision ddd03a7 have no version, and keep the default of 2.
   std::from_chars(version.data(), version.data() + version.size(), programs.numerics_version);
   return programs;
 }
@@ -196,7 +197,7 @@ namespace {
 bool has_same_algorithms(const record::Checkpoint& checkpoint, const Assembly& parts,
                          std::size_t phases) {
   const std::string before = text_of(checkpoint.texts(), "own_algorithms");
-  return before.empty() || before == own_algorithms(parts, phases);
+  return before.empty() || before == custom_algorithms_text(parts, phases);
 }
 
 }  // namespace
@@ -206,8 +207,8 @@ bool has_same_files(const record::Checkpoint& checkpoint, const Scenario& scenar
   const record::CheckpointTexts& texts = checkpoint.texts();
   if (!has_same_algorithms(checkpoint, parts, phases) || !has_same_learner(texts, parts))
     return false;
-  const std::string before = text_of(texts, "learner");  // earlier programs didn't store it
-  // They hashed synthetic images and graph files together, so neither can be compared.
+  const std::string before = text_of(texts, "learner");  // absent in earlier versions
+  // Those versions hashed synthetic images and graph files together, so neither can be compared.
   if (parts.machine.has_one_batch && before.empty()) return true;
   const std::string learner = before.empty() ? learner_fingerprint(parts) : before;
   if (text_of(texts, "files") == files_fingerprint(parts, phases, learner)) return true;
@@ -236,25 +237,25 @@ void require_same_files(const fs::path& output, const record::Checkpoint& checkp
                         const Scenario& scenario, const Assembly& parts) {
   if (has_same_files(checkpoint, scenario, parts, parts.phases.size())) return;
   if (!has_same_algorithms(checkpoint, parts, parts.phases.size()))
-    throw base::InputError(
-        base::Problem{.file = record::checkpoint_path(output).string(),
-                      .what = "an algorithm of yours keeps or exchanges other variables by now",
-                      .allowed = "take the old one, or " + advice_to_start_over(output)});
+    throw base::InputError(base::Problem{
+        .file = record::checkpoint_path(output).string(),
+        .what = "a custom algorithm now stores or exchanges different variables",
+        .allowed =
+            "restore the previous version of the algorithm, or " + advice_to_start_over(output)});
   if (const auto& texts = checkpoint.texts();
-      is_of_other_build(texts, parts) && !has_same_learner(texts, parts))
+      is_from_other_build(texts, parts) && !has_same_learner(texts, parts))
     throw base::InputError(base::Problem{
         .file = record::checkpoint_path(output).string(),
         .what =
             fmt::format("is from the other build of consim, {}, and this build can't match it "
                         "to its data and model",
-                        is_of_python(numerics(parts)) ? "the native one" : "the Python package"),
+                        is_from_python(numerics(parts)) ? "the native one" : "the Python package"),
         .allowed = "resume it with that build, restore any changed file, or " +
                    advice_to_start_over(output)});
-  throw base::InputError(
-      base::Problem{.file = record::checkpoint_path(output).string(),
-                    .what = "a file of the data, a model, a graph, weights or a reference has "
-                            "changed since the run began",
-                    .allowed = "restore the old file, or " + advice_to_start_over(output)});
+  throw base::InputError(base::Problem{
+      .file = record::checkpoint_path(output).string(),
+      .what = "a data, model, graph, weight or reference file has changed since the run began",
+      .allowed = "restore the old file, or " + advice_to_start_over(output)});
 }
 
 std::size_t next_phase(const record::Checkpoint& checkpoint) {
@@ -277,7 +278,7 @@ void require_no_lost_checkpoint(const fs::path& output, double host_seconds) {
 
 namespace {
 
-constexpr std::size_t kMostPhases = 1000;  // that --keep-phase takes
+constexpr std::size_t kMaxKeptPhase = 1000;  // upper limit of --keep-phase
 
 void cut(BranchRows& rows, const record::ResumePoint& point) {
   const auto cut_one = [](auto& some, std::int64_t count) {
@@ -290,7 +291,7 @@ void cut(BranchRows& rows, const record::ResumePoint& point) {
   cut_one(rows.events, point.events);
 }
 
-// Told from the scenario, since programs differ in how they print it.
+// Parses the stored scenario before comparing, since versions serialize it differently.
 bool matches(const record::Checkpoint& kept, const Scenario& scenario, std::size_t phase) {
   return prefix_text(phase, parse_scenario(kept.text("scenario"), {})) ==
          prefix_text(phase, scenario);
@@ -349,11 +350,11 @@ std::vector<base::Problem> branch_problems(const fs::path& from, const Scenario&
         .file = file.string(), .what = std::move(what), .allowed = std::move(allowed)}};
   };
   std::size_t phase = 1;
-  while (phase <= kMostPhases && !fs::exists(branch_path(from, phase))) ++phase;
-  if (phase > kMostPhases && !fs::exists(from)) return one(from, "no such file", "");
-  if (phase > kMostPhases)
-    return one(from, "has kept no checkpoint before a phase",
-               "run it with --keep-phase K; nodes more than 32 steps apart keep none");
+  while (phase <= kMaxKeptPhase && !fs::exists(branch_path(from, phase))) ++phase;
+  if (phase > kMaxKeptPhase && !fs::exists(from)) return one(from, "no such file", "");
+  if (phase > kMaxKeptPhase)
+    return one(from, "has saved no checkpoint before a phase",
+               "run it with --keep-phase K; none is saved if nodes are more than 32 steps apart");
   const fs::path file = branch_path(from, phase);
   const std::size_t phases = phases_run(scenario);
   if (phase >= phases)
@@ -362,9 +363,8 @@ std::vector<base::Problem> branch_problems(const fs::path& from, const Scenario&
                            : fmt::format("this scenario has only phases 0 to {}", phases - 1));
   const record::Checkpoint kept = *record::read_checkpoint(file);
   if (matches(kept, scenario, phase))
-    return one(
-        file, "a file of the data, a model, a graph, weights or a reference has changed since then",
-        "restore the old file, or make the checkpoint again with --keep-phase");
+    return one(file, "a data, model, graph, weight or reference file has changed since then",
+               "restore the old file, or recreate the checkpoint with --keep-phase");
   const Scenario other = parse_scenario(kept.text("scenario"), {});
   std::vector<base::Problem> problems;
   for (const Difference& difference :
@@ -375,10 +375,11 @@ std::vector<base::Problem> branch_problems(const fs::path& from, const Scenario&
          .what = fmt::format("is {} there, but {} here", difference.first, difference.second),
          .allowed = fmt::format("before phase {} both runs must be the same", phase)});
   if (!problems.empty()) return problems;
-  return one(file, "the later phases differ in settings that affect the whole run",
-             "momentum, Nesterov momentum, weight decay and new batch-norm statistics must each be "
-             "used by both runs or by neither, and dpa must end with the same phase "
-             "(docs/batch.md)");
+  return one(
+      file, "the later phases differ in settings that affect the whole run",
+      "momentum, Nesterov momentum, weight decay and recomputed batch-norm statistics must each be "
+      "used by both runs or by neither, and dpa must end with the same phase "
+      "(docs/batch.md)");
 }
 
 void require_other_output(const RunOptions& options) {
@@ -393,7 +394,7 @@ std::optional<BranchStart> branch_start(const Scenario& scenario, const Assembly
                                         const RunOptions& options) {
   const auto kept_by = [&](const fs::path& other, std::size_t latest) {
     std::optional<BranchStart> found;
-    base::AllProblems ignored;  // the run can do without a file that can't be read
+    base::AllProblems ignored;  // an unreadable checkpoint is skipped
     ignored.of([&] { found = find_branch(other, latest, scenario, parts); });
     return found;
   };
@@ -405,7 +406,7 @@ std::optional<BranchStart> branch_start(const Scenario& scenario, const Assembly
     if (!start) throw base::InputError(branch_problems(others.front(), scenario));
     others = others.subspan(1);
   }
-  // A run that begins after a phase can't keep a checkpoint before it.
+  // A run can't save a checkpoint before a phase that it skips.
   std::size_t latest = last;
   for (const std::size_t kept : options.keep_phases) latest = std::min(latest, kept);
   for (const fs::path& other : others)
@@ -454,7 +455,7 @@ void BranchWriter::pass_phase() {
   if (!is_waiting()) rows_ = {};
 }
 
-// Those that have begun when so many steps are done: a run may be resumed after them.
+// Drops the phases that have started after `done` steps, as a resumed run may be past them.
 void BranchWriter::pass_phases_before(std::int64_t done) {
   while (is_waiting() && next_start() <= done) pass_phase();
 }
@@ -484,10 +485,10 @@ void BranchWriter::offer(std::int64_t done, std::int64_t furthest,
   for (; is_waiting(); pass_phase()) {
     const std::int64_t start = next_start();
     if (start - done > record::kBranchWindow) return;
-    // Skip early states: one that is nearer to the phase will follow.
+    // Skip early states, since one closer to the phase will follow.
     if (start - furthest > 2 * (furthest - done) + 2) return;
     if (furthest < start) {
-      kept_.reset();  // so that there aren't two states at once
+      kept_.reset();  // avoid having two states at once
       kept_ = new_checkpoint();
       kept_->state()(rows_);
       save_state(kept_->state());

@@ -1,5 +1,5 @@
-// Checkpoints and results that earlier runs have left: whether a run can continue its own, and
-// begin at another one's, which was kept before a phase.
+// Checks whether a run can resume from its own checkpoint, or branch from a checkpoint that another
+// run saved before a phase.
 #pragma once
 
 #include <filesystem>
@@ -20,72 +20,77 @@
 
 namespace consim::run {
 
-// What an earlier run has left, and whether this one can continue from it.
+// Resuming a run from its own result and checkpoint.
 //
 //   if (const auto file = ended_result("ring.h5", scenario)) …       // there is nothing to resume
 //   if (const auto checkpoint = own_checkpoint("ring.h5", scenario)) …
 //
-// Both throw InputError for files of another scenario, with the keys that differ.
+// Both throw InputError, listing the differing keys, if the files belong to another scenario.
 
-/// The result of a run that is complete or has diverged; nothing if it hasn't ended.
+/// Returns the result if the run is complete or has diverged, and nullopt otherwise.
 std::optional<results::ResultFile> ended_result(const std::filesystem::path& output,
                                                 const scenarios::Scenario& scenario);
 
-/// Who writes a checkpoint, and of which run. `phases`: of which it needs the files.
+/// Returns the metadata of a checkpoint: the build that writes it, the scenario, and fingerprints
+/// of the input files of the first `phases` phases.
 record::CheckpointTexts checkpoint_texts(const scenarios::Scenario& scenario, const Assembly& parts,
                                          std::size_t phases, const Programs& programs);
-/// The text of that name; empty without one, as earlier programs stored fewer.
+/// Returns the metadata entry `name`, or an empty string if an earlier version didn't store it.
 std::string text_of(const record::CheckpointTexts& texts, std::string_view name);
 Programs programs_of(const record::CheckpointTexts& texts);
 
-/// Whether data, models, graphs, weights and references of these phases are still as they were.
+/// Returns whether the data, model, graphs, mixing weights and reference runs of the first `phases`
+/// phases are unchanged since the checkpoint was saved.
 bool has_same_files(const record::Checkpoint& checkpoint, const scenarios::Scenario& scenario,
                     const Assembly& parts, std::size_t phases);
 
-/// Gives the learner the rows of a checkpoint that has the same files, in case an earlier release
-/// wrote it. Call it before any row is made.
+/// Makes the learner use the checkpoint's parameter layout, which may differ if an earlier release
+/// wrote it. Requires has_same_files(). Call it before any parameters are allocated.
 void use_layout_of(const record::CheckpointTexts& texts, const Assembly& parts);
 
-/// The checkpoint of the run that writes `output`; nothing if there is none. Throws InputError also
-/// where the result is missing whose rows it needs.
+/// Returns the checkpoint of the run that writes `output`, or nullopt if there is none. Also throws
+/// InputError if the checkpoint exists but its result file is missing.
 std::optional<record::Checkpoint> own_checkpoint(const std::filesystem::path& output,
                                                  const scenarios::Scenario& scenario);
-/// Throws InputError if a file that the run was made from has changed.
+/// Throws InputError if an input file of the run has changed since the checkpoint.
 void require_same_files(const std::filesystem::path& output, const record::Checkpoint& checkpoint,
                         const scenarios::Scenario& scenario, const Assembly& parts);
 
-/// The first phase of a checkpoint's run that no node has begun; one beyond the last: none is left.
+/// Returns the first phase that no node had started at the checkpoint, or the number of phases if
+/// all had started.
 std::size_t next_phase(const record::Checkpoint& checkpoint);
 
-/// A result that took longer than `host_seconds` had a checkpoint, which somebody has moved or
-/// removed. Throws then, since starting over would replace the result's rows.
+/// Throws InputError if the result took longer than `host_seconds`. Such a run must have had a
+/// checkpoint that was since moved or deleted, and starting over would discard its results.
 void require_no_lost_checkpoint(const std::filesystem::path& output, double host_seconds);
 
-// Checkpoints that a run saves before one of its phases, so that other runs with the same earlier
-// phases can begin there.
+// Branch checkpoints: a run saves one before a phase, so that other runs with the same earlier
+// phases can start there.
 //
 //   BranchWriter branches(scenario, parts, {.output = "a.h5", .phases = {1}});   // in run a
 //   branches.offer(recorder.steps_done(), furthest, [&] { return state(); });    // at each pause
 //   if (auto start = find_branch("a.h5", 1, other_scenario, other_parts)) …    // in another run
 //
-// Nodes don't wait for all others, so that some may be in a phase before the last one has ended the
-// step before it. Kept is therefore the last state at the end of a logical step with all nodes
-// before the phase, `<output>.phase-<k>.checkpoint`: at most kBranchWindow steps before it, one
-// where nodes wait for each other; none where nodes are farther ahead of each other. Rows are in
-// it, so nothing else of the run is needed. Each state that may be the last goes to the file at
-// once, and is synchronised with the disk when it is known to be; none is held in memory.
+// There is no global barrier, so some nodes may enter a phase before the slowest node has finished
+// the preceding step. `<output>.phase-<k>.checkpoint` therefore holds the last state at the end of
+// a logical step in which no node has entered phase k. That state is at most kBranchWindow steps
+// before the phase, or one step if nodes run in lockstep. If nodes are further apart, no checkpoint
+// is saved. The checkpoint includes the result rows, so it needs no other file of the run. Each
+// candidate state is written directly to the file instead of being held in memory, and is synced to
+// disk once it is known to be the last.
 //
-// Guarantee: a run from there has the bits of one from the beginning.
+// Guarantee: a branched run is bitwise identical to the same run started from step 0.
 
 /// `<output>.phase-<k>.checkpoint`
 std::filesystem::path branch_path(const std::filesystem::path& output, std::size_t phase);
 
+/// The result rows that a branch checkpoint includes.
 struct BranchRows {
   std::vector<results::StepRow> steps;
   std::vector<results::EvaluationRow> evaluations;
-  std::vector<results::LayerRow> layers;          ///< one for each evaluation, or none
-  std::vector<results::NodeEvaluationRow> nodes;  ///< likewise
-  std::vector<results::EventRow> events;          ///< none without a trace
+  std::vector<results::LayerRow> layers;          ///< one per evaluation, or empty
+  std::vector<results::NodeEvaluationRow> nodes;  ///< one per evaluation, or empty
+  std::vector<results::EventRow> events;          ///< empty without a trace
 
   template <class Archive>
   void persist(Archive& archive) {
@@ -93,76 +98,76 @@ struct BranchRows {
   }
 };
 
-/// Of a result file up to there; fewer if it has fewer.
+/// Reads the rows of a result file up to `point`, or as many as it has.
 BranchRows stored_rows(const std::filesystem::path& output, const record::ResumePoint& point);
-/// In the order in which a run has them, an evaluation after the row of its step.
+/// Appends the rows in run order: each evaluation follows the row of its step.
 void append_rows(record::ResultWriter& writer, const BranchRows& rows);
 
-/// Where a run begins in place of its first step.
+/// A loaded branch checkpoint, from which a run starts instead of step 0.
 struct BranchStart {
-  std::size_t phase = 0;  ///< that hasn't begun there
+  std::size_t phase = 0;  ///< first phase that hasn't started
   std::filesystem::path file;
-  record::CheckpointTexts texts;  ///< who has written it
+  record::CheckpointTexts texts;  ///< checkpoint metadata
   BranchRows rows;
-  base::Loader state;  ///< of its parts
+  base::Loader state;  ///< saved simulation and training state
 };
 
-/// Whether a run of this scenario can start from the checkpoint `file`, which another run saved
-/// before `phase`. Compares scenarios, but not the files that graphs and targets are read from.
+/// Returns whether this scenario can start from the checkpoint `file`, which another run saved
+/// before `phase`. Compares the scenarios, but not the files that graphs and targets come from.
 bool is_kept_for(const scenarios::Scenario& scenario, std::size_t phase,
                  const std::filesystem::path& file);
 
-/// The checkpoint of the latest phase, up to `latest`, that `from` has kept one before and up to
-/// which both runs agree; nothing if there is none. Throws InputError for a file that can't be
-/// read.
+/// Returns the latest branch checkpoint of the run `from`, up to phase `latest`, that is compatible
+/// with this scenario, or nullopt if there is none. Throws InputError for an unreadable file.
 std::optional<BranchStart> find_branch(const std::filesystem::path& from, std::size_t latest,
                                        const scenarios::Scenario& scenario, const Assembly& parts);
 
-/// Why find_branch() finds none: a problem for each key that differs, or the one thing that doesn't
-/// fit. It is about the first phase before which `from` has kept a checkpoint, as that one asks for
-/// the least.
+/// Explains why find_branch() finds nothing, with one problem per differing key or a single other
+/// reason. It examines the earliest branch checkpoint of `from`, which is the easiest to match:
 ///   a.h5.phase-1.checkpoint: seed: is 1 there, but 2 here; before phase 1 both must be the same
 std::vector<base::Problem> branch_problems(const std::filesystem::path& from,
                                            const scenarios::Scenario& scenario);
 
 struct RunOptions;
 
-/// Throws InputError where the run would begin from its own output.
+/// Throws InputError if the run would branch from its own output.
 void require_other_output(const RunOptions& options);
 
-/// Where a run with these options begins: at the latest checkpoint in `begin_from`; nothing if it
-/// begins with its first step. Unless it `needs_branch`, not after a phase before which it keeps
-/// its own state. Throws InputError if it does and there is none.
+/// Returns the latest compatible branch checkpoint among the runs in `begin_from`, or nullopt if
+/// the run starts at step 0. Without `needs_branch`, it never skips past a phase in `keep_phases`.
+/// With `needs_branch`, it throws InputError if no checkpoint is compatible.
 std::optional<BranchStart> branch_start(const scenarios::Scenario& scenario, const Assembly& parts,
                                         const RunOptions& options);
 
 /// If the run also has to save a checkpoint before this phase, it copies the one it started from.
 void keep_branch_of(const BranchStart& start, const RunOptions& options);
 
+/// Saves the branch checkpoints of a run.
 class BranchWriter {
  public:
   struct Config {
     std::filesystem::path output;
-    std::vector<std::size_t> phases;  ///< before which a checkpoint is kept
+    std::vector<std::size_t> phases;  ///< phases before which a checkpoint is saved
   };
-  /// Throws InputError for a phase that the scenario doesn't have, or the first one.
+  /// Throws InputError for phase 0 and for phases that the scenario doesn't have.
   BranchWriter(const scenarios::Scenario& scenario, const Assembly& parts, Config config);
 
-  /// The first steps of the phases that may still come: near to them the run has to pause at each
-  /// logical step's end.
+  /// Returns the first step of each pending phase. Close to these steps, the run must pause at the
+  /// end of every logical step and call offer().
   std::vector<std::int64_t> steps() const;
-  /// Whether a checkpoint may still be kept; rows are collected till then.
+  /// Returns whether any checkpoint is still pending. Rows are collected until none is.
   bool is_waiting() const { return !config_.phases.empty(); }
 
-  /// The rows of an earlier part of the run, and who had a part in it.
+  /// Restores the rows of a resumed or branched run, and the builds that computed them.
   void begin_with(BranchRows rows, const Programs& programs);
   void append(const results::StepRow& row);
   void append(const results::EvaluationRow& row);
   void append(const results::EventRow& row);
   void append_spread(const results::LayerRow& layers, const results::NodeEvaluationRow& nodes);
 
-  /// At the end of a logical step: so many are done, and the furthest node has done `furthest`.
-  /// Throws InputError where a checkpoint can't be written.
+  /// Saves the state if it may be the last one before a pending phase. Call it at the end of a
+  /// logical step, when all nodes have completed `done` steps and the fastest node `furthest`.
+  /// Throws InputError if the checkpoint can't be written.
   void offer(std::int64_t done, std::int64_t furthest,
              const std::function<void(base::Saver&)>& save_state);
 
@@ -174,10 +179,10 @@ class BranchWriter {
 
   const scenarios::Scenario& scenario_;
   const Assembly& parts_;
-  Config config_;  ///< phases still to come, ascending
+  Config config_;  ///< `phases` holds the pending phases, ascending
   BranchRows rows_;
   Programs programs_;
-  std::optional<record::NewCheckpoint> kept_;  ///< the last state before the next phase
+  std::optional<record::NewCheckpoint> kept_;  ///< latest candidate for the next phase
 };
 
 }  // namespace consim::run

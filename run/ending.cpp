@@ -90,7 +90,7 @@ void tidy_up(const std::filesystem::path& output, const results::LockFile& lock)
 }
 
 void remove_checkpoint(const std::filesystem::path& output) {
-  std::error_code ignored;  // a file too many does no harm
+  std::error_code ignored;  // a leftover file is harmless
   std::filesystem::remove(record::checkpoint_path(output), ignored);
 }
 

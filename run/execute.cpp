@@ -39,7 +39,7 @@ sim::IsStopped stopped_by(const std::atomic<bool>* request) {
   return [request] { return request != nullptr && *request; };
 }
 
-// Refuses a run that would replace the model that it begins with.
+// Rejects a run that would overwrite the result that it initializes its model from.
 void require_other_start(const Scenario& scenario, const fs::path& output) {
   const auto* network = std::get_if<NetworkWorkload>(&scenario.workload);
   std::error_code absent;
@@ -57,7 +57,8 @@ std::optional<RunSummary> check_before_pilots(const Scenario& scenario, const Ru
   const fs::path& output = options.output;
   record::require_writable(output, options.overwrite || options.resume);
   base::AllProblems problems;
-  // Arms and the output itself first, then what references say of each other.
+  // First check for arms and references to the output itself, then for consistency between
+  // references.
   for (const ControlReference& reference : control_references(scenario))
     if (!reference.is_pilot()) problems.of([&] { read_reference(scenario, reference, output); });
   problems.of([&] { read_references(scenario, std::nullopt); });
@@ -86,7 +87,7 @@ fs::path output_path(const Scenario& scenario, const std::string& given) {
   return scenario.name + ".h5";
 }
 
-/// How far a run was when its state was saved.
+/// The progress of a run at the time of a checkpoint.
 struct Progress {
   record::ResumePoint position = {};
   double host_seconds = 0;
@@ -96,7 +97,7 @@ struct Progress {
   }
 };
 
-/// One execution: the parts with state, and where their rows go.
+/// One execution of a run. Owns the stateful components and routes their rows to the outputs.
 class Run::Session final : public record::RowSink {
  public:
   Session(Run& run, record::RowSink* watcher)
@@ -121,16 +122,16 @@ class Run::Session final : public record::RowSink {
         tracer_(run.scenario_.output.trace
                     ? std::make_unique<record::Tracer>(parts_.machine.cluster, *this)
                     : nullptr),
-        overheard_(listener()),
-        engine_(
-            parts_.machine.cluster,
-            {*algorithm_, swarm_.get(), recorder_, run.options_.stop,
-             message_sizes(parts_, variables_),
-             overheard_ ? static_cast<sim::ActivityObserver*>(overheard_.get()) : tracer_.get()}) {}
+        message_recorder_(make_message_recorder()),
+        engine_(parts_.machine.cluster,
+                {*algorithm_, swarm_.get(), recorder_, run.options_.stop,
+                 message_sizes(parts_, variables_),
+                 message_recorder_ ? static_cast<sim::ActivityObserver*>(message_recorder_.get())
+                                   : tracer_.get()}) {}
 
   void begin(results::LockFile lock) {
     open(std::move(lock));
-    if (overheard_) overheard_->start_over();
+    if (message_recorder_) message_recorder_->start_over();
     engine_.start();
   }
 
@@ -199,7 +200,7 @@ class Run::Session final : public record::RowSink {
   }
   void on_step_end() override {
     if (watcher_ != nullptr) watcher_->on_step_end();
-    if (!writer_->flush_if_due() || checkpoint_overdue() || is_far_enough())
+    if (!writer_->flush_if_due() || checkpoint_overdue() || has_reached_until())
       engine_.request_pause();
   }
   void flush() override {
@@ -218,7 +219,7 @@ class Run::Session final : public record::RowSink {
   Status simulate() {
     using enum sim::Engine::Outcome;
     while (recorder_.stop_reason().empty()) {
-      if (is_far_enough()) {
+      if (has_reached_until()) {
         save_checkpoint();
         return failure() ? fail() : Status::kInterrupted;
       }
@@ -226,7 +227,7 @@ class Run::Session final : public record::RowSink {
       const bool in_evaluation = recorder_.evaluation_due();
       if (recorder_.diverged()) return Status::kDiverged;
       if (outcome == kTimeExhausted || outcome == kTargetUnreachable) {
-        // No state can go on from here: a resumed run gets here again from its last checkpoint.
+        // This state can't be continued. A resumed run gets here again from its last checkpoint.
         if (in_evaluation) return Status::kInterrupted;
         unreachable_ = outcome == kTargetUnreachable;
         return Status::kFailed;
@@ -245,8 +246,8 @@ class Run::Session final : public record::RowSink {
     return Status::kComplete;
   }
 
-  // RunOptions::until.
-  bool is_far_enough() const {
+  // Returns whether the run has reached the pause point of RunOptions::until.
+  bool has_reached_until() const {
     const std::optional<results::EvaluationRow>& last = recorder_.last_evaluation();
     return last && is_after(run_.options_.until, last->step, parts_.learning_rate.run.steps);
   }
@@ -256,10 +257,10 @@ class Run::Session final : public record::RowSink {
            saved_at_ + std::max(run_.options_.checkpoint_seconds, 50 * saving_seconds_);
   }
 
-  // Mostly the disk is full. What was trained so far is kept, so that the run resumes from here.
+  // Handles a write failure, usually a full disk. Tries to save a checkpoint to resume from.
   Status fail() {
     writer_->spare_room();
-    std::error_code ignored;  // if the folder was moved, the result is put back in a new one
+    std::error_code ignored;  // if the directory was moved, the result is restored in a new one
     fs::create_directories(fs::absolute(run_.options_.output).parent_path(), ignored);
     save_checkpoint();
     return Status::kFailed;
@@ -275,7 +276,7 @@ class Run::Session final : public record::RowSink {
     return header;
   }
 
-  // The state comes from an earlier process, maybe of a program that computes otherwise.
+  // Records and reports it if the checkpoint came from a build with different numerics.
   void record_program(const fs::path& file, const record::CheckpointTexts& texts) {
     const std::string before = as_used(text_of(texts, "numerics"), run_.scenario_, parts_);
     const std::string now = as_used(numerics(parts_), run_.scenario_, parts_);
@@ -286,7 +287,7 @@ class Run::Session final : public record::RowSink {
                           recorder_.steps_done(), now);
     if (run_.options_.note)
       run_.options_.note(fmt::format(
-          "{} is from consim {}. This program, {}, {}. The result file records it", file.string(),
+          "{} is from consim {}. This build, {}, {}. The result file records this", file.string(),
           text_of(texts, "program"), program(), difference(before, now)));
   }
 
@@ -294,7 +295,7 @@ class Run::Session final : public record::RowSink {
     return host_seconds_before_ + std::chrono::duration<double>(HostClock::now() - begin_).count();
   }
 
-  // The rows that the checkpoint counts are on the disk before the checkpoint is.
+  // Result rows must reach the disk before the checkpoint that refers to them.
   void save_checkpoint() {
     const double begin = host_seconds();
     if (board_) board_->flush();
@@ -321,7 +322,7 @@ class Run::Session final : public record::RowSink {
     checkpoint.commit();
   }
 
-  // All that changes while the run goes on, in one order for saving and loading.
+  // Saves all mutable state, in the order in which load_state() reads it.
   void save_state(base::Saver& saver) {
     Progress progress{writer_->position(), host_seconds()};
     saver(progress, engine_, recorder_);
@@ -330,7 +331,7 @@ class Run::Session final : public record::RowSink {
     if (tracer_) saver(*tracer_);
   }
 
-  // A new result in place of an older one.
+  // Creates a new result file, replacing an existing one if the options allow it.
   void open(results::LockFile lock) {
     record::ResultHeader header = make_header();
     header.overwrite = run_.options_.overwrite || run_.options_.resume;
@@ -355,7 +356,7 @@ class Run::Session final : public record::RowSink {
     }
   }
 
-  // Of parameters, measurements and the order of events.
+  // Returns a hash of the parameters, the measurements and the order of events.
   std::uint64_t trajectory_hash() {
     base::Hash64 hash = engine_.event_hash();
     hash.add(recorder_.hash().value());
@@ -372,9 +373,9 @@ class Run::Session final : public record::RowSink {
     }
   }
 
-  /// What keeps the run from going on, beside its own numbers.
+  /// Returns the I/O error that prevents the run from continuing, if any.
   std::optional<std::string> failure() const {
-    if (overheard_ && overheard_->failure()) return overheard_->failure();
+    if (message_recorder_ && message_recorder_->failure()) return message_recorder_->failure();
     return writer_->failure() ? writer_->failure() : checkpoint_failure_;
   }
 
@@ -387,7 +388,7 @@ class Run::Session final : public record::RowSink {
     if (status == Status::kFailed)
       return "simulated time has reached its limit of 2^62 ns (146 years)";
     if (status != Status::kInterrupted) return "";
-    return is_far_enough() ? kPauseReason : "stopped by a signal";
+    return has_reached_until() ? kPauseReason : "stopped by a signal";
   }
 
   record::Closing closing(Status status) {
@@ -420,16 +421,16 @@ class Run::Session final : public record::RowSink {
     const bool closed = writer_->close(end);
     if (failure() && status != Status::kDiverged) status = Status::kFailed;
     if (closed && has_ended(status)) remove_checkpoint(run_.options_.output);
-    // One that was put back under another name takes its checkpoint along.
+    // If the result was restored under another name, rename its checkpoint too.
     std::error_code absent;
     if (writer_->path() != run_.options_.output)
       fs::rename(record::checkpoint_path(run_.options_.output),
                  record::checkpoint_path(writer_->path()), absent);
-    const std::int64_t samples_a_step =
+    const std::int64_t samples_per_step =
         parts_.machine.learner ? parts_.machine.learner->batch_size() * parts_.machine.cluster.nodes
                                : 0;
     const double trained =
-        static_cast<double>((end.totals.steps_done - steps_before_) * samples_a_step);
+        static_cast<double>((end.totals.steps_done - steps_before_) * samples_per_step);
     RunSummary summary;
     summary.status = status;
     summary.reason = failure().value_or(end.reason);
@@ -459,16 +460,16 @@ class Run::Session final : public record::RowSink {
     return summary;
   }
 
-  std::unique_ptr<record::Overheard> listener() {
+  std::unique_ptr<record::MessageLog> make_message_recorder() {
     const std::vector<topologies::Edge>& edges = run_.scenario_.output.messages;
     if (edges.empty() || !swarm_) return nullptr;
-    record::Overheard::Config config{fs::path(run_.options_.output).replace_extension("messages"),
-                                     edges,
-                                     {},
-                                     parts_.machine.learner->layout().blocks};
+    record::MessageLog::Config config{fs::path(run_.options_.output).replace_extension("messages"),
+                                      edges,
+                                      {},
+                                      parts_.machine.learner->layout().blocks};
     for (const PhaseParts& phase : parts_.phases)
       config.pieces.push_back({phase.start, sim::pieces_of(phase.algorithm.rule)});
-    return std::make_unique<record::Overheard>(config, *swarm_, tracer_.get());
+    return std::make_unique<record::MessageLog>(config, *swarm_, tracer_.get());
   }
 
   Run& run_;
@@ -479,13 +480,13 @@ class Run::Session final : public record::RowSink {
   std::unique_ptr<sim::Swarm> swarm_;
   BranchWriter branches_;
   record::RunRecorder recorder_;
-  std::unique_ptr<record::Tracer> tracer_;        ///< null: nobody asked for a trace
-  std::unique_ptr<record::Overheard> overheard_;  ///< null: nobody listens
+  std::unique_ptr<record::Tracer> tracer_;                ///< null without output.trace
+  std::unique_ptr<record::MessageLog> message_recorder_;  ///< null without output.messages
   sim::Engine engine_;
   std::optional<record::ResultWriter> writer_;
   std::optional<record::TensorBoardLog> board_;
   std::optional<std::string> checkpoint_failure_;
-  bool unreachable_ = false;  ///< the target of a step
+  bool unreachable_ = false;  ///< consensus control missed a target
   HostClock::time_point begin_ = HostClock::now();
   double host_seconds_before_ = 0, saved_at_ = 0, saving_seconds_ = 0;  ///< host seconds
   std::optional<double> branched_seconds_;
@@ -516,16 +517,17 @@ RunSummary Run::execute(record::RowSink* watcher) {
   const auto ended = [&] {
     return options_.resume ? ended_result(output, scenario_) : std::nullopt;
   };
-  // Results that are in order are looked at without a lock: their folder may be read-only.
+  // Read a cleanly finished result without locking it, since its directory may be read-only.
   if (const auto file = ended(); file && is_tidy(file->summary))
     return summary_of(*file, scenario_, parts_.plan.steps);
   require_other_output(options_);
   require_other_start(scenario_, options_.output);
-  // Before the lock, which makes missing folders: a run that is refused leaves none.
+  // Check this before locking, which creates directories, so that a rejected run leaves none
+  // behind.
   std::optional<BranchStart> start;
   if (!options_.resume) start = branch_start(scenario_, parts_, options_);
-  // With the lock nobody else changes the result and its checkpoint any more, so all that decides
-  // what this run does is read from here on.
+  // Once the lock is held, no other process can change the result or its checkpoint, so everything
+  // that determines what this run does is read after this point.
   results::LockFile lock = record::lock_output(output, options_.overwrite || options_.resume);
   if (const auto file = ended()) {
     tidy_up(output, lock);

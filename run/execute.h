@@ -1,21 +1,24 @@
-// Runs a scenario: simulation, training, result file, checkpoints; from the beginning or from a
-// checkpoint.
+// Executes a scenario, from the start or from a checkpoint: simulation, training, result file and
+// checkpoints.
 //
 //   Run run(scenario, {.output = "results/ring.h5", .threads = 2});
 //   RunSummary summary = run.execute();               // summary.status == Status::kComplete
 //
-// The result file is written while the run goes on (record/writer.h). A checkpoint
-// `<output>.checkpoint` is written every checkpoint_every_epochs, after checkpoint_seconds without
-// one, and when the run is stopped by RunOptions::stop or its disk is full; it holds the whole
-// state as values, and the rows written so far are on disk before it. With `resume` the run goes on
-// from it, and ends with the bits of an undisturbed run, whatever ended the earlier one. No
-// checkpoint: a run of up to ten minutes starts over; a run that has ended (complete or diverged):
-// nothing is done. An exception on the way closes the file as failed and goes on. A program that
-// may round differently (numerics.h) continues the run too, says so once and records it.
+// The result file is written incrementally (record/writer.h). The checkpoint `<output>.checkpoint`
+// is saved every checkpoint_every_epochs, after checkpoint_seconds without one, when
+// RunOptions::stop is set, and when the disk is full. It holds the complete state, and all result
+// rows up to that point reach the disk before it does.
 //
-// Errors: InputError for an existing result without `overwrite`, an output that can't be written, a
-// checkpoint of another scenario (with the keys that differ) or version, and for what assemble()
-// says.
+// With `resume`, the run continues from the checkpoint, and its results are bitwise identical to
+// those of an uninterrupted run, however the earlier process ended. Without a checkpoint, a run
+// that had taken at most ten minutes starts over. A run that has ended (complete or diverged) is
+// left unchanged. A build that may round differently (numerics.h) can also resume the run; it
+// reports this once and records it in the result. If an exception occurs, the result is closed with
+// the status "failed" and the exception is rethrown.
+//
+// Errors: InputError if the result exists and `overwrite` isn't set, if the output isn't writable,
+// if the checkpoint has an unsupported version or belongs to another scenario (the error lists the
+// differing keys), and for all errors of assemble().
 #pragma once
 
 #include <atomic>
@@ -36,19 +39,20 @@
 
 namespace consim::run {
 
-// Other processes that compute gradients for a run, on this machine or on others.
+// Worker processes, local or remote, that compute gradients for a run.
 
 class OtherProcesses {
  public:
   using Workers = std::vector<std::shared_ptr<sim::LearnerWorker>>;
 
   virtual ~OtherProcesses() = default;
-  /// Has them make the scenario's learner, and returns a worker for each of their threads. These
-  /// must be gone before the next call. Throws InputError if one can't make it, or has other data.
+  /// Makes each process build the scenario's learner, and returns one worker per remote thread. The
+  /// workers must be destroyed before the next call. Throws InputError if a process can't build the
+  /// learner or has different data.
   virtual Workers begin(const scenarios::Scenario& scenario, const sim::Learner& learner) = 0;
 };
 
-/// None if there are no others, or if nothing is learned.
+/// Returns the workers of the other processes; empty if there are none or the run is timing-only.
 inline OtherProcesses::Workers workers_of(OtherProcesses* others,
                                           const scenarios::Scenario& scenario,
                                           const Assembly& parts) {
@@ -59,29 +63,30 @@ inline OtherProcesses::Workers workers_of(OtherProcesses* others,
 struct RunOptions {
   std::filesystem::path output;
   int threads = 1;
-  std::string device = "cpu";  ///< that computes gradients (models/torch/compute_device.h)
+  std::string device = "cpu";  ///< computes the gradients (models/torch/compute_device.h)
   bool resume = false;
   bool overwrite = false;
-  OtherProcesses* others = nullptr;  ///< null: no other process computes for this one
-  /// Set by a signal handler, and never cleared: the run ends before the next event, or within an
-  /// evaluation, with a checkpoint and a closed file.
+  OtherProcesses* others = nullptr;  ///< null: no worker processes
+  /// Stop request, set by a signal handler and never cleared. The run stops before the next event
+  /// or during an evaluation, saves a checkpoint and closes the result file.
   const std::atomic<bool>* stop = nullptr;
-  /// Host time after which a checkpoint is written at the end of a step; longer where writing one
-  /// would take more than a fiftieth of it.
+  /// Wall-clock seconds after which a checkpoint is saved at the end of a step. The interval grows
+  /// if saving would take more than 2% of it.
   double checkpoint_seconds = 300;
-  /// Below 1: the run pauses, with a checkpoint, at its first evaluation after this part of the
-  /// training's steps (ending.h). If it ends before, it doesn't pause.
+  /// If below 1, the run saves a checkpoint and pauses at the first evaluation after this fraction
+  /// of the training steps (ending.h), unless it ends earlier.
   double until = 1;
-  /// Phases before which a checkpoint is kept for other runs (checkpoints.h).
+  /// Phases before which a branch checkpoint is saved for other runs (checkpoints.h).
   std::vector<std::size_t> keep_phases = {};
-  /// Outputs of other runs. This one begins at the latest checkpoint that one of them has kept and
-  /// that fits, where it has none of its own to resume from; without one, at step 0.
+  /// Outputs of other runs to branch from. Unless this run resumes its own checkpoint, it starts
+  /// from their latest compatible branch checkpoint, or from step 0 if there is none.
   std::vector<std::filesystem::path> begin_from = {};
-  /// Else it is an InputError that says why the first of them has none.
+  /// If true, the first run in `begin_from` must have a compatible branch checkpoint. Otherwise an
+  /// InputError explains why it has none.
   bool needs_branch = false;
-  /// Gets what the user should know of how the run begins, in a sentence. Empty: nobody.
+  /// Optional callback that receives one-sentence notes for the user.
   std::function<void(const std::string&)> note = {};
-  /// The initial point isn't evaluated, for forecast.h.
+  /// Skips the evaluation of the initial model; used by forecast.h.
   bool is_trial = false;
 };
 
@@ -93,45 +98,49 @@ struct RunSummary {
   std::int64_t steps_done = 0;
   std::int64_t steps_planned = 0;
   double simulated_seconds = 0;
-  double host_seconds = 0;  ///< of training and simulation, earlier parts of a resumed run included
-  /// Of this process, per host second without evaluations.
+  /// Wall-clock time of training and simulation, including the time before a resume.
+  double host_seconds = 0;
+  /// Training throughput of this process per wall-clock second, excluding evaluations.
   double samples_per_second = 0;
-  std::optional<std::uint64_t> events, messages;  ///< none where nothing was done
+  std::optional<std::uint64_t> events, messages;  ///< unset if nothing was run
   std::uint64_t trajectory_hash = 0;
-  std::optional<double> branched_seconds;  ///< host seconds of another run that this one began from
-  bool nothing_to_do = false;              ///< resumed, and the run had ended
-  bool killed = false;                     ///< its file still says that it is running
+  /// Wall-clock time inherited from the run that this one branched from.
+  std::optional<double> branched_seconds;
+  bool nothing_to_do = false;  ///< resuming found that the run had ended
+  bool killed = false;         ///< its result file still has the status "running"
   std::optional<results::StepRow> last_step;
-  std::optional<results::EvaluationRow> last_evaluation;  ///< none of the initial point
-  std::vector<PhaseSummary> phases;                       ///< that have begun
-  results::Unreached unreached;  ///< the target that ended the run; step 0: none
-  bool lost_curves = false;      ///< TensorBoard's files couldn't be written to the end
+  std::optional<results::EvaluationRow> last_evaluation;  ///< excludes the evaluation at step 0
+  std::vector<PhaseSummary> phases;                       ///< the phases that have started
+  /// The unreachable target that ended the run; step 0 if there is none.
+  results::Unreached unreached;
+  bool lost_curves = false;  ///< writing the TensorBoard logs failed
 };
 
-/// Checks a run before the hours of its pilots. Throws InputError for all that would keep it from
-/// starting, except what depends on its pilots' targets. Returns the summary of a run that has
-/// ended and is resumed: there is nothing to do. `task`: the caller's, as for Run.
+/// Validates a run before its pilots, which may take hours. Throws InputError for anything that
+/// would prevent it from starting, except for checks that need the pilots' targets. Returns a
+/// summary only if the run is resumed and has already ended. `task` is a custom learner, as in Run.
 std::optional<RunSummary> check_before_pilots(const scenarios::Scenario& scenario,
                                               const RunOptions& options,
                                               std::optional<Task> task = {});
 
-/// Where a scenario's result goes: `given`, else its output.path, else NAME.h5 in the working
-/// directory.
+/// Returns the path of the result file: `given` if it isn't empty, else the scenario's output.path,
+/// else NAME.h5 in the working directory.
 std::filesystem::path output_path(const scenarios::Scenario& scenario, const std::string& given);
 
 class Run {
  public:
   Run(scenarios::Scenario scenario, RunOptions options);
-  /// Trains with the caller's learner, in place of the one that the scenario describes.
+  /// Trains the learner in `task` instead of the one that the scenario describes.
   Run(scenarios::Scenario scenario, RunOptions options, Task task);
   ~Run();
   Run(const Run&) = delete;
   Run& operator=(const Run&) = delete;
 
   const Assembly& parts() const { return parts_; }
-  /// With `resume`: there is neither a checkpoint nor a run that has ended, so it starts over.
+  /// Returns whether `resume` is set but the run will start over, because it has no checkpoint and
+  /// hasn't ended.
   bool resumes_from_nothing() const;
-  /// `watcher` sees every row too, for progress.
+  /// Executes the run. `watcher` also receives every result row, for example to show progress.
   RunSummary execute(record::RowSink* watcher = nullptr);
 
  private:

@@ -31,10 +31,10 @@ class Stopwatch final : public record::RowSink {
  public:
   explicit Stopwatch(std::atomic<bool>& stop) : stop_(stop) {}
 
-  // When a step ends, the values of the one before it are known.
+  // Called at the end of each step; a step's metrics become available one step later.
   void on_step_end() override {
     const double passed = seconds_since(begin_);
-    // The first step takes longer than the others, since LibTorch prepares its operators.
+    // The first step is slower than the others, since LibTorch initializes its operators.
     ++ended_;
     if (ended_ == 1 || (ended_ == 2 && passed < kLong)) {
       first_ = ended_;
@@ -50,34 +50,34 @@ class Stopwatch final : public record::RowSink {
     if (window_ == 0) ++evaluations_;
   }
 
-  /// Whether the run was stopped because its pace is known.
+  /// Returns whether the run was stopped because the step time is known.
   bool has_pace() const { return window_ > 0; }
-  /// Traced ones of a step.
+  /// Returns the mean number of trace events per step.
   double events() const { return static_cast<double>(events_) / ended_; }
-  /// Seconds of a step, if an evaluation takes so many.
+  /// Returns the seconds per step, given the seconds per evaluation.
   double step(double evaluation) const {
     return std::max(0.0, window_ - evaluations_ * evaluation) / (ended_ - first_);
   }
 
  private:
-  static constexpr double kLong = 10;  ///< s, of which a few more or less don't count
+  static constexpr double kLong = 10;  ///< seconds after which one step is enough
 
   std::atomic<bool>& stop_;
   Clock::time_point begin_{};
-  double window_ = 0;  ///< s, of the steps after first_
+  double window_ = 0;  ///< seconds taken by the steps after first_
   int first_ = 1;
   std::int64_t events_ = 0;
-  int ended_ = 0;        ///< steps
-  int evaluations_ = 0;  ///< in the window
+  int ended_ = 0;        ///< completed steps
+  int evaluations_ = 0;  ///< evaluations within the window
 };
 
-/// Seconds of one thread.
+/// Single-threaded duration of an evaluation, in seconds.
 struct EvaluationTimes {
-  double averaged = 0;  ///< of the averaged model
-  double local = 0;     ///< of all nodes' own models
+  double averaged = 0;  ///< for the averaged model
+  double local = 0;     ///< for all local models together
 };
 
-// One part of each kind is tried, at the initial point.
+// Times one batch of each kind of evaluation on the initial model, and extrapolates.
 EvaluationTimes time_evaluations(const sim::Learner& learner) {
   const sim::ParameterLayout& layout = learner.layout();
   const auto make_row = [&](std::int64_t size, std::vector<std::byte>& bytes) {
@@ -112,10 +112,10 @@ EvaluationTimes time_evaluations(const sim::Learner& learner) {
 
 std::int64_t number_of_evaluations(const sim::Plan& plan) {
   const std::int64_t every = plan.evaluate_every > 0 ? plan.evaluate_every : plan.steps;
-  return 1 + (plan.steps + every - 1) / every;  // with the initial point's
+  return 1 + (plan.steps + every - 1) / every;  // including the one at step 0
 }
 
-// Of a whole run with one thread.
+// Returns the single-threaded time of all evaluations in the run.
 double seconds_of_evaluations(const sim::Plan& plan, const EvaluationTimes& times) {
   const auto all = static_cast<double>(number_of_evaluations(plan));
   const double local = plan.local_models == sim::LocalModels::kNever ? 0
@@ -130,8 +130,8 @@ double bytes_of_rows(std::int64_t rows, std::int64_t across = 1) {
          static_cast<double>(8 * results::table_of<Row>().columns.size());
 }
 
-// Of what the trial's files don't have yet.
-double bytes_to_come(const scenarios::Scenario& scenario, const Assembly& parts, double events) {
+// Estimates the bytes that the full run writes in addition to the trial's files.
+double remaining_bytes(const scenarios::Scenario& scenario, const Assembly& parts, double events) {
   const auto traced = static_cast<std::int64_t>(events * static_cast<double>(parts.plan.steps));
   double bytes = bytes_of_rows<results::StepRow>(parts.plan.steps / parts.plan.record_every) +
                  bytes_of_rows<results::EventRow>(traced);
@@ -149,14 +149,14 @@ double bytes_to_come(const scenarios::Scenario& scenario, const Assembly& parts,
                      static_cast<double>(size_of(layout.scalar));
 }
 
-// From now on, the most memory is counted anew. Where the system doesn't allow that, it is that of
-// earlier runs of the process too.
-void forget_memory() {
+// Resets the peak memory counter. If the system doesn't allow that, the peak includes earlier runs
+// in this process.
+void reset_peak_memory() {
   malloc_trim(0);
   std::ofstream("/proc/self/clear_refs") << 5;
 }
 
-std::int64_t most_memory() {
+std::int64_t peak_memory() {
   std::ifstream status("/proc/self/status");
   for (std::string line; std::getline(status, line);)
     if (line.starts_with("VmHWM:")) return 1024 * std::atoll(line.c_str() + 6);
@@ -173,7 +173,7 @@ double size_of_file(const fs::path& file) {
 
 Forecast forecast(scenarios::Scenario scenario, int threads, const std::string& device,
                   std::atomic<bool>& stop) {
-  forget_memory();
+  reset_peak_memory();
   const Clock::time_point begin = Clock::now();
   const std::vector<scenarios::ControlReference> references = control_references(scenario);
   for (const scenarios::ControlReference& reference : references)
@@ -203,10 +203,10 @@ Forecast forecast(scenarios::Scenario scenario, int threads, const std::string& 
     result.seconds = reading +
                      static_cast<double>(steps) * stopwatch.step(times.averaged / threads) +
                      seconds_of_evaluations(parts.plan, times) / threads;
-    disk += bytes_to_come(scenario, parts, stopwatch.events());
+    disk += remaining_bytes(scenario, parts, stopwatch.events());
   }
   result.disk = static_cast<std::int64_t>(disk);
-  result.memory = most_memory();
+  result.memory = peak_memory();
   return result;
 }
 

@@ -1,22 +1,22 @@
-// How long a run will take and what it will need, found by trying it for a moment.
+// Estimates a run's wall-clock time, memory and disk usage from a short trial run.
 //
 //   std::atomic<bool> stop = false;                      // a signal may set it too
 //   const Forecast needs = forecast(scenario, /*threads=*/2, "cpu", stop);
 //   needs.seconds / 3600                                 // hours on two threads
 //
-// The run begins as it would in earnest, in a temporary folder, and trains until the time of a step
-// is known: two seconds and three steps, or one long step. A run that ends earlier is measured as a
-// whole. The forecast assumes that
+// The run starts normally in a temporary directory and trains until the step time is known: for two
+// seconds and three steps, or for one long step. A run that ends sooner is measured in full. The
+// estimate is
 //
-//     seconds = reading the data + steps · time of a step + evaluations · time of an evaluation,
+// seconds = data loading + steps · time per step + evaluations · time per evaluation,
 //
-// where an evaluation takes as much as one of its parts, times their number. So it is wrong if
-// later phases take more or less time than the first, and too long if the run reaches its goal
-// early. The Hessian isn't counted, if evaluations measure it. Phases whose control has a reference
-// are tried without control, and the steps of pilots are added. What a batch saves by training
-// shared phases once isn't known here.
+// where the evaluation time is extrapolated from one batch. The estimate is therefore inaccurate if
+// later phases are faster or slower than the first, and too high if the run stops early. It
+// excludes Hessian measurements and the time that a sweep saves by sharing phases. Phases whose
+// consensus control needs a reference run are timed without control, and the steps of pilot runs
+// are added.
 //
-// Errors: those of Run, and InputError if the trial fails, as where the temporary folder is full.
+// Errors: the errors of Run, and InputError if the trial fails, for example on a full disk.
 #pragma once
 
 #include <atomic>
@@ -28,13 +28,13 @@
 namespace consim::run {
 
 struct Forecast {
-  double seconds = 0;       ///< of the whole run, by the host's clock
-  std::int64_t steps = 0;   ///< of the whole run, without pilots
-  std::int64_t memory = 0;  ///< bytes: the most that the trial had
+  double seconds = 0;       ///< wall-clock time of the whole run
+  std::int64_t steps = 0;   ///< steps of the whole run, without pilots
+  std::int64_t memory = 0;  ///< peak memory of the trial, in bytes
   std::int64_t disk = 0;    ///< bytes of the result file and its checkpoint
 };
 
-/// `device` as in RunOptions.
+/// Runs the trial and returns the estimate. `device` is as in RunOptions.
 Forecast forecast(scenarios::Scenario scenario, int threads, const std::string& device,
                   std::atomic<bool>& stop);
 

@@ -12,16 +12,16 @@ namespace consim::run {
 using namespace scenarios;
 namespace {
 
-constexpr double kMostTraffic = 0x1p63;  // bytes
+constexpr double kMaxTraffic = 0x1p63;  // bytes
 
-// Bounds on an all-reduce of m bytes over n nodes, whatever carries it out.
+// Upper bounds on the cost of an all-reduce.
 struct AllReduceBound {
-  double bytes = 0;  // that each node sends
+  double bytes = 0;  // sent by each node
   double seconds = 0;
 };
 
-// Bytes a second that a message has at least, when all nodes send one each.
-double least_rate(const sim::Cluster& cluster) {
+// Returns a lower bound on a message's bytes per second when all nodes send at once.
+double min_rate(const sim::Cluster& cluster) {
   const sim::Fabric& fabric = cluster.fabric;
   if (fabric.cables.empty()) return cluster.link.bandwidth.bytes_per_second;
   double rate = fabric.limit.bytes_per_second, latency = base::seconds(fabric.latency);
@@ -51,11 +51,11 @@ AllReduceBound all_reduce_bound(const Assembly& parts) {
       bytes += 2 * message;
   }
   const double waiting = base::seconds(link.overhead + link.latency) + 1e-9;
-  return {bytes, exchanges * waiting + bytes / least_rate(parts.machine.cluster)};
+  return {bytes, exchanges * waiting + bytes / min_rate(parts.machine.cluster)};
 }
 
-// At most, since a row's own weight isn't sent.
-double messages_a_round(const topologies::MixingSequence& mixing) {
+// Returns an upper bound on the messages per round: it counts self-weights, which aren't sent.
+double messages_per_round(const topologies::MixingSequence& mixing) {
   if (mixing.period() == 0) return static_cast<double>(mixing.draw(0).nonzeros());
   double sum = 0;
   for (const topologies::MixingMatrix& w : mixing.rounds())
@@ -63,7 +63,7 @@ double messages_a_round(const topologies::MixingSequence& mixing) {
   return sum / static_cast<double>(mixing.period());
 }
 
-// A bound on a test of a controlled phase.
+// Returns upper bounds on the cost of one consensus distance estimate in a controlled phase.
 AllReduceBound test_bound(const Assembly& parts, const PhaseParts& phase) {
   if (!gossips(phase)) return {};
   const auto by = agreement(phase, parts.learning_rate, parts.machine.cluster.seed).by;
@@ -82,7 +82,7 @@ double bytes_sent(const Assembly& parts) {
     const PhaseParts& phase = parts.phases[i];
     const auto steps = static_cast<double>(parts.end_of(i) - phase.start);
     const VariablesSent sent = variables_sent(phase);
-    const double in_round = sent.gossip * messages_a_round(phase.topology->mixing) *
+    const double in_round = sent.gossip * messages_per_round(phase.topology->mixing) *
                                 static_cast<double>(parts.machine.cluster.message_size.count) +
                             test_bound(parts, phase).bytes * parts.machine.cluster.nodes;
     const double exact = sent.exact * all_reduce_bound(parts).bytes * parts.machine.cluster.nodes;
@@ -99,7 +99,7 @@ void check_durations(const Scenario& scenario, const Assembly& parts) {
   const std::string key = cluster.network.bandwidth ? "network.bandwidth" : size_key;
   require_short(
       static_cast<double>(parts.machine.cluster.message_size.count) /
-          least_rate(parts.machine.cluster),
+          min_rate(parts.machine.cluster),
       "cluster." + (cluster.network.port ? "network.port" : key),
       fmt::format("a message of {}", base::to_string(parts.machine.cluster.message_size)));
   if (std::ranges::any_of(parts.phases,
@@ -107,22 +107,23 @@ void check_durations(const Scenario& scenario, const Assembly& parts) {
     require_short(all_reduce_bound(parts).seconds, "cluster.network",
                   fmt::format("an all-reduce over {} nodes", parts.machine.cluster.nodes));
   for (const PhaseParts& phase : parts.phases)
-    require_short(test_bound(parts, phase).seconds, "cluster.network",
-                  fmt::format("a test over {} nodes", parts.machine.cluster.nodes));
+    require_short(
+        test_bound(parts, phase).seconds, "cluster.network",
+        fmt::format("a consensus distance estimate over {} nodes", parts.machine.cluster.nodes));
 }
 
 void check_traffic(const Scenario& scenario, const Assembly& parts) {
   const sim::Loss& loss = parts.machine.cluster.loss;
   const double copies = loss.is_final() ? 1 : 1 / (1 - loss.probability);
   const double bytes = copies * bytes_sent(parts);
-  if (bytes < kMostTraffic) return;
+  if (bytes < kMaxTraffic) return;
   const std::string steps_key = scenario.run.steps ? "run.steps" : "run.epochs";
   throw base::InputError(base::Problem{
       .key = scenario.cluster.message_size ? "cluster.message_size" : steps_key,
       .what = fmt::format("messages of {} in {} steps on {} nodes are up to {:.2g} bytes",
                           base::to_string(parts.machine.cluster.message_size), parts.plan.steps,
                           parts.machine.cluster.nodes, bytes),
-      .allowed = fmt::format("expected fewer than {:.2g} bytes", kMostTraffic)});
+      .allowed = fmt::format("expected fewer than {:.2g} bytes", kMaxTraffic)});
 }
 
 }  // namespace consim::run

@@ -1,18 +1,18 @@
-// Numbers that are allowed by themselves, but would lead a run out of what its integers hold: times
-// beyond base::kLongestModelled, and 2^63 bytes sent in all.
+// Overflow checks for values that are valid individually but would make a run exceed its integer
+// ranges: durations beyond base::kMaxModeledDuration, or 2^63 bytes of total traffic.
 //
-// Each throws InputError with the key that says the number.
+// Each function throws InputError with the key that is responsible.
 #pragma once
 
 #include "run/assemble.h"
 
 namespace consim::run {
 
-/// A message, or an all-reduce if there are any, is short (run/machine.h).
+/// Checks that a message, and an all-reduce if used, satisfies require_short() (run/machine.h).
 void check_durations(const scenarios::Scenario& scenario, const Assembly& parts);
 
-/// Fewer than 2^63 bytes are sent in all, by the mean number of messages a round; of rounds that
-/// never repeat the first stands for all.
+/// Checks that the run sends fewer than 2^63 bytes, based on the mean number of messages per round.
+/// For an aperiodic topology, the first round is taken as representative.
 void check_traffic(const scenarios::Scenario& scenario, const Assembly& parts);
 
 }  // namespace consim::run

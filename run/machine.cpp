@@ -20,7 +20,7 @@ namespace {
 
 constexpr base::Duration kLongestActivity = std::chrono::hours{1000};
 
-// A file that can't be read is a mistake of the scenario, not missing data.
+// An unreadable start_from file is reported as an error in the scenario, not as missing data.
 models::Start read_start(const models::StartFrom& from) {
   try {
     return {from, results::read_model(from.file).tensors};
@@ -33,14 +33,15 @@ Task quadratic_task(const Scenario& scenario, models::QuadraticConfig config,
                     const std::string& device) {
   if (!device.empty() && device != "auto" && !device.starts_with("auto:") && device != "cpu")
     throw base::InputError({.file = "--device " + device,
-                            .what = "quadratic objectives are computed on processors",
+                            .what = "quadratic objectives run only on the CPU",
                             .allowed = "expected auto or cpu"});
   config.seed = scenario.seed;
   config.nodes = clients(scenario);
   return {.learner = std::make_unique<models::Quadratic>(std::move(config))};
 }
 
-// Time depends on the size of pictures, not on what they show. A network of others may do anything.
+// Timing depends on the size of the images and not on their content, so one mini-batch suffices.
+// That may not hold for a TorchScript model, which can run arbitrary code.
 bool needs_one_batch(const Scenario& scenario, const NetworkWorkload& workload) {
   return scenario.run.timing_only &&
          std::holds_alternative<models::SyntheticImages>(workload.dataset) &&
@@ -103,7 +104,7 @@ void slow_down(std::vector<base::Duration>& times, const Scenario& scenario) {
 base::Duration modelled_step(const NamedDevice& named, const sim::StepWork& work) {
   const auto& [name, device] = named;
   require_short(step_parts(device, work).longer(), "cluster.device",
-                fmt::format("a step of the counted work on \"{}\"", name));
+                fmt::format("a modeled step on \"{}\"", name));
   return sim::step_time(device, work);
 }
 
@@ -147,7 +148,7 @@ models::NetworkLearnerConfig network_learner_config(const Scenario& scenario,
   config.loss = workload.loss;
   if (workload.start_from) config.start = read_start(*workload.start_from);
   config.partition = workload.partition;
-  // Clients have samples of their own.
+  // With client sampling, each client keeps its shard for the whole run.
   if (auto* iid = std::get_if<models::Iid>(&config.partition); iid && scenario.cluster.clients)
     iid->reshuffled = false;
   config.validation_samples = workload.validation_samples;
@@ -172,7 +173,7 @@ models::NetworkLearnerConfig network_learner_config(const Scenario& scenario,
 
 std::vector<base::Problem> with_workload_keys(std::vector<base::Problem> problems) {
   for (base::Problem& problem : problems)
-    if (problem.key == "evaluation_part") {  // its range in the scenario leaves only this cause
+    if (problem.key == "evaluation_part") {  // the schema's range rules out other causes
       problem.key = "run.evaluation_batch_size";
       problem.allowed = "expected at least 2, since batch-norm statistics are recomputed";
     } else if (problem.file.empty() && !problem.key.empty()) {

@@ -1,18 +1,19 @@
-// What a run trains, and on which machines: all that doesn't depend on its length and its phases.
+// Builds a run's learner (model and data) and simulated cluster: everything that doesn't depend on
+// the run's length or phases.
 //
 //   const Machine machine = make_machine(scenario, make_task(scenario, "cpu"));
 //   machine.cluster.step_time.front();
-//   machine.cluster.message_size;       // of the parameters, if the scenario doesn't give it
+//   machine.cluster.message_size;       // defaults to the size of the parameters
 //
-// The learner may also be the caller's own: make_machine(scenario, {.learner = std::move(mine)}).
+// To use a custom learner, call make_machine(scenario, {.learner = std::move(mine)}).
 //
-// Data files are read by make_task, and the learner's work is counted by make_machine. A
-// timing-only scenario that gives step_time and message_size, and whose epochs don't depend on
-// files, needs no learner and gets none. With pictures that are generated, it gets only as many as
-// a mini-batch has.
+// make_task() reads the dataset, and make_machine() counts the work of a training step. A
+// timing-only scenario gets no learner if it sets step_time and message_size and its epoch length
+// is known without reading files. If it needs a learner and uses synthetic images, only one
+// mini-batch is generated.
 //
-// Errors: InputError with the scenario's keys for everything that only data can tell: a batch
-// larger than a shard, missing files, a step that takes too long.
+// Errors: InputError, with the scenario's keys, for problems that show only when the data are
+// loaded: a batch larger than a shard, missing files, or a step that takes too long.
 #pragma once
 
 #include <cstdint>
@@ -30,36 +31,41 @@
 
 namespace consim::run {
 
+/// A learner and information about its dataset.
 struct Task {
-  std::unique_ptr<sim::Learner> learner = {};  ///< null: timing only, with given times and sizes
-  std::string note = {};                       ///< what the files' owner may have meant otherwise
-  std::optional<std::string> data_dir = {};    ///< the folder that the data were read from
-  bool has_one_batch = false;     ///< of generated pictures, for one node: enough to count the work
-  bool leaves_out_tests = false;  ///< evaluations have a part of the test samples
+  /// Null in a timing-only run with explicit times and sizes.
+  std::unique_ptr<sim::Learner> learner = {};
+  std::string note = {};                     ///< warning if the data may be misinterpreted
+  std::optional<std::string> data_dir = {};  ///< directory that the data were read from
+  /// Only one synthetic mini-batch was generated, which suffices to count the work.
+  bool has_one_batch = false;
+  bool leaves_out_tests = false;  ///< evaluations use a subset of the test set
 };
 
-/// Whether a run reads its data and counts the work of a step.
+/// Returns whether the run has to load its data and count the work of a step.
 bool needs_learner(const scenarios::Scenario& scenario);
 using MakeNetworkLearner = std::function<std::unique_ptr<sim::Learner>(
     const models::NetworkLearnerConfig& config, models::Dataset data)>;
-/// `device`: that will train (models/torch/compute_device.h); empty: nothing will be trained.
-/// `make_learner`: of a scenario that trains a network; not given: models/module_file.h.
+/// Loads the data and builds the learner. `device` is the training device
+/// (models/torch/compute_device.h), or empty if nothing will be trained. `make_learner` builds the
+/// learner of a neural-network workload, and defaults to the one in models/module_file.h.
 Task make_task(const scenarios::Scenario& scenario, const std::string& device = "",
                const MakeNetworkLearner& make_learner = {});
 
+/// The learner together with the simulated cluster that it runs on.
 struct Machine {
-  std::unique_ptr<sim::Learner> learner = {};  ///< null: timing only
+  std::unique_ptr<sim::Learner> learner = {};  ///< may be null in a timing-only run
   std::string data_note = {};                  ///< Task::note
   std::optional<std::string> data_dir = {};
   bool has_one_batch = false;     ///< Task::has_one_batch
   bool leaves_out_tests = false;  ///< Task::leaves_out_tests
   std::int64_t steps_per_epoch = 1;
-  sim::StepWork work = {};  ///< of one training step; empty without a learner
+  sim::StepWork work = {};  ///< work of one training step; empty without a learner
   sim::Cluster cluster = {};
 };
 
 Machine make_machine(const scenarios::Scenario& scenario, Task task);
-/// `message`: the size of one, if the scenario doesn't give it.
+/// Builds the simulated cluster. `message` is the message size to use if the scenario sets none.
 sim::Cluster make_cluster(const scenarios::Scenario& scenario, const sim::StepWork& work,
                           base::Bytes message);
 
@@ -67,16 +73,16 @@ struct NamedDevice {
   std::string name;
   sim::Device profile;
 };
-/// Of the node, or of all nodes.
+/// Returns entry `place` of cluster.device, which has one entry per node or one for all nodes.
 NamedDevice device_of(const scenarios::ClusterConfig& cluster, std::size_t place = 0);
 
 models::NetworkLearnerConfig network_learner_config(const scenarios::Scenario& scenario,
                                                     const scenarios::NetworkWorkload& workload);
-/// Adds "workload." to the problems' keys. Problems of files stay as they are.
+/// Prefixes the problems' keys with "workload.". Problems that name a file are unchanged.
 std::vector<base::Problem> with_workload_keys(std::vector<base::Problem> problems);
 
-/// `what` takes at most 1000 h, so that no sum of times leaves the clock unnoticed. Throws
-/// InputError with the key that says the number.
+/// Throws InputError for `key` if the activity `what` takes more than 1000 h of simulated time. The
+/// limit keeps sums of durations from silently overflowing the clock.
 void require_short(double seconds, const std::string& key, const std::string& what);
 
 }  // namespace consim::run

@@ -16,7 +16,7 @@ using topologies::MixingWeight;
 
 namespace {
 
-/// Rows of a matrix, one after the other.
+/// Builds a sparse mixing matrix row by row.
 class Rows {
  public:
   void add(MixingWeight entry) { entries_.push_back(entry); }
@@ -28,7 +28,8 @@ class Rows {
   std::vector<MixingWeight> entries_;
 };
 
-// Where rows sum to 1 a node keeps the weights of absent senders, else those of absent receivers.
+// Restricts W to `nodes`. If W is row-stochastic, each node adds the weights of absent senders to
+// its self-weight; otherwise it adds those of absent receivers.
 MixingMatrix without_absent(const MixingMatrix& w, const std::vector<NodeId>& nodes) {
   std::vector<NodeId> place(static_cast<std::size_t>(w.nodes()), -1);
   for (std::size_t k = 0; k < nodes.size(); ++k)
@@ -67,7 +68,7 @@ MixingMatrix placed(const MixingMatrix& w, const std::vector<NodeId>& nodes, int
   return std::move(rows).matrix();
 }
 
-// The same for each round.
+// Applies `change` to the mixing matrix of every round.
 template <class Change>
 MixingSequence changed(const MixingSequence& mixing, int nodes, const Change& change) {
   if (mixing.period() == 0)
@@ -91,7 +92,7 @@ topologies::Topology topology_among(const topologies::Topology& all,
     return topologies::make_topology(topologies::parse_topology_spec(
         topologies::to_string(all.spec),
         std::vector{topologies::TopologyOption{"nodes", std::to_string(count)}}));
-  } catch (const base::InputError&) {  // no family of any size
+  } catch (const base::InputError&) {  // the family doesn't support this size
   }
   topologies::Topology some = all;
   some.mixing =
@@ -120,27 +121,30 @@ std::vector<sim::Gossip::Newcomer> newcomers(const sim::Members& members, std::i
   return all;
 }
 
-std::vector<sim::Stay> checked_stays(const scenarios::Scenario& scenario, std::int64_t steps) {
+std::vector<sim::MembershipSpan> checked_stays(const scenarios::Scenario& scenario,
+                                               std::int64_t steps) {
   const int nodes = topologies::nodes(scenario.topology);
-  std::vector<sim::Stay> stays =
+  std::vector<sim::MembershipSpan> stays =
       sim::stays_of(scenario.cluster.members, {nodes, steps, scenario.seed});
   const sim::Members members(nodes, stays);
-  const std::vector<NodeId> evil = sim::attackers(scenario.cluster.attackers, nodes, scenario.seed);
-  const auto is_honest = [&](NodeId node) { return !std::ranges::binary_search(evil, node); };
-  const auto refuse = [](std::int64_t step, const char* who) {
-    throw base::InputError({.key = "cluster.members",
-                            .what = fmt::format("{} in step {}", who, step),
-                            .allowed = "expected a node that is there before and after it"});
+  const std::vector<NodeId> byzantine =
+      sim::attackers(scenario.cluster.attackers, nodes, scenario.seed);
+  const auto is_honest = [&](NodeId node) { return !std::ranges::binary_search(byzantine, node); };
+  const auto reject = [](std::int64_t step, const char* who) {
+    throw base::InputError(
+        {.key = "cluster.members",
+         .what = fmt::format("{} in step {}", who, step),
+         .allowed = "expected a node that is a member before and after this step"});
   };
   std::vector<std::int64_t> begins = members.changes();
   begins.insert(begins.begin(), 0);
   for (std::size_t i = 0; i < begins.size() && begins[i] < steps; ++i) {
     const std::vector<NodeId> there = members.at(begins[i]);
     if (std::ranges::none_of(there, is_honest))
-      refuse(begins[i], evil.empty() ? "no node is there" : "no honest node is there");
+      reject(begins[i], byzantine.empty() ? "no node is a member" : "no honest node is a member");
     if (i > 0 &&
         std::ranges::none_of(there, [&](NodeId node) { return members.has(node, begins[i - 1]); }))
-      refuse(begins[i], "nobody stays");
+      reject(begins[i], "all members are replaced");
   }
   return stays;
 }

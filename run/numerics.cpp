@@ -31,14 +31,16 @@ namespace {
 constexpr std::string_view kVersion = "calculations ";
 
 struct Change {
-  std::int64_t version;   ///< the first with this difference
-  std::string_view what;  ///< it does
+  std::int64_t version;   ///< first numerics version with this change
+  std::string_view what;  ///< description of the change
 };
 constexpr std::array kChanges = {
-    Change{2, "steps and messages take other simulated times"},
-    Change{3, "some algorithms follow their publications more closely, and go on in a next phase"},
-    Change{4, "evaluations leave out samples of long texts"},
-    Change{5, "models in Python may train, score and take time differently, as they do in PyTorch"},
+    Change{2, "steps and messages take different simulated times"},
+    Change{3,
+           "some algorithms follow their publications more closely, and keep their state across "
+           "phases"},
+    Change{4, "evaluations use a subset of long texts"},
+    Change{5, "training, metrics and timing of Python models follow PyTorch more closely"},
 };
 
 // Whether version 5 may have changed the run: it corrected the training and the metrics of custom
@@ -51,7 +53,7 @@ bool follows_pytorch(const Scenario& scenario, const Assembly& parts) {
          (learner->inputs().text && learner->library().numerics.starts_with("PyTorch"));
 }
 
-// Whether version 4 evaluates a part of the test samples where earlier ones evaluated all.
+// Whether version 4 evaluates a subset of the test set where earlier versions evaluated all of it.
 bool leaves_out_texts(const Scenario& scenario, const Assembly& parts) {
   return parts.machine.leaves_out_tests && !scenario.run.timing_only &&
          !scenario.run.test_samples_evaluated;
@@ -82,7 +84,7 @@ bool follows_closer(const Scenario& scenario, const Assembly& parts, std::size_t
          (rule->decays_parameters() && sim::decay_in_gradient(optimizer) != 0);
 }
 
-// The C library and LibTorch choose their functions by these.
+// The C library and LibTorch select their kernels by instruction set.
 std::string_view instructions() {
 #if defined(__x86_64__)
   if (__builtin_cpu_supports("avx512f")) return "AVX-512";
@@ -91,13 +93,13 @@ std::string_view instructions() {
   return "no AVX2";
 }
 
-// OpenBLAS chooses its functions by the type of the processor.
+// OpenBLAS selects its kernels by CPU model.
 std::string blas() {
   return openblas_get_corename ? fmt::format("OpenBLAS for {}", openblas_get_corename())
                                : "another BLAS";
 }
 
-// Changes after one version, up to another.
+// Describes the changes in the numerics versions (after, until].
 std::vector<std::string> changes(std::int64_t after, std::int64_t until) {
   std::vector<std::string> texts;
   for (const Change& change : kChanges)
@@ -110,7 +112,7 @@ std::string list_of(const std::vector<std::string>& texts) {
   return texts.empty() ? "" : fmt::format(" ({})", fmt::join(texts, "; "));
 }
 
-// The version in a text of numerics(); 2 if there is none, as in checkpoints of revision ddd03a7.
+// Parses the version in a numerics() text. Returns 2 if there is none, as in revision ddd03a7.
 std::int64_t version_in(std::string_view text) {
   const std::size_t at = text.find(kVersion);
   std::int64_t version = 2;
@@ -119,7 +121,7 @@ std::int64_t version_in(std::string_view text) {
   return version;
 }
 
-// Of all programs that have done a part of the run.
+// Returns the numerics versions of all builds that computed part of the run.
 std::set<std::int64_t> versions_of(const results::RootAttributes& attributes) {
   std::set<std::int64_t> versions = {attributes.numerics_version};
   const std::string_view text = attributes.continued_by;
@@ -139,7 +141,7 @@ std::int64_t calculations(const Scenario& scenario, const Assembly& parts, std::
   return std::min<std::int64_t>(program, 2);
 }
 
-// The library that computes gradients has a version of its own.
+// The text may contain a second version, for the library that computes gradients.
 std::string as_used(std::string text, const Scenario& scenario, const Assembly& parts) {
   for (std::size_t at = text.find(kVersion); at != std::string::npos;
        at = text.find(kVersion, at + 1)) {
@@ -165,8 +167,8 @@ std::string numerics(const Assembly& parts) {
 std::string difference(std::string_view before, std::string_view now) {
   const std::int64_t old = version_in(before), version = version_in(now);
   if (version == old) return "may round differently";
-  return fmt::format("calculates differently: its version of the calculations is {}, not {}{}",
-                     version, old, list_of(changes(old, version)));
+  return fmt::format("computes different results: its numerics version is {}, not {}{}", version,
+                     old, list_of(changes(old, version)));
 }
 
 std::string calculations_of(const results::RootAttributes& attributes) {
@@ -183,13 +185,13 @@ std::string mixed_numerics(const std::vector<const results::ResultSummary*>& res
     groups[calculations_of(result->attributes)].push_back(result);
     all.insert(versions.begin(), versions.end());
   }
-  // All programs know the version that made the newest numbers: they would have made the same.
+  // If every build had the newest version that matters, all would have given the same results.
   if (all.size() < 2 || *all.rbegin() <= oldest_program) return {};
   std::vector<std::string> names;
   for (const auto& [versions, members] : groups)
     names.push_back(fmt::format("{} of {}, such as {}", members.size(), versions,
                                 members.front()->path.string()));
-  return fmt::format("the programs of these results calculate differently: {}{}",
+  return fmt::format("these results come from different numerics versions: {}{}",
                      fmt::join(names, "; "), list_of(changes(*all.begin(), *all.rbegin())));
 }
 

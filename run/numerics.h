@@ -1,10 +1,10 @@
-// Which programs compute alike: what decides a run's numbers beside its scenario and its files.
+// Identifies what determines a run's numerical results besides its scenario and input files.
 //
 //   numerics(parts)
 //   // "calculations 2, GCC 12, glibc 2.36, AVX2, OpenBLAS for Haswell"
 //
-// Programs with equal texts give the same bits. Otherwise results may be rounded differently, and
-// with another version of the calculations (base/numerics_version.h) they may differ in earnest.
+// Builds with equal texts give bitwise identical results. Other builds may round differently, and
+// builds with another numerics version (base/numerics_version.h) may differ substantially.
 #pragma once
 
 #include <cstdint>
@@ -18,44 +18,46 @@
 
 namespace consim::run {
 
-// Which build of consim this is.
+// The version of this consim build.
 //
 //   program_version()   // "0.1.0"
 //   git_revision()      // "3038839a27f1", "3038839a27f1-dirty" with changes, "" outside of git
 //   program()           // "0.1.0 (3038839a27f1)"
 //
-// Whether two builds compute alike is another question, which numerics() answers.
+// To find out whether two builds give identical results, compare numerics() instead.
 
 std::string program_version();
-/// Of the source tree when the program was built.
+/// Returns the git revision of the source tree at build time.
 std::string git_revision();
 std::string program();
 
-/// The last version of the calculations that changed the numbers of such a run, up to a program's.
+/// Returns the latest numerics version, up to `program`, that changed the results of this kind of
+/// run.
 std::int64_t calculations(const scenarios::Scenario& scenario, const Assembly& parts,
                           std::int64_t program = base::kNumericsVersion);
 
-/// Of this program, and of the library that computes gradients.
+/// Returns the numerics text of this build, including the library that computes gradients.
 std::string numerics(const Assembly& parts);
 
-/// The same text, with the version of the calculations that made this run's numbers.
+/// Returns `text` with each numerics version replaced by the one that is relevant to this run.
 std::string as_used(std::string text, const scenarios::Scenario& scenario, const Assembly& parts);
 
-/// The programs that had a part in a run, as its result file names them.
+/// The builds that computed parts of a run, as recorded in its result file.
 struct Programs {
-  std::int64_t numerics_version = base::kNumericsVersion;  ///< of the program that began it
-  std::string continued_by = {};                           ///< the others, separated by "; "
+  /// Version of the build that started the run.
+  std::int64_t numerics_version = base::kNumericsVersion;
+  std::string continued_by = {};  ///< later builds, separated by "; "
 };
 
-/// What a program with one of these texts does differently from one with another: "may round
-/// differently".
+/// Describes how the build with the numerics text `now` differs from the one with `before`, for
+/// example "may round differently".
 std::string difference(std::string_view before, std::string_view now);
 
-/// Of a result: "version 2", or "version 1 and 2" if programs with both had a part in it.
+/// Returns a result's numerics version: "version 2", or "version 1 and 2" if both contributed.
 std::string calculations_of(const results::RootAttributes& attributes);
 
-/// Names results that programs with different calculations have made, and what these programs do
-/// differently; empty if all calculate alike.
+/// Returns a warning that names results from different numerics versions and lists the changes
+/// between these versions, or an empty string if all results are comparable.
 std::string mixed_numerics(const std::vector<const results::ResultSummary*>& results);
 
 }  // namespace consim::run

@@ -14,13 +14,13 @@ using results::PhaseRow;
 using results::ResultFile;
 using results::StepRow;
 
-// `known`: what the run or its rows say.
+// `known` is the target according to the running process or the recorded steps.
 std::optional<double> target_of(const sim::Control& control, const std::optional<double>& known) {
   if (const auto* target = control.get<sim::TargetDistance>()) return target->distance;
   return control.get<sim::FractionOfMax>() ? known : std::nullopt;
 }
 
-// Ξ_max; a fraction of 0 needs none.
+// Returns Ξ_max, which a fraction of 0 doesn't have.
 std::optional<double> reference_of(const sim::Control& control,
                                    const std::optional<double>& target) {
   const auto* part = control.get<sim::FractionOfMax>();
@@ -28,7 +28,7 @@ std::optional<double> reference_of(const sim::Control& control,
   return *target / part->fraction;
 }
 
-// The last row of each phase so far stands for its end.
+// Derives phase rows from the recorded steps, treating each phase's last row as its end.
 std::vector<PhaseRow> recorded_phases(const std::vector<StepRow>& steps) {
   std::vector<PhaseRow> phases;
   std::int64_t rows = 0, rounds = 0;
@@ -48,7 +48,7 @@ std::vector<PhaseRow> recorded_phases(const std::vector<StepRow>& steps) {
   return phases;
 }
 
-// The row of exactly this step.
+// Returns the row of exactly this step, or null.
 const StepRow* row_of(const std::vector<StepRow>& steps, std::int64_t step) {
   const auto found = std::ranges::lower_bound(steps, step, {}, &StepRow::step);
   return found == steps.end() || found->step != step ? nullptr : &*found;

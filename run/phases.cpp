@@ -19,21 +19,21 @@ namespace consim::run {
 using namespace scenarios;
 namespace {
 
-constexpr double kMostRounds = 1e6;
+constexpr double kMaxBudgetRounds = 1e6;
 constexpr double kTie = 1e-9;  // a budget of exactly k rounds is enough for k
 
 SharedTopology topology_at(const std::string& key, const topologies::TopologySpec& spec) {
   try {
     return std::make_shared<const topologies::Topology>(topologies::make_topology(spec));
   } catch (const base::InputError& error) {
-    // Else it is in one of several graphs.
+    // Unless the weights come from a file, the error is in one of the listed graphs.
     const bool own = spec.mixing.rule == topologies::MixingRule::kFile;
     throw base::InputError(
         base::Problem{.key = key + (own ? ".mixing" : ".graphs"), .what = error.what()});
   }
 }
 
-// The step after the phase's last one.
+// Returns the first step after the phase.
 std::int64_t end_of(const Scenario& scenario, const Phase& phase, const sim::RunLength& length) {
   if (phase.until_epoch)
     return *phase.until_epoch * static_cast<std::int64_t>(length.steps_per_epoch);
@@ -41,24 +41,24 @@ std::int64_t end_of(const Scenario& scenario, const Phase& phase, const sim::Run
   return length.step_at(phase.until ? fraction_of(*phase.until, rate).value_or(1.0) : 1.0);
 }
 
-[[noreturn]] void refuse_end(const Scenario& scenario, std::size_t phase, const std::string& what,
+[[noreturn]] void reject_end(const Scenario& scenario, std::size_t phase, const std::string& what,
                              const std::string& allowed) {
   const char* const end = scenario.phase[phase].until_epoch ? "until_epoch" : "until";
   throw base::InputError(base::Problem{
       .key = fmt::format("phase.{}.{}", phase, end), .what = what, .allowed = allowed});
 }
 
-// The first step of each phase.
+// Returns the first step of each phase.
 std::vector<std::int64_t> starts_of(const Scenario& scenario, const sim::RunLength& length) {
   std::vector<std::int64_t> starts = {0};
   for (std::size_t i = 0; i < scenario.phase.size(); ++i) {
     const std::int64_t start = starts.back(), end = end_of(scenario, scenario.phase[i], length);
     const bool last = i + 1 == scenario.phase.size();
     if (end <= start)
-      refuse_end(scenario, i, fmt::format("the phase ends at step {} and begins at {}", end, start),
-                 "expected at least a step in each phase");
+      reject_end(scenario, i, fmt::format("the phase ends at step {} and begins at {}", end, start),
+                 "expected at least one step in each phase");
     if (last ? end != length.steps : end > length.steps)
-      refuse_end(scenario, i, fmt::format("the phase ends at step {} of {}", end, length.steps),
+      reject_end(scenario, i, fmt::format("the phase ends at step {} of {}", end, length.steps),
                  last ? "expected the end of the run" : "expected an end within the run");
     if (!last) starts.push_back(end);
   }
@@ -83,7 +83,7 @@ bool gossips(const AlgorithmConfig& algorithm, const std::optional<double>& targ
   return target != 0 && sim::last_gossip(algorithm.rule).has_value();
 }
 
-// The exchanges of a step that gossip. Where steps differ, of those that have most of them.
+// Returns the gossip exchanges of a step. If steps differ, uses the kind of step with the most.
 std::vector<sim::Exchange> gossips_of_step(const sim::Rule& rule) {
   std::vector<sim::Exchange> most;
   for (const sim::StepKind& kind : sim::step_kinds(rule)) {
@@ -94,9 +94,9 @@ std::vector<sim::Exchange> gossips_of_step(const sim::Rule& rule) {
   return most;
 }
 
-// A period. Of rounds that never repeat the first stands for all, or many if they send differently
-// much.
-std::vector<topologies::MixingMatrix> rounds_that_count(const topologies::Topology& topology) {
+// Returns representative rounds: one period of a periodic topology. For an aperiodic one, returns
+// the first round, or the first 1000 if their traffic varies.
+std::vector<topologies::MixingMatrix> representative_rounds(const topologies::Topology& topology) {
   const topologies::MixingSequence& mixing = topology.mixing;
   if (mixing.period() > 0) return {mixing.rounds().begin(), mixing.rounds().end()};
   std::vector<topologies::MixingMatrix> rounds;
@@ -105,8 +105,8 @@ std::vector<topologies::MixingMatrix> rounds_that_count(const topologies::Topolo
   return rounds;
 }
 
-// ⌊budget / cost of a round⌋ with these messages, one for each exchange of a step; 0 if the budget
-// isn't enough for one.
+// Returns ⌊budget / cost of a round⌋, or 0 if the budget doesn't cover one round. `messages` has
+// one size per exchange of a step.
 std::uint32_t rounds_within(const sim::RoundBudget& budget, const sim::Cluster& cluster,
                             const std::vector<topologies::MixingMatrix>& rounds,
                             const std::vector<base::Bytes>& messages) {
@@ -118,11 +118,11 @@ std::uint32_t rounds_within(const sim::RoundBudget& budget, const sim::Cluster& 
       if (budget.time) seconds += sim::round_seconds(cluster, w, message);
     }
   }
-  if ((budget.bytes ? bytes : seconds) == 0) return static_cast<std::uint32_t>(kMostRounds);
+  if ((budget.bytes ? bytes : seconds) == 0) return static_cast<std::uint32_t>(kMaxBudgetRounds);
   const auto period = static_cast<double>(rounds.size());
   const double possible = budget.bytes ? static_cast<double>(budget.bytes->count) / (bytes / period)
                                        : base::seconds(*budget.time) / (seconds / period);
-  return static_cast<std::uint32_t>(std::min(std::floor(possible * (1 + kTie)), kMostRounds));
+  return static_cast<std::uint32_t>(std::min(std::floor(possible * (1 + kTie)), kMaxBudgetRounds));
 }
 
 std::optional<std::uint32_t> rounds_of(const Scenario& scenario, std::size_t i,
@@ -138,15 +138,15 @@ std::optional<std::uint32_t> rounds_of(const Scenario& scenario, std::size_t i,
     messages.push_back(
         {exchange.variables.size() * cluster.message_size.count + sim::kBytesOfNumber * numbers});
   const std::uint32_t rounds =
-      rounds_within(*budget, cluster, rounds_that_count(topology), messages);
+      rounds_within(*budget, cluster, representative_rounds(topology), messages);
   if (rounds >= algorithm.gossip_rounds) return rounds;
   base::Problem problem = problem_of(scenario, i, budget->bytes ? "bytes" : "time");
-  problem.what = fmt::format("enough for {} rounds of a step", rounds);
+  problem.what = fmt::format("enough for {} rounds per step", rounds);
   problem.allowed = fmt::format("expected enough for gossip_rounds = {}", algorithm.gossip_rounds);
   throw base::InputError(std::move(problem));
 }
 
-// What tests of Θ count on.
+// Returns the bound on W that the Θ estimator needs. Throws InputError if W is unsuitable.
 std::optional<double> smallest_move_of(const Scenario& scenario, std::size_t i,
                                        const topologies::MixingSequence& mixing) {
   if (!std::holds_alternative<sim::Theta>(control_of(scenario, i).estimator)) return std::nullopt;
@@ -158,15 +158,15 @@ std::optional<double> smallest_move_of(const Scenario& scenario, std::size_t i,
   else if (!topologies::check_mixing(mixing.at(0)).doubly_stochastic())
     problem.what = "\"theta\" with a W that isn't doubly stochastic";
   else if (found = topologies::smallest_move(mixing.at(0)); !found)
-    problem.what = "\"theta\" with one node, or with a W that is too large to analyse";
+    problem.what = "\"theta\" with one node, or with a W that is too large to analyze";
   else if (*found <= 0)
     problem.what = "\"theta\" with a W that doesn't connect all nodes";
   if (!problem.what.empty()) throw base::InputError(std::move(problem));
   return found;
 }
 
-// With a second round, in which a message is lost: its weight goes to the receiver itself, and with
-// `both_ways` so does that of the message back.
+// Returns the topology with a second round in which one message is lost and its weight moves to the
+// receiver's self-weight. With `both_ways`, the message in the opposite direction is lost too.
 topologies::Topology with_loss(topologies::Topology topology, bool both_ways) {
   const topologies::MixingMatrix w = topology.mixing.draw(0);
   std::vector<std::int64_t> row_start{0};
@@ -191,15 +191,16 @@ topologies::Topology with_loss(topologies::Topology topology, bool both_ways) {
   return topology;
 }
 
-// Most algorithms go with W as it becomes when messages are lost. Some don't average with W: they
-// need each message, or none. Averages of pairs also need them in their order.
-bool goes_with_loss(const sim::Rule& rule, const topologies::Topology& topology,
+// Returns whether the algorithm tolerates this kind of message loss. Most accept the W that results
+// from lost messages. Algorithms that don't average with W need every message, and pairwise
+// averaging also needs the messages in order.
+bool tolerates_loss(const sim::Rule& rule, const topologies::Topology& topology,
                     sim::Loss::Kind kind) {
   using enum sim::Loss::Kind;
   const sim::Mixing mixing = rule.mixing();
   if (std::holds_alternative<sim::PairAverages>(mixing)) return false;
   if (kind == kResent) return true;
-  if (sim::is_asynchronous(mixing)) return kind == kMessages;  // it has no exchanges both ways
+  if (sim::is_asynchronous(mixing)) return kind == kMessages;  // no two-way exchanges
   if (!std::holds_alternative<sim::ByWeights>(mixing) &&
       !std::holds_alternative<sim::ByPieces>(mixing) &&
       !std::holds_alternative<sim::Aggregation>(mixing))
@@ -211,14 +212,14 @@ std::optional<sim::Refusal> refused_loss(const sim::Rule& rule,
                                          const topologies::Topology& topology,
                                          const sim::Loss& loss) {
   using enum sim::Loss::Kind;
-  if (loss.probability == 0 || goes_with_loss(rule, topology, loss.kind)) return {};
+  if (loss.probability == 0 || tolerates_loss(rule, topology, loss.kind)) return {};
   std::string kinds;
   for (const auto& [kind, name] :
        {std::pair{kMessages, "\"messages\""}, {kLinks, "\"links\""}, {kResent, "\"resent\""}})
-    if (goes_with_loss(rule, topology, kind))
+    if (tolerates_loss(rule, topology, kind))
       kinds += (kinds.empty() ? "" : " or ") + std::string(name);
   return sim::Refusal{
-      loss.is_final() ? "messages that never come" : "messages that come late",
+      loss.is_final() ? "lost messages" : "delayed messages",
       kinds.empty() ? "no cluster.network.loss" : "cluster.network.loss.kind = " + kinds};
 }
 
@@ -229,13 +230,12 @@ bool changes_members(const Scenario& scenario) {
 std::optional<sim::Refusal> refused_members(const Scenario& scenario, const sim::Rule& rule,
                                             const sim::Control& control) {
   if (sim::is_asynchronous(rule.mixing()))
-    return sim::Refusal{"cluster.members: its nodes don't take steps together",
-                        "no cluster.members"};
+    return sim::Refusal{"cluster.members: the algorithm is asynchronous", "no cluster.members"};
   if (control.target()) return sim::Refusal{"cluster.members and control", "no cluster.members"};
   if (scenario.cluster.clients)
-    return sim::Refusal{"cluster.members and clients that take turns", "no cluster.clients"};
+    return sim::Refusal{"cluster.members and client sampling", "no cluster.clients"};
   if (scenario.cluster.network.loss.is_final())
-    return sim::Refusal{"cluster.members and messages that never come",
+    return sim::Refusal{"cluster.members and lost messages",
                         "cluster.network.loss.kind = \"resent\""};
   return {};
 }
@@ -253,13 +253,12 @@ void check_rule(const Scenario& scenario, std::size_t i, const topologies::Topol
   if (!refusal && does_gossip) refusal = rule->refused_topology(topology);
   if (!refusal && does_gossip) refusal = refused_loss(*rule, topology, loss);
   if (!refusal && scenario.phase.size() > 1 && sim::is_asynchronous(rule->mixing()))
-    refusal = {"several phases, which its nodes wouldn't reach together", "one phase"};
+    refusal = {"several phases, which asynchronous nodes wouldn't enter together", "one phase"};
   if (!refusal && scenario.cluster.clients && sim::is_asynchronous(rule->mixing()))
-    refusal = {"clients that take turns, for which its nodes would have to wait",
-               "no cluster.clients"};
+    refusal = {"client sampling, which requires synchronous rounds", "no cluster.clients"};
   if (!refusal && algorithm.control.target() &&
       !std::holds_alternative<sim::NoAttack>(scenario.cluster.attackers))
-    refusal = {"attackers and control, which trusts all nodes", "no cluster.attackers"};
+    refusal = {"Byzantine nodes and control, which trusts all nodes", "no cluster.attackers"};
   if (!refusal && changes_members(scenario))
     refusal = refused_members(scenario, *rule, algorithm.control);
   const bool is_controlled = does_gossip && algorithm.control.target().has_value();
@@ -267,7 +266,7 @@ void check_rule(const Scenario& scenario, std::size_t i, const topologies::Topol
       !topologies::check_mixing(topology).row_stochastic())
     refusal = {"control and a W whose rows don't sum to 1", "another mixing"};
   if (!refusal && is_controlled && loss.is_final())
-    refusal = {"control and messages that never come", "cluster.network.loss.kind = \"resent\""};
+    refusal = {"control and lost messages", "cluster.network.loss.kind = \"resent\""};
   if (!refusal) return;
   throw base::InputError(base::Problem{
       .key = algorithm_key(scenario, i) + ".kind",
@@ -277,7 +276,7 @@ void check_rule(const Scenario& scenario, std::size_t i, const topologies::Topol
 
 using Targets = std::vector<std::optional<double>>;
 
-// Of each phase that is run. Throws what check_rule() does.
+// Returns smallest_move_of() for each phase that is run. Throws the errors of check_rule().
 std::vector<std::optional<double>> smallest_moves(const Scenario& scenario,
                                                   const std::vector<SharedTopology>& topologies,
                                                   const Targets& targets) {
@@ -293,7 +292,7 @@ std::vector<std::optional<double>> smallest_moves(const Scenario& scenario,
   return moves;
 }
 
-// What the scenario says by itself.
+// Returns the targets that are known without reading reference runs.
 Targets given_targets(const Scenario& scenario) {
   Targets targets;
   for (std::size_t i = 0; i < std::max<std::size_t>(1, scenario.phase.size()); ++i)
@@ -301,7 +300,7 @@ Targets given_targets(const Scenario& scenario) {
   return targets;
 }
 
-// What decisions and estimates in a phase need of the nodes' gradients.
+// Returns which gradient statistics the phase's control and estimates need.
 sim::Gradients watched_gradients(const sim::Control& control, const RunConfig& run) {
   const bool estimated = run.estimates == Estimates::kAlways ||
                          (run.estimates == Estimates::kControl && control.target()) ||
@@ -310,8 +309,8 @@ sim::Gradients watched_gradients(const sim::Control& control, const RunConfig& r
   return control.get<sim::AdaptiveTarget>() ? sim::Gradients::kNorms : sim::Gradients::kRecorded;
 }
 
-// Push-sum, relayed sums and averages of pairs reach the average with the matrices that the notes
-// warn of.
+// Returns false for push-sum, RelaySum and pairwise averaging, which converge to the average even
+// with the matrices that gossip_note() warns about.
 bool mixes_by_weights(const AlgorithmConfig& algorithm) {
   const sim::Mixing mixing = sim::rule_of(algorithm.rule)->mixing();
   return sim::extra_numbers(mixing) == 0 && !std::holds_alternative<sim::PairAverages>(mixing);
@@ -373,29 +372,23 @@ std::vector<std::optional<std::uint32_t>> check_budgets(
 
 namespace {
 
-struct PhaseTimes {
-  const PhaseSetting& setting;
-  const std::vector<std::int64_t>& starts;
-  const Targets& targets;
-};
-
-// Whether each phase's algorithm goes with the graphs of those that are there.
+// Checks each phase's algorithm against the topology of every membership that occurs in the phase.
 void check_members(const Scenario& scenario, const std::vector<SharedTopology>& topologies,
-                   const PhaseTimes& times) {
-  const sim::Cluster& cluster = times.setting.cluster;
+                   const PhaseSetting& setting, const std::vector<std::int64_t>& starts,
+                   const Targets& targets) {
+  const sim::Cluster& cluster = setting.cluster;
   const sim::Members members(cluster.nodes, cluster.stays);
-  if (members.are_always_all()) return;
+  if (members.is_static()) return;
   std::vector<std::int64_t> steps = members.changes();
   steps.insert(steps.begin(), 0);
   base::AllProblems problems;
   for (std::size_t i = 0; i < phases_run(scenario); ++i) {
-    const std::int64_t end =
-        i + 1 < times.starts.size() ? times.starts[i + 1] : times.setting.length.steps;
+    const std::int64_t end = i + 1 < starts.size() ? starts[i + 1] : setting.length.steps;
     const auto is_over = [&](std::size_t k) {
-      return k + 1 < steps.size() && steps[k + 1] <= times.starts[i];
+      return k + 1 < steps.size() && steps[k + 1] <= starts[i];
     };
     for (std::size_t k = 0; k < steps.size() && steps[k] < end; ++k)
-      if (!is_over(k) && gossips(algorithm_of(scenario, i), times.targets[i]))
+      if (!is_over(k) && gossips(algorithm_of(scenario, i), targets[i]))
         problems.of([&] {
           check_rule(scenario, i, topology_among(*topologies[i], members.at(steps[k])), true);
         });
@@ -418,7 +411,7 @@ std::vector<PhaseParts> make_phases(const Scenario& scenario,
       targets[i] = target_distance(control_of(scenario, i), references[i]->max_distance);
   std::vector<std::optional<double>> moves = smallest_moves(scenario, topologies, targets);
   auto rounds = check_budgets(scenario, topologies, setting.cluster);
-  check_members(scenario, topologies, {setting, starts, targets});
+  check_members(scenario, topologies, setting, starts, targets);
   moves.resize(topologies.size());
   rounds.resize(topologies.size());
   std::vector<PhaseParts> phases;

@@ -1,12 +1,11 @@
-// The phases of a run: their steps, who talks to whom, and how the nodes agree.
+// Resolves the phases of a run: their step ranges, topologies and algorithms.
 //
 //   const auto topologies = make_topologies(scenario);
 //   const auto phases = make_phases(scenario, topologies, {cluster, length, "a.h5"});
 //   sim::Agreement by = agreement(phases[0], rate, seed);
 //
-// A phase ends where a fraction of the run's steps is over (sim/learning/plan.h's step_at),
-// with the first step of a decayed learning rate, or with an epoch. A scenario without [[phase]]
-// has one phase.
+// A phase ends after a fraction of the run's steps (step_at in sim/learning/plan.h), at a
+// learning-rate decay, or after an epoch. A scenario without [[phase]] has a single phase.
 #pragma once
 
 #include <cstdint>
@@ -26,72 +25,75 @@ namespace consim::run {
 
 using SharedTopology = std::shared_ptr<const topologies::Topology>;
 
-/// Of each phase; those without one of their own share the scenario's. Throws InputError, with the
-/// key, for a matrix of weights that can't be read or doesn't fit.
+/// Returns the topology of each phase; phases without their own share the scenario's. Throws
+/// InputError with the key if a mixing matrix is unreadable or invalid.
 std::vector<SharedTopology> make_topologies(const scenarios::Scenario& scenario);
 
-/// Logical steps from `start` up to the next phase's.
+/// A resolved phase, which covers the logical steps from `start` to the start of the next phase.
 struct PhaseParts {
   std::int64_t start = 0;
   SharedTopology topology = {};
   scenarios::AlgorithmConfig algorithm = {};
-  std::optional<double> target = {};         ///< of its consensus distance, if there is one number
-  std::optional<double> smallest_move = {};  ///< of its W, if its nodes test Θ
-  std::optional<std::uint32_t> rounds = {};  ///< that its budget allows
-  sim::Gradients gradients = sim::Gradients::kRecorded;  ///< measured in its steps
+  std::optional<double> target = {};  ///< target consensus distance, if it is constant
+  /// Topologies::smallest_move() of W, for the Θ estimator.
+  std::optional<double> smallest_move = {};
+  std::optional<std::uint32_t> rounds = {};              ///< gossip rounds that its budget allows
+  sim::Gradients gradients = sim::Gradients::kRecorded;  ///< gradient statistics to measure
 };
 
-/// What phases depend on, beside the scenario.
+/// The inputs of make_phases() other than the scenario and its topologies.
 struct PhaseSetting {
   const sim::Cluster& cluster;
   sim::RunLength length;
-  /// The result file, with pilots beside it (scenarios/control_references.h). Without it no
-  /// reference is read, and phases whose target is a fraction of a reference's distance have no
-  /// target.
+  /// The result file, next to which the pilots are stored (scenarios/control_references.h). Without
+  /// it, no reference run is read, and phases that need one get no target.
   const std::optional<std::filesystem::path>& output;
 };
 
-/// All phases. Those after the one that the run ends with lack what only a run needs: targets from
-/// references, smallest moves and rounds. Throws InputError for a phase without a step, where the
-/// last one doesn't end with the run, for references that don't fit (reference_run.h), and for what
-/// `check_gossip` and `check_budgets` refuse.
+/// Resolves all phases. Phases after the end of the run get no reference-based target,
+/// `smallest_move` or `rounds`. Throws InputError if a phase has no steps, if the last phase
+/// doesn't end with the run, if a reference is invalid (reference_run.h), and for everything that
+/// check_gossip() and check_budgets() reject.
 std::vector<PhaseParts> make_phases(const scenarios::Scenario& scenario,
                                     const std::vector<SharedTopology>& topologies,
                                     const PhaseSetting& setting);
 
-/// Whether any phase that is run sends along the edges of its graph, by its algorithm.
+/// Returns whether the algorithm of any phase that is run communicates over the topology's edges.
 bool uses_graph(const scenarios::Scenario& scenario);
 
-/// Needs no data, references or steps. Throws InputError for a topology that can't be made, and for
-/// an algorithm that doesn't work with its topology or the cluster. Returns gossip_note().
+/// Throws InputError if a topology can't be built, or if an algorithm is incompatible with its
+/// topology or the cluster. Needs no data, reference runs or step count. Returns gossip_note().
 std::string check_gossip(const scenarios::Scenario& scenario);
-/// What keeps gossip from reaching the average, by the key of the topology; empty if nothing does.
+/// Returns a warning, prefixed with the topology's key, if gossip won't converge to the average,
+/// and an empty string otherwise.
 std::string gossip_note(const scenarios::Scenario& scenario,
                         const std::vector<SharedTopology>& topologies);
-/// Throws InputError for budgets that aren't enough for gossip_rounds. Returns the rounds of each
-/// phase that is run, where it has a budget: ⌊budget / cost of a round⌋, at most 1,000,000. Of
-/// equal nodes that begin together, a round takes sim::round_seconds, and a node sends, in the
-/// mean, (number of arrows)/n messages in it. Of rounds that change the mean over a period counts;
-/// of rounds that never repeat the first stands for all.
+/// Returns the gossip rounds per step of each phase that is run and has a budget: ⌊budget / cost of
+/// a round⌋, at most 1,000,000. Throws InputError if a budget doesn't cover gossip_rounds. A round
+/// takes sim::round_seconds, assuming identical nodes that start together, and a node sends
+/// (number of directed edges)/n messages on average. Costs of a time-varying topology are averaged
+/// over its period. An aperiodic one is represented by its first round, or by its first 1000 rounds
+/// if their traffic varies.
 std::vector<std::optional<std::uint32_t>> check_budgets(
     const scenarios::Scenario& scenario, const std::vector<SharedTopology>& topologies,
     const sim::Cluster& cluster);
 
-/// `rate`: the run's learning rate; `seed` of sketches.
+/// Returns how the phase averages: exactly, with fixed gossip rounds, or with consensus control.
+/// `rate` is the run's learning rate schedule, and `seed` seeds the sketch estimator.
 sim::Agreement agreement(const PhaseParts& phase, const sim::LearningRate& rate,
                          std::uint64_t seed);
-/// Of the moving averages of noise, smoothness and critical distance.
+/// Returns the decay of the moving averages of gradient noise, smoothness and critical distance.
 double decay_of_estimates(const PhaseParts& phase);
 
-/// Variables that a node sends in a step, in the mean over the steps.
+/// Mean number of variables that a node sends per step.
 struct VariablesSent {
-  double gossip = 0;  ///< to each neighbour in a round
+  double gossip = 0;  ///< to each neighbor, per round
   double exact = 0;   ///< to all-reduces
 };
 VariablesSent variables_sent(const PhaseParts& phase);
-/// Rounds of a step that gossips, at most.
+/// Returns the maximum number of gossip rounds in a step.
 std::uint32_t most_rounds(const PhaseParts& phase);
-/// False if all its exchanges are exact averages, by its algorithm or for a target of 0.
+/// Returns false if the phase uses only exact averages, because of its algorithm or a target of 0.
 bool gossips(const PhaseParts& phase);
 
 }  // namespace consim::run

@@ -60,8 +60,9 @@ void find_needs(Runs& runs) {
     }
 }
 
-// Runs are taken away whose needs have been. What stays waits in a circle, which is told.
-bool has_circle(Runs& runs) {
+// Detects a dependency cycle by repeatedly removing runs whose dependencies have been removed, and
+// records it as a problem of a run in the cycle.
+bool has_cycle(Runs& runs) {
   std::vector<bool> gone(runs.size(), false);
   const auto is_gone = [&](std::size_t i) { return gone[i]; };
   for (bool changed = true; changed;) {
@@ -71,7 +72,7 @@ bool has_circle(Runs& runs) {
   }
   const auto left = std::ranges::find(gone, false);
   if (left == gone.end()) return false;
-  // From any of them, needs that stay lead into the circle.
+  // From any remaining run, following the remaining dependencies leads into the cycle.
   const auto next = [&](std::size_t i) {
     return *std::ranges::find_if_not(runs[i].needs, is_gone);
   };
@@ -101,7 +102,7 @@ void join_equal_pilots(Runs& runs) {
 }
 
 RunStatus status_of(const results::ResultSummary& summary) {
-  // Its file is whatever a kill has left, and whoever resumes it closes it.
+  // A killed run's file wasn't closed. Resuming the run closes it.
   if (summary.killed()) return RunStatus::kInterrupted;
   switch (summary.status) {
     case results::Status::kRunning:
@@ -118,7 +119,8 @@ RunStatus status_of(const results::ResultSummary& summary) {
   return RunStatus::kFailed;
 }
 
-// Another batch may have it go on from there. One that was killed is resumed, to close its file.
+// Returns whether the run has reached its pause point, from which a later batch may continue it. A
+// killed run doesn't count as paused: it is resumed to close its file.
 bool has_paused(const PlannedRun& run, const results::ResultSummary& found) {
   if (run.until == 1 || found.killed() || results::has_ended(found.status)) return false;
   return pause_step(run.until, results::read_result(run.output, results::Contents::kWithoutEvents),
@@ -140,8 +142,8 @@ RunState stored_run(const PlannedRun& run) {
   return state;
 }
 
-// Throws InputError, by the keys that differ, for files of another run. Those of a run that fits,
-// but can't go on, are replaced.
+// Returns the state of a pilot. Throws InputError with the differing keys if its files belong to
+// another run. Files that match but can't be resumed are marked for replacement.
 RunState stored_pilot(const PlannedRun& run) {
   const fs::path checkpoint = record::checkpoint_path(run.output);
   RunState state;
@@ -151,7 +153,7 @@ RunState stored_pilot(const PlannedRun& run) {
     state = {status_of(found), found.reason, found.totals};
     if (complete || state.status == RunStatus::kRunning) return state;
   }
-  // One that is damaged isn't replaced: this throws.
+  // A corrupt checkpoint throws here instead of being replaced.
   const auto version = record::checkpoint_version(checkpoint);
   if (!version || record::is_readable(*version)) record::read_checkpoint(checkpoint);
   try {
@@ -166,8 +168,8 @@ RunState stored_pilot(const PlannedRun& run) {
 }
 
 Action action_for(const PlannedRun& run, bool retry_failed) {
-  const bool goes_on = fs::exists(record::checkpoint_path(run.output));
-  const Action resume = goes_on ? Action::kResume : Action::kAgain;
+  const bool has_checkpoint = fs::exists(record::checkpoint_path(run.output));
+  const Action resume = has_checkpoint ? Action::kResume : Action::kAgain;
   if (!run.state.starts_over.empty()) return Action::kAgain;
   switch (run.state.status) {
     case RunStatus::kComplete:
@@ -193,8 +195,9 @@ RunState stored(const PlannedRun& run) {
   return run.is_pilot() ? stored_pilot(run) : stored_run(run);
 }
 
-// Pilots come before the runs that read them.
-void look_at_all(Runs& runs, const Existing& existing) {
+// Sets each run's state and action. Iterates backward, because pilots precede the runs that need
+// them.
+void read_states(Runs& runs, const Existing& existing) {
   std::vector<bool> is_read(runs.size(), false);
   for (std::size_t i = runs.size(); i-- > 0;) {
     PlannedRun& run = runs[i];
@@ -213,8 +216,8 @@ void look_at_all(Runs& runs, const Existing& existing) {
   }
 }
 
-// What a run reads has to fit: files that are there, and results that other runs will make. What
-// its pilots read it reads too.
+// Validates each run's references, both existing files and results of other planned runs. Pilots
+// are skipped, because their references are also references of their main run.
 void check_references(Runs& runs) {
   for (PlannedRun& run : runs)
     for (const ControlReference& reference : control_references(run.scenario)) {
@@ -230,8 +233,8 @@ void check_references(Runs& runs) {
     }
 }
 
-// Runs that need one that stays as it is and isn't complete, and so on.
-void block_hopeless(Runs& runs) {
+// Blocks the runs that depend, directly or indirectly, on a run that will stay incomplete.
+void block_dependents(Runs& runs) {
   for (bool changed = true; changed;) {
     changed = false;
     for (PlannedRun& run : runs)
@@ -244,7 +247,7 @@ void block_hopeless(Runs& runs) {
   }
 }
 
-// Runs after those that they need, else as they are.
+// Returns a topological order of the runs that otherwise keeps their given order.
 std::vector<std::size_t> in_order(const Runs& runs) {
   std::vector<std::size_t> order;
   std::vector<bool> placed(runs.size(), false);
@@ -258,29 +261,29 @@ std::vector<std::size_t> in_order(const Runs& runs) {
   return order;
 }
 
-// A diverged run is made again without a look at what others have kept.
-bool begins_anew(const PlannedRun& run) {
+// Returns whether the run may use a branch checkpoint. A diverged run is retried from step 0.
+bool may_branch(const PlannedRun& run) {
   return !run.copy_of &&
          (run.action == Action::kStart ||
           (run.action == Action::kAgain && run.state.status != RunStatus::kDiverged));
 }
 
-// Whether the run has kept a checkpoint at which runs that begin as it does can begin.
+// Returns whether the run has a usable branch checkpoint before `phase`.
 bool has_kept(const PlannedRun& run, std::size_t phase) {
   bool found = false;
-  base::AllProblems ignored;  // what can't be read is no use
+  base::AllProblems ignored;  // an unreadable checkpoint counts as absent
   ignored.of([&] { found = is_kept_for(run.scenario, phase, branch_path(run.output, phase)); });
   return found;
 }
 
-// Whether it will pass the beginning of this phase. A run that is resumed may have done so.
-bool will_come_to(const PlannedRun& run, std::size_t phase) {
+// Returns whether the run has yet to reach the start of `phase`. A resumed run may be past it.
+bool will_reach(const PlannedRun& run, std::size_t phase) {
   if (run.action != Action::kResume) return run.will_run() && !run.copy_of;
-  // Another program runs it, and has it keep its checkpoints.
+  // Another process is executing the run, and will save its branch checkpoints.
   if (run.state.status == RunStatus::kRunning && !fs::exists(record::checkpoint_path(run.output)))
     return true;
   bool is_ahead = false;
-  base::AllProblems ignored;  // the run will tell
+  base::AllProblems ignored;  // the run itself will report the error
   ignored.of([&] {
     const auto found = own_checkpoint(run.output, run.scenario);
     is_ahead = found && next_phase(*found) <= phase;
@@ -289,16 +292,16 @@ bool will_come_to(const PlannedRun& run, std::size_t phase) {
 }
 
 void share_phases(Runs& runs) {
-  std::map<std::string, std::size_t> first;  // run with these phases
+  std::map<std::string, std::size_t> first;  // first run with each prefix of phases
   for (const std::size_t i : in_order(runs)) {
     PlannedRun& run = runs[i];
     for (std::size_t phase = phases_run(run.scenario); phase-- > 1;) {
       const auto [known, added] = first.try_emplace(prefix_text(phase, run.scenario), i);
-      const bool records = !run.scenario.output.messages.empty();  // in all phases
-      if (added || run.begins_at || records || !begins_anew(run)) continue;
+      const bool records = !run.scenario.output.messages.empty();  // so it must run all phases
+      if (added || run.begins_at || records || !may_branch(run)) continue;
       PlannedRun& other = runs[known->second];
       if (std::ranges::find(other.keep_phases, phase) == other.keep_phases.end()) {
-        if (!will_come_to(other, phase) && !has_kept(other, phase)) {
+        if (!will_reach(other, phase) && !has_kept(other, phase)) {
           known->second = i;
           continue;
         }
@@ -327,9 +330,9 @@ std::vector<PlannedRun> plan(std::vector<WantedRun> wanted, const Existing& exis
   Runs runs = with_pilots(std::move(wanted));
   find_needs(runs);
   join_equal_pilots(runs);
-  look_at_all(runs, existing);
-  if (!has_circle(runs)) check_references(runs);
-  block_hopeless(runs);
+  read_states(runs, existing);
+  if (!has_cycle(runs)) check_references(runs);
+  block_dependents(runs);
   share_phases(runs);
   return runs;
 }
@@ -353,14 +356,14 @@ void look_again(PlannedRun& run, bool retry_failed) {
 
 void copy_equal_pilot(PlannedRun& run, const Runs& runs) {
   const fs::path& from = runs[*std::exchange(run.copy_of, std::nullopt)].output;
-  base::AllProblems ignored;  // making it is as good
+  base::AllProblems ignored;  // on failure, the pilot is executed instead
   ignored.of([&] {
     const results::LockFile lock = record::lock_output(run.output, /*overwrite=*/true);
     base::PartFile copy(run.output);
     std::error_code error;
     fs::copy_file(from, copy.path(), fs::copy_options::overwrite_existing, error);
     if (error) return;
-    copy.take_name();
+    copy.commit();
     remove_checkpoint(run.output);
   });
   look_again(run, false);
@@ -374,7 +377,7 @@ void block(PlannedRun& run, const PlannedRun& needed) {
     run.state.reason = fmt::format("{} is {}", needed.output.stem().string(), status);
     return;
   }
-  // A run ends as its pilot does.
+  // A run inherits the status of its failed pilot.
   run.state = other;
   if (!run.copy_of && other.status != RunStatus::kBlocked)
     run.state.reason =
@@ -386,7 +389,7 @@ fs::path branch_of(const Runs& runs, const PlannedRun& run) {
 }
 
 void remove_unfit_branches(const Runs& runs) {
-  std::error_code ignored;  // a run that begins there will tell
+  std::error_code ignored;  // a run that branches from the file will report it
   for (const PlannedRun& run : runs)
     for (const std::size_t phase : run.keep_phases)
       if (run.will_run() && !has_kept(run, phase))
@@ -394,7 +397,7 @@ void remove_unfit_branches(const Runs& runs) {
 }
 
 void remove_branches(const Runs& runs) {
-  std::error_code ignored;  // a file too many does no harm
+  std::error_code ignored;  // a leftover file is harmless
   for (const PlannedRun& run : runs)
     for (std::size_t phase = 1; phase < run.scenario.phase.size(); ++phase)
       fs::remove(branch_path(run.output, phase), ignored);

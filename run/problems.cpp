@@ -14,12 +14,12 @@ namespace consim::run {
 using namespace scenarios;
 namespace {
 
-// Data or LibTorch that aren't there. What is wrong within a file has a place.
+// Returns whether the data or LibTorch are unavailable. An error inside a file has a location.
 bool is_missing(const base::Problem& problem) {
   return problem.key.empty() && problem.line == 0 && problem.offset < 0;
 }
 
-// Without cluster.message_size, budgets need the network, and so the data.
+// Without cluster.message_size, budgets need the model's size, and therefore the data.
 void check_budgets_alone(const Scenario& scenario) {
   if (!has_budget(scenario)) return;
   const std::vector<SharedTopology> topologies = make_topologies(scenario);  // before the data
@@ -88,7 +88,7 @@ std::optional<std::string> check_data(const Scenario& scenario) {
   try {
     const models::Dataset data = models::load(config);
     problems = models::check(config, data);
-    if (problems.empty()) models::make_partition(config, models::deck_of(config, data));
+    if (problems.empty()) models::make_partition(config, models::partition_input(config, data));
   } catch (const base::InputError& error) {
     problems = error.problems();
     if (!problems.front().file.empty())

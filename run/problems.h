@@ -1,10 +1,10 @@
-// What is wrong with a scenario whose keys are right by themselves (scenarios/load.h): what its
-// files, its data, its topologies and its cluster say against it, told without running it.
+// Validates a loaded scenario (scenarios/load.h) against its input files, data, topologies and
+// cluster, without running it.
 //
 //   const Findings found = problems_of(scenario);               // consim validate
-//   for (const std::string& note : found.notes) tell(note);
+//   for (const std::string& note : found.notes) print(note);
 //
-// A run refuses the same (run/assemble.h), with those of its pilots' targets.
+// A run performs the same checks (run/assemble.h), plus those that need its pilots' targets.
 #pragma once
 
 #include <cstdint>
@@ -20,30 +20,32 @@ namespace consim::run {
 
 struct Findings {
   std::vector<base::Problem> problems;
-  /// What keeps gossip from reaching the average, targets that look like classes but aren't, and
-  /// what isn't checked since data or LibTorch aren't there.
+  /// Warnings: why gossip won't converge to the average, regression targets that look like class
+  /// labels, and checks that were skipped because the data or LibTorch are unavailable.
   std::vector<std::string> notes;
 };
 
 enum class Depth : std::uint8_t {
-  kAll,     ///< reads references and data, and counts the work of a step, as a run does
-  kGossip,  ///< topologies, algorithms and budgets, for the many points of a sweep. Budgets without
-            ///< cluster.message_size need the data too
+  kAll,  ///< reads references and data, and counts the work of a step, as a run does
+  /// Checks only topologies, algorithms and budgets, which is fast enough for every point of a
+  /// sweep. Budgets without cluster.message_size still need the data.
+  kGossip,
 };
 Findings problems_of(const scenarios::Scenario& scenario, Depth depth = Depth::kAll);
 
-// The data of scenarios that differ in other things: read once, and asked whether each fits.
+// Loads a dataset once, to validate many scenarios that use it.
 //
 //   const SharedData data(first);
-//   if (!data.unreadable()) for (const Scenario& one : all) tell(data.misfits(one));
+//   if (!data.unreadable()) for (const Scenario& one : all) print(data.misfits(one));
 
 class SharedData {
  public:
-  /// Reads them, if the workload has any.
+  /// Loads the scenario's dataset, if it has one.
   explicit SharedData(const scenarios::Scenario& scenario);
 
   const std::optional<std::string>& unreadable() const { return unreadable_; }
-  /// Of the network, the mini-batches and the partition, by the scenario's keys.
+  /// Checks the model, batch size and partition against the data. Problems name the scenario's
+  /// keys.
   std::vector<base::Problem> misfits(const scenarios::Scenario& scenario) const;
 
  private:
@@ -51,8 +53,8 @@ class SharedData {
   std::optional<std::string> unreadable_;
 };
 
-/// For partitions that are dealt out once, reads the data and checks the workload against them.
-/// Throws InputError with the keys that don't fit. Returns a note if the data can't be read.
+/// For a non-IID partition, loads the data and checks the workload against them. Throws InputError
+/// with the offending keys. Returns a note if the data can't be read.
 std::optional<std::string> check_data(const scenarios::Scenario& scenario);
 
 }  // namespace consim::run

@@ -20,7 +20,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-/// Problems of one reference.
+/// Collects the problems of one reference.
 class Refusal {
  public:
   Refusal(const ControlReference& reference, fs::path path)
@@ -34,7 +34,8 @@ class Refusal {
     add(what, allowed);
     throw base::InputError(std::move(problems_));
   }
-  /// What is expected of a run by hand; a pilot isn't the user's to mend.
+  /// Returns the advice for the user: to fix a manual reference run, or to remove a generated
+  /// pilot.
   std::string expected(const std::string& run) const {
     return is_pilot_ ? advice_to_remove(path_) : "expected a run " + run;
   }
@@ -64,11 +65,11 @@ Scenario scenario_of(const results::ResultFile& file, Refusal& refusal) {
     return parse_scenario(file.scenario, {.file = file.summary.path.string(), .directory = {}});
   } catch (const base::InputError& error) {
     refusal.now(fmt::format("its scenario can't be read: {}", error.what()),
-                "expected a result of this program");
+                "expected a result that this version of consim can read");
   }
 }
 
-// Up to the end of the phase, but for its control.
+// Requires identical scenarios up to the end of the phase, except for the phase's control.
 void require_same_phases(const ControlReference& reference, const Scenario& other,
                          const Scenario& scenario, Refusal& refusal) {
   for (const std::string& what : misfits(reference.phase, other, scenario))
@@ -83,14 +84,14 @@ void require_no_control(const ControlReference& reference, const Scenario& other
                 refusal.expected("with this phase's control off"));
 }
 
-// A control without effect leaves the Ξ_max of a run without control.
+// Accepts a controlled reference only if its control added no rounds, which leaves Ξ_max unchanged.
 void require_free(const results::PhaseRow& row, const Scenario& other, Refusal& refusal) {
   const auto phase = static_cast<std::size_t>(row.phase);
   if (control_of(other, phase).none()) return;
   const AlgorithmConfig& algorithm = algorithm_of(other, phase);
   const auto steps = static_cast<std::uint32_t>(row.end - row.start);
   const auto rule = sim::rule_of(algorithm.rule);
-  if (rule->leaves_out()) return;  // how often it has gossiped isn't known
+  if (rule->leaves_out()) return;  // its number of gossip rounds is unknown
   const sim::ExchangePlan plan(*rule, {0, steps}, sim::RoundPolicy({}, 0));
   if (std::llround(row.mean_rounds * steps) == plan.gossips_before(steps) * algorithm.gossip_rounds)
     return;
@@ -100,7 +101,7 @@ void require_free(const results::PhaseRow& row, const Scenario& other, Refusal& 
               "expected a run with this phase's control off");
 }
 
-/// A file that is there, of a run that is this one up to the end of the phase.
+/// An existing result of a run that matches this one up to the end of the phase.
 struct Candidate {
   results::ResultFile file;
   Scenario scenario;
@@ -116,7 +117,7 @@ Candidate read_candidate(const Scenario& scenario, const ControlReference& refer
   return {std::move(file), std::move(other)};
 }
 
-// Of a complete run.
+// Extracts Ξ_max and the earlier targets from a complete run.
 ReferenceRun measured(const Candidate& candidate, const ControlReference& reference,
                       const fs::path& path) {
   const auto& [file, other] = candidate;
@@ -157,7 +158,7 @@ void require_target(const ControlReference& reference, const ReferenceRun& run, 
   if (!had || *had == target) return;
   Refusal refusal(reference, run.file);
   refusal.now(fmt::format("its phase {} had the target {}, which is {} now", phase, *had, target),
-              refusal.expected("that is made after its own reference"));
+              refusal.expected("that is newer than its own reference"));
 }
 
 }  // namespace

@@ -1,12 +1,13 @@
-// Reference runs: a target can be a fraction of their largest consensus distance Ξ_max.
+// Reads reference runs. A target for consensus control can be a fraction of a reference run's
+// maximum consensus distance Ξ_max.
 //
 //   const auto runs = read_references(scenario, "a.h5");
 //   if (runs[0]) target = fraction * runs[0]->max_distance;
 //
-// A reference is refused if it is missing or incomplete, has another seed, ended before the phase
-// did, trained nothing, or differs before the end of the phase in a key that matters
-// (scenarios/control_references.h). It is also refused if a control changed its number of rounds in
-// this phase.
+// A reference is rejected if it is missing, incomplete or timing-only, has another seed, ended
+// before the end of the phase, or differs in a relevant key up to that point
+// (scenarios/control_references.h). It is also rejected if consensus control changed its number of
+// gossip rounds in this phase.
 #pragma once
 
 #include <filesystem>
@@ -21,29 +22,29 @@ namespace consim::run {
 struct ReferenceRun {
   std::filesystem::path file;
   double max_distance = 0;  ///< Ξ_max
-  /// Of each phase before, where its recorded steps have one.
+  /// The target of each earlier phase, if the recorded steps have one.
   std::vector<std::optional<double>> targets = {};
 };
 
-/// Throws InputError with the reference's key and a problem for each key that differs. `output` is
-/// that of the run that the pilots are for (scenarios/control_references.h).
+/// Reads and validates one reference. Throws InputError at the reference's key, with one problem
+/// per differing key. `output` is the main run's result path, from which pilot paths are derived.
 ReferenceRun read_reference(const scenarios::Scenario& scenario,
                             const scenarios::ControlReference& reference,
                             const std::filesystem::path& output);
 
-/// All of a scenario's, by phases, with all problems at once. Refused too is one that had another
-/// target in an earlier phase than the reference of that phase gives now: it may have been made
-/// anew since, by a program with other roundings. Without `output` the scenario isn't run yet:
-/// pilots and arms of a sweep are still to be made, and left out.
+/// Reads all references of a scenario, indexed by phase, and reports all problems at once. Also
+/// rejects a reference whose target in an earlier phase differs from what that phase's reference
+/// gives now, which can happen if the latter was rerun by a build that rounds differently. Without
+/// `output`, pilots and sweep arms are skipped, because they haven't been run yet.
 std::vector<std::optional<ReferenceRun>> read_references(
     const scenarios::Scenario& scenario, const std::optional<std::filesystem::path>& output);
 
-/// Whether the run of this file is complete. Throws InputError if it can't be the reference, or
-/// couldn't if it were complete. Not for arms.
+/// Returns whether the run in `file` is complete. Throws InputError if it can't serve as the
+/// reference, even once complete. Doesn't support "arm:NAME" references.
 bool is_complete(const scenarios::Scenario& scenario, const scenarios::ControlReference& reference,
                  const std::filesystem::path& file);
 
-/// Throws InputError if a run that is still to be made, of the scenario `other`, won't do.
+/// Throws InputError if a future run of the scenario `other` couldn't serve as the reference.
 void require_fit(const scenarios::Scenario& scenario, const scenarios::ControlReference& reference,
                  const scenarios::Scenario& other);
 

@@ -18,8 +18,8 @@ using namespace scenarios;
 namespace {
 
 constexpr topologies::DenseLimits kSpectrumLimits{.symmetric = 2048, .general = 512};
-// A run doesn't wait for more; `consim topology` has the answer for any size.
-constexpr int kMostForSpectrum = 20'000;
+// Larger spectra would delay the start of the run; `consim topology` handles any size.
+constexpr int kMaxNodesForSpectrum = 20'000;
 
 results::AttributeValue attribute_value(bool value) { return value; }
 results::AttributeValue attribute_value(std::int64_t value) { return value; }
@@ -40,14 +40,14 @@ void add(std::vector<results::Attribute>& attributes, const std::string& name,
     attributes.push_back({name, std::monostate{}});
 }
 
-// A table {"0.9": x} becomes one attribute an entry: "effective_neighbours_0.9".
+// A table {"0.9": x} becomes one attribute per entry: "effective_neighbours_0.9".
 template <class T>
 void add(std::vector<results::Attribute>& attributes, const std::string& name,
          const std::vector<topologies::Keyed<T>>& entries) {
   for (const auto& entry : entries) add(attributes, name + "_" + entry.key, entry.value);
 }
 
-// Datasets of their own, or not stored.
+// These fields are stored as separate datasets, or not at all.
 void add(std::vector<results::Attribute>&, const std::string&,
          const std::optional<topologies::Eigenvalues>&) {}
 void add(std::vector<results::Attribute>&, const std::string&,
@@ -75,7 +75,7 @@ results::TopologyRecord topology_record(const topologies::Topology& topology) {
   if (mixing.fixed()) record.round.clear();
   const topologies::TopologyReport report = topologies::analyze(
       topology,
-      {.eigenvalues = true, .limits = kSpectrumLimits, .spectrum_up_to = kMostForSpectrum});
+      {.eigenvalues = true, .limits = kSpectrumLimits, .spectrum_up_to = kMaxNodesForSpectrum});
   topologies::for_each_field(report, [&](std::string_view name, const auto& value) {
     add(record.attributes, std::string(name), value);
   });
@@ -101,19 +101,20 @@ results::WorkRecord work_record(const Assembly& parts) {
 }
 
 results::SamplesRecord samples_record(const sim::Learner& learner) {
-  const sim::SamplesOfNodes dealt = learner.samples_of_nodes();
-  results::SamplesRecord record{.node = dealt.node};
-  if (dealt.node.empty()) return record;
+  const sim::SamplesOfNodes partition = learner.samples_of_nodes();
+  results::SamplesRecord record{.node = partition.node};
+  if (partition.node.empty()) return record;
   const auto nodes = static_cast<std::size_t>(learner.nodes());
-  const auto classes = static_cast<std::size_t>(dealt.classes);
+  const auto classes = static_cast<std::size_t>(partition.classes);
   record.of_node.resize(nodes);
-  record.classes = dealt.classes;
+  record.classes = partition.classes;
   record.of_class.resize(nodes * classes);
-  for (std::size_t i = 0; i < dealt.node.size(); ++i) {
-    if (dealt.node[i] < 0) continue;
-    const auto node = static_cast<std::size_t>(dealt.node[i]);
+  for (std::size_t i = 0; i < partition.node.size(); ++i) {
+    if (partition.node[i] < 0) continue;
+    const auto node = static_cast<std::size_t>(partition.node[i]);
     ++record.of_node[node];
-    if (classes > 0) ++record.of_class[node * classes + static_cast<std::size_t>(dealt.labels[i])];
+    if (classes > 0)
+      ++record.of_class[node * classes + static_cast<std::size_t>(partition.labels[i])];
   }
   return record;
 }

@@ -1,4 +1,5 @@
-// What a run writes into its result file once: who, which scenario, which topology, how much work.
+// The metadata that a run writes to its result file once: build, scenario, topology and work per
+// step.
 #pragma once
 
 #include <filesystem>
@@ -15,29 +16,30 @@
 
 namespace consim::run {
 
-/// For `output`; the spectrum is computed for up to 2048 nodes (512 if W isn't symmetric), else it
-/// stays empty.
+/// Builds the header of a result file. The eigenvalues of W are computed for up to 2048 nodes (512
+/// if W isn't symmetric), and are left empty for larger topologies.
 record::ResultHeader result_header(const scenarios::Scenario& scenario, const Assembly& parts,
                                    int threads);
 
-/// If the scenario asks for it, where TensorBoard finds the run: in a subfolder with the names of
-/// the result's folder and the result, since sweeps of one scenario have points of the same name.
+/// Opens the TensorBoard log, if the scenario requests one. Its subdirectory is named after both
+/// the result's directory and the result file, since different sweeps can have points of the same
+/// name.
 std::optional<record::TensorBoardLog> tensorboard_log(const scenarios::Scenario& scenario,
                                                       const std::filesystem::path& output,
                                                       std::int64_t steps_done);
 
-/// What the recorder is to know of the phases.
+/// Returns the description of the phases that the recorder needs.
 std::vector<record::RunRecorder::Phase> recorded_phases(const Assembly& parts);
 
-// The trained models of a run in its result file.
+// Saving the trained models in the result file.
 //
 //   header.models = model_record(scenario.output.models, learner);             // at the beginning
 //   store_models(scenario.output.models, learner, swarm, writer);              // when it has ended
 
-/// Parameters, buffers, and optima where the learner knows them.
+/// Describes the tensors to save: parameters, buffers, and the optimum if the learner knows it.
 results::ModelRecord model_record(scenarios::StoredModels wanted, const sim::Learner& learner);
 
-/// The averaged model is the one that was evaluated last.
+/// Saves the models. The averaged model is the one from the last evaluation.
 void store_models(scenarios::StoredModels wanted, const sim::Learner& learner, sim::Swarm& swarm,
                   record::ResultWriter& writer);
 

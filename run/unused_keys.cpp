@@ -44,7 +44,7 @@ class UnusedKeys {
     return table.*key != Table{}.*key;
   }
 
-  // The keys of [run] that say which samples are evaluated, and how.
+  // Returns the keys of [run] that control which samples are evaluated, and how.
   Keys sample_keys() const {
     const RunConfig& run = scenario_.run;
     return {{"run.train_samples_evaluated", is_set(run, &RunConfig::train_samples_evaluated)},
@@ -161,7 +161,7 @@ class UnusedKeys {
       add(table, {{"value", is_set(scale, &sim::MixingScale::value)}}, "from_epoch is given");
     else
       add(table,
-          {{"least", is_set(scale, &sim::MixingScale::least)},
+          {{"minimum", is_set(scale, &sim::MixingScale::least)},
            {"power", is_set(scale, &sim::MixingScale::power)}},
           "from_epoch isn't given");
     if (scenario_.phase.empty()) return;

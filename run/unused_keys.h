@@ -15,10 +15,10 @@
 
 namespace consim::run {
 
-/// One note for each cause. No key is in more than one note.
+/// Returns one note per cause. No key appears in more than one note.
 std::vector<std::string> unused_keys(const scenarios::Scenario& scenario, const Assembly& parts);
 
-/// "a has no effect, since `cause`", or "a, b have no effect, since `cause`".
+/// Returns "a has no effect, since `cause`" or "a, b have no effect, since `cause`".
 std::string no_effect(const std::vector<std::string>& keys, const std::string& cause);
 
 }  // namespace consim::run

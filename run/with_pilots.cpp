@@ -18,8 +18,8 @@ namespace {
 using scenarios::Pilot;
 using scenarios::Scenario;
 
-// What pilots have kept for the run, and what one left beside its result if it was killed as it
-// ended. The run has ended, so nothing that goes wrong here matters.
+// Removes the pilots' branch checkpoints, and cleans up after pilots that were killed while
+// finishing. The main run has ended, so errors are ignored.
 void tidy_up_pilots(const std::vector<Pilot>& pilots) {
   base::AllProblems ignored;
   for (const Pilot& pilot : pilots) {
@@ -32,7 +32,7 @@ void tidy_up_pilots(const std::vector<Pilot>& pilots) {
   }
 }
 
-// A run that had ended, whose pilots may be gone.
+// Returns the outcome of a run that had already ended. Its pilots may have been deleted.
 Outcome ended_before(RunSummary summary, const std::vector<Pilot>& pilots) {
   Outcome outcome{.summary = std::move(summary)};
   for (const Pilot& pilot : pilots)
@@ -45,12 +45,12 @@ Outcome ended_before(RunSummary summary, const std::vector<Pilot>& pilots) {
 void note_pilot(const PlannedRun& pilot, const RunOptions& options) {
   if (!options.note) return;
   options.note(fmt::format("the pilot of phase {} {}: {}", pilot.measures->phase,
-                           pilot.action == Action::kSkip ? "is there" : "comes first",
+                           pilot.action == Action::kSkip ? "already exists" : "runs first",
                            pilot.output.string()));
   if (!pilot.state.starts_over.empty()) options.note("it starts over: " + pilot.state.starts_over);
 }
 
-// A pilot resumes, with and without `resume`.
+// Returns the options for a planned run. Pilots resume even if `resume` isn't set.
 RunOptions options_of(const PlannedRun& run, RunOptions options) {
   if (run.is_pilot()) {
     options.output = run.output;
@@ -100,7 +100,7 @@ Outcome execute_with_pilots(const Scenario& scenario, RunOptions options,
         return outcome;
       }
     }
-    options.begin_from.push_back(run.output);  // what it has kept serves those after it
+    options.begin_from.push_back(run.output);  // later runs may use its branch checkpoints
   }
   if (has_ended(outcome.summary.status)) tidy_up_pilots(pilots);
   return outcome;

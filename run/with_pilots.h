@@ -1,4 +1,5 @@
-// Runs a scenario, and before it the pilots that measure its targets (plan.h), one after another.
+// Sequentially executes the pilot runs that measure a scenario's targets (plan.h), then the
+// scenario.
 //
 //   Outcome outcome = execute_with_pilots(scenario, {.output = "ring.h5"}, {
 //       .execute = [](const Scenario& one, const RunOptions& options) {
@@ -6,8 +7,8 @@
 //       }});
 //   // outcome.pilots: {{.phase = 0, .result = "ring.pilot-0.h5"}}
 //
-// Complete pilots are used again, and interrupted ones go on, with and without `resume`. Errors:
-// InputError for all that would keep the run from starting, before the first pilot.
+// Complete pilots are reused and interrupted ones are resumed, even without `resume`. Anything that
+// would prevent the main run from starting throws InputError before the first pilot runs.
 #pragma once
 
 #include <cstddef>
@@ -21,22 +22,23 @@
 
 namespace consim::run {
 
-/// A pilot that a run reads a target from.
+/// The result file of a pilot, from which a run reads a target.
 struct PilotFile {
   std::size_t phase = 0;
   std::string result;
-  bool reused = false;  ///< it had been there
+  bool reused = false;  ///< the result already existed
 };
 
 struct Outcome {
   RunSummary summary;
-  std::optional<std::size_t> pilot = {};  ///< whose summary it is, since it ended early; its phase
+  /// If a pilot ended early, its phase; `summary` then describes that pilot.
+  std::optional<std::size_t> pilot = {};
   std::vector<PilotFile> pilots = {};
 };
 
 struct Executor {
   std::function<RunSummary(const scenarios::Scenario&, const RunOptions&)> execute;
-  /// What the scenario trains, where its caller has that. Empty: the scenario says it.
+  /// Optional factory for a custom learner. If empty, the scenario's workload is used.
   std::function<Task()> task = {};
 };
 

@@ -21,8 +21,8 @@ std::string reference_path(const sim::FractionOfMax& control, const Scenario& sc
   return path;
 }
 
-// The settings that training doesn't depend on are the defaults.
-RunConfig trained_by(const RunConfig& run) {
+// Returns `run` with all keys that don't affect training reset to their defaults.
+RunConfig training_keys(const RunConfig& run) {
   RunConfig result;
   result.epochs = run.epochs;
   result.steps = run.steps;
@@ -30,10 +30,10 @@ RunConfig trained_by(const RunConfig& run) {
   return result;
 }
 
-// What a run is up to the end of a phase that it has.
+// Returns the part of the scenario that determines the run up to the end of `phase`.
 Scenario part_up_to(std::size_t phase, Scenario scenario) {
   scenario.name = "part";
-  scenario.run = trained_by(scenario.run);
+  scenario.run = training_keys(scenario.run);
   scenario.output = {};
   if (scenario.phase.empty()) {
     scenario.algorithm.control = {};
@@ -83,12 +83,12 @@ std::vector<Difference> differences_up_to(std::size_t phase, const Scenario& ref
 
 std::vector<std::string> misfits(std::size_t phase, const Scenario& reference,
                                  const Scenario& scenario) {
-  constexpr std::size_t kTold = 8;
+  constexpr std::size_t kMaxListed = 8;
   const std::vector<Difference> unlike = differences_up_to(phase, reference, scenario);
   std::vector<std::string> found;
   for (const Difference& one : unlike) {
-    if (found.size() == kTold && unlike.size() > kTold + 1) {
-      found.push_back(fmt::format("{} more of its keys differ", unlike.size() - kTold));
+    if (found.size() == kMaxListed && unlike.size() > kMaxListed + 1) {
+      found.push_back(fmt::format("{} more of its keys differ", unlike.size() - kMaxListed));
       break;
     }
     found.push_back(fmt::format("its {} is {}, not {}", one.key, one.first, one.second));
@@ -102,7 +102,7 @@ namespace {
 
 constexpr std::string_view kMark = ".pilot-";
 
-/// "ring.pilot-1.h5" as { "ring", 1 }
+/// A parsed pilot file name: "ring.pilot-1.h5" is {"ring", 1}.
 struct PilotName {
   std::string run;
   std::size_t phase = 0;

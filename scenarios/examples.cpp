@@ -14,23 +14,24 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// In the source tree, results lie beside the folder of the scenarios.
+// In the source tree, results/ is a sibling of scenarios/. Embedded examples look for it in the
+// working directory instead.
 std::string text_of(const base::EmbeddedText& example) {
-  constexpr std::string_view kThere = "\"../results/", kHere = "\"results/";
+  constexpr std::string_view kInSourceTree = "\"../results/", kEmbedded = "\"results/";
   std::string text(example.text);
-  if (const std::size_t at = text.find(kThere); at != std::string::npos)
-    text.replace(at, kThere.size(), kHere);
+  if (const std::size_t at = text.find(kInSourceTree); at != std::string::npos)
+    text.replace(at, kInSourceTree.size(), kEmbedded);
   return text;
 }
 
-// A folder may have an example's name, such as that of its results.
+// A directory may be named like an example, for instance the one that holds its results.
 bool is_file(const fs::path& path) {
   std::error_code absent;
   const fs::file_status status = fs::status(path, absent);
   return fs::exists(status) && !fs::is_directory(status);
 }
 
-[[noreturn]] void refuse_absent(const fs::path& name, const base::InputError& error) {
+[[noreturn]] void reject_missing(const fs::path& name, const base::InputError& error) {
   const std::vector<std::string> names = example_names();
   base::Problem problem = error.problems().front();
   problem.allowed =
@@ -61,7 +62,7 @@ NamedText named_text(const fs::path& name, const fs::path& folder) {
   } catch (const base::InputError& error) {
     std::error_code ignored;
     if (name.has_parent_path() || fs::exists(file, ignored)) throw;
-    refuse_absent(name, error);
+    reject_missing(name, error);
   }
 }
 

@@ -1,13 +1,13 @@
-// What a scenario argument names: a file, or an example that is in the program.
+// Resolves a scenario argument to a file or to a built-in example.
 //
-//   named_text("ring.toml").text          // the file's
-//   named_text("quickstart").text         // that of scenarios/quickstart.toml
+//   named_text("ring.toml").text          // contents of the file
+//   named_text("quickstart").text         // embedded copy of scenarios/quickstart.toml
 //
-// The examples are scenarios and a sweep, called as their files without ".toml". They need nothing
-// on the disk. A file quickstart or quickstart.toml in the folder comes first: people write one
-// with `consim init` and change it.
+// The examples are several scenarios and one sweep, named after their files without ".toml". They
+// are embedded in the binary. A file `quickstart` or `quickstart.toml` in the directory takes
+// precedence, because users create one with `consim init` and edit it.
 //
-// Paths in an example are relative to the folder too, as if it were a file there.
+// Paths in an example are relative to that directory, as if the example were a file in it.
 #pragma once
 
 #include <filesystem>
@@ -19,17 +19,18 @@
 
 namespace consim::scenarios {
 
-/// As they lie in this folder; by name, ascending.
+/// Returns the unmodified texts of the example files, sorted by name.
 std::span<const base::EmbeddedText> embedded_examples();
 std::vector<std::string> example_names();
 
 struct NamedText {
-  std::filesystem::path file;  ///< for messages; paths in the text are relative to its folder
+  /// Used in messages; paths in the text are relative to its directory.
+  std::filesystem::path file;
   std::string text;
 };
 
-/// `name` is relative to `folder`; an empty one is the working directory. Throws InputError for a
-/// file that can't be read; where there is no such file, with the names of the examples.
+/// Reads the file or example `name`, relative to `folder` (the working directory if empty). Throws
+/// InputError if the file can't be read. If it doesn't exist, the error lists the examples.
 NamedText named_text(const std::filesystem::path& name, const std::filesystem::path& folder = {});
 
 }  // namespace consim::scenarios

@@ -1,5 +1,5 @@
-// Where run/execute.h was in earlier versions, and its namespace then. Programs that include
-// this link `consim::execution`, which is `consim::run` today.
+// Compatibility header: the former location and namespace of run/execute.h. Code that includes it
+// links `consim::execution`, which is now an alias of `consim::run`.
 #pragma once
 
 #include "run/execute.h"

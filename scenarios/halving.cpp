@@ -26,10 +26,11 @@ description::Format<Halving> Halving::format() {
   using namespace description;
   Fields<Halving> fields;
   fields
-      .add(&Halving::stages, whole<int>(2, 10),
-           {.name = "stages", .doc = "of the trial runs", .required = true})
-      .add(&Halving::factor, whole<int>(2, 10),
-           {.name = "factor", .doc = "after a stage, 1 of so many values goes on"});
+      .add(&Halving::stages, integer<int>(2, 10),
+           {.name = "stages", .doc = "number of successive-halving stages", .required = true})
+      .add(&Halving::factor, integer<int>(2, 10),
+           {.name = "factor",
+            .doc = "the best 1/`factor` of the candidates continue after each stage"});
   return table(fields, {.shorthand = "stages"});
 }
 

@@ -1,10 +1,10 @@
-// Successive halving: trial runs of many values, of which most end early
-// (jamieson2016nonstochastic).
+// Successive halving (jamieson2016nonstochastic): a hyperparameter search that stops most trial
+// runs early.
 //
-// All values begin. At the end of each stage the best go on, 1 of `factor`, and the last stage ends
-// with the runs. With 3 stages and a factor of 2, of 8 values
+// All candidate values start training. After each stage, only the best 1/`factor` continue, and the
+// last stage trains to the end. With 8 candidates, 3 stages and a factor of 2:
 //
-//   8 are trained up to a quarter of the steps, 4 up to half of them, and 2 to the end.
+// 8 train for a quarter of the steps, 4 for half of the steps, and 2 to the end.
 //
 //   Halving halving{.stages = 3};
 //   halving.end_of(0) == 0.25;  halving.values_in(2, 8) == 2;  halving.whole_runs(8) == 4;
@@ -22,15 +22,15 @@ struct Halving {
   bool operator==(const Halving&) const = default;
 
   bool has_stages() const { return stages > 1; }
-  /// The part of a run's steps after which it ends; stages count from 0.
+  /// Returns the fraction of a run's steps after which `stage` ends. Stages count from 0.
   double end_of(int stage) const;
-  /// How many of so many values take part in it: each stage's number divided by `factor`, rounded
-  /// up.
+  /// Returns how many of `values` candidates reach `stage`. Each stage divides the count by
+  /// `factor`, rounding up.
   std::size_t values_in(int stage, std::size_t values) const;
-  /// All steps together, in steps of a whole run.
+  /// Returns the total cost of searching `values` candidates, in units of one full run.
   double whole_runs(std::size_t values) const;
 
-  /// Of the key, which asks for at least two stages.
+  /// Returns the format of the key `tune.halving`, which requires at least two stages.
   static description::Format<Halving> format();
 };
 

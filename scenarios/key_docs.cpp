@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "base/description/fields.h"
+#include "scenarios/load.h"
 #include "scenarios/schema/scenario_schema.h"
 #include "sim/cluster/profiles.h"
 
@@ -17,7 +18,7 @@ using namespace description;
 
 namespace {
 
-std::string capitalised(std::string text) {
+std::string capitalized(std::string text) {
   if (!text.empty() && text[0] >= 'a' && text[0] <= 'z')
     text[0] = static_cast<char>(text[0] - 'a' + 'A');
   return text;
@@ -47,7 +48,7 @@ void add_sections(const std::vector<KeyDoc>& docs, const std::string& prefix, st
     const std::string name = fmt::format("[{}{}]", prefix, doc.name);
     const std::string header = doc.repeated ? fmt::format("[{}]", name) : name;
     text +=
-        fmt::format("\n### `{}`{}\n\n{}.{}\n\n", header, condition, capitalised(doc.doc), required);
+        fmt::format("\n### `{}`{}\n\n{}.{}\n\n", header, condition, capitalized(doc.doc), required);
     add_table(doc.inner, text);
     add_sections(doc.inner, prefix + doc.name + ".", text);
   }
@@ -56,8 +57,9 @@ void add_sections(const std::vector<KeyDoc>& docs, const std::string& prefix, st
 void add_former(const std::vector<KeyDoc>& docs, const std::string& prefix, std::string& text) {
   for (const KeyDoc& doc : docs) {
     for (const FormerName& former : doc.former)
-      text += fmt::format("| `{}{}` | `{}{}` |\n", former.is_path() ? "" : prefix, former.name,
-                          prefix, doc.name);
+      if (!former.silent)
+        text += fmt::format("| `{}{}` | `{}{}` |\n", former.is_path() ? "" : prefix, former.name,
+                            prefix, doc.name);
     add_former(doc.inner, prefix + doc.name + ".", text);
   }
 }
@@ -75,7 +77,7 @@ struct OtherName {
   std::string_view other, own;
 };
 
-// What other tools, and papers, call a key.
+// Names that other tools and papers use for our keys.
 constexpr auto kOtherNames = std::to_array<OtherName>({
     {"lr", "learning_rate"},     {"eta", "learning_rate"}, {"wd", "weight_decay"},
     {"beta", "momentum"},        {"batch", "batch_size"},  {"bs", "batch_size"},
@@ -108,7 +110,7 @@ std::string intended_key(const std::string& given) {
   const auto table_of = [](const std::string& path) { return path.substr(0, path.find('.')); };
   const auto last_part = [](const std::string& path) { return path.substr(path.rfind('.') + 1); };
   const std::string_view name = own_name(std::string_view(given).substr(given.rfind('.') + 1));
-  // Those of the same table first, then by depth.
+  // Prefer keys in the same top-level table, then less deeply nested ones.
   std::map<std::pair<bool, std::ptrdiff_t>, std::set<std::string>> by_distance;
   for (const ScenarioKey& key : scenario_keys())
     if (last_part(key.path) == name)
@@ -129,10 +131,15 @@ std::string scenario_reference() {
   add_table(device, text);
   text += "\n## Keys of a link profile\n\n";
   add_table(table(sim::LinkProfile::keys()).inner, text);
-  text += "\n## Former names\n\nThese names of earlier versions still work.\n\n";
+  text += "\n## Former names\n\nThese key names from earlier versions still work.\n\n";
   text += "| former name | name |\n|---|---|\n";
   add_former(docs, "", text);
   add_former(device, "", text);
+  for (const Spelling& one : scenario_spellings())
+    if (one.is_value)
+      text += fmt::format("| `{0} = \"{1}\"` | `{0} = \"{2}\"` |\n", one.key, one.former, one.now);
+    else
+      text += fmt::format("| `{}` | `{}` |\n", one.former_key(), one.key);
   return text;
 }
 

@@ -1,5 +1,5 @@
-// What a scenario's keys are, made from the description that reads them: for people as Markdown,
-// for editors as a JSON Schema.
+// Documentation of the scenario keys, generated from the schema that parses them: Markdown for the
+// reference page, and a JSON Schema for editors.
 #pragma once
 
 #include <string>
@@ -9,25 +9,25 @@
 
 namespace consim::scenarios {
 
-/// What follows the introduction in docs/scenario.md.
+/// Returns the generated part of docs/scenario.md, which follows the introduction.
 std::string scenario_reference();
 
 struct ScenarioKey {
   std::string path;     ///< "optimizer.learning_rate"
   std::string allowed;  ///< "a number in [0, 1)"
-  std::string doc;      ///< what it means
+  std::string doc;      ///< description of the key
 };
 
-/// All keys outside of [[phase]], in the order of docs/scenario.md, but for the tables at the top
-/// level. Of tables with several kinds the keys of each.
+/// Returns all keys outside [[phase]] in the order of docs/scenario.md, without the top-level
+/// tables themselves. For a table with several kinds, it includes the keys of every kind.
 const std::vector<ScenarioKey>& scenario_keys();
 
-/// The key that somebody may have meant who gave one that isn't there: another table has it, or
-/// other tools call it so. "lr" and "optimizer.lr" are "optimizer.learning_rate". Empty: none, or
-/// several.
+/// Suggests a replacement for an unknown key that belongs to another table or uses another tool's
+/// name: "lr" and "optimizer.lr" give "optimizer.learning_rate". Returns an empty string if there
+/// is no unique match.
 std::string intended_key(const std::string& given);
 
-/// Of scenario files, in draft 2020-12.
+/// Returns the JSON Schema (draft 2020-12) of scenario files.
 description::Table scenario_schema();
 
 }  // namespace consim::scenarios

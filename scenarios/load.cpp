@@ -22,7 +22,7 @@ using namespace description;
 
 namespace {
 
-constexpr int kFirstOverride = 1;  // of a report's sources
+constexpr int kFirstOverride = 1;  // index into a report's sources
 
 std::vector<std::string> sources(const std::string& file, std::size_t overrides) {
   std::vector<std::string> names = {file};
@@ -30,8 +30,8 @@ std::vector<std::string> sources(const std::string& file, std::size_t overrides)
   return names;
 }
 
-// Unknown keys that are near to none of their table, and of no other kind of it, may be those of
-// another one.
+// Throws the report's problems. If an unknown key resembles no key of its table and belongs to no
+// other kind of that table, a key from another table is suggested.
 void throw_if_any(const Report& report) {
   std::vector<base::Problem> problems = report.sorted();
   for (base::Problem& problem : problems)
@@ -152,7 +152,7 @@ std::vector<Leaf> leaves_of(const Scenario& scenario) {
   return leaves;
 }
 
-// A reference beside the scenario's own result, as in a batch, is called by its name alone.
+// Reduces a reference in the scenario's own output directory, as in a sweep, to its file name.
 void shorten_reference(AlgorithmConfig& algorithm, const std::filesystem::path& folder) {
   auto* part = std::get_if<sim::FractionOfMax>(&algorithm.control.by);
   if (part == nullptr) return;
@@ -160,7 +160,7 @@ void shorten_reference(AlgorithmConfig& algorithm, const std::filesystem::path& 
   if (reference.parent_path() == folder) part->reference = reference.filename().string();
 }
 
-Scenario wherever_it_lies(Scenario scenario) {
+Scenario without_locations(Scenario scenario) {
   if (!scenario.output.path) return scenario;
   const std::filesystem::path folder = std::filesystem::path(*scenario.output.path).parent_path();
   shorten_reference(scenario.algorithm, folder);
@@ -174,7 +174,7 @@ std::string text_of(const std::vector<Leaf>& leaves, const std::string& key) {
   return found == leaves.end() ? kNotGiven : found->text;
 }
 
-// The values under a key; with `*` in place of an index, those of all elements that have one.
+// Collects the values at `key`. The index `*` matches every list element that has a value.
 void collect(const Value& value, std::string_view key, std::vector<const Value*>& found) {
   const std::size_t star = key.find('*');
   if (star == std::string_view::npos) {
@@ -240,8 +240,8 @@ std::vector<std::string> keys_of(const Scenario& scenario) {
 }
 
 std::vector<Difference> differences(const Scenario& a, const Scenario& b) {
-  const std::vector<Leaf> first = leaves_of(wherever_it_lies(a));
-  const std::vector<Leaf> second = leaves_of(wherever_it_lies(b));
+  const std::vector<Leaf> first = leaves_of(without_locations(a));
+  const std::vector<Leaf> second = leaves_of(without_locations(b));
   std::vector<Difference> differences;
   for (const Leaf& leaf : first)
     if (std::string other = text_of(second, leaf.key); other != leaf.text)
@@ -252,9 +252,21 @@ std::vector<Difference> differences(const Scenario& a, const Scenario& b) {
   return differences;
 }
 
+const std::vector<Spelling>& scenario_spellings() {
+  static const std::vector<Spelling> kSpellings = spellings(scenario_format().inner);
+  return kSpellings;
+}
+
+std::string matching_label(const std::string& given, const std::vector<std::string>& labels) {
+  if (std::ranges::find(labels, given) != labels.end()) return given;
+  for (const std::string& label : labels)
+    if (spelled_alike(given, label, scenario_spellings())) return label;
+  return given;
+}
+
 std::string run_text(const Scenario& scenario) {
   std::string text;
-  for (const Leaf& leaf : leaves_of(wherever_it_lies(scenario)))
+  for (const Leaf& leaf : leaves_of(without_locations(scenario)))
     if (leaf.text != kNotGiven) text += leaf.key + " = " + leaf.text + "\n";
   return text;
 }

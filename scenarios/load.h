@@ -1,24 +1,23 @@
-// Reading a scenario: defaults, then the file, then overrides; strict, and all problems in one
-// report.
+// Loads scenarios. Defaults are applied first, then the file, then overrides. Validation is strict
+// and reports all problems at once.
 //
-// Guarantees: the result is fully resolved (no key left open that has a default), free of
-// contradictions, and its paths are absolute: those in the file relative to the file's folder.
-// Nothing but the file and the profile files that it names is read, so data files and the output
-// aren't looked at.
+// Guarantees: the result has all defaults filled in and no conflicting keys. Its paths are
+// absolute; relative paths in the file are resolved against the file's directory. Only the file and
+// the profile files that it names are read, so datasets and the output path aren't checked.
 //
-// Errors (InputError): an unknown key, a missing required key, a wrong type, unit or range, a
-// contradiction, each as `file:line:column: key: what; what is allowed; did you mean "x"?`, sorted
-// by position. Of wrong syntax only the first place is reported, and of a file above 1 MiB or with
-// keys of more than 100 parts only that.
+// Errors (InputError): unknown keys, missing required keys, wrong types, units or ranges, and
+// conflicting keys. Each is reported as `file:line:column: key: problem; allowed values; did you
+// mean "x"?`, sorted by position. Only the first syntax error is reported. A file that exceeds
+// 1 MiB or has a key of more than 100 components is rejected without further checks.
 //
-// Overrides are `key=value`: the key a dotted path in which lists are addressed by index
-// (`cluster.device.0`), the value as TOML or a bare word. They replace what the file says, later
-// ones win; places are `--set[1]:1:column` for the first.
+// An override has the form `key=value`. The key is a dotted path with indices for lists
+// (`cluster.device.0`), and the value is TOML or a bare word. Overrides replace the file's values,
+// and later ones win. Errors in the first override are located as `--set[1]:1:column`.
 //
-// A file may also be named as an example is (examples.h), here and in sweep.h.
+// Here and in sweep.h, the name of a built-in example (examples.h) can stand for a file.
 //
-// Names that earlier versions had for keys still work. `notes` gets a line for each that a person
-// has written, with the name of today.
+// Key names from earlier versions still work. For each one that the user wrote, `notes` receives a
+// line with the current name.
 //
 //   Scenario s = load_scenario("ring.toml", {"topology.nodes=8", "run.steps=10"});
 #pragma once
@@ -29,70 +28,72 @@
 #include <string_view>
 #include <vector>
 
+#include "base/description/spellings.h"
 #include "base/errors.h"
 #include "scenarios/scenario.h"
 
 namespace consim::scenarios {
 
-/// The default of `name` is the file's name without its extension.
+/// Loads a scenario file. `name` defaults to the file name without its extension.
 Scenario load_scenario(const std::filesystem::path& file,
                        const std::vector<std::string>& overrides = {},
                        std::vector<std::string>* notes = nullptr);
 
-/// Where a scenario that isn't in a file of its own comes from.
+/// The origin of a scenario that is passed as text.
 struct Origin {
-  std::string file = "scenario";  ///< for messages and the default of `name`
-  std::filesystem::path directory =
-      {};  ///< what its paths are relative to; empty: the working directory
+  std::string file = "scenario";  ///< used in messages and as the default `name`
+  /// Base directory of relative paths; empty for the working directory.
+  std::filesystem::path directory = {};
 };
 
-/// The text is a program's, such as a stored one, so notes are only on the overrides.
+/// Parses a scenario from text. The text is assumed to be generated, like the scenario stored in a
+/// result file, so `notes` covers only the overrides.
 Scenario parse_scenario(std::string_view text, const Origin& origin,
                         const std::vector<std::string>& overrides = {},
                         std::vector<std::string>* notes = nullptr);
 
-/// Problems that name only a key, found when a scenario was assembled, with the place where the
-/// file or an override gives that key; others as they are.
+/// Adds the source location (in the file or an override) to problems that name only a key, such as
+/// those found while a run is assembled. Other problems are returned unchanged.
 std::vector<base::Problem> locate(const std::vector<base::Problem>& problems,
                                   const std::filesystem::path& file,
                                   const std::vector<std::string>& overrides = {});
 
-// What a TOML file is meant to be, by its top-level keys: for a hint where the other kind is
-// wanted.
+// Guesses from the top-level keys whether a TOML file is a scenario or a sweep, so that a command
+// can give a hint when it receives the wrong kind.
 //
 //   file_kind("sweep.toml") == FileKind::kSweep
 
 enum class FileKind : std::uint8_t {
-  kScenario,  ///< has a topology or a workload, and no base
-  kSweep,     ///< has a base, and neither of them
+  kScenario,  ///< has `topology` or `workload`, and no `base`
+  kSweep,     ///< has `base`, and neither `topology` nor `workload`
   kUnknown,
 };
 
-/// kUnknown too for what can't be read or can be read only once, and for what isn't TOML.
+/// Returns kUnknown also if the file is unreadable, can be read only once (a pipe), or isn't TOML.
 FileKind file_kind(const std::filesystem::path& file);
 
-// Writing a scenario, and telling two apart.
+// Serializing and comparing scenarios.
 //
-//   parse_scenario(to_toml(s), {}) == s                 // for every s without contradictions
+//   parse_scenario(to_toml(s), {}) == s                 // for every valid s
 //   value_of(s, "topology.nodes")  ->  "16"
 //   differences(a, b)  ->  {{"topology.nodes", "16", "32"}}
 
-/// The fully resolved scenario with every default, keys in the order of docs/scenario.md; what
-/// isn't given and has no value appears as a comment. The same scenario gives the same bytes.
+/// Returns the resolved scenario as TOML, with all defaults and in the key order of
+/// docs/scenario.md. Unset optional keys appear as comments. Equal scenarios give identical bytes.
 std::string to_toml(const Scenario& scenario);
 
 inline constexpr const char* kNotGiven = "(not given)";
 
-/// The value of a key, a dotted path in which lists are addressed by index
-/// (`phase.0.algorithm.kind`), as TOML, a text without its quotation marks, a table in braces;
-/// kNotGiven where the scenario has no such key or no value there. `*` is any index: the values
-/// of all elements that have one, in their order, "0.5" or "0.5, 0.5". Former names work too.
+/// Returns the value of `key` as TOML, with strings unquoted and tables in braces, or kNotGiven if
+/// the key is absent or unset. `key` is a dotted path with indices for lists
+/// (`phase.0.algorithm.kind`); former key names work too. The index `*` selects all elements that
+/// have a value and lists them in order: "0.5" or "0.5, 0.5".
 std::string value_of(const Scenario& scenario, const std::string& key);
-/// The same for headings: of a table its words and numbers, `dirichlet, alpha=0.1`. After the first
-/// one, those that have their default are left out.
+/// Like value_of(), but formatted as a label. A table is reduced to its strings and numbers, as in
+/// `dirichlet, alpha=0.1`. Entries after the first are omitted if they have their default value.
 std::string heading_of(const Scenario& scenario, const std::string& key);
 
-/// All keys that have a value of their own, in the order of docs/scenario.md.
+/// Returns the dotted paths of all leaf keys, in the order of docs/scenario.md.
 std::vector<std::string> keys_of(const Scenario& scenario);
 
 struct Difference {
@@ -101,12 +102,20 @@ struct Difference {
   auto operator<=>(const Difference&) const = default;
 };
 
-/// The keys in which two scenarios differ, in the order of docs/scenario.md; where things lie
-/// (output.path, workload.data_dir, the folder of a reference if it is the output's) doesn't count.
-/// Empty: both describe the same run.
+/// Returns the keys in which two scenarios differ, in the order of docs/scenario.md; empty if they
+/// describe the same run. File locations are ignored: output.path, workload.data_dir, and the
+/// directory of a reference run if it is the output directory.
 std::vector<Difference> differences(const Scenario& a, const Scenario& b);
 
-/// All that `differences` looks at: equal texts where it finds nothing.
+/// Returns a canonical text of everything that `differences` compares. Two scenarios have equal
+/// texts if they have no differences.
 std::string run_text(const Scenario& scenario);
+
+/// Returns the former spellings of scenario keys and values.
+const std::vector<description::Spelling>& scenario_spellings();
+
+/// Returns the label that `given` means: `given` itself, unless `labels` has it only in another
+/// spelling ("alie" for "a_little").
+std::string matching_label(const std::string& given, const std::vector<std::string>& labels);
 
 }  // namespace consim::scenarios

@@ -65,7 +65,7 @@ double numbers_moved(const sim::Optimizer& optimizer) {
   return sum;
 }
 
-// Whether the algorithm of the phase before may go on in this one: run::continues() says it.
+// Returns whether the previous phase's algorithm may continue in `phase`; run::continues() decides.
 bool is_continued(const Scenario& scenario, std::size_t phase) {
   const auto topology_of = [&](std::size_t i) {
     return scenario.phase[i].topology.value_or(scenario.topology);
@@ -74,7 +74,8 @@ bool is_continued(const Scenario& scenario, std::size_t phase) {
          topology_of(phase) == topology_of(phase - 1);
 }
 
-// Whether an algorithm's numbers depend on how long it goes on. Those of libraries may.
+// Returns whether an algorithm's updates depend on its total number of steps. This is assumed for
+// algorithms loaded from shared libraries.
 bool counts_its_steps(const AlgorithmConfig& algorithm) {
   return std::holds_alternative<sim::Dpa::Config>(algorithm.rule) ||
          std::holds_alternative<sim::FromLibrary::Config>(algorithm.rule);
@@ -130,7 +131,7 @@ Scenario part_before(std::size_t phase, const Scenario& scenario) {
   part.phase.resize(phase);
   part.run.end_after_phase.reset();
   part.output = {};
-  part.output.trace = scenario.output.trace;  // part of the state
+  part.output.trace = scenario.output.trace;  // the tracer is part of the checkpointed state
   return part;
 }
 

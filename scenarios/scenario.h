@@ -1,10 +1,10 @@
-// A Scenario describes a run completely: plain values, validated, every default filled in. It
-// executes nothing.
+// A Scenario is the complete configuration of a run: plain, validated values with all defaults
+// filled in. It executes nothing.
 //
-// Every member is a key of the scenario file with the same name; docs/scenario.md lists keys,
-// ranges and defaults, and is made from the same description that reads the file. A scenario that
-// `load_scenario` returned has no contradictions; one built by hand should pass through
-// `parse_scenario(to_toml(s), …)` if that matters.
+// Each member corresponds to the scenario key of the same name. docs/scenario.md lists the keys
+// with their ranges and defaults, and is generated from the schema that parses the file. A scenario
+// returned by `load_scenario` has no conflicting keys. To validate one that was built in code, pass
+// it through `parse_scenario(to_toml(s), …)`.
 //
 //   Scenario s = load_scenario("ring-32.toml");
 //   nodes(s.topology);                                    // 32
@@ -42,58 +42,63 @@
 
 namespace consim::scenarios {
 
-// The [cluster] table: what the simulated machines and links are, that is, what computing and
-// sending cost.
+// The [cluster] table: the simulated devices and links, which determine how long computation and
+// communication take.
 //
-// A compute time is the modelled (or given) time of a step, times a straggler's factor, times a
-// random factor drawn for each (node, step).
+// The compute time of a step is the modeled (or given) step time, times the node's straggler
+// factor, times a random factor drawn for each (node, step).
 
-/// Times of a local step that are given, not modelled: the nominal one of all nodes (size 1) or of
-/// each (size n), and how draws spread around it. With a spread there is one nominal time, which is
-/// the spread's median, mean or minimum.
+/// An explicit time for a local step, instead of the modeled one. `nominal` has one entry for all
+/// nodes or one per node. If `spread` is a distribution, `nominal` has one entry, which is the
+/// median, mean or minimum of that distribution.
 struct StepTimeConfig {
   std::vector<base::Duration> nominal;
   sim::Distribution spread = sim::Constant{};
   bool operator==(const StepTimeConfig&) const = default;
 };
 
-/// A profile of the program by its name, or one of the user's own. The path of a profile's file
-/// stands only until the scenario is resolved: then its figures do, so a stored scenario needs no
-/// other file.
+/// The name of a built-in device profile, or a custom profile. The path of a profile file is
+/// replaced by the file's values when the scenario is resolved, so a stored scenario needs no other
+/// file.
 using DeviceChoice = std::variant<std::string, sim::Device>;
 
-/// With Sharing::kFlows: routes take 8 bytes for each pair of nodes.
-inline constexpr int kMostFlowingNodes = 8192;
+/// Maximum number of nodes with Sharing::kFlows, where routes take 8 bytes per pair of nodes.
+inline constexpr int kMaxFlowNodes = 8192;
+inline constexpr auto kMostFlowingNodes = kMaxFlowNodes;  // former name
 
 inline constexpr const char* kDefaultLink = "ethernet-10g";
 
-/// Either a profile or both figures; a profile's file is resolved to its figures.
+/// The simulated network. It has either a link profile or both latency and bandwidth; a profile
+/// file is resolved to its latency and bandwidth.
 struct NetworkConfig {
-  std::optional<std::string> link = kDefaultLink;  ///< a profile's name
+  std::optional<std::string> link = kDefaultLink;  ///< name of a link profile
   std::optional<base::Duration> latency;           ///< alpha
   std::optional<base::Bandwidth> bandwidth;        ///< B
   sim::Sharing sharing = sim::Sharing::kNic;
-  base::Duration overhead{};                          ///< host time of the sender, a message
-  sim::AllReduce collective = sim::AllReduce::kRing;  ///< of all exact averages
-  base::Bytes bucket = {};  ///< of gradients that are averaged while nodes compute; 0: afterwards
+  base::Duration overhead{};                          ///< sender's CPU time per message
+  sim::AllReduce collective = sim::AllReduce::kRing;  ///< used for all exact averages
+  /// Size of the gradient buckets that are all-reduced during the backward pass; 0: no overlap.
+  base::Bytes bucket = {};
   sim::Loss loss = {};
-  // With Sharing::kFlows:
+  // Used only with Sharing::kFlows:
   sim::FabricConfig fabric = sim::StarFabric{};
-  /// Of all messages of a host at once, one for all hosts or one for each; else the link's.
+  /// Total bandwidth of a host's concurrent messages: one value for all hosts, or one per host.
+  /// Defaults to the port bandwidth of the link profile.
   std::optional<std::vector<base::Bandwidth>> port = {};
-  base::Bytes window{};         ///< 0: none
-  std::vector<int> hosts = {};  ///< of the fabric, by node; empty: node i on host i
+  base::Bytes window{};         ///< TCP-like window; 0: unlimited
+  std::vector<int> hosts = {};  ///< host of each node; empty: node i on host i
   bool operator==(const NetworkConfig&) const = default;
 };
 
-/// Of the fabric. Requires nodes >= 1.
+/// Returns the number of hosts in the fabric. Requires nodes >= 1.
 inline int host_count(const NetworkConfig& network, int nodes) {
   if (const auto* direct = std::get_if<sim::DirectFabric>(&network.fabric))
     return topologies::nodes(direct->graph);
   return network.hosts.empty() ? nodes : std::ranges::max(network.hosts) + 1;
 }
 
-/// Nodes in each server, or at each lower switch; 1 without these, or if the last one isn't full.
+/// Returns the number of nodes per server or leaf switch. Returns 1 if the fabric has no such
+/// groups, or if the last one isn't full.
 inline int server_size(const NetworkConfig& network, int nodes) {
   if (network.sharing != sim::Sharing::kFlows || !network.hosts.empty()) return 1;
   const int size = std::min(nodes, sim::hosts_together(network.fabric));
@@ -101,163 +106,171 @@ inline int server_size(const NetworkConfig& network, int nodes) {
 }
 
 struct ClusterConfig {
-  std::vector<DeviceChoice> device = {"v100-sxm2-16gb"};  ///< one for all nodes or one for each
+  std::vector<DeviceChoice> device = {"v100-sxm2-16gb"};  ///< one for all nodes, or one per node
   sim::Precision precision = sim::Precision::kFloat32;
-  std::optional<StepTimeConfig>
-      step_time;  ///< not given: modelled from the counted work and the device
-  std::optional<base::Bytes> message_size;  ///< not given: number of parameters times their size
+  /// Defaults to a time modeled from the step's counted work and the device.
+  std::optional<StepTimeConfig> step_time;
+  std::optional<base::Bytes> message_size;  ///< default: the size of all parameters
   sim::Distribution jitter = sim::Constant{};
   sim::Stragglers stragglers = sim::NoStragglers{};
   sim::OutageConfig outages = sim::NoOutages{};
   sim::MemberConfig members = sim::AllMembers{};
   sim::Attack attackers = sim::NoAttack{};
-  std::optional<int> clients;  ///< that take turns on the nodes; not given: each node is one
+  std::optional<int> clients;  ///< Number of clients for client sampling; default: one per node
   NetworkConfig network;
   bool operator==(const ClusterConfig&) const = default;
 };
 
-// The [workload] table: what is trained, on which data.
+// The [workload] table: the model and the dataset.
 
+/// A neural network trained on a dataset.
 struct NetworkWorkload {
   models::DatasetConfig dataset;
   models::NetworkConfig model = models::Resnet{};
-  std::optional<models::Loss> loss = {};  ///< not given: what the data's targets ask for
+  std::optional<models::Loss> loss = {};  ///< default: chosen from the dataset's targets
   std::optional<models::StartFrom> start_from = {};
-  std::int64_t batch_size = 32;  ///< samples a node and step
+  std::int64_t batch_size = 32;  ///< samples per node and step
   models::Precision precision = models::Precision::kFloat32;
-  models::Dealing partition = {};
-  std::int64_t validation_samples = 0;  ///< held out, and evaluated in place of the test samples
-  bool augment = false;  ///< training pictures are cropped at random (padding 4) and mirrored
+  models::PartitionKind partition = {};
+  std::int64_t validation_samples = 0;  ///< held out, and evaluated instead of the test set
+  bool augment = false;  ///< random crop (padding 4) and horizontal flip of training images
   bool operator==(const NetworkWorkload&) const = default;
 };
 
 using WorkloadConfig = std::variant<models::QuadraticConfig, NetworkWorkload>;
 
-/// Training samples that aren't held out; nothing where only the data's files tell.
+/// Returns the number of training samples without the held-out ones, or nullopt if it is known only
+/// after reading the dataset.
 std::optional<std::int64_t> train_samples(const NetworkWorkload& workload);
 
-/// Local steps of an epoch, ⌊⌊samples/nodes⌋/batch⌋; nothing where only the data's files tell.
+/// Returns the number of local steps per epoch, ⌊⌊samples/nodes⌋/batch⌋, or nullopt if it is known
+/// only after reading the dataset.
 std::optional<std::int64_t> steps_per_epoch(const WorkloadConfig& workload, int nodes);
 
-// The [optimizer], [algorithm] and [run] tables: how the nodes train, agree and for how long.
+// The [optimizer], [algorithm] and [run] tables: local updates, communication, and the length and
+// evaluation of the run.
 
-/// In PyTorch's conventions.
+/// The local optimizer. Hyperparameters follow PyTorch's conventions.
 struct OptimizerConfig {
-  sim::Optimizer rule = {};  ///< which one, with its own keys
-  double clip_norm = 0;      ///< > 0: the greatest norm of a node's gradient
+  sim::Optimizer rule = {};  ///< the optimizer and its hyperparameters
+  double clip_norm = 0;      ///< maximum norm of a node's gradient; 0: no clipping
   bool decay_norms_and_biases = true;
-  bool foreach = true;  ///< update all parameters together, in simulated time
+  bool foreach = true;  ///< multi-tensor kernels; affects only simulated time
   sim::LearningRate learning_rate = {};
   bool operator==(const OptimizerConfig&) const = default;
 };
 
-/// Where nodes gossip, they do so `gossip_rounds` times in a step, or more often if control asks
-/// for it. Where they only average exactly, slow nodes needn't hold up the others.
+/// The distributed training algorithm. Gossip algorithms run `gossip_rounds` rounds per step, or
+/// more if consensus control requires it. Algorithms that use only exact averages can drop
+/// stragglers with a quorum.
 struct AlgorithmConfig {
   sim::RuleConfig rule = sim::Dsgd::Config{};
   std::uint32_t gossip_rounds = 1;
   sim::Control control = {};
   sim::MixingScale mixing_scale = {};
   double quorum = 1;          ///< fraction of the nodes that an average waits for
-  base::Duration grace = {};  ///< how long it then waits for the others
+  base::Duration grace = {};  ///< extra wait for the others once the quorum is reached
   bool operator==(const AlgorithmConfig&) const = default;
 };
 
-/// The longest run in steps: a draw of the random streams is addressed by a 32-bit step.
+/// Maximum number of steps in a run: random streams are indexed by a 32-bit step.
 inline constexpr std::int64_t kMaxSteps = 4294967295;
 
-/// When noise, smoothness and critical distance are estimated: kControl: in phases with a target.
+/// The phases in which gradient noise, smoothness and critical consensus distance are estimated.
+/// kControl means the phases that have a target consensus distance.
 enum class Estimates : std::uint8_t { kNever, kControl, kAlways };
 
 /// The batch-norm statistics with which the averaged model is evaluated.
 enum class BatchNormStatistics : std::uint8_t {
-  kAverage,    ///< the mean of the nodes' running ones
-  kRecompute,  ///< its own, of the training samples that are evaluated
+  kAverage,    ///< the mean of the nodes' running statistics
+  kRecompute,  ///< recomputed on the evaluated training samples
 };
 
-/// A text file may have any length. Its evaluations don't.
+/// Default maximum number of test samples evaluated from a text file, which may be arbitrarily
+/// long.
 inline constexpr std::int64_t kTextsEvaluated = 10'000;
 
-/// Exactly one of epochs and steps.
+/// Run length, evaluation and logging. Exactly one of `epochs` and `steps` is set.
 struct RunConfig {
   std::optional<std::int64_t> epochs = 1;
   std::optional<std::int64_t> steps;
-  std::int64_t evaluate_every_epochs = 1;        ///< 0: only at the end, which is always evaluated
-  std::int64_t record_every_steps = 1;           ///< rows of /steps
-  std::int64_t checkpoint_every_epochs = 0;      ///< 0: by the host's time alone
-  std::int64_t train_samples_evaluated = 10000;  ///< training samples in an evaluation, at most
-  /// Test samples in an evaluation, at most; not given: all of them, or kTextsEvaluated texts.
+  std::int64_t evaluate_every_epochs = 1;        ///< 0: only the final evaluation
+  std::int64_t record_every_steps = 1;           ///< steps between rows of /steps
+  std::int64_t checkpoint_every_epochs = 0;      ///< 0: only by wall-clock time
+  std::int64_t train_samples_evaluated = 10000;  ///< maximum per evaluation
+  /// Maximum number of test samples per evaluation. Defaults to all, or kTextsEvaluated for text.
   std::optional<std::int64_t> test_samples_evaluated;
   BatchNormStatistics batch_norm_statistics = BatchNormStatistics::kAverage;
-  /// When each node's own model is evaluated; the averaged one always is.
+  /// When each node's local model is evaluated. The averaged model always is.
   sim::LocalModels evaluate_local_models = sim::LocalModels::kEnd;
-  bool evaluate_before_mixing = false;  ///< the nodes' own models, in these evaluations
-  std::int64_t local_samples = 1000;    ///< test samples for that, at most: the first ones
+  bool evaluate_before_mixing = false;  ///< also evaluate local models before mixing
+  std::int64_t local_samples = 1000;    ///< local models use the first so many test samples
   std::int64_t gradient_samples = 0;    ///< training samples for the averaged model's gradient
-  bool sharpness = false;               ///< measure its Hessian on these samples too
+  bool sharpness = false;               ///< also measure the Hessian on these samples
   std::int64_t translations = 1000;     ///< test sentences that the averaged model translates
   Estimates estimates = Estimates::kControl;
-  bool timing_only = false;  ///< simulate time with no learning
+  bool timing_only = false;  ///< simulate time without training
   sim::StopWhen stop_when = {};
-  /// The number of the phase that the run ends with; all that counts in epochs or fractions of the
-  /// run goes by the whole of it.
+  /// Index of the phase after which the run ends. Epoch counts and fractions of the run still refer
+  /// to the full-length run.
   std::optional<std::int64_t> end_after_phase;
-  /// Not given: it follows from the model and the training batch (run/machine.cpp).
+  /// Defaults to a value derived from the model and the training batch size (run/machine.cpp).
   std::optional<std::int64_t> evaluation_batch_size = {};
   bool operator==(const RunConfig&) const = default;
 };
 
-// The [[phase]] tables: parts of training, one after the other, that change what the rest of the
-// scenario says.
+// The [[phase]] tables: consecutive stages of training that override parts of the scenario.
 
-/// The step with which the number-th decay of the scenario's learning rate takes effect.
+/// Marks the step at which the `number`-th decay of the scenario's learning rate takes effect.
 struct LearningRateDecay {
-  int number = 1;  ///< from 1, of optimizer.learning_rate.decay_at
+  int number = 1;  ///< 1-based index into optimizer.learning_rate.decay_at
   bool operator==(const LearningRateDecay&) const = default;
 };
 
-using PhaseEnd = std::variant<double, LearningRateDecay>;  ///< a fraction in (0, 1] of the steps
+/// The end of a phase: a fraction in (0, 1] of all steps, or a learning-rate decay.
+using PhaseEnd = std::variant<double, LearningRateDecay>;
 
-/// What of the optimizer a phase changes; the momentum that has gathered is carried over.
+/// Optimizer hyperparameters that a phase overrides. The momentum buffer carries over.
 struct PhaseOptimizer {
   std::optional<double> momentum;
   std::optional<bool> nesterov;
   std::optional<double> weight_decay;
-  double learning_rate_factor = 1;                 ///< > 0, on the learning rate
-  std::optional<sim::LearningRate> learning_rate;  ///< of the run's epochs and fractions
+  double learning_rate_factor = 1;                 ///< multiplies the learning rate; > 0
+  std::optional<sim::LearningRate> learning_rate;  ///< a schedule over the whole run
   bool operator==(const PhaseOptimizer&) const = default;
 };
 
-/// Up to its end: a fraction of training, a decay of the learning rate or an epoch; exactly one of
-/// `until` and `until_epoch`. What isn't given is as in the scenario.
+/// One phase of training. It ends at a fraction of the run, at a learning-rate decay or after an
+/// epoch: exactly one of `until` and `until_epoch` is set. Unset members default to the scenario's.
 struct Phase {
   std::optional<PhaseEnd> until;
-  std::optional<std::int64_t> until_epoch;  ///< epochs that are over then
+  std::optional<std::int64_t> until_epoch;  ///< epochs completed at the end of the phase
   std::optional<AlgorithmConfig> algorithm;
   std::optional<PhaseOptimizer> optimizer;
-  std::optional<topologies::TopologySpec> topology;  ///< of the same number of nodes
+  std::optional<topologies::TopologySpec> topology;  ///< must have the same number of nodes
   bool operator==(const Phase&) const = default;
 };
 
-/// The scenario's optimizer as the phase changes it, but for `learning_rate_factor`.
+/// Returns the scenario's optimizer with the phase's overrides, except `learning_rate_factor`.
 OptimizerConfig optimizer_of(const Phase& phase, const OptimizerConfig& scenario);
 
-/// Where an end lies as a fraction of the run; nothing for a decay that there isn't.
+/// Returns the end of a phase as a fraction of the run, or nullopt if it names a decay that the
+/// schedule doesn't have.
 std::optional<double> fraction_of(const PhaseEnd& end, const sim::LearningRate& rate);
 
-/// Trained models that the result file has.
+/// Which trained models are stored in the result file.
 enum class StoredModels : std::uint8_t {
   kNone,
   kAveraged,
-  kAll,  ///< the averaged one and each node's own
+  kAll,  ///< the averaged model and every local model
 };
 
 struct OutputConfig {
-  std::optional<std::string> path;  ///< absolute; not given: NAME.h5 in the working directory
+  std::optional<std::string> path;  ///< absolute; default: NAME.h5 in the working directory
   StoredModels models = StoredModels::kNone;
-  bool trace = false;                           ///< what each node does and when
-  std::vector<topologies::Edge> messages = {};  ///< what is received over them is stored
-  std::optional<std::string> tensorboard;       ///< folder, absolute; not given: none
+  bool trace = false;                           ///< record a timeline of each node's activity
+  std::vector<topologies::Edge> messages = {};  ///< edges whose received messages are stored
+  std::optional<std::string> tensorboard;       ///< absolute log directory; default: no logging
   bool operator==(const OutputConfig&) const = default;
 };
 
@@ -270,49 +283,51 @@ struct Scenario {
   WorkloadConfig workload;
   OptimizerConfig optimizer;
   AlgorithmConfig algorithm;
-  std::vector<Phase> phase;  ///< by their ends, the last of which is the run's; none: one phase
+  std::vector<Phase> phase;  ///< in order; empty: the run has a single phase
   RunConfig run;
   OutputConfig output;
   bool operator==(const Scenario&) const = default;
 };
 
-/// Shards of the data: one for each client, or for each node.
+/// Returns the number of clients, which is the number of data shards. Defaults to one per node.
 inline int clients(const Scenario& scenario) {
   return scenario.cluster.clients.value_or(topologies::nodes(scenario.topology));
 }
 
-// The phases of a scenario, what each is run with (its own settings or the scenario's), and what
-// they have in common. A scenario without [[phase]] has one phase, 0.
+// Accessors for the effective configuration of each phase: the phase's overrides, or else the
+// scenario's values. A scenario without [[phase]] has a single phase with index 0.
 //
 //   for (std::size_t i = 0; i < phases_run(scenario); ++i)
 //     if (!control_of(scenario, i).none()) fmt::print("{}.control\n", algorithm_key(scenario, i));
-//   prefix_text(1, a) == prefix_text(1, b)    // the same runs till phase 1 begins
+//   prefix_text(1, a) == prefix_text(1, b)    // the runs are identical until phase 1 begins
 
-/// The number of phases up to the one that the run ends with.
+/// Returns the number of phases that are run, taking `run.end_after_phase` into account.
 std::size_t phases_run(const Scenario& scenario);
 
 const AlgorithmConfig& algorithm_of(const Scenario& scenario, std::size_t phase);
-/// The key that says it: "phase.0.algorithm", or "algorithm".
+/// Returns the key that configures the phase's algorithm: "phase.0.algorithm" or "algorithm".
 std::string algorithm_key(const Scenario& scenario, std::size_t phase);
 
 const sim::Control& control_of(const Scenario& scenario, std::size_t phase);
-/// Whether a phase that is run has a budget of rounds.
+/// Returns whether any phase that is run has a communication budget (sim::RoundBudget).
 bool has_budget(const Scenario& scenario);
 
-/// Whether evaluations compute new batch-norm statistics: the scenario says so, or an algorithm
-/// that is run needs them.
+/// Returns whether evaluations recompute batch-norm statistics, because the scenario requests it or
+/// an algorithm that is run requires it.
 bool recomputes_statistics(const Scenario& scenario);
 
-/// Of all phases, the optimizer whose step takes the most work: it is charged in every step.
+/// Returns the optimizer with the most work per step among all phases. Its simulated cost is
+/// charged in every step of the run.
 sim::Optimizer costliest_optimizer(const Scenario& scenario);
 
-/// What a run does before its phase of number `phase`: the phases before it, and everything outside
-/// of phases but for how the run is called and with which later phase it ends. Requires 0 < phase ≤
-/// number of phases that are run.
+/// Returns the part of the scenario that determines the run before `phase`: the earlier phases and
+/// all keys outside [[phase]], except the run's name and the later phase that it ends with.
+/// Requires 0 < phase ≤ phases_run(scenario).
 Scenario part_before(std::size_t phase, const Scenario& scenario);
-/// A text of part_before() and of what else depends on later phases: the work of the costliest
-/// optimizer, batch-norm statistics, and how long an algorithm goes on that counts its steps. Two
-/// runs are the same up to that phase if their texts are equal.
+/// Returns a text that identifies the run before `phase`: two runs with equal texts are identical
+/// up to that phase. It covers part_before() and everything that later phases influence: the work
+/// of the costliest optimizer, batch-norm recomputation, and the duration of an algorithm whose
+/// updates depend on its total number of steps.
 std::string prefix_text(std::size_t phase, const Scenario& scenario);
 
 }  // namespace consim::scenarios

@@ -43,7 +43,7 @@ void PointProblems::throw_if_any(std::size_t points) const {
     if (seen.count > 1) all.back().what += fmt::format(" and {} more", seen.count - 1);
     all.back().what += ')';
   }
-  // The base's first, which are there before anything varies.
+  // List the base scenario's problems first, since they don't depend on the swept values.
   std::ranges::stable_sort(all, {}, [&](const base::Problem& problem) {
     return std::tuple(problem.file == sweep_, problem.line, problem.column);
   });
@@ -56,19 +56,19 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// Sources of values: 0 is the base; an axis of number i is kFirstAxis + i. Overrides come last.
+// Source indices for error locations: 0 is the base, axis i is kFirstAxis + i, overrides come last.
 constexpr int kSet = 1, kArmSet = 2, kTuning = 3, kFirstAxis = 4;
 
-/// A point before its scenario is made.
+/// A grid point before its scenario is parsed.
 struct Draft {
   const Arm* arm = nullptr;
   std::vector<const Axis*> axes;
-  std::vector<std::size_t> at = {};              ///< of each axis, its value's number
-  std::size_t first_tuned = 0, after_tuned = 0;  ///< axes
+  std::vector<std::size_t> at = {};              ///< index of the current value on each axis
+  std::size_t first_tuned = 0, after_tuned = 0;  ///< half-open range of the tuned axes
   std::string name = {}, name_without_seed = {};
-  std::string tunes = {};                 ///< the name without the seed and what is tuned
-  std::set<std::string> parts = {};       ///< of the name without what is tuned
-  std::set<std::string> tuned_keys = {};  ///< as names have them
+  std::string tunes = {};                 ///< name without the seed and the tuned values
+  std::set<std::string> parts = {};       ///< name components, without the tuned values
+  std::set<std::string> tuned_keys = {};  ///< short keys, as they appear in names
 
   bool is_tuned(std::size_t axis) const { return axis >= first_tuned && axis < after_tuned; }
 
@@ -96,28 +96,6 @@ Change placed(Change change, int source) {
   return change;
 }
 
-void name_draft(Draft& draft, const std::string& fallback) {
-  std::vector<std::string> keys;
-  for (const Axis* axis : draft.axes) keys.push_back(axis->key);
-  const std::vector<std::string> shown = short_keys(keys);
-  std::vector<std::string> parts, but_seed, but_tuned;
-  draft.parts = {draft.arm->name};
-  for (std::size_t i = 0; i < keys.size(); ++i) {
-    parts.push_back(shown[i] + "=" + value_label(draft.value(i)));
-    if (draft.is_tuned(i))
-      draft.tuned_keys.insert(shown[i]);
-    else
-      draft.parts.insert(parts.back());
-    if (keys[i] == "seed") continue;
-    but_seed.push_back(parts.back());
-    if (!draft.is_tuned(i)) but_tuned.push_back(parts.back());
-  }
-  draft.name = point_name(draft.arm->name, parts);
-  if (draft.name.empty()) draft.name = fallback;
-  draft.name_without_seed = point_name(draft.arm->name, but_seed);
-  draft.tunes = point_name(draft.arm->name, but_tuned);
-}
-
 std::vector<std::string> comma_separated(const std::string& text) {
   std::vector<std::string> parts;
   std::istringstream in(text);
@@ -125,7 +103,77 @@ std::vector<std::string> comma_separated(const std::string& text) {
   return parts;
 }
 
-// The next one of a grid, the last axis fastest; false after the last.
+// Keeps the names of results that a sweep wrote while its axes were spelled differently, so that
+// `kind = ["alie"]` resumes "kind=a_little.h5", and vice versa.
+class StoredNames {
+ public:
+  explicit StoredNames(const fs::path& directory) {
+    std::error_code absent;
+    for (const fs::path& folder : {directory, directory / "trials"})
+      for (const fs::directory_entry& entry : fs::directory_iterator(folder, absent)) {
+        const std::string file = entry.path().filename().string();
+        const std::size_t end = std::min(file.rfind(".h5"), file.rfind(".pilot-"));
+        if (end == std::string::npos) continue;
+        for (const std::string& part : comma_separated(file.substr(0, end))) parts_.insert(part);
+      }
+  }
+
+  /// Returns the part "key=value" of a point's name, spelled as in the stored results if any.
+  std::string name_part(const Axis& axis, const std::string& short_key, const Value& value) const {
+    const std::string own = short_key + "=" + value_label(value);
+    if (parts_.empty() || parts_.contains(own)) return own;
+    const std::vector<Spelling> known = spellings_below(axis.key);
+    if (known.empty()) return own;
+    for (const std::string& stored : parts_) {
+      if (!spelled_alike(stored, own, known)) continue;
+      const std::string label = stored.substr(stored.find('=') + 1);
+      const auto is_its_owner = [&](const Value& other) {
+        return &other != &value && value_label(other) == label;
+      };
+      if (std::ranges::none_of(axis.values, is_its_owner)) return stored;
+    }
+    return own;
+  }
+
+ private:
+  // Returns the spellings of `key` and of the keys inside it. A phase repeats the top-level tables.
+  static std::vector<Spelling> spellings_below(std::string key) {
+    if (key.starts_with("phase."))
+      key.erase(0, key.find('.', std::string_view("phase.").size()) + 1);
+    std::vector<Spelling> found;
+    for (const Spelling& one : scenario_spellings())
+      if (is_above(key, one.key) || key.starts_with("phase") ||
+          (!one.is_value && key == one.former_key()))
+        found.push_back(one);
+    return found;
+  }
+
+  std::set<std::string> parts_;
+};
+
+void name_draft(Draft& draft, const std::string& fallback, const StoredNames& stored) {
+  std::vector<std::string> keys;
+  for (const Axis* axis : draft.axes) keys.push_back(axis->key);
+  const std::vector<std::string> shown = short_keys(keys);
+  std::vector<std::string> parts, without_seed, without_tuned;
+  draft.parts = {draft.arm->name};
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    parts.push_back(stored.name_part(*draft.axes[i], shown[i], draft.value(i)));
+    if (draft.is_tuned(i))
+      draft.tuned_keys.insert(shown[i]);
+    else
+      draft.parts.insert(parts.back());
+    if (keys[i] == "seed") continue;
+    without_seed.push_back(parts.back());
+    if (!draft.is_tuned(i)) without_tuned.push_back(parts.back());
+  }
+  draft.name = point_name(draft.arm->name, parts);
+  if (draft.name.empty()) draft.name = fallback;
+  draft.name_without_seed = point_name(draft.arm->name, without_seed);
+  draft.tunes = point_name(draft.arm->name, without_tuned);
+}
+
+// Advances to the next grid point, last axis fastest. Returns false after the last point.
 bool advance(Draft& draft) {
   for (std::size_t i = draft.axes.size(); i-- > 0;) {
     if (++draft.at[i] < draft.axes[i]->values.size()) return true;
@@ -134,7 +182,7 @@ bool advance(Draft& draft) {
   return false;
 }
 
-// Outlives its points, which ask it for places.
+// Expands a sweep to points. The points keep it alive, because they query it for source locations.
 class Expansion : public std::enable_shared_from_this<Expansion> {
  public:
   enum class Of { kPoints, kTrials };
@@ -155,16 +203,16 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
       override_sources_.push_back(fmt::format("--set[{}]", i));
     Report report(override_sources_);
     overrides_ = read_overrides(request.overrides, 0, report);
-    refuse_axes(report);
+    reject_overridden_axes(report);
     report.throw_if_any();
   }
 
   const std::optional<Tuning>& tuning() const { return sweep_.tuning; }
-  /// Of all points, each once.
+  /// Returns the notes of all points, without duplicates.
   const std::vector<std::string>& notes() const { return notes_; }
 
   std::vector<SweepPoint> points() {
-    draw_up();
+    enumerate_points();
     std::vector<SweepPoint> points;
     for (const Draft& draft : drafts_) {
       points.push_back({.name = draft.name,
@@ -183,15 +231,16 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
       }
     }
     problems_.throw_if_any(drafts_.size());
-    return only_.empty() ? points : asked_for(points);
+    return only_.empty() ? points : selected(points);
   }
 
  private:
-  // An axis would replace what is given, or take another name of the same key.
-  void refuse_axes(Report& report) const {
+  // Rejects overrides that an axis would overwrite, including under a former name of the key.
+  void reject_overridden_axes(Report& report) const {
     const auto replaces = [](const Change& change) {
       return [now = current_path(change.key, moved_scenario_keys())](const Axis* axis) {
-        return is_above(current_path(axis->key, moved_scenario_keys()), now);
+        return is_above(current_path(axis->key, moved_scenario_keys()), now) ||
+               spelled_alike(axis->key, now, scenario_spellings());
       };
     };
     for (const Change& change : overrides_)
@@ -199,36 +248,41 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
         if (std::ranges::any_of(axes_of(sweep_, arm), replaces(change)))
           return report.add(change.place, {.key = change.key,
                                            .what = "is an axis of the sweep",
-                                           .allowed = "--only chooses some of its values"});
+                                           .allowed = "use --only to select some of its values"});
         else if (std::ranges::any_of(tuned_axes(sweep_, arm), replaces(change)))
           return report.add(change.place, {.key = change.key,
                                            .what = "is tuned by the sweep",
-                                           .allowed = "consim run tries a single value"});
+                                           .allowed = "use consim run to try a single value"});
   }
 
-  bool is_asked_for(const Draft& draft) const {
+  bool is_selected(const Draft& draft) const {
     // Tuned values and the seeds of trials select nothing: the tuning chooses them.
     const auto has = [&](const std::string& part) {
       const std::string key = part.substr(0, part.find('='));
-      return draft.parts.contains(part) || draft.tuned_keys.contains(key) ||
-             (of_trials_ && key == "seed");
+      const auto is_like = [&](const std::string& asked) {
+        return [&](const std::string& own) {
+          return own == asked || (key != part && spelled_alike(own, asked, scenario_spellings()));
+        };
+      };
+      return std::ranges::any_of(draft.parts, is_like(part)) ||
+             std::ranges::any_of(draft.tuned_keys, is_like(key)) || (of_trials_ && key == "seed");
     };
     return std::ranges::any_of(only_, [&](const std::string& asked) {
       return std::ranges::all_of(comma_separated(asked), has);
     });
   }
 
-  // With the points whose results they read.
-  std::vector<SweepPoint> asked_for(const std::vector<SweepPoint>& points) const {
+  // Returns the points selected by `only_`, plus the reference runs that they depend on.
+  std::vector<SweepPoint> selected(const std::vector<SweepPoint>& points) const {
     std::map<std::string, std::size_t> by_output;
     std::vector<std::size_t> open;
     for (std::size_t i = 0; i < points.size(); ++i) {
       by_output[*points[i].scenario.output.path] = i;
-      if (is_asked_for(drafts_[i])) open.push_back(i);
+      if (is_selected(drafts_[i])) open.push_back(i);
     }
     if (open.empty() && !of_trials_)
       throw base::InputError({.file = "--only",
-                              .what = fmt::format("no point of the sweep is called \"{}\"",
+                              .what = fmt::format("no point of the sweep matches \"{}\"",
                                                   fmt::join(only_, "\" or \"")),
                               .allowed = "expected parts of a name such as " + points[0].name});
     std::set<std::size_t> all;
@@ -266,7 +320,7 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
     }
   }
 
-  // What is tuned comes after the other axes. Trials have the tuning's seeds.
+  // Tuned axes follow the other axes, and the seed comes last. Trials use the seeds in [tune].
   Draft first_draft(const Arm& arm, const std::vector<const Axis*>& tuned) const {
     Draft draft{.arm = &arm, .axes = axes_of(sweep_, arm)};
     const Axis* seeds =
@@ -287,7 +341,8 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
                                [&](std::size_t i) { return draft.at[i] == 0; });
   }
 
-  void draw_up() {
+  void enumerate_points() {
+    const StoredNames stored(of_trials_ ? directory_.parent_path() : directory_);
     for (const Arm& arm : sweep_.arms) {
       const std::vector<const Axis*> tuned = tuned_axes(sweep_, arm);
       const bool has_trials =
@@ -295,12 +350,12 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
       if (of_trials_ && !has_trials) continue;
       Draft draft = first_draft(arm, tuned);
       do {
-        name_draft(draft, base_.stem().string());
+        name_draft(draft, base_.stem().string(), stored);
         if (!of_trials_ && !is_chosen(draft, has_trials)) continue;
-        if (drafts_.size() == kMostPoints)
+        if (drafts_.size() == kMaxSweepPoints)
           throw base::InputError({.file = file_.string(),
                                   .what = "has too many points",
-                                  .allowed = fmt::format("at most {}", kMostPoints)});
+                                  .allowed = fmt::format("at most {}", kMaxSweepPoints)});
         drafts_.push_back(draft);
       } while (advance(draft));
     }
@@ -314,7 +369,7 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
   }
   Report report(const Draft& draft) const { return Report(sources(draft)); }
 
-  // The base with all that the point puts into it.
+  // Returns the base scenario's document with all of the point's changes applied.
   Value document(const Draft& draft, Report& report) const {
     Value root = document_;
     for (const Change& change : sweep_.set) apply_change(root, placed(change, kSet), report);
@@ -368,7 +423,7 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
     return (directory_ / (name + ".h5")).string();
   }
 
-  // "arm:NAME" becomes the path of the result of the point that it stands for.
+  // Replaces each "arm:NAME" with the result path of the matching point.
   void put_references(Value& root, const Draft& draft, Report& report) const {
     std::vector<std::string> keys = {"algorithm.control.reference"};
     if (const Value* phases = find_value(root, "phase"))
@@ -382,8 +437,8 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
       const Place place = value->place;
       if (sweep_.tuning) {
         report.add(place, {.key = key,
-                           .what = "another arm, whose tuned values may differ from this one's",
-                           .allowed = "expected \"pilot\" or a file in a sweep that tunes"});
+                           .what = "refers to another arm, whose tuned values may differ",
+                           .allowed = "expected \"pilot\" or a file in a sweep with [tune]"});
         continue;
       }
       const std::string arm = text->substr(sim::FractionOfMax::kArm.size());
@@ -392,7 +447,8 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
     }
   }
 
-  // So that points which differ in their seed have one scenario but for it.
+  // Replaces the seed with "{seed}", so that points with different seeds get the same reference
+  // key.
   static std::string name_for_any_seed(const Draft& draft) {
     const Value* seed = draft.value("seed");
     const std::string ending = seed == nullptr ? "" : "seed=" + value_label(*seed);
@@ -409,7 +465,7 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
       if (other.arm->name != arm || arm.empty() || !agree(draft, other)) continue;
       if (found != nullptr) {
         report.add(at.place, {.key = at.key,
-                              .what = fmt::format("both {} and {} fit", found->name, other.name),
+                              .what = fmt::format("both {} and {} match", found->name, other.name),
                               .allowed = "the arms should share the axes in which these differ"});
         return nullptr;
       }
@@ -424,7 +480,7 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
     return nullptr;
   }
 
-  // On the axes that both have.
+  // Returns whether two points have the same values on all axes that they share.
   static bool agree(const Draft& a, const Draft& b) {
     for (std::size_t i = 0; i < a.axes.size(); ++i)
       if (const Value* other = b.value(a.axes[i]->key); other && !same_value(a.value(i), *other))
@@ -472,8 +528,8 @@ Trials load_trials(const fs::path& file, const fs::path& directory) {
 
 namespace {
 
-// What keeps a stage from ending with an evaluation of its own; empty: nothing that is known before
-// the data are read.
+// Returns why some halving stage wouldn't end at a separate evaluation. Returns an empty string if
+// no such problem can be detected without reading the dataset.
 std::string problem_of_stages(const Halving& halving, const RunConfig& run) {
   if (run.timing_only || run.evaluate_every_epochs == 0)
     return "the trial runs are evaluated only at their end, if at all";
@@ -528,10 +584,9 @@ Trials load_trials(const SweepRequest& request) {
          .key = "tune",
          .what = held_out == "0" ? "trial runs would be compared on the test samples"
                                  : "a quadratic function has no " + tuning->value,
-         .allowed = held_out == "0"
-                        ? "set = { workload.validation_samples = 1000 } in [tune] holds out so "
-                          "many training samples"
-                        : "lowest = \"train_loss\""});
+         .allowed = held_out == "0" ? "set = { workload.validation_samples = 1000 } in [tune] "
+                                      "holds out a validation set"
+                                    : "lowest = \"train_loss\""});
   }
   return trials;
 }

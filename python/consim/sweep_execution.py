@@ -120,4 +120,4 @@ def _make(run: dict[str, Any], begin_from: list[str], work: runs.Work, marker: s
     summary = runs.execute(work, what, **how, begin_from=begin_from, until=run["until"], marker=marker)
     status = _engine.status(run["output"]) if summary["status"] == "interrupted" else summary["status"]
     # The sweep itself has run the pilots first.
-    return status, [note for note in summary["notes"] if not re.match(r"the pilot of phase \d+ is there", note)]
+    return status, [note for note in summary["notes"] if not re.match(r"the pilot of phase \d+ already exists", note)]

@@ -225,7 +225,7 @@ def _in_terms_of_arguments(message: str, source: Mapping[str, Any]) -> str:
     message = re.sub(rf"{_ARGUMENTS}{place}", "axes: ", message)
     if source["base_text"] is not None:
         message = re.sub(rf"(?m)^{re.escape(_DICT)}{place}", "", message)
-    return message.replace("--output-dir", "output_dir").replace("; --only chooses some of its values", "")
+    return message.replace("--output-dir", "output_dir").replace("; use --only to select some of its values", "")
 
 
 @contextlib.contextmanager

@@ -27,8 +27,8 @@ void cut_after(results::ResultFile& file, std::int64_t step) {
   std::erase_if(file.node_evaluations, is_later);
 }
 
-// As it was when the run had done this part of its steps, or had ended; nothing if it hasn't come
-// so far.
+// Returns the result truncated to the fraction `until` of the steps, or all of it if the run ended
+// earlier. Returns nullopt if the run hasn't reached that point.
 std::optional<results::ResultFile> file_at(const PointReport& trial, double until) {
   if (trial.state.status == RunStatus::kNew || !std::filesystem::exists(trial.file))
     return std::nullopt;
@@ -40,12 +40,12 @@ std::optional<results::ResultFile> file_at(const PointReport& trial, double unti
   return file;
 }
 
-/// A value that is tried: one trial run a seed.
+/// A candidate in the search, with one trial run per seed.
 struct TriedValue {
   std::span<SweepPoint> points;
   std::span<const PointReport> tried;
-  double sum = 0;   ///< of the numbers that decide; NaN: a run has diverged
-  double loss = 0;  ///< sum; decides among equal ones
+  double sum = 0;   ///< metric summed over seeds; NaN if a run diverged
+  double loss = 0;  ///< training loss summed over seeds; breaks ties
 };
 
 std::vector<TriedValue> values_of(std::span<SweepPoint> points,
@@ -65,11 +65,11 @@ double number_in(const results::ResultFile& file, const Quantity& quantity) {
     throw base::InputError({.file = file.summary.path.string(),
                             .key = "tune",
                             .what = "has no " + quantity.column,
-                            .allowed = "choose another number with highest or lowest in [tune]"});
+                            .allowed = "choose another metric with highest or lowest in [tune]"});
   return *found;
 }
 
-// False if a run hasn't come so far.
+// Sums the metric and the loss at `until`. Returns false if a run hasn't reached that point.
 bool measure(TriedValue& value, double until, const Quantity& quantity) {
   static const Quantity kLoss = analysis::parse_quantity("evaluations/train_loss");
   value.sum = value.loss = 0;
@@ -97,7 +97,7 @@ void keep_best(std::vector<TriedValue>& values, std::size_t count, bool highest)
   values.erase(values.begin() + static_cast<std::ptrdiff_t>(count), values.end());
 }
 
-// Of the values among which one is chosen.
+// Sets SweepPoint::until for the candidates of one search.
 void set_goals_of(std::vector<TriedValue> values, const scenarios::Trials& trials,
                   const Quantity& quantity) {
   const std::size_t all = values.size();
@@ -123,7 +123,7 @@ double outcome(const PointReport& trial, double until, const Quantity& quantity)
 
 std::map<std::string, std::size_t> values_tried(const scenarios::Trials& trials) {
   std::map<std::string, std::size_t> counts;
-  const std::string* last = nullptr;  // the seeds of a value follow each other
+  const std::string* last = nullptr;  // the seeds of a candidate are consecutive
   for (const SweepPoint& point : trials.points) {
     if (last == nullptr || *last != point.name_without_seed) ++counts[point.tunes];
     last = &point.name_without_seed;

@@ -1,4 +1,4 @@
-// How far each trial run of a sweep goes, stage by stage (scenarios/halving.h).
+// Successive halving (scenarios/halving.h): decides how far each trial run trains in each stage.
 //
 //   scenarios::Trials trials = scenarios::load_trials(sweep, folder);
 //   Batch batch = plan_batch(trials.points, {});
@@ -7,12 +7,12 @@
 //     run_batch(batch, …);
 //   }
 //
-// This follows from the results alone. So a batch goes on where it was interrupted, and the best of
-// more values go on from the stage that they were left at.
+// The decisions depend only on the result files. An interrupted batch therefore resumes where it
+// stopped, and if candidates are added, earlier ones continue from the stage that they reached.
 //
-// A value counts by the mean over its seeds, among equal ones by the loss. Those with equal losses
-// go on together: their runs may differ only in a later phase. If a run diverges, its value is out,
-// and the next best takes its place.
+// Candidates are ranked by the metric's mean over seeds, with the training loss as the tie-breaker.
+// Candidates that still tie advance together, since their runs may differ only in a later phase. A
+// candidate with a diverged run is eliminated, and the next best takes its place.
 #pragma once
 
 #include <cstddef>
@@ -26,15 +26,16 @@
 
 namespace consim::run {
 
-/// The number of a trial run when it had done its part `until` of the steps, or had ended. NaN if
-/// it has diverged or hasn't come so far. Throws InputError if the result doesn't have it.
+/// Returns a trial's metric after the fraction `until` of its steps, or at its end if that came
+/// first. Returns NaN if the trial diverged or hasn't reached that point. Throws InputError if the
+/// result lacks the metric.
 double outcome(const PointReport& trial, double until, const analysis::Quantity& quantity);
 
-/// How many values each choice has, by SweepPoint::tunes.
+/// Returns the number of candidates in each search, keyed by SweepPoint::tunes.
 std::map<std::string, std::size_t> values_tried(const scenarios::Trials& trials);
 
-/// Sets SweepPoint::until of all trials, by what is there of them. Returns whether one has changed.
-/// `tried`: of the trials' points, in their order.
+/// Sets SweepPoint::until of all trials from their results so far, and returns whether any changed.
+/// `tried` has one report per point of `trials`, in the same order.
 bool set_goals(scenarios::Trials& trials, const std::vector<PointReport>& tried);
 
 }  // namespace consim::run

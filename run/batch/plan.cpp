@@ -19,10 +19,10 @@
 namespace consim::run {
 namespace {
 
-// One for each key and pair of values, however many results differ in it; of a key with many pairs
-// one for all.
-void refuse_others_results(const std::vector<PlannedRun>& runs) {
-  constexpr std::size_t kMostPairs = 3;
+// Rejects existing results of other scenarios. Reports one problem per key and pair of values,
+// however many results have it, or a single problem for a key with many pairs.
+void reject_foreign_results(const std::vector<PlannedRun>& runs) {
+  constexpr std::size_t kMaxPairs = 3;
   std::map<std::string, std::map<scenarios::Difference, std::vector<const PlannedRun*>>> by_key;
   for (const PlannedRun& run : runs)
     for (const scenarios::Difference& one : run.state.differences)
@@ -30,11 +30,11 @@ void refuse_others_results(const std::vector<PlannedRun>& runs) {
   std::vector<base::Problem> problems;
   for (const auto& [key, pairs] : by_key) {
     std::size_t all = 0;
-    for (const auto& [difference, those] : pairs) all += those.size();
-    const bool several = pairs.size() > kMostPairs;
-    for (const auto& [difference, those] : pairs) {
-      const std::filesystem::path& first = those.front()->output;
-      const std::size_t results = several ? all : those.size();
+    for (const auto& [difference, differing] : pairs) all += differing.size();
+    const bool several = pairs.size() > kMaxPairs;
+    for (const auto& [difference, differing] : pairs) {
+      const std::filesystem::path& first = differing.front()->output;
+      const std::size_t results = several ? all : differing.size();
       const std::string where = results == 1 ? first.filename().string()
                                              : fmt::format("{} results{} {}", results,
                                                            several ? ", such as" : ", the first",
@@ -50,7 +50,7 @@ void refuse_others_results(const std::vector<PlannedRun>& runs) {
   if (!problems.empty()) throw base::InputError(std::move(problems));
 }
 
-// All that its nodes' agreement depends on.
+// Returns a text of everything that the gossip checks depend on.
 std::string gossip_of(const scenarios::Scenario& scenario) {
   scenarios::Scenario part;
   part.topology = scenario.topology;
@@ -66,7 +66,7 @@ std::string gossip_of(const scenarios::Scenario& scenario) {
   return to_toml(part);
 }
 
-// Workloads of the same data have the same text.
+// Returns a text that is equal for workloads with the same dataset.
 std::string data_of(const scenarios::Scenario& scenario) {
   const auto* network = std::get_if<scenarios::NetworkWorkload>(&scenario.workload);
   if (network == nullptr) return {};
@@ -75,7 +75,7 @@ std::string data_of(const scenarios::Scenario& scenario) {
   return to_toml(part);
 }
 
-// All that has to fit the data.
+// Returns a text of everything that is checked against the dataset.
 std::string workload_of(const scenarios::Scenario& scenario) {
   scenarios::Scenario part;
   part.topology = scenario.topology;
@@ -83,7 +83,7 @@ std::string workload_of(const scenarios::Scenario& scenario) {
   return to_toml(part);
 }
 
-// At the place where the sweep asks for it.
+// Adds the problems with their source locations in the sweep.
 void add_located(scenarios::PointProblems& problems, const scenarios::SweepPoint& point,
                  const std::vector<base::Problem>& found) {
   for (const base::Problem& problem : found) problems.add(point.name, locate(problem, point));
@@ -110,7 +110,7 @@ Batch plan_batch(std::vector<scenarios::SweepPoint> points, const Existing& exis
   scenarios::PointProblems problems("");
   for (const PlannedRun& run : batch.runs) add_located(problems, batch.point_of(run), run.problems);
   base::AllProblems all;
-  all.of([&] { refuse_others_results(batch.runs); });
+  all.of([&] { reject_foreign_results(batch.runs); });
   all.of([&] { problems.throw_if_any(batch.points.size()); });
   all.throw_if_any();
   return batch;
@@ -133,7 +133,7 @@ std::string note_on_unused_graphs(const Batch& batch) {
   const std::size_t more = alike.size() - 1;
   return fmt::format("{} will have the same results, since their algorithm doesn't use the graph{}",
                      fmt::join(alike.begin()->second, " and "),
-                     more > 0 ? fmt::format("; so it is with {} more {} of points", more,
+                     more > 0 ? fmt::format("; the same holds for {} more {} of points", more,
                                             more == 1 ? "set" : "sets")
                               : "");
 }
@@ -141,8 +141,8 @@ std::string note_on_unused_graphs(const Batch& batch) {
 std::vector<std::string> check_points(const Batch& batch) {
   std::vector<std::string> notes, missing;
   scenarios::PointProblems problems("");
-  std::map<std::string, std::vector<base::Problem>> of_gossip;                // what it refuses
-  std::map<std::string, std::map<std::string, const PlannedRun*>> workloads;  // by their data
+  std::map<std::string, std::vector<base::Problem>> of_gossip;                // by gossip_of()
+  std::map<std::string, std::map<std::string, const PlannedRun*>> workloads;  // by data_of()
   for (const PlannedRun& run : batch.runs) {
     if (run.is_pilot() || !run.will_run()) continue;
     const scenarios::SweepPoint& point = batch.point_of(run);
@@ -174,7 +174,8 @@ std::vector<std::string> check_points(const Batch& batch) {
 
 std::vector<PointReport> reports(const Batch& batch) {
   std::vector<PointReport> all(batch.points.size());
-  std::vector<const PlannedRun*> ended_early(batch.points.size());  // its pilot, if one did
+  std::vector<const PlannedRun*> ended_early(
+      batch.points.size());  // the pilot that ended early, if any
   for (std::size_t i = 0; i < batch.runs.size(); ++i) {
     const PlannedRun& run = batch.runs[i];
     PointReport& point = all[run.belongs_to];
@@ -200,7 +201,7 @@ std::vector<PointReport> reports(const Batch& batch) {
     point.file = run.output;
     point.state = run.state;
     point.action = run.action;
-    // A point that has come no farther goes on there.
+    // A point whose main run hasn't started reports the state of its pilot.
     if (pilot == nullptr || run.state.status != RunStatus::kNew) continue;
     if (pilot->state.status == RunStatus::kInterrupted) {
       point.state.status = RunStatus::kInterrupted;

@@ -1,4 +1,4 @@
-// What a batch is going to do about the points of a sweep, and what it tells of them.
+// Plans the runs for the points of a sweep, and reports the state of each point.
 //
 //   Batch batch = plan_batch(load_sweep(file, folder), {.retry_failed = false});
 //   check_points(batch);
@@ -17,53 +17,54 @@
 namespace consim::run {
 
 struct RunTimes {
-  double wall_seconds = 0;   ///< of its process
-  double saved_seconds = 0;  ///< that another point's run had trained for it
+  double wall_seconds = 0;   ///< wall-clock time of the run's process
+  double saved_seconds = 0;  ///< time saved by branching from another point's run
 };
 
 struct Batch {
   std::vector<scenarios::SweepPoint> points;
-  std::vector<PlannedRun> runs;  ///< all that the points take
-  std::vector<RunTimes> times;   ///< of each run, in this batch
+  std::vector<PlannedRun> runs;  ///< all runs of the points, including pilots
+  std::vector<RunTimes> times;   ///< time of each run within this batch
 
-  /// Of the run, or of its pilot's run.
+  /// Returns the point that a run or pilot belongs to.
   const scenarios::SweepPoint& point_of(const PlannedRun& run) const {
     return points[run.belongs_to];
   }
-  /// Points that this batch has to run.
+  /// Returns the number of points that this batch has to run.
   std::ptrdiff_t to_run() const;
 };
 
-/// Plans the points without looking at PlannedRun::problems and RunState::differences.
+/// Plans the points without checking PlannedRun::problems and RunState::differences.
 Batch unchecked_batch(std::vector<scenarios::SweepPoint> points, const Existing& existing);
 
-/// Throws one InputError for results of other scenarios, by the keys that differ, for files that
-/// aren't results, and for references and pilots that don't fit.
+/// Plans the points. Throws one InputError that covers results of other scenarios (with the
+/// differing keys), files that aren't results, and incompatible references and pilots.
 Batch plan_batch(std::vector<scenarios::SweepPoint> points, const Existing& existing);
 
-/// Looks at what the points need beside their scenarios, each kind once. Throws InputError for
-/// topologies that can't be made and for what they and the cluster don't allow
-/// (run/problems.h). Returns notes: what keeps gossip from the average, and data that aren't
-/// there, each with the first point.
+/// Validates the points' topologies and data, checking each distinct configuration once. Throws
+/// InputError if a topology can't be built or a configuration is unsupported (run/problems.h).
+/// Returns warnings about gossip that won't converge to the average and about missing data, each
+/// with the first affected point.
 std::vector<std::string> check_points(const Batch& batch);
 
-/// Names points that differ only in a graph that their algorithm doesn't use; empty without any.
+/// Returns a warning that names points that differ only in a topology that their algorithm doesn't
+/// use, or an empty string if there are none.
 std::string note_on_unused_graphs(const Batch& batch);
 
 struct PilotReport {
   std::size_t phase;
-  std::filesystem::path file;  ///< its result
+  std::filesystem::path file;  ///< the pilot's result file
   Action action;
 };
 
-/// A point: its run and the pilots before it as one.
+/// The combined state of a point's run and its pilots.
 struct PointReport {
   std::string name;
-  std::filesystem::path file;  ///< its result
+  std::filesystem::path file;  ///< the point's result file
   RunState state;
   Action action = Action::kStart;
-  std::string begins_as = {};    ///< the point whose checkpoint it begins from
-  std::size_t shared_phase = 0;  ///< before which that one was saved
+  std::string begins_as = {};    ///< the point that it branches from
+  std::size_t shared_phase = 0;  ///< the phase at which it branches
   RunTimes times = {};
   std::vector<PilotReport> pilots = {};
 };

@@ -15,7 +15,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// Results that a table of the folder counts too.
+// Warns about other results in the directory, which a table of the directory would include.
 void note_others(const Batch& batch, const fs::path& folder, const BatchRequest& request) {
   if (!fs::is_directory(folder)) return;
   std::set<fs::path> own;
@@ -41,7 +41,7 @@ Batch checked_plan(std::vector<scenarios::SweepPoint> points, const fs::path& fo
   return batch;
 }
 
-// A value loses by divergence, not because its run was killed or found no memory.
+// A candidate may lose by diverging, but not because its run was killed or ran out of memory.
 bool can_choose(std::span<const PointReport> tried) {
   return std::ranges::all_of(tried, [](const PointReport& point) {
     const RunStatus status = point.state.status;
@@ -57,7 +57,7 @@ Existing without_retries(Existing existing) {
   return existing;
 }
 
-// Halving: whether trial runs have to go farther than was planned.
+// Plans the next halving stage. Returns whether any trial has to train further.
 bool has_next_stage(TunedBatch& plan, const Existing& existing) {
   if (!set_goals(plan.trials, reports(plan.tried))) return false;
   plan.tried = plan.request.plan(plan.trials.points, existing);
@@ -71,8 +71,8 @@ void choose_values(TunedBatch& plan) {
   plan.batch = checked_plan(scenarios::load_sweep(request), request.directory, plan.request);
 }
 
-// What those trials choose that have ended, for a look at what is left to do. If all of them have
-// diverged there is nothing to choose, which choose_values() says at the end.
+// Selects values for the searches that have finished, to show the remaining work. A search whose
+// trials all diverged stays open, and choose_values() reports it at the end.
 void choose_early(TunedBatch& plan) {
   const std::vector<PointReport> all = reports(plan.tried);
   const std::vector<scenarios::SweepPoint>& points = plan.trials.points;
@@ -93,7 +93,7 @@ void choose_early(TunedBatch& plan) {
     }
   }
   plan.batch = plan.request.plan(scenarios::load_sweep(request), plan.request.existing);
-  plan.request.check(plan.batch);  // its notes come once the values are chosen
+  plan.request.check(plan.batch);  // its notes are reported once the values are chosen
 }
 
 }  // namespace

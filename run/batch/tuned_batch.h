@@ -1,5 +1,6 @@
-// A sweep from its first trial to its last point. `consim batch` and Python's consim.sweep share
-// this, so they make the same runs and choices; they differ only in how they execute a Batch.
+// Drives a sweep from its first tuning trial to its last point. `consim batch` and Python's
+// consim.sweep share this code, so they plan the same runs and select the same hyperparameters;
+// they differ only in how they execute a Batch.
 //
 //   TunedBatch plan = plan_tuned(scenarios::load_sweep(sweep), {.sweep = sweep});
 //   while (plan.is_tuning()) {
@@ -31,7 +32,7 @@ struct BatchRequest {
   std::function<Batch(std::vector<scenarios::SweepPoint>, const Existing&)> plan = plan_batch;
   /// Validates what was planned, and returns notes.
   std::function<std::vector<std::string>(const Batch&)> check = check_points;
-  /// Receives what the user should know.
+  /// Receives notes for the user.
   std::function<void(const std::string&)> note = [](const std::string&) {};
 };
 
@@ -40,14 +41,14 @@ struct TunedBatch {
   BatchRequest request;
   scenarios::Trials trials = {};
   Batch tried = {};                 ///< the trial runs, up to the end of the current stage
-  std::vector<Tuned> tuned = {};    ///< what they have chosen; empty until they have ended
+  std::vector<Tuned> tuned = {};    ///< selected values; empty until the trials end
   std::set<std::string> open = {};  ///< SweepPoint::tunes of the points whose trials haven't ended
-  Batch batch = {};                 ///< the points; the open ones with the first of their values
+  Batch batch = {};                 ///< the points; open ones use their first candidate
 
   bool is_tuning() const { return !trials.points.empty() && tuned.empty(); }
 };
 
-/// `points`: load_sweep(request.sweep).
+/// Plans the trials and the points. `points` is load_sweep(request.sweep).
 TunedBatch plan_tuned(std::vector<scenarios::SweepPoint> points, BatchRequest request);
 
 /// Reads the states of the trials from their files, for callers that don't track them.

@@ -22,8 +22,8 @@ using Json = nlohmann::ordered_json;
 using scenarios::SweepPoint;
 
 constexpr const char* kFile = "tuning.json";
-constexpr std::size_t kMostBytes = std::size_t{1} << 26;
-constexpr std::int64_t kTuningVersion = 2;  // of an entry; 1 had no "version"
+constexpr std::size_t kMaxTuningBytes = std::size_t{1} << 26;
+constexpr std::int64_t kTuningVersion = 2;  // version of an entry; version 1 had no "version"
 
 std::optional<double> as_number(const description::Value& value) {
   if (const auto* whole = value.get<std::int64_t>()) return static_cast<double>(*whole);
@@ -31,7 +31,7 @@ std::optional<double> as_number(const description::Value& value) {
   return real != nullptr ? std::optional(*real) : std::nullopt;
 }
 
-// Among the values whose runs have gone to their end.
+// Selects the best of the candidates that were trained to the end.
 void choose(Tuned& tuned, bool highest) {
   const auto counts = [](const Tuned::Tried& one) {
     return one.done == 1 && !std::isnan(one.mean);
@@ -42,17 +42,18 @@ void choose(Tuned& tuned, bool highest) {
     if (!counts(best) || (highest ? one.mean > best.mean : one.mean < best.mean)) tuned.best = i;
   }
   if (!counts(tuned.tried[tuned.best]))
-    throw base::InputError({.key = "tune",
-                            .what = fmt::format("no trial run of {} has ended well", tuned.name),
-                            .allowed = "try other values"});
+    throw base::InputError(
+        {.key = "tune",
+         .what = fmt::format("no trial run of {} finished successfully", tuned.name),
+         .allowed = "try other values"});
 }
 
-// Where its numbers are compared: after that part of its steps.
+// Returns the fraction of the steps at which the trial's metric is compared.
 double part_done(const PointReport& trial, const SweepPoint& point) {
   return trial.state.status == RunStatus::kPaused ? point.until : 1;
 }
 
-bool is_known_on_the_way(const analysis::Quantity& quantity) {
+bool is_known_during_run(const analysis::Quantity& quantity) {
   constexpr std::array kWithSteps = {"evaluations", "steps", "layers", "node_evaluations"};
   const bool has_goal = quantity.within && std::holds_alternative<analysis::Goal>(*quantity.within);
   return !has_goal && std::ranges::find(kWithSteps, quantity.group) != kWithSteps.end();
@@ -63,15 +64,16 @@ bool is_entry(const Json& one) {
          one.contains("at_border") && one["at_border"].is_array();
 }
 
-// One entry for each group of points that a value was chosen for.
+// Reads tuning.json, which has one entry per hyperparameter search.
 Json read_tuning(const fs::path& file) {
-  Json list = Json::parse(base::read_text_file(file, kMostBytes), nullptr, false);
-  // First, since entries of later versions may have other keys.
+  Json list = Json::parse(base::read_text_file(file, kMaxTuningBytes), nullptr, false);
+  // Check the version first, since entries of newer versions may have other keys.
   for (const Json& one : list)
     if (one.contains("version") && one["version"] > kTuningVersion)
-      throw base::InputError({.file = file.string(),
-                              .what = fmt::format("is of version {}", one["version"].dump()),
-                              .allowed = fmt::format("this program reads {}", kTuningVersion)});
+      throw base::InputError(
+          {.file = file.string(),
+           .what = fmt::format("has version {}", one["version"].dump()),
+           .allowed = fmt::format("this build reads version {}", kTuningVersion)});
   if (!list.is_array() || !std::ranges::all_of(list, is_entry))
     throw base::InputError({.file = file.string(), .what = "isn't from consim batch"});
   return list;
@@ -127,7 +129,7 @@ std::vector<std::string> Tuned::at_border() const {
 void require_number(const scenarios::Trials& trials, const std::string& sweep) {
   try {
     const analysis::Quantity quantity = analysis::parse_quantity(trials.value);
-    if (trials.halving.has_stages() && !is_known_on_the_way(quantity))
+    if (trials.halving.has_stages() && !is_known_during_run(quantity))
       throw base::InputError(base::Problem{
           .what = "isn't known before the end of a run",
           .allowed = "with halving, expected a column of evaluations or steps, without a goal"});
@@ -193,7 +195,7 @@ void write_tuning(const std::vector<Tuned>& tuned, const fs::path& folder, bool 
     throw base::InputError({.file = (folder / kFile).string(),
                             .what = "can't be written",
                             .allowed = "a folder that exists, with space left"});
-  part.take_name();
+  part.commit();
 }
 
 std::vector<std::string> tuned_at_border(const fs::path& folder) {

@@ -1,4 +1,4 @@
-// Which of the values that trial runs have tried is best, for each of a sweep's points.
+// Selects the best hyperparameter values for each point of a sweep from its trial runs.
 //
 //   const scenarios::Trials trials = scenarios::load_trials(sweep, folder);
 //   Batch batch = plan_batch(trials.points, {});
@@ -7,9 +7,9 @@
 //   write_tuning(tuned, folder);                         // folder/tuning.json, for tables
 //   scenarios::load_sweep(sweep, folder, choices(tuned));
 //
-// A value counts by the mean over its seeds. It isn't chosen if one of its runs diverged.
-// Errors: InputError if that is so for all values of a point, or if a result doesn't have the
-// number that decides.
+// Candidates are ranked by the metric's mean over seeds, and one with a diverged run is never
+// selected. Errors: InputError if that eliminates all candidates of a point, or if a result lacks
+// the metric.
 #pragma once
 
 #include <filesystem>
@@ -21,41 +21,45 @@
 
 namespace consim::run {
 
+/// The outcome of one hyperparameter search.
 struct Tuned {
   struct Tried {
-    std::string name;  ///< of the points, without their seed
+    std::string name;  ///< name of the points, without the seed
     std::vector<description::Change> values;
     double mean = 0;  ///< NaN: one of its runs diverged
-    double done = 1;  ///< with halving: after which part of the steps
+    double done = 1;  ///< fraction of the steps trained; below 1 if halving stopped it
   };
-  std::string name;  ///< the same without these values
+  std::string name;  ///< name of the points without the seed and the tuned values
   std::vector<Tried> tried;
   std::size_t best = 0;
 
-  /// Keys whose best value is the least or the greatest of several: others might be better still.
+  /// Returns the keys whose best value is at the edge of the search grid, so a better one may lie
+  /// outside.
   std::vector<std::string> at_border() const;
 };
 
-/// "optimizer.learning_rate.peak = 0.1"
+/// Formats values as "optimizer.learning_rate.peak = 0.1".
 std::string text_of(const std::vector<description::Change>& values);
 
-/// Throws InputError if no result has the number that decides, or, with halving, none on the way.
+/// Throws InputError if the metric is unknown, or if halving is used and the metric is available
+/// only at the end of a run.
 void require_number(const scenarios::Trials& trials, const std::string& sweep);
 
-/// `points`: of the trials, in their order.
+/// Selects the best candidates. `points` has one report per point of `trials`, in the same order.
 std::vector<Tuned> best_values(const std::vector<PointReport>& points,
                                const scenarios::Trials& trials);
 scenarios::Choices choices(const std::vector<Tuned>& tuned);
 
-/// The text of tuning.json.
+/// Returns the contents of tuning.json.
 std::string tuning_json(const std::vector<Tuned>& tuned);
 /// Throws InputError if the folder has a tuning.json that `write_tuning` mustn't replace.
 void require_own_tuning(const std::filesystem::path& folder);
-/// `is_part`: what the file says of other points stays.
+/// Writes tuning.json. With `is_part`, existing entries for other points are kept.
 void write_tuning(const std::vector<Tuned>& tuned, const std::filesystem::path& folder,
                   bool is_part = false);
-/// Points, by their names without the seed, that have a value at the border. Empty without
-/// tuning.json; throws InputError for one that isn't from consim batch, or from a later version.
+/// Returns the names, without the seed, of points whose tuned value is at the edge of the search
+/// grid; empty if there is no tuning.json. Throws InputError if the file wasn't written by consim
+/// batch or comes from a newer version.
 std::vector<std::string> tuned_at_border(const std::filesystem::path& folder);
 
 }  // namespace consim::run

@@ -79,7 +79,7 @@ class ClusterContradictions : private Inspection {
         add(key, fmt::format("there is no node {}", node),
             fmt::format("expected 0 to {}", nodes() - 1));
       else if (!nodes_so_far.insert(node).second)
-        add(key, fmt::format("node {} is there twice", node), "expected each node once");
+        add(key, fmt::format("node {} appears twice", node), "expected each node once");
     }
   }
 
@@ -95,23 +95,25 @@ class ClusterContradictions : private Inspection {
         },
         attack);
     if (fraction > 0 && sim::attackers(attack, static_cast<int>(nodes()), 0).empty())
-      add("cluster.attackers.fraction", fmt::format("{} of {} nodes is none", fraction, nodes()),
-          "expected a larger part, or 0");
+      add("cluster.attackers.fraction",
+          fmt::format("{} of {} nodes rounds to no node", fraction, nodes()),
+          "expected a larger fraction, or 0");
     if (!std::holds_alternative<sim::NoAttack>(attack) && scenario_.cluster.clients)
-      add("cluster.attackers", "given together with clients that take turns",
+      add("cluster.attackers", "given together with client sampling",
           "expected no cluster.clients");
     const std::set<int> each(named.begin(), named.end());
     if (!each.empty() && *each.rbegin() >= nodes())
       add("cluster.attackers.nodes", fmt::format("there is no node {}", *each.rbegin()),
           fmt::format("expected 0 to {}", nodes() - 1));
     else if (each.size() < named.size())
-      add("cluster.attackers.nodes", "a node is there twice", "expected each node once");
+      add("cluster.attackers.nodes", "a node appears twice", "expected each node once");
     else if (std::ssize(each) == nodes())
-      add("cluster.attackers.nodes", "all nodes attack", "expected an honest one");
+      add("cluster.attackers.nodes", "all nodes are Byzantine",
+          "expected at least one honest node");
     if (std::holds_alternative<sim::FlippedLabels>(attack) &&
         std::holds_alternative<models::QuadraticConfig>(scenario_.workload))
       add("cluster.attackers.kind",
-          "\"flipped_labels\" with a quadratic function, which has no labels",
+          "\"label_flipping\" with a quadratic function, which has no labels",
           "expected another kind");
   }
 
@@ -123,7 +125,7 @@ class ClusterContradictions : private Inspection {
         add(fmt::format("output.messages.{}", i), fmt::format("there is no node {}", last),
             fmt::format("expected 0 to {}", nodes() - 1));
     if (scenario_.run.timing_only)
-      add("output.messages", "nothing is learned in a timing-only run", "expected none");
+      add("output.messages", "messages have no content in a timing-only run", "expected none");
   }
 
   void check_clients() const {
@@ -137,19 +139,21 @@ class ClusterContradictions : private Inspection {
     const ClusterConfig& cluster = scenario_.cluster;
     if (cluster.precision == sim::Precision::kFloat32 || cluster.step_time) return;
     if (!sound({"cluster.device", "cluster.precision"})) return;
-    const auto refuse = [&](const std::string& name) {
-      add("cluster.precision", fmt::format("not known of the device \"{}\"", name),
-          "expected \"float32\", or a device whose profile has the precision's peak");
+    const auto reject = [&](const std::string& name) {
+      add("cluster.precision",
+          fmt::format("not supported by the profile of the device \"{}\"", name),
+          "expected \"float32\", or a device whose profile has a peak throughput for this "
+          "precision");
     };
     std::set<std::string> names;
     for (const DeviceChoice& choice : cluster.device) {
       const auto* own = std::get_if<sim::Device>(&choice);
       if (own == nullptr) names.insert(std::get<std::string>(choice));
-      if (own != nullptr && !own->supports(cluster.precision)) return refuse(own->description);
+      if (own != nullptr && !own->supports(cluster.precision)) return reject(own->description);
     }
     for (const std::string& name : names)
       if (!sim::is_profile_path(name) && !sim::load_device(name).supports(cluster.precision))
-        return refuse(name);
+        return reject(name);
   }
 
   template <class Profile>
@@ -191,13 +195,12 @@ class ClusterContradictions : private Inspection {
     if (network.collective == sim::AllReduce::kHierarchical && sound({"topology"}) && nodes() > 1 &&
         server_size(network, static_cast<int>(nodes())) == 1)
       add("cluster.network.collective", "\"hierarchical\", but the nodes don't fill servers",
-          "expected sharing = \"flows\", a fabric with servers, such as \"dgx1\", and as many "
-          "nodes "
-          "as fill them");
+          "expected sharing = \"flows\", a fabric with servers, such as \"dgx1\", and a number of "
+          "nodes that fills them");
   }
 
-  // A stored scenario has them too, with their defaults.
-  void refuse_flow_keys(const NetworkConfig& network) const {
+  // Compares with the defaults, because a stored scenario lists these keys even without flows.
+  void reject_flow_keys(const NetworkConfig& network) const {
     const std::pair<const char*, bool> keys[] = {
         {"fabric", !std::holds_alternative<sim::StarFabric>(network.fabric)},
         {"port", network.port.has_value()},
@@ -212,10 +215,10 @@ class ClusterContradictions : private Inspection {
   void check_fabric() const {
     const NetworkConfig& network = scenario_.cluster.network;
     if (!sound({"cluster.network", "topology"})) return;
-    if (network.sharing != sim::Sharing::kFlows) return refuse_flow_keys(network);
-    if (nodes() > kMostFlowingNodes)
+    if (network.sharing != sim::Sharing::kFlows) return reject_flow_keys(network);
+    if (nodes() > kMaxFlowNodes)
       add("cluster.network.sharing", fmt::format("\"flows\" for {} nodes", nodes()),
-          fmt::format("expected at most {} nodes, or \"nic\"", kMostFlowingNodes));
+          fmt::format("expected at most {} nodes, or \"nic\"", kMaxFlowNodes));
     if (!network.hosts.empty() && std::ssize(network.hosts) != nodes())
       add("cluster.network.hosts",
           fmt::format("a list of {} for {} nodes", network.hosts.size(), nodes()),
@@ -229,7 +232,7 @@ class ClusterContradictions : private Inspection {
         add("cluster.network.fabric.path",
             file->connected ? fmt::format("{} vertices for {} hosts", file->vertices, hosts)
                             : "not connected",
-            "expected a vertex for each host, and a way between any two");
+            "expected a vertex for each host, and a path between any two");
     }
   }
 
@@ -253,9 +256,9 @@ class ClusterContradictions : private Inspection {
                  "expected one for each host");
     const topologies::FamilyFacts facts = topologies::facts(graph);
     if (facts.directed || facts.period != 1)
-      return add(key, "a graph with a direction, or one that changes", "expected fixed cables");
+      return add(key, "a directed or time-varying graph", "expected a static undirected graph");
     if (topologies::component_count(make_graph(graph)) > 1)
-      add(key, "not connected", "expected a way between any two nodes");
+      add(key, "not connected", "expected a path between any two nodes");
   }
 };
 

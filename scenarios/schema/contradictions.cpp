@@ -36,40 +36,43 @@ class GossipContradictions : private Inspection {
     if (!sound({key, "topology"})) return;
     if (sim::is_asynchronous(sim::rule_of(algorithm.rule)->mixing())) check_asynchronous(algorithm);
     if (algorithm.quorum == 1 && algorithm.grace.count() > 0)
-      add(key + ".grace", "an average that waits for all nodes", "expected a quorum below 1");
+      add(key + ".grace", "has no effect if the average waits for all nodes",
+          "expected a quorum below 1");
     if (sim::has_fixed_exchanges(algorithm.rule)) {
       if (algorithm != AlgorithmConfig{.rule = algorithm.rule,
                                        .quorum = algorithm.quorum,
                                        .grace = algorithm.grace})
-        add(key, fmt::format("\"{}\" has exchanges of its own", sim::rule_name(algorithm.rule)),
+        add(key,
+            fmt::format("\"{}\" has a fixed communication pattern", sim::rule_name(algorithm.rule)),
             "expected no gossip_rounds, control and mixing_scale");
       return;
     }
     if (algorithm.quorum < 1 && sim::last_gossip(algorithm.rule))
-      add(key + ".quorum", "the nodes gossip", "expected 1, or exact averages alone");
+      add(key + ".quorum", "not possible with gossip",
+          "expected 1, or an algorithm with only exact averages");
     check_control(key, algorithm);
     check_scale(key + ".mixing_scale.from_epoch", algorithm.mixing_scale);
     if (algorithm.mixing_scale == sim::MixingScale{} && algorithm.gossip_rounds == 1) return;
     if (!sim::last_gossip(algorithm.rule))
-      add(key, "the nodes average exactly", "expected no gossip_rounds and no mixing_scale");
+      add(key, "the algorithm uses only exact averages",
+          "expected no gossip_rounds and no mixing_scale");
     else if (sim::extra_numbers(sim::rule_of(algorithm.rule)->mixing()) > 0 &&
              algorithm.mixing_scale != sim::MixingScale{})
       add(key + ".mixing_scale",
           fmt::format("not possible with \"{}\"", sim::rule_name(algorithm.rule)), "expected 1");
   }
 
-  // What is measured of all nodes' gradients or mixings in a step.
+  // Rejects measurements that need the gradients or mixing of all nodes in the same step.
   void check_asynchronous(const AlgorithmConfig& algorithm) const {
-    const std::string what =
-        fmt::format("not possible with \"{}\", whose nodes don't take steps together",
-                    sim::rule_name(algorithm.rule));
+    const std::string what = fmt::format("not possible with \"{}\", which is asynchronous",
+                                         sim::rule_name(algorithm.rule));
     if (scenario_.run.estimates == Estimates::kAlways)
       add("run.estimates", what, "expected \"control\" or \"never\"");
     if (scenario_.run.evaluate_before_mixing)
       add("run.evaluate_before_mixing", what, "expected false");
   }
 
-  // So that γ falls from 1 as the learning rate does.
+  // Checks that γ can decay from 1 along with the learning rate.
   void check_scale(const std::string& key, const sim::MixingScale& scale) const {
     const sim::LearningRate& rate = scenario_.optimizer.learning_rate;
     if (!scale.from_epoch || !sound({"optimizer.learning_rate"})) return;
@@ -87,7 +90,8 @@ class GossipContradictions : private Inspection {
     if (control.none()) return;
     const std::optional<sim::Exchange> controlled = sim::last_gossip(algorithm.rule);
     if (!controlled) {
-      add(key + ".control", "the nodes average exactly", "expected none where nodes don't gossip");
+      add(key + ".control", "the algorithm uses only exact averages",
+          "expected no control without gossip");
       return;
     }
     if (const auto* budget = control.get<sim::RoundBudget>()) {
@@ -109,7 +113,7 @@ class GossipContradictions : private Inspection {
       add(key + ".control", "\"critical\" with period > 1",
           "expected another control, or period = 1");
     if (scenario_.run.timing_only && sound({"run.timing_only"}))
-      add(key + ".control", "without learning there is no consensus distance",
+      add(key + ".control", "without training there is no consensus distance",
           "expected none with run.timing_only = true");
     if (control.max_rounds < algorithm.gossip_rounds)
       add(key + ".control.max_rounds",
@@ -124,24 +128,24 @@ class GossipContradictions : private Inspection {
 
   void check_critical() const {
     if (!sound({"phase", "algorithm", "optimizer", "topology", "workload"})) return;
-    std::set<std::string> told;
+    std::set<std::string> reported;
     for (std::size_t i = 0; i < phases_run(scenario_); ++i) {
       if (control_of(scenario_, i).get<sim::CriticalTarget>() == nullptr) continue;
       const std::string key = algorithm_key(scenario_, i) + ".control", what = without_estimate(i);
-      if (what.empty() || !told.insert(key).second) continue;
+      if (what.empty() || !reported.insert(key).second) continue;
       add(key, "\"critical\" " + what, "expected another control");
     }
   }
 
   std::string without_estimate(std::size_t phase) const {
-    if (nodes() == 1) return "with one node, which is at no distance";
+    if (nodes() == 1) return "with one node, whose consensus distance is always 0";
     OptimizerConfig own = scenario_.optimizer;
     if (!scenario_.phase.empty()) own = optimizer_of(scenario_.phase[phase], own);
     if (std::isnan(sim::reach(own.rule, 1)))
       return "with an optimizer that rescales gradients, for which Γ isn't defined";
     const sim::LearningRate& rate = own.learning_rate;
     if (rate.peak == 0 && (rate.warmup_from == 0 || rate.warmup_epochs == 0))
-      return "with a learning rate of 0: smoothness is measured where nodes move";
+      return "with a learning rate of 0: smoothness can't be estimated without updates";
     const auto* q = std::get_if<models::QuadraticConfig>(&scenario_.workload);
     const bool flat = q && std::ranges::count(q->curvature, 0) == std::ssize(q->curvature);
     return flat ? "with curvature = 0: the critical distance is infinite" : "";
@@ -160,7 +164,7 @@ class GossipContradictions : private Inspection {
 
 }  // namespace
 
-// Of algorithms and their controls: by each other and by optimizer, topology and workload.
+// Checks algorithms and consensus control against each other, the optimizer, topology and workload.
 static void find_gossip_contradictions(const Scenario& scenario, const Value& root,
                                        Report& report) {
   GossipContradictions(scenario, root, report).find();
@@ -217,7 +221,7 @@ class Contradictions : private Inspection {
     const auto* sgd = std::get_if<sim::Sgd>(&all);
     if (sgd == nullptr && (own.momentum || own.nesterov))
       add(key + (own.momentum ? ".momentum" : ".nesterov"),
-          "given for another optimizer than \"sgd\"", "expected weight_decay or a learning rate");
+          "given for an optimizer other than \"sgd\"", "expected weight_decay or a learning rate");
     if (own.nesterov)
       check_nesterov(key + ".nesterov", all);
     else if (own.momentum && sgd != nullptr && sgd->nesterov && sgd->momentum == 0)
@@ -250,7 +254,7 @@ class Contradictions : private Inspection {
           "expected evaluate_local_models = \"end\" or \"always\"");
   }
 
-  // Conditions that no evaluation can meet.
+  // Rejects early-stopping conditions that no evaluation can meet.
   void check_stop(const RunConfig& run) const {
     if (run.stop_when == sim::StopWhen{} || !sound({"run.stop_when", "workload"})) return;
     if (run.evaluate_every_epochs == 0 && sound({"run.evaluate_every_epochs"}))
@@ -292,10 +296,10 @@ class Contradictions : private Inspection {
     add("workload.batch_size",
         fmt::format("{} is more than a node's shard of {} samples ({} over {})", network.batch_size,
                     shard, *samples, owners()),
-        "expected at most the shard");
+        "expected at most the shard size");
   }
 
-  void check_partition(const models::Dealing& partition, std::int64_t samples) const {
+  void check_partition(const models::PartitionKind& partition, std::int64_t samples) const {
     const std::int64_t shard = samples / shard_count();
     const auto* shards = std::get_if<models::Shards>(&partition);
     const auto* by_label = std::get_if<models::ByLabel>(&partition);
@@ -317,7 +321,7 @@ class Contradictions : private Inspection {
     const std::int64_t bytes = images.pixels();
     const std::int64_t samples = images.train_samples + images.test_samples;
     if (samples > models::kMaxSyntheticBytes / bytes && sound({"workload"}))
-      add("workload.train_samples", fmt::format("{} pictures of {} bytes", samples, bytes),
+      add("workload.train_samples", fmt::format("{} images of {} bytes", samples, bytes),
           fmt::format("expected at most {} bytes in all", models::kMaxSyntheticBytes));
   }
 
@@ -353,7 +357,7 @@ class Contradictions : private Inspection {
     const std::optional<std::int64_t>& end = scenario_.run.end_after_phase;
     const std::int64_t phases = std::max<std::int64_t>(1, std::ssize(scenario_.phase));
     if (!end || *end < phases || !sound({"run.end_after_phase"})) return;
-    if (scenario_.phase.empty() && !sound({"phase"})) return;  // they couldn't be read
+    if (scenario_.phase.empty() && !sound({"phase"})) return;  // the phases failed to parse
     add("run.end_after_phase", fmt::format("there is no phase {}", *end),
         phases == 1 ? "expected 0, the only one" : fmt::format("expected 0 to {}", phases - 1));
   }
@@ -379,7 +383,8 @@ class Contradictions : private Inspection {
         "expected the same number of nodes in all phases");
   }
 
-  // As a fraction of the run; nothing where only the data's files tell.
+  // Returns the end of the phase as a fraction of the run, or nullopt if it depends on a dataset
+  // that hasn't been read.
   std::optional<double> end_of(const Phase& phase) const {
     const RunConfig& run = scenario_.run;
     if (phase.until) return fraction_of(*phase.until, scenario_.optimizer.learning_rate);

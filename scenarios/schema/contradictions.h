@@ -1,4 +1,4 @@
-// Keys that are right by themselves but not together.
+// Cross-key validation: finds keys that are valid individually but conflict with each other.
 #pragma once
 
 #include <algorithm>
@@ -13,10 +13,10 @@
 
 namespace consim::scenarios {
 
-// What a look at a whole scenario for contradictions needs: its values, their places, and which of
-// them are sound.
+// Base class for cross-key checks. It provides the scenario's values, their source locations, and
+// which keys have passed validation so far.
 //
-//   class Look : private Inspection {
+//   class RunChecks : private Inspection {
 //     using Inspection::Inspection;
 //     void find() const { if (sound({"run"})) add("run.steps", "too many", "at most 10"); }
 //   };
@@ -27,13 +27,14 @@ class Inspection {
       : scenario_(scenario), root_(root), report_(report) {}
 
  protected:
-  /// Nothing wrong has been found in any of them: their values are what the file says.
+  /// Returns whether no problem was reported for any of `keys`, so that their values can be
+  /// trusted.
   bool sound(std::initializer_list<std::string_view> keys) const {
     return std::ranges::all_of(keys, [&](std::string_view key) { return report_.sound(key); });
   }
   bool given(std::string_view key) const { return description::find_value(root_, key) != nullptr; }
   std::int64_t nodes() const { return topologies::nodes(scenario_.topology); }
-  /// Of the training samples: one for each client.
+  /// Returns the number of training data shards, one per client.
   int shard_count() const { return clients(scenario_); }
 
   void add(const std::string& key, const std::string& what, const std::string& allowed) const {
@@ -46,12 +47,12 @@ class Inspection {
   description::Report& report_;
 };
 
-// What keys of [cluster] contradict: each other, the number of nodes, and profiles in files.
+// Checks the keys of [cluster] against each other, the number of nodes, and profile files.
 
 void find_cluster_contradictions(const Scenario& scenario, const description::Value& root,
                                  description::Report& report);
 
-/// Reports contradictions at the key that has to change, and what is wrong in profile files.
+/// Reports each conflict at the key that has to change. Also reports errors in profile files.
 void find_contradictions(const Scenario& scenario, const description::Value& root,
                          description::Report& report);
 

@@ -13,12 +13,12 @@ using namespace description;
 namespace {
 
 Fields<topologies::Edge> edge_keys() {
-  const Format<int> node = whole<int>(0, topologies::kMaxNodes);
+  const Format<int> node = integer<int>(0, topologies::kMaxNodes);
   return Fields<topologies::Edge>()
       .add(&topologies::Edge::from, node,
-           {.name = "from", .doc = "the node that sends, from 0", .required = true})
+           {.name = "from", .doc = "index of the sending node, from 0", .required = true})
       .add(&topologies::Edge::to, node,
-           {.name = "to", .doc = "the node that receives", .required = true});
+           {.name = "to", .doc = "index of the receiving node", .required = true});
 }
 
 // Long: it lists all sections of a scenario.
@@ -27,59 +27,62 @@ Format<Scenario> describe() {
   output
       .add(&OutputConfig::path,
            optional(path("the path of a file"), "NAME.h5 in the working directory"),
-           {.name = "path", .doc = "the result file", .incidental = true})
+           {.name = "path", .doc = "path of the HDF5 result file", .incidental = true})
       .add(&OutputConfig::models,
            choice<StoredModels>({{"none", StoredModels::kNone},
                                  {"averaged", StoredModels::kAveraged},
                                  {"all", StoredModels::kAll}}),
            {.name = "models",
-            .doc = "trained models that are stored in the result file when the run ends; `all`: "
-                   "the averaged one and each node's own"})
+            .doc = "trained models to save in the result file at the end of the run; `all`: the "
+                   "averaged model and every node's local model"})
       .add(&OutputConfig::trace, flag(),
            {.name = "trace",
-            .doc = "record what each node does and when, for `consim trace` and "
+            .doc = "record a timeline of each node's activity, for `consim trace` and "
                    "`consim plot --timeline`"})
-      .add(
-          &OutputConfig::messages, list_of(table(edge_keys())),
-          {.name = "messages",
-           .doc = "edges, each with the nodes `from` and `to`: what is sent over them is stored as "
-                  "NumPy arrays in the folder NAME.messages beside the result",
-           .default_text = "none"})
+      .add(&OutputConfig::messages, list_of(table(edge_keys())),
+           {.name = "messages",
+            .doc = "edges, each with the nodes `from` and `to`, whose messages are saved as NumPy "
+                   "arrays in the directory NAME.messages next to the result file",
+            .default_text = "none"})
       .add(&OutputConfig::tensorboard, optional(path("the path of a folder"), "none"),
            {.name = "tensorboard",
-            .doc =
-                "folder for TensorBoard's event files. The run writes them to a subfolder, such as "
-                "`results/ring` for the result `results/ring.h5`",
+            .doc = "TensorBoard log directory. The run writes its event files to a subdirectory, "
+                   "such as "
+                   "`results/ring` for the result `results/ring.h5`",
             .incidental = true});
   Fields<Scenario> fields;
   fields
-      .add(&Scenario::schema, whole<int>(1, 1), {.name = "schema", .doc = "version of the format"})
+      .add(&Scenario::schema, integer<int>(1, 1),
+           {.name = "schema", .doc = "version of the scenario file format"})
       .add(&Scenario::name, file_name(),
            {.name = "name",
             .doc = "name of the run",
-            .default_text = "the file's name without `.toml`"})
-      .add(&Scenario::seed, whole<std::uint64_t>(0, std::numeric_limits<std::int64_t>::max()),
-           {.name = "seed", .doc = "seed of all random numbers; below 2^63"})
+            .default_text = "the file name without `.toml`"})
+      .add(&Scenario::seed, integer<std::uint64_t>(0, std::numeric_limits<std::int64_t>::max()),
+           {.name = "seed", .doc = "random seed for the whole run; below 2^63"})
       .add(&Scenario::topology, topologies::topology_format(),
            {.name = "topology",
-            .doc = "the graph that connects the nodes, and their weights",
+            .doc = "the communication graph and its mixing weights",
             .required = true})
       .add(&Scenario::cluster, cluster_format(),
-           {.name = "cluster", .doc = "what computing and sending cost in simulated time"})
+           {.name = "cluster", .doc = "the simulated devices, network and faults"})
       .add(&Scenario::workload, workload_format(),
-           {.name = "workload", .doc = "what is trained, on which data", .required = true})
+           {.name = "workload",
+            .doc = "the model, the dataset and its partition across nodes",
+            .required = true})
       .add(&Scenario::optimizer, optimizer_format(),
-           {.name = "optimizer", .doc = "how a gradient changes a node's parameters"})
+           {.name = "optimizer", .doc = "the local optimizer and its hyperparameters"})
       .add(&Scenario::algorithm, algorithm_format(),
-           {.name = "algorithm", .doc = "how the nodes agree"})
+           {.name = "algorithm", .doc = "the distributed training algorithm"})
       .add(&Scenario::phase, phases_format(),
            {.name = "phase",
-            .doc = "parts of the training, one after the other; keys that a phase doesn't set are "
-                   "those of the rest of the scenario"})
+            .doc = "consecutive phases of training; keys that a phase doesn't set are inherited "
+                   "from the rest of the scenario"})
       .add(&Scenario::run, run_format(),
-           {.name = "run", .doc = "how long the run is, and what it records"})
+           {.name = "run",
+            .doc = "training length, evaluation, logging, checkpoints and early stopping"})
       .add(&Scenario::output, table(output, {.section = true}),
-           {.name = "output", .doc = "where the result goes"});
+           {.name = "output", .doc = "the result file and optional outputs"});
   Format<Scenario> format = table(fields);
   format.schema = [schema = format.schema] {
     Table keys = schema();
@@ -92,7 +95,7 @@ Format<Scenario> describe() {
 
 }  // namespace
 
-// Made once: to make it takes as long as to read a scenario by it.
+// Cached, because building the format takes as long as parsing a scenario with it.
 Format<Scenario> scenario_format() {
   static const Format<Scenario> kFormat = describe();
   return kFormat;
@@ -105,29 +108,26 @@ const std::vector<MovedKey>& moved_scenario_keys() {
 
 namespace {
 
-// Of the file or the override that gives the key; -1: none does.
+// Returns the source index of the file or override that sets `key`, or -1 if none does.
 int source_of(const Value& root, const std::string& key) {
   return find_value(root, key) == nullptr ? -1 : find_place(root, key).source;
 }
 
-struct Alternatives {
-  const Value& root;
-  std::string first, second;
-};
-
-// What isn't given gives way to what is, and what the file gives to what an override does.
+// Keeps the one of two alternative keys that has priority: an override beats the file, and the file
+// beats a default.
 template <class A, class B>
-void keep_later(const Alternatives& keys, std::optional<A>& first, std::optional<B>& second) {
+void keep_later(const Value& root, const std::string& first_key, std::optional<A>& first,
+                const std::string& second_key, std::optional<B>& second) {
   if (!first || !second) return;
-  const int of_first = source_of(keys.root, keys.first);
-  const int of_second = source_of(keys.root, keys.second);
+  const int of_first = source_of(root, first_key);
+  const int of_second = source_of(root, second_key);
   if (of_first < of_second)
     first.reset();
   else if (of_first > of_second)
     second.reset();
 }
 
-// If only one of the two figures is given, the other one is the link's.
+// If only one of latency and bandwidth is given, takes the other from the link profile.
 void complete(NetworkConfig& network) {
   if (!network.link || network.latency.has_value() == network.bandwidth.has_value()) return;
   const std::vector<std::string> names = sim::link_names();
@@ -137,15 +137,15 @@ void complete(NetworkConfig& network) {
   network.bandwidth = network.bandwidth.value_or(link.bandwidth);
 }
 
-// A link, or its two figures.
+// Keeps either the link profile or the explicit latency and bandwidth, whichever has priority.
 void keep_later(NetworkConfig& network, const Value& root) {
   const int link = source_of(root, "cluster.network.link");
-  const int figures = std::max(source_of(root, "cluster.network.latency"),
-                               source_of(root, "cluster.network.bandwidth"));
-  if (link < figures) complete(network);
-  if (link < figures) network.link.reset();
-  if (link > figures) network.latency.reset();
-  if (link > figures) network.bandwidth.reset();
+  const int explicit_source = std::max(source_of(root, "cluster.network.latency"),
+                                       source_of(root, "cluster.network.bandwidth"));
+  if (link < explicit_source) complete(network);
+  if (link < explicit_source) network.link.reset();
+  if (link > explicit_source) network.latency.reset();
+  if (link > explicit_source) network.bandwidth.reset();
 }
 
 }  // namespace
@@ -168,12 +168,11 @@ void resolve_profiles(ClusterConfig& cluster, Report& report) {
 
 void resolve_alternatives(Scenario& scenario, const Value& root) {
   keep_later(scenario.cluster.network, root);
-  keep_later({root, "run.epochs", "run.steps"}, scenario.run.epochs, scenario.run.steps);
+  keep_later(root, "run.epochs", scenario.run.epochs, "run.steps", scenario.run.steps);
   std::vector<Phase>& phases = scenario.phase;
   for (std::size_t i = 0; i < phases.size(); ++i) {
     const std::string key = "phase." + std::to_string(i);
-    keep_later({root, key + ".until", key + ".until_epoch"}, phases[i].until,
-               phases[i].until_epoch);
+    keep_later(root, key + ".until", phases[i].until, key + ".until_epoch", phases[i].until_epoch);
   }
   if (!phases.empty() && !phases.back().until && !phases.back().until_epoch)
     phases.back().until = PhaseEnd(1.0);
@@ -183,7 +182,7 @@ namespace {
 
 constexpr base::Bytes kLargestMessage{std::int64_t{1} << 40};
 
-// A step time that is drawn: the text of its nominal time, and the parameters of its spread.
+// Adds a distribution of step times, with keys for its nominal time and its shape parameters.
 template <class Spread>
 void add_spread(Tagged<StepTimeConfig>& tagged, const Part<Spread>& part) {
   if constexpr (requires { Spread::kNominal; }) {
@@ -191,7 +190,7 @@ void add_spread(Tagged<StepTimeConfig>& tagged, const Part<Spread>& part) {
     Fields<StepTimeConfig> fields;
     fields.add([](auto& step_time) -> auto& { return step_time.nominal.front(); },
                duration(Zero::kRefused),
-               {.name = nominal, .doc = "the " + nominal + " of a step's time", .required = true});
+               {.name = nominal, .doc = "the " + nominal + " of the step time", .required = true});
     fields.append(part.keys.template inside<StepTimeConfig>(
         [](StepTimeConfig& step_time) -> auto& { return std::get<Spread>(step_time.spread); }));
     tagged.option(alternative_option<StepTimeConfig>(
@@ -201,8 +200,7 @@ void add_spread(Tagged<StepTimeConfig>& tagged, const Part<Spread>& part) {
 }
 
 Format<StepTimeConfig> distributed_step_time() {
-  Tagged<StepTimeConfig> tagged("kind",
-                                "distribution of a step's time, drawn for each node and step");
+  Tagged<StepTimeConfig> tagged("kind", "distribution of the step time, sampled per node and step");
   for_each_part<sim::Distribution>([&](const auto& part) { add_spread(tagged, part); });
   return tagged.format({});
 }
@@ -275,27 +273,28 @@ Format<DeviceChoice> device() {
 }
 
 Format<NetworkConfig> network() {
-  const std::string with_link = "the link's";
+  const std::string with_link = "from the link profile";
   Fields<NetworkConfig> fields;
   fields
       .add(&NetworkConfig::link,
            optional(profile(sim::link_names(), "link"), "latency and bandwidth are given instead"),
-           {.name = "link", .doc = "latency and bandwidth between two nodes"})
+           {.name = "link",
+            .doc = "link profile, which sets the latency and bandwidth between two nodes"})
       .add(&NetworkConfig::latency, optional(duration(Zero::kAllowed), with_link),
-           {.name = "latency", .doc = "α, instead of the link's"})
+           {.name = "latency", .doc = "latency α; overrides the link profile"})
       .add(&NetworkConfig::bandwidth, optional(bandwidth(), with_link),
-           {.name = "bandwidth", .doc = "B, instead of the link's"})
+           {.name = "bandwidth", .doc = "bandwidth B; overrides the link profile"})
       .add(&NetworkConfig::sharing,
            choice<sim::Sharing>({{"none", sim::Sharing::kNone},
                                  {"nic", sim::Sharing::kNic},
                                  {"flows", sim::Sharing::kFlows}}),
            {.name = "sharing",
-            .doc = "`none`: messages don't disturb each other, and one of m bytes takes α + m/B; "
-                   "`nic`: a node sends, and receives, one message at a time; `flows`: messages "
-                   "share the cables of a fabric at the same time, each as fast as the others let "
-                   "it be"})
+            .doc = "contention model; `none`: messages don't interfere, and m bytes take α + m/B; "
+                   "`nic`: a node sends one message at a time and receives one at a time; `flows`: "
+                   "concurrent messages share the bandwidth of the fabric's links, which models "
+                   "congestion"})
       .add(&NetworkConfig::overhead, duration(Zero::kAllowed),
-           {.name = "overhead", .doc = "time that the sender's host spends on each message"})
+           {.name = "overhead", .doc = "CPU time that the sender spends on each message"})
       .add(&NetworkConfig::collective,
            choice<sim::AllReduce>({{"ring", sim::AllReduce::kRing},
                                    {"hierarchical", sim::AllReduce::kHierarchical},
@@ -303,34 +302,35 @@ Format<NetworkConfig> network() {
                                    {"recursive_doubling", sim::AllReduce::kRecursiveDoubling},
                                    {"fastest", sim::AllReduce::kFastest}}),
            {.name = "collective",
-            .doc = "how an all-reduce averages; `hierarchical`: along rings in each server, then "
-                   "between servers; `fastest`: whichever ends first",
+            .doc = "all-reduce algorithm; `hierarchical`: rings within each server, then between "
+                   "servers; `fastest`: whichever finishes first",
             .former = {{"algorithm.collective"}, {"phase.*.algorithm.collective"}}})
-      .add(
-          &NetworkConfig::bucket, bytes(),
-          {.name = "bucket",
-           .doc = "size of the parts in which gradients are averaged while the nodes still "
-                  "compute, 25 MB in PyTorch; 0: all at once, afterwards. Only for algorithms with "
-                  "`average = \"gradients\"`"})
+      .add(&NetworkConfig::bucket, bytes(),
+           {.name = "bucket",
+            .doc = "size of the gradient buckets whose all-reduce overlaps with the backward pass, "
+                   "25 MB in PyTorch DDP; 0: one all-reduce after the backward pass. Only for "
+                   "algorithms with `average = \"gradients\"`"})
       .add(&NetworkConfig::loss, table(sim::Loss::keys()),
-           {.name = "loss", .doc = "messages that get lost; collectives lose nothing"})
-      .add(
-          &NetworkConfig::fabric,
-          all_parts<sim::FabricConfig>("kind", "how switches and cables join the nodes").format({}),
-          {.name = "fabric", .doc = "with `flows`: switches and cables between the nodes"})
+           {.name = "loss",
+            .doc =
+                "message loss (packet loss) on unreliable links; collectives are always reliable"})
+      .add(&NetworkConfig::fabric,
+           all_parts<sim::FabricConfig>("kind", "layout of the switches and links").format({}),
+           {.name = "fabric",
+            .doc = "with `flows`: the physical network of switches and links between the nodes"})
       .add(&NetworkConfig::port,
-           optional(one_or_list(bandwidth(), "each host"), "the link's, or as fast as one message"),
+           optional(one_or_list(bandwidth(), "each host"), "from the link profile, or else B"),
            {.name = "port",
-            .doc = "with `flows`: what a node sends, or receives, in several messages at once; one "
-                   "message has B at most"})
+            .doc = "with `flows`: total bandwidth of a node's concurrent messages in each "
+                   "direction; a single message is limited to B"})
       .add(&NetworkConfig::window, bytes(),
            {.name = "window",
-            .doc = "with `flows`: bytes of a message that may be on their way unconfirmed, as with "
-                   "TCP; it isn't faster than window / (2α). 0: any number"})
-      .add(&NetworkConfig::hosts, list_of(whole<int>(0, kMostFlowingNodes - 1)),
+            .doc = "with `flows`: maximum unacknowledged bytes of a message, as in TCP, which "
+                   "limits its rate to window / (2α); 0: unlimited"})
+      .add(&NetworkConfig::hosts, list_of(integer<int>(0, kMaxFlowNodes - 1)),
            {.name = "hosts",
-            .doc = "with `flows`: the place of each node in the fabric, from 0; nodes on one host "
-                   "exchange messages in no time",
+            .doc = "with `flows`: index of each node's host in the fabric, from 0; messages "
+                   "between nodes on the same host take no time",
             .default_text = "node i is host i"});
   return table(fields, {.section = true});
 }
@@ -341,50 +341,52 @@ Format<ClusterConfig> cluster_format() {
   Fields<ClusterConfig> fields;
   fields
       .add(&ClusterConfig::device, one_or_list(device(), "each node"),
-           {.name = "device", .doc = "what a node computes on"})
-      .add(
-          &ClusterConfig::precision,
-          choice<sim::Precision>({{"float32", sim::Precision::kFloat32},
-                                  {"tf32", sim::Precision::kTf32},
-                                  {"mixed", sim::Precision::kMixed}}),
-          {.name = "precision",
-           .doc = "what the modelled device multiplies matrices in; `mixed`: half precision, which "
-                  "also moves half as many bytes. The training itself follows "
-                  "`workload.precision`"})
-      .add(&ClusterConfig::step_time,
-           optional(step_time(), "modelled from counted work and device"),
-           {.name = "step_time", .doc = "time of a local step, instead of the modelled one"})
+           {.name = "device", .doc = "the simulated GPU or CPU of each node"})
+      .add(&ClusterConfig::precision,
+           choice<sim::Precision>({{"float32", sim::Precision::kFloat32},
+                                   {"tf32", sim::Precision::kTf32},
+                                   {"mixed", sim::Precision::kMixed}}),
+           {.name = "precision",
+            .doc = "precision of matrix products on the simulated device; `mixed`: mixed precision "
+                   "(AMP) with 16 bits, which also halves memory traffic. Affects only simulated "
+                   "time; the actual training follows `workload.precision`"})
+      .add(&ClusterConfig::step_time, optional(step_time(), "modeled from counted work and device"),
+           {.name = "step_time", .doc = "compute time of a local step; overrides the modeled time"})
       .add(&ClusterConfig::message_size, optional(message_size(), "all parameters"),
-           {.name = "message_size", .doc = "size of a message to a neighbour"})
+           {.name = "message_size", .doc = "size of a message to a neighbor"})
       .add(&ClusterConfig::jitter,
-           all_parts<sim::Distribution>(
-               "kind", "a random factor on each compute time, drawn for each node and step")
+           all_parts<sim::Distribution>("kind",
+                                        "distribution of the factor, sampled per node and step")
                .format({}),
-           {.name = "jitter", .doc = "a random factor on each compute time"})
+           {.name = "jitter", .doc = "random factor that multiplies each compute time"})
       .add(&ClusterConfig::stragglers,
-           all_parts<sim::Stragglers>("kind", "nodes that are slower than their device").format({}),
-           {.name = "stragglers", .doc = "slow nodes"})
+           all_parts<sim::Stragglers>("kind", "how the stragglers are selected").format({}),
+           {.name = "stragglers",
+            .doc = "stragglers: nodes that compute more slowly than their device allows"})
       .add(&ClusterConfig::outages,
-           all_parts<sim::OutageConfig>("kind", "times at which nodes are away").format({}),
+           all_parts<sim::OutageConfig>("kind", "when nodes are offline").format({}),
            {.name = "outages",
-            .doc = "while a node is away it neither computes nor answers; it goes on where it "
-                   "stopped"})
-      .add(
-          &ClusterConfig::members,
-          all_parts<sim::MemberConfig>("kind", "nodes that come late or leave for good").format({}),
-          {.name = "members", .doc = "who takes part in the run, and when"})
+            .doc = "temporary node failures: an offline node neither computes nor responds, and "
+                   "later resumes where it stopped"})
+      .add(&ClusterConfig::members,
+           all_parts<sim::MemberConfig>("kind", "when nodes join and leave").format({}),
+           {.name = "members",
+            .doc = "churn (dynamic membership): nodes that join late or leave permanently"})
       .add(&ClusterConfig::attackers,
-           all_parts<sim::Attack>("kind", "nodes that harm the others").format({}),
+           all_parts<sim::Attack>("kind", "the Byzantine attack").format({}),
            {.name = "attackers",
-            .doc = "nodes that send something else than they should, or train on wrong labels; "
-                   "losses, distances and evaluations are those of the others"})
-      .add(
-          &ClusterConfig::clients, optional(whole<int>(1, topologies::kMaxNodes), "the nodes"),
-          {.name = "clients",
-           .doc = "how many devices have data of their own, if they are more than the nodes; those "
-                  "that take part are drawn anew after each periodic exchange of the algorithm, "
-                  "and are sent the model"})
-      .add(&ClusterConfig::network, network(), {.name = "network", .doc = "what a message costs"});
+            .doc = "Byzantine nodes, which send corrupted messages or train on poisoned labels; "
+                   "losses, consensus distances and evaluations cover only the honest nodes"})
+      .add(&ClusterConfig::clients,
+           optional(integer<int>(1, topologies::kMaxNodes), "one per node"),
+           {.name = "clients",
+            .doc =
+                "total number of clients for client sampling (partial participation) in federated "
+                "learning. Each client has its own data shard. After each periodic exchange of the "
+                "algorithm, one client per node is sampled and receives the model"})
+      .add(&ClusterConfig::network, network(),
+           {.name = "network",
+            .doc = "the simulated network: latency, bandwidth, contention and message loss"});
   return table(fields, {.section = true});
 }
 

@@ -1,5 +1,5 @@
-// The keys of a scenario, one function for each of its tables. Adding a key means a member of the
-// struct and a line here.
+// The scenario schema, with one function per table. To add a key, add a member to the struct in
+// scenario.h and an entry to the table's function.
 #pragma once
 
 #include <cstdint>
@@ -21,23 +21,24 @@ description::Format<AlgorithmConfig> algorithm_format();
 description::Format<std::vector<Phase>> phases_format();
 description::Format<RunConfig> run_format();
 description::Format<Scenario> scenario_format();
-/// Its keys that were in another table in earlier versions.
+/// Returns the keys that belonged to another table in earlier versions.
 const std::vector<description::MovedKey>& moved_scenario_keys();
 
-// What keys that aren't given follow from others: epochs or steps, a link or its figures, the last
-// phase's end, the figures in profiles' files.
+// Resolution of keys that depend on others: epochs or steps, a link profile or explicit latency and
+// bandwidth, the end of the last phase, and the contents of profile files.
 
-/// Files of profiles are replaced by what they say. Requires that they were found to be sound; what
-/// there is to note on them goes to the report.
+/// Replaces the paths of profile files with their contents, and adds any notes to `report`. The
+/// files must have been validated.
 void resolve_profiles(ClusterConfig& cluster, description::Report& report);
 
-/// Of epochs and steps, of a link and its latency and bandwidth, and of the two ends of a phase,
-/// one given by an override replaces the other given by the file. The last phase ends with the run.
+/// Resolves mutually exclusive keys: `epochs` or `steps`, `link` or `latency` and `bandwidth`,
+/// `until` or `until_epoch`. An override of one alternative replaces the other one in the file. By
+/// default, the last phase ends with the run.
 void resolve_alternatives(Scenario& scenario, const description::Value& root);
 
-// From a document, with all that was put into it, to a scenario.
+// Conversion of a parsed document, with all overrides applied, to a Scenario.
 
-/// Throws what `report` has, and what is found here, as one InputError.
+/// Throws one InputError with the problems already in `report` and those found here.
 Scenario read_scenario(const description::Value& root, const Origin& origin,
                        description::Report& report);
 

@@ -141,10 +141,10 @@ class Reader {
           sweep.tuning->seeds.place,
           {.what = "nothing to tune", .allowed = "expected axes with the values to try"});
     for (const Arm& arm : sweep.arms) {
-      refuse_overwriting(sweep, arm);
+      reject_overwriting(sweep, arm);
       if (!arm.tuned.empty() && !sweep.tuning)
         at.child("tune").problem(arm.tuned.front().place,
-                                 {.what = "an arm tunes, but the sweep has no [tune]",
+                                 {.what = "an arm has tuned axes, but the sweep has no [tune]",
                                   .allowed = "expected [tune] with the seeds of the trial runs"});
     }
     return sweep;
@@ -162,7 +162,7 @@ class Reader {
       at.unexpected(entry->value, "the path of a scenario");
   }
 
-  // What is in braces is a value; dotted keys and headers reach inside.
+  // Visits the keys of a table. Dotted keys and section headers nest; an inline table is one value.
   template <class Use>
   void walk(const Table& table, const std::string& prefix, const At& at, const Use& use) {
     for (const Entry& entry : table.entries) {
@@ -215,23 +215,23 @@ class Reader {
         if (std::ranges::find(found, key, &Axis::key) != found.end())
           return here.problem(entry.place, {.what = "given twice"});
         found.push_back({key, entry.place, *values});
-        refuse_repeated(found.back(), here);
+        reject_duplicates(found.back(), here);
       });
     return found;
   }
 
-  static void refuse_repeated(const Axis& axis, const At& at) {
+  static void reject_duplicates(const Axis& axis, const At& at) {
     std::map<std::string, const Value*> by_label;
     for (const Value& value : axis.values) {
       const auto [known, added] = by_label.try_emplace(value_label(value), &value);
       if (added) continue;
       if (same_value(value, *known->second))
-        at.problem(value.place, {.what = found_text(value) + " is there twice"});
+        at.problem(value.place, {.what = found_text(value) + " appears twice"});
       else
-        at.problem(value.place, {.what = fmt::format("two values are called \"{}\" in the files' "
-                                                     "names",
-                                                     known->first),
-                                 .allowed = "give them names of their own as [[arms]]"});
+        at.problem(value.place,
+                   {.what = fmt::format("two values have the same label \"{}\" in file names",
+                                        known->first),
+                    .allowed = "define them as [[arms]] with distinct names"});
     }
   }
 
@@ -264,7 +264,7 @@ class Reader {
       at.child("name").unexpected(name->value, kArmNames);
     else if (std::ranges::find(arms, *text, &Arm::name) != arms.end())
       at.child("name").problem(name->value.place,
-                               {.what = fmt::format("\"{}\" is there twice", *text)});
+                               {.what = fmt::format("\"{}\" appears twice", *text)});
     if (text != nullptr) arm.name = *text;
     arm.set = changes(table, at.child("set"));
     arm.axes = axes(table, at.child("axes"));
@@ -287,10 +287,10 @@ class Reader {
     const Array* values = seeds == nullptr ? nullptr : seeds->value.get<Array>();
     if (values == nullptr || values->empty())
       at.child("seeds").problem(seeds == nullptr ? value.place : seeds->value.place,
-                                {.what = seeds == nullptr ? "missing" : "is no list with a seed",
+                                {.what = seeds == nullptr ? "missing" : "isn't a non-empty list",
                                  .allowed = "expected the seeds of the trial runs, such as [101]"});
     else
-      tuning.seeds.values = *values, refuse_repeated(tuning.seeds, at.child("seeds"));
+      tuning.seeds.values = *values, reject_duplicates(tuning.seeds, at.child("seeds"));
     const Entry *highest = table->find("highest"), *lowest = table->find("lowest");
     const Entry* decides = highest != nullptr ? highest : lowest;
     const auto* value_name = decides == nullptr ? nullptr : decides->value.get<std::string>();
@@ -300,7 +300,7 @@ class Reader {
       tuning.value = *value_name;
     else if (decides != nullptr)
       at.child(decides->key)
-          .unexpected(decides->value, "a number of results, such as \"test_loss\"");
+          .unexpected(decides->value, "the name of a metric, such as \"test_loss\"");
     tuning.highest = lowest == nullptr;
     if (const Entry* halving = table->find("halving")) {
       Halving::format().read(halving->value, at.child("halving"), tuning.halving);
@@ -314,8 +314,8 @@ class Reader {
                         : fmt::format("overlaps with {} in line {}", other, place.line);
   }
 
-  // An axis has its say only if nothing that is applied later replaces it.
-  void refuse_overwriting(const SweepText& sweep, const Arm& arm) {
+  // Rejects an axis that would overwrite a key set by the arm or by an earlier axis.
+  void reject_overwriting(const SweepText& sweep, const Arm& arm) {
     std::vector<std::pair<std::string, Place>> earlier;
     for (const Change& change : arm.set) earlier.emplace_back(change.key, change.place);
     std::vector<const Axis*> axes = axes_of(sweep, arm);
@@ -326,7 +326,7 @@ class Reader {
           const At at{reading_, axis->key};
           at.problem(axis->place,
                      {.what = fmt::format("replaces {}, set in line {}", key, place.line),
-                      .allowed = "give that arm an axis of its own with this key; an axis that "
+                      .allowed = "give that arm its own axis for this key; an axis that "
                                  "changes a part of another axis's value must come after it"});
         }
       earlier.emplace_back(axis->key, axis->place);

@@ -1,4 +1,5 @@
-// The keys of a sweep's file: what it says, with places, before any point is made of it.
+// Parses a sweep file into its axes and arms, with source locations, before it is expanded to
+// points.
 #pragma once
 
 #include <optional>
@@ -12,51 +13,52 @@
 
 namespace consim::scenarios {
 
-// How the points of a sweep are called, in the names of their files: readable, safe on every file
-// system and in a shell, and the same as long as the point's own values are.
+// Names of sweep points, which are also their file names. They are readable, safe in any file
+// system and shell, and stable as long as the point's own values don't change.
 //
 //   short_keys({"topology.family", "algorithm.gossip_rounds"})   // {"family", "gossip_rounds"}
 //   point_name("ring", {"fraction=0.5", "seed=1"})               // "ring,fraction=0.5,seed=1"
 //
-// A number is its shortest text, a text itself with '_' for what isn't safe; a list or a table is
-// its values. What is long is cut and ends in '~' and a hash of the whole.
+// Numbers use their shortest representation, unsafe characters in strings become '_', and lists
+// and tables are reduced to their values. A long name is truncated and ends in '~' and a hash.
 
-/// The shortest endings of dotted keys that differ from those of the others; none begins with a
-/// list's index.
+/// Returns the shortest suffix of each dotted key that distinguishes it from the others. No suffix
+/// begins with a list index.
 std::vector<std::string> short_keys(const std::vector<std::string>& keys);
 
-/// At most 60 characters of A-Z, a-z, 0-9, '.', '_', '+', '-' and '~'.
+/// Returns a label of at most 60 characters from A-Z, a-z, 0-9, '.', '_', '+', '-' and '~'.
 std::string value_label(const description::Value& value);
 
-/// Joined by commas; at most 180 characters, so that `NAME.h5.checkpoint` is a file's name too.
+/// Joins the arm name and `parts` with commas. The result has at most 180 characters, so that
+/// `NAME.h5.checkpoint` is still a valid file name.
 std::string point_name(const std::string& arm, const std::vector<std::string>& parts);
 
 inline constexpr const char* kArmNames =
     "a name of 1 to 60 letters, digits, '.', '_', '+' and '-' that begins with a letter or digit";
 bool is_arm_name(const std::string& text);
 
-/// A key of the scenario and the values that it takes in turn.
+/// A scenario key and the values to sweep over.
 struct Axis {
   std::string key;
-  description::Place place;  ///< of the key
+  description::Place place;  ///< source location of the key
   std::vector<description::Value> values;
 };
 
-/// A named variant of the scenario, and the axes that it alone has.
+/// A named variant of the scenario, with its own additional axes.
 struct Arm {
   std::string name;
   description::Place place;
   std::vector<description::Change> set;
   std::vector<Axis> axes;
-  std::vector<Axis> tuned;  ///< in place of the sweep's in the same keys
+  std::vector<Axis> tuned;  ///< replace the sweep's tuned axes with the same keys
 };
 
-/// Values that trial runs choose before the points run.
+/// The [tune] table: a hyperparameter search that runs before the sweep's points.
 struct Tuning {
-  std::vector<description::Change> set;  ///< of the trials alone
-  std::vector<Axis> axes;                ///< what is tried
+  std::vector<description::Change> set;  ///< applied only to the trials
+  std::vector<Axis> axes;                ///< the search grid
   Axis seeds;
-  std::string value;  ///< of a result, by which trials are compared
+  std::string value;  ///< name of the metric that trials are ranked by
   bool highest = true;
   Halving halving = {};
   description::Place halving_place = {};
@@ -67,25 +69,25 @@ struct SweepText {
   description::Place base_place;
   std::vector<description::Change> set;
   std::vector<Axis> axes;
-  std::vector<Arm> arms;  ///< one without a name where the file has none
+  std::vector<Arm> arms;  ///< a single unnamed arm if the file has none
   std::optional<Tuning> tuning;
 };
 
-/// All problems of form in one InputError: unknown keys, empty axes, values and names given twice,
-/// an axis that overwrites what another one or an arm sets.
+/// Parses a sweep file. Throws one InputError with all structural problems: unknown keys, empty
+/// axes, duplicate values or names, and axes that overwrite what another axis or an arm sets.
 SweepText parse_sweep(std::string_view text, const std::string& file);
 
-/// Whether a key is the other or has it inside: "phase" is above "phase.0.until".
+/// Returns whether `outer` equals or contains `inner`: "phase" is above "phase.0.until".
 bool is_above(const std::string& outer, const std::string& inner);
 
-/// Whether both values stand for the same, as 1 and 1.0 do.
+/// Returns whether two values are equal, treating 1 and 1.0 as the same.
 bool same_value(const description::Value& a, const description::Value& b);
 
-/// The axes of an arm's points, the outermost first: its own, then the sweep's in other keys; the
-/// seed last.
+/// Returns the axes of an arm, outermost first: its own axes, then the sweep's axes for other keys,
+/// and the seed last.
 std::vector<const Axis*> axes_of(const SweepText& sweep, const Arm& arm);
 
-/// What is tuned for an arm: its own, then the sweep's in keys that it doesn't give itself.
+/// Returns the tuned axes of an arm: its own, then the sweep's for keys that the arm doesn't set.
 std::vector<const Axis*> tuned_axes(const SweepText& sweep, const Arm& arm);
 
 }  // namespace consim::scenarios

@@ -12,25 +12,25 @@ using namespace description;
 
 namespace {
 
-// What every optimizer has beside its own keys.
+// Keys that all optimizers share.
 Fields<OptimizerConfig> common_keys() {
   return Fields<OptimizerConfig>()
       .add(&OptimizerConfig::clip_norm, number({.least = 0, .most = 1e12}),
            {.name = "clip_norm",
-            .doc = "a gradient with a larger norm is scaled down to this norm; 0: no clipping"})
+            .doc = "gradient clipping: maximum norm of a node's gradient; 0: no clipping"})
       .add(&OptimizerConfig::decay_norms_and_biases, flag(),
            {.name = "decay_norms_and_biases",
-            .doc = "whether weight decay also acts on biases and on the weights of normalisation "
-                   "layers, that is, on all parameters of one dimension"})
+            .doc = "whether weight decay also applies to biases and normalization layers, that is, "
+                   "to all one-dimensional parameters"})
       .add(&OptimizerConfig::foreach, flag(),
            {.name = "foreach",
-            .doc = "how PyTorch updates the parameters, which affects only simulated time; true: a "
-                   "few kernels for all tensors together, the default since PyTorch 2.0; false: "
-                   "separate kernels for each tensor"})
+            .doc = "PyTorch's `foreach` option, which affects only simulated time; true: a few "
+                   "multi-tensor kernels, the default since PyTorch 2.0; false: separate kernels "
+                   "for each tensor"})
       .add(&OptimizerConfig::learning_rate, sim::LearningRate::format(),
            {.name = "learning_rate",
-            .doc = "the schedule of the learning rate; a number instead of the table is a constant "
-                   "rate"});
+            .doc = "the learning rate schedule; a number instead of the table sets a constant "
+                   "learning rate"});
 }
 
 template <class Rule>
@@ -41,29 +41,33 @@ Option<OptimizerConfig> optimizer(const Part<Rule>& part) {
                                              {.rule = Rule{}}, &OptimizerConfig::rule);
 }
 
-// What every algorithm that gossips has beside its own keys.
+// Keys that all gossip algorithms share.
 Fields<AlgorithmConfig> gossip() {
   return Fields<AlgorithmConfig>()
-      .add(&AlgorithmConfig::gossip_rounds, whole<std::uint32_t>(1, 1000),
+      .add(&AlgorithmConfig::gossip_rounds, integer<std::uint32_t>(1, 1000),
            {.name = "gossip_rounds",
-            .doc = "exchanges with the neighbours in a step; with `control`, the smallest number"})
+            .doc = "gossip rounds (exchanges with the neighbors) per step; with `control`, the "
+                   "minimum number"})
       .add(&AlgorithmConfig::control, sim::Control::format(),
-           {.name = "control", .doc = "keeps the nodes' parameters close to each other"})
+           {.name = "control",
+            .doc = "consensus control: adds gossip rounds to limit the consensus distance between "
+                   "the nodes' models"})
       .add(&AlgorithmConfig::mixing_scale, sim::MixingScale::format(),
            {.name = "mixing_scale",
-            .doc = "weakens the mixing: each exchange computes X ← X + γ(W − I)X; a number instead "
-                   "of the table is `value`"});
+            .doc = "consensus step size γ, which weakens the mixing: each round computes X ← X + "
+                   "γ(W − I)X; a number instead of the table sets `value`"});
 }
 
-// What those have whose nodes can go on without slow ones.
+// Keys of algorithms that can proceed without stragglers.
 Fields<AlgorithmConfig> quorum() {
   return Fields<AlgorithmConfig>()
       .add(&AlgorithmConfig::quorum, number({.above = 0, .most = 1}),
            {.name = "quorum",
-            .doc = "fraction of the nodes that an average waits for; the others give up their "
-                   "local steps and take the mean"})
+            .doc = "fraction of the nodes that an average waits for; the remaining stragglers "
+                   "discard their local steps and adopt the average"})
       .add(&AlgorithmConfig::grace, duration(Zero::kAllowed),
-           {.name = "grace", .doc = "how long it then waits for the others"});
+           {.name = "grace",
+            .doc = "extra time to wait for stragglers after the quorum is reached"});
 }
 
 template <class Rule>
@@ -79,65 +83,67 @@ Option<AlgorithmConfig> algorithm(const Part<Rule>& part) {
 Fields<RunConfig> evaluation_keys() {
   Fields<RunConfig> fields;
   fields
-      .add(&RunConfig::train_samples_evaluated, whole<std::int64_t>(0, 100'000'000),
+      .add(&RunConfig::train_samples_evaluated, integer<std::int64_t>(0, 100'000'000),
            {.name = "train_samples_evaluated",
-            .doc = "largest number of training samples in an evaluation"})
+            .doc = "maximum number of training samples per evaluation"})
       .add(&RunConfig::test_samples_evaluated,
-           optional(whole<std::int64_t>(1, 100'000'000),
+           optional(integer<std::int64_t>(1, 100'000'000),
                     fmt::format("all of them; {} with `dataset = \"text\"`", kTextsEvaluated)),
            {.name = "test_samples_evaluated",
-            .doc = "largest number of test samples in an evaluation; the first ones"})
+            .doc = "maximum number of test samples per evaluation, taken from the start of the "
+                   "test set"})
       .add(&RunConfig::evaluation_batch_size,
-           optional(whole<std::int64_t>(1, 100'000'000),
+           optional(integer<std::int64_t>(1, 100'000'000),
                     "4 training batches, up to 500; built-in: 500, or 1 batch of text"),
-           {.name = "evaluation_batch_size", .doc = "samples in a forward pass of an evaluation"})
-      .add(
-          &RunConfig::batch_norm_statistics,
-          choice<BatchNormStatistics>({{"average", BatchNormStatistics::kAverage},
-                                       {"recompute", BatchNormStatistics::kRecompute}}),
-          {.name = "batch_norm_statistics",
-           .doc = "batch-norm statistics of the averaged model in an evaluation; `average`: the "
-                  "mean of the nodes' running statistics, but for algorithms that move x away from "
-                  "where gradients are taken (dpa, slowmo, diloco, gasloc); too old in the first "
-                  "epochs; `recompute`: its own, from the evaluated training samples, which costs "
-                  "another forward pass over them"})
+           {.name = "evaluation_batch_size", .doc = "batch size for evaluation"})
+      .add(&RunConfig::batch_norm_statistics,
+           choice<BatchNormStatistics>({{"average", BatchNormStatistics::kAverage},
+                                        {"recompute", BatchNormStatistics::kRecompute}}),
+           {.name = "batch_norm_statistics",
+            .doc = "batch-norm statistics for evaluating the averaged model; `average`: the mean "
+                   "of the nodes' running statistics, which is stale in the first epochs; "
+                   "`recompute`: recomputed on the evaluated training samples, which costs an "
+                   "extra forward pass. Algorithms that move x away from the point where gradients "
+                   "are computed (dpa, slowmo, diloco, gasloc) always recompute"})
       .add(&RunConfig::evaluate_local_models,
            choice<sim::LocalModels>({{"never", sim::LocalModels::kNever},
                                      {"end", sim::LocalModels::kEnd},
                                      {"always", sim::LocalModels::kAlways}}),
            {.name = "evaluate_local_models",
-            .doc =
-                "in which evaluations each node's own model is evaluated too: in none, the last "
-                "one or all; with `stop_when`, `end` means all, since each may be the last; costs "
-                "`nodes` × `local_samples` forward passes"})
+            .doc = "when to also evaluate each node's local model: never, in the final evaluation, "
+                   "or in every evaluation; with `stop_when`, `end` acts like `always`, since any "
+                   "evaluation may be the last; costs forward passes over `nodes` × "
+                   "`local_samples` samples"})
       .add(&RunConfig::evaluate_before_mixing, flag(),
            {.name = "evaluate_before_mixing",
-            .doc = "in these evaluations, also evaluate each node's own model as it was before the "
-                   "step's mixing"})
-      .add(&RunConfig::local_samples, whole<std::int64_t>(0, 100'000'000),
+            .doc = "whenever local models are evaluated, also evaluate them as they were before "
+                   "the step's mixing"})
+      .add(&RunConfig::local_samples, integer<std::int64_t>(0, 100'000'000),
            {.name = "local_samples",
-            .doc = "test samples for the nodes' own models, at most; the first ones"})
-      .add(&RunConfig::gradient_samples, whole<std::int64_t>(0, 100'000'000),
+            .doc = "maximum number of test samples for evaluating local models, taken from the "
+                   "start of the test set"})
+      .add(&RunConfig::gradient_samples, integer<std::int64_t>(0, 100'000'000),
            {.name = "gradient_samples",
-            .doc = "training samples for the gradient of the averaged model, at most; always the "
-                   "same ones; 0: none; for a quadratic function the gradient is exact"})
-      .add(
-          &RunConfig::sharpness, flag(),
-          {.name = "sharpness",
-           .doc = "in each evaluation, measure the largest eigenvalue and the trace of the Hessian "
-                  "on the `gradient_samples`; costs as much as 60 to 170 gradients of them"})
-      .add(&RunConfig::translations, whole<std::int64_t>(0, 100'000'000),
+            .doc = "maximum number of training samples, a fixed subset, for measuring the gradient "
+                   "of the averaged model; 0: not measured; a quadratic objective uses the exact "
+                   "gradient"})
+      .add(&RunConfig::sharpness, flag(),
+           {.name = "sharpness",
+            .doc = "measure sharpness in each evaluation: the largest eigenvalue and the trace of "
+                   "the Hessian on the `gradient_samples`; costs 60 to 170 gradient computations "
+                   "on these samples"})
+      .add(&RunConfig::translations, integer<std::int64_t>(0, 100'000'000),
            {.name = "translations",
-            .doc =
-                "test sentences that the averaged model translates in an evaluation, at most; "
-                "their BLEU score is `test_bleu` in the result; only for networks that translate"});
+            .doc = "maximum number of test sentences that the averaged model translates per "
+                   "evaluation, for the BLEU score `test_bleu`; only for translation models"});
   return fields;
 }
 
 }  // namespace
 
 Format<OptimizerConfig> optimizer_format() {
-  Tagged<OptimizerConfig> tagged("kind", "the optimizer, in PyTorch's conventions");
+  Tagged<OptimizerConfig> tagged("kind",
+                                 "the optimizer; hyperparameters follow PyTorch's conventions");
   for_each_part<sim::Optimizer>([&](const auto& part) { tagged.option(optimizer(part)); });
   return tagged.format({.section = true, .default_tag = "sgd"});
 }
@@ -149,42 +155,48 @@ Format<AlgorithmConfig> algorithm_format() {
 }
 
 Format<RunConfig> run_format() {
-  const auto count = whole<std::int64_t>(0, kMaxEpochs);
+  const auto count = integer<std::int64_t>(0, kMaxEpochs);
   Fields<RunConfig> fields;
   fields
       .add(&RunConfig::epochs,
-           optional(whole<std::int64_t>(1, kMaxEpochs), "steps are given instead"),
+           optional(integer<std::int64_t>(1, kMaxEpochs), "steps are given instead"),
            {.name = "epochs",
-            .doc = "passes over the training data; all nodes do equally many steps, so a node with "
-                   "fewer samples than others repeats them"})
+            .doc = "number of passes over the training data; all nodes take the same number of "
+                   "steps, so a node with a smaller shard repeats samples"})
       .add(&RunConfig::steps,
-           optional(whole<std::int64_t>(1, kMaxSteps), "epochs are given instead"),
-           {.name = "steps", .doc = "number of local steps of each node, instead of `epochs`"})
+           optional(integer<std::int64_t>(1, kMaxSteps), "epochs are given instead"),
+           {.name = "steps", .doc = "number of local steps per node, instead of `epochs`"})
       .add(&RunConfig::evaluate_every_epochs, count,
            {.name = "evaluate_every_epochs",
-            .doc = "epochs between evaluations; the end is always evaluated; 0: only the end"})
-      .add(&RunConfig::record_every_steps, whole<std::int64_t>(1, kMaxSteps),
-           {.name = "record_every_steps", .doc = "steps between two rows of /steps"})
+            .doc = "epochs between evaluations; the final model is always evaluated; 0: only the "
+                   "final model"})
+      .add(&RunConfig::record_every_steps, integer<std::int64_t>(1, kMaxSteps),
+           {.name = "record_every_steps",
+            .doc = "logging interval: steps between rows of /steps in the result file"})
       .add(&RunConfig::checkpoint_every_epochs, count,
            {.name = "checkpoint_every_epochs",
-            .doc = "epochs between checkpoints; there is also one every 5 minutes; 0: only these"})
+            .doc = "epochs between checkpoints; a checkpoint is also saved every 5 minutes of "
+                   "wall-clock time; 0: only the timed checkpoints"})
       .append(evaluation_keys())
       .add(&RunConfig::estimates,
            choice<Estimates>({{"never", Estimates::kNever},
                               {"control", Estimates::kControl},
                               {"always", Estimates::kAlways}}),
            {.name = "estimates",
-            .doc = "in which phases noise, smoothness and critical distance are estimated: none "
-                   "(except for `critical` control), those with a target, or all; costs two "
-                   "gradients of one node in every fourth step"})
+            .doc = "phases in which gradient noise, smoothness and the critical consensus distance "
+                   "are estimated; `never`: only with `critical` control; `control`: phases with a "
+                   "target consensus distance; `always`: all phases. Costs two extra gradients on "
+                   "one node every fourth step"})
       .add(&RunConfig::stop_when, sim::StopWhen::format(),
            {.name = "stop_when",
-            .doc = "end the run with the first evaluation in which one of these holds"})
+            .doc = "early stopping: end the run at the first evaluation that meets one of these "
+                   "conditions"})
       .add(&RunConfig::timing_only, flag(),
-           {.name = "timing_only", .doc = "simulate the time only, without training"})
-      .add(&RunConfig::end_after_phase, optional(whole<std::int64_t>(0, 1000), "the last phase"),
-           {.name = "end_after_phase",
-            .doc = "end the run after this phase; epochs still refer to the whole run"});
+           {.name = "timing_only", .doc = "simulate only the timing, without training"})
+      .add(
+          &RunConfig::end_after_phase, optional(integer<std::int64_t>(0, 1000), "the last phase"),
+          {.name = "end_after_phase",
+           .doc = "end the run after this phase; epoch counts still refer to the full-length run"});
   return table(fields, {.section = true});
 }
 
@@ -196,39 +208,45 @@ Fields<NetworkWorkload> network_keys() {
   Fields<NetworkWorkload> fields;
   fields
       .add(&NetworkWorkload::model, models::network_format(),
-           {.name = "model", .doc = "the network", .required = true})
+           {.name = "model", .doc = "the model architecture", .required = true})
       .add(&NetworkWorkload::loss,
-           optional(all_parts<models::Loss>("name", "the loss").format({.bare = true}),
+           optional(all_parts<models::Loss>("name", "the loss function").format({.bare = true}),
                     "cross-entropy for classes and text, else the squared error"),
-           {.name = "loss", .doc = "what training minimises"})
-      .add(
-          &NetworkWorkload::start_from, optional(models::StartFrom::format(), "a random start"),
-          {.name = "start_from",
-           .doc = "begin with the averaged model of an earlier run; a file instead of the table is "
-                  "`file`"})
-      .add(&NetworkWorkload::batch_size, whole<std::int64_t>(1, kMaxSamples),
-           {.name = "batch_size", .doc = "batch size of a node"})
+           {.name = "loss", .doc = "the training loss"})
+      .add(&NetworkWorkload::start_from,
+           optional(models::StartFrom::format(), "random initialization"),
+           {.name = "start_from",
+            .doc = "warm start or fine-tuning: initialize from the averaged model of an earlier "
+                   "run; a path instead of the table sets `file`"})
+      .add(&NetworkWorkload::batch_size, integer<std::int64_t>(1, kMaxSamples),
+           {.name = "batch_size", .doc = "mini-batch size per node"})
       .add(&NetworkWorkload::precision, models::precision_format(),
            {.name = "precision",
-            .doc = "what layers compute in; `tf32`: matrix products of GPUs round their factors to "
-                   "10 bits; `bfloat16`, `float16`: products and convolutions have 16 bits. It "
-                   "changes the results. Simulated time follows `cluster.precision`"})
+            .doc = "numerical precision of training; `tf32`: matrix products on GPUs round their "
+                   "inputs to a 10-bit mantissa; `bfloat16`, `float16`: mixed precision, with "
+                   "16-bit matrix products and convolutions. Changes the results; simulated time "
+                   "follows `cluster.precision`"})
       .add(&NetworkWorkload::partition,
-           all_parts<models::Dealing>(
-               "kind", "how the samples are dealt out; all kinds but `iid` do it once for the run")
+           all_parts<models::PartitionKind>("kind",
+                                            "the partitioning scheme; all kinds except `iid` keep "
+                                            "the same shards for the whole run")
                .format({}),
-           {.name = "partition", .doc = "which node has which samples"})
-      .add(&NetworkWorkload::validation_samples, whole<std::int64_t>(0, kMaxSamples),
+           {.name = "partition",
+            .doc =
+                "IID or non-IID partition of the training data across nodes (data heterogeneity)"})
+      .add(&NetworkWorkload::validation_samples, integer<std::int64_t>(0, kMaxSamples),
            {.name = "validation_samples",
-            .doc = "hold out so many training samples and evaluate on them, not on the test "
-                   "samples; they are the same for every seed; for choosing settings"})
+            .doc = "size of a validation set for hyperparameter tuning, which is held out from the "
+                   "training data and evaluated instead of the test set; the split is the same for "
+                   "every seed"})
       .add(&NetworkWorkload::augment, flag(),
            {.name = "augment",
-            .doc = "shift training pictures by up to 4 pixels and mirror them, at random"});
+            .doc = "data augmentation of training images: random crop with 4 pixels of padding, "
+                   "and random horizontal flip"});
   return fields;
 }
 
-// A network trained on these data, with the keys of both.
+// Returns the workload option for a dataset, with the dataset's keys and the training keys.
 Option<WorkloadConfig> trained_on(const Option<models::DatasetConfig>& dataset) {
   const auto data = [](auto& workload) -> auto& { return workload.dataset; };
   const auto training = [](auto& workload) -> auto& { return std::get<NetworkWorkload>(workload); };
@@ -255,7 +273,7 @@ Option<WorkloadConfig> trained_on(const Option<models::DatasetConfig>& dataset) 
 }  // namespace
 
 Format<WorkloadConfig> workload_format() {
-  Tagged<WorkloadConfig> tagged("dataset", "the data, or a function to minimise");
+  Tagged<WorkloadConfig> tagged("dataset", "the dataset, or a synthetic objective to minimize");
   const Part<models::QuadraticConfig> quadratic = models::QuadraticConfig::part();
   tagged.option(named_option<WorkloadConfig>(
       {quadratic.name, quadratic.doc,
@@ -270,7 +288,7 @@ Format<WorkloadConfig> workload_format() {
 
 namespace {
 
-// Its keys are described at [topology].
+// The keys are documented once, under [topology].
 Format<topologies::TopologySpec> phase_topology() {
   Format<topologies::TopologySpec> format = topologies::topology_format();
   format.allowed = "a table with the keys of `[topology]`";
@@ -279,7 +297,7 @@ Format<topologies::TopologySpec> phase_topology() {
   return format;
 }
 
-// Its keys are described at [algorithm].
+// The keys are documented once, under [algorithm].
 Format<AlgorithmConfig> phase_algorithm() {
   Format<AlgorithmConfig> format = algorithm_format();
   format.allowed = "a table with the keys of `[algorithm]`";
@@ -289,7 +307,7 @@ Format<AlgorithmConfig> phase_algorithm() {
 }
 
 constexpr std::string_view kDecay = "lr_decay";
-constexpr int kMostDecays = 1000;
+constexpr int kMaxDecays = 1000;
 
 // "lr_decay:2" -> 2.
 std::optional<int> decay_number(std::string_view text) {
@@ -299,11 +317,11 @@ std::optional<int> decay_number(std::string_view text) {
   const char* end = digits.data() + digits.size();
   const auto [rest, error] = std::from_chars(digits.data(), end, number);
   const bool good = text[kDecay.size()] == ':' && error == std::errc{} && rest == end &&
-                    digits.front() != '0' && number >= 1 && number <= kMostDecays;
+                    digits.front() != '0' && number >= 1 && number <= kMaxDecays;
   return good ? std::optional(number) : std::nullopt;
 }
 
-// A misspelt name with a number that would do.
+// Suggests "lr_decay:k" for a misspelled name with a valid number.
 std::string suggested_decay(const std::string& text) {
   const std::size_t colon = text.find(':');
   const std::vector<std::string> names = {std::string(kDecay)};
@@ -315,7 +333,7 @@ std::string suggested_decay(const std::string& text) {
 Format<PhaseEnd> phase_end() {
   const Format<double> fraction = number({.above = 0, .most = 1});
   const std::string allowed =
-      fmt::format("{}, or \"{}:k\" with k from 1 to {}", fraction.allowed, kDecay, kMostDecays);
+      fmt::format("{}, or \"{}:k\" with k from 1 to {}", fraction.allowed, kDecay, kMaxDecays);
   const auto read = [=](const Value& value, const At& at, PhaseEnd& out) {
     const auto* text = value.get<std::string>();
     const auto* part = value.get<double>();
@@ -342,7 +360,7 @@ Format<PhaseEnd> phase_end() {
   return {allowed, schema, read, write};
 }
 
-// Its keys are described at [optimizer.learning_rate].
+// The keys are documented once, under [optimizer.learning_rate].
 Format<sim::LearningRate> phase_learning_rate() {
   Format<sim::LearningRate> format = sim::LearningRate::format();
   format.allowed += " with the keys of `[optimizer.learning_rate]`";
@@ -352,21 +370,23 @@ Format<sim::LearningRate> phase_learning_rate() {
 }
 
 Format<PhaseOptimizer> phase_optimizer() {
-  const std::string absent = "the scenario's";
+  const std::string absent = "inherited from the scenario";
   Fields<PhaseOptimizer> fields;
   fields
       .add(&PhaseOptimizer::momentum, optional(number({.least = 0, .below = 1}), absent),
-           {.name = "momentum", .doc = "μ; the momentum gathered so far is kept"})
+           {.name = "momentum",
+            .doc = "momentum factor μ; the momentum buffer carries over from the previous phase"})
       .add(&PhaseOptimizer::nesterov, optional(flag(), absent),
-           {.name = "nesterov", .doc = "use Nesterov momentum; needs momentum > 0"})
+           {.name = "nesterov", .doc = "use Nesterov momentum; requires momentum > 0"})
       .add(&PhaseOptimizer::weight_decay, optional(number({.least = 0, .most = 1e6}), absent),
-           {.name = "weight_decay",
-            .doc = "this factor times the parameters is added to the gradient"})
-      .add(&PhaseOptimizer::learning_rate_factor, number({.above = 0, .most = 1e6}),
-           {.name = "learning_rate_factor", .doc = "factor on the learning rate in this phase"})
+           {.name = "weight_decay", .doc = "weight decay coefficient in this phase"})
+      .add(
+          &PhaseOptimizer::learning_rate_factor, number({.above = 0, .most = 1e6}),
+          {.name = "learning_rate_factor", .doc = "multiplier for the learning rate in this phase"})
       .add(&PhaseOptimizer::learning_rate, optional(phase_learning_rate(), absent),
            {.name = "learning_rate",
-            .doc = "another schedule, as if the whole run had it; a number is a constant rate"});
+            .doc = "learning rate schedule for this phase, evaluated as if it spanned the whole "
+                   "run; a number sets a constant rate"});
   Format<PhaseOptimizer> format = table(fields, {.section = true});
   format.section = false;
   return format;
@@ -379,19 +399,19 @@ Format<std::vector<Phase>> phases_format() {
   fields
       .add(&Phase::until, optional(phase_end(), "until_epoch is given instead"),
            {.name = "until",
-            .doc = "when the phase ends, as a fraction of the training; `\"lr_decay:k\"`: at the "
+            .doc = "end of the phase, as a fraction of the run; `\"lr_decay:k\"`: at the "
                    "k-th decay of `[optimizer.learning_rate]`",
-            .default_text = "`until_epoch` is given instead; of the last phase `1.0`"})
+            .default_text = "`until_epoch` is given instead; `1.0` for the last phase"})
       .add(&Phase::until_epoch,
-           optional(whole<std::int64_t>(1, kMaxEpochs), "until is given instead"),
+           optional(integer<std::int64_t>(1, kMaxEpochs), "until is given instead"),
            {.name = "until_epoch", .doc = "the last epoch of the phase"})
-      .add(&Phase::algorithm, optional(phase_algorithm(), "the scenario's"),
-           {.name = "algorithm", .doc = "how the nodes agree in this phase"})
-      .add(&Phase::optimizer, optional(phase_optimizer(), "the scenario's"),
-           {.name = "optimizer", .doc = "settings of the optimizer that differ in this phase"})
-      .add(&Phase::topology, optional(phase_topology(), "the scenario's"),
-           {.name = "topology", .doc = "whom the nodes gossip with in this phase"});
-  return tables_of(table(fields, {.section = true}), "one, the whole run");
+      .add(&Phase::algorithm, optional(phase_algorithm(), "inherited from the scenario"),
+           {.name = "algorithm", .doc = "the training algorithm in this phase"})
+      .add(&Phase::optimizer, optional(phase_optimizer(), "inherited from the scenario"),
+           {.name = "optimizer", .doc = "optimizer hyperparameters to override in this phase"})
+      .add(&Phase::topology, optional(phase_topology(), "inherited from the scenario"),
+           {.name = "topology", .doc = "the communication topology in this phase"});
+  return tables_of(table(fields, {.section = true}), "a single phase");
 }
 
 }  // namespace consim::scenarios

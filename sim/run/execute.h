@@ -1,4 +1,4 @@
-// Where run/execute.h was in earlier versions.
+// Compatibility header: a former location of run/execute.h.
 #pragma once
 
 #include "run/execute.h"

@@ -76,7 +76,7 @@ class ByHand(program.ProgramTest):
         for words, source, says in (
                 ([self.OTHER], "three.h5", "three.h5.phase-2.checkpoint: was saved before phase 2; this scenario has only phases 0 to 1"),
                 ([], "a.h5", "was saved before phase 1; this scenario has only phase 0"),
-                ([self.OTHER], "c.h5", "c.h5: has kept no checkpoint before a phase; run it with --keep-phase K"),
+                ([self.OTHER], "c.h5", "c.h5: has saved no checkpoint before a phase; run it with --keep-phase K"),
                 ([self.OTHER], "gone.h5", "gone.h5: no such file")):
             self.refused("run", path, *words, "-o", self.folder / "b.h5", "--branch-from", self.folder / source, says=[says])
         self.assertFalse((self.folder / "b.h5").exists())

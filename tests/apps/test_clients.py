@@ -93,7 +93,7 @@ class Clients(program.ProgramTest):
         self.refused("validate", path, "--set", "cluster.clients=3",
                      says=["3 clients for 4 nodes; expected at least 4"])
         self.refused("validate", path, "--set", "cluster.clients=9", "--set", "algorithm={kind='ad_psgd'}",
-                     says=["clients that take turns"])
+                     says=["client sampling"])
 
 
 if __name__ == "__main__":

@@ -21,7 +21,7 @@ class Continued(program.ProgramTest):
                 self.assertEqual(json.loads(done.stdout)["trajectory_hash"], reached)
                 self.assertIn("is from consim 0.1.0 (ddd03a7", done.stderr)
                 # It began in another way then.
-                what = "calculates differently" if name == "momentum_tracking" else "may round differently"
+                what = "computes different results" if name == "momentum_tracking" else "may round differently"
                 self.assertIn(what, done.stderr)
                 with program.h5py.File(stored / f"{name}.h5") as file:
                     self.assertIn(b"from step", file.attrs["continued_by"])

@@ -56,10 +56,10 @@ class Members(program.ProgramTest):
     def test_what_cannot_be_is_refused(self):
         scenario = self.scenario(program.TIMED)
         for settings, says in (
-                ([LATE, "algorithm.kind=ad_psgd"], "don't take steps together"),
+                ([LATE, "algorithm.kind=ad_psgd"], "the algorithm is asynchronous"),
                 (["cluster.members={kind='given',list=[{node=6,from=1}]}"], "there is no node 6"),
                 (["cluster.members={kind='given',list=[{node=1,from=5,until=5}]}"], "after `from`"),
-                ([LATE, "cluster.attackers={kind='noise',nodes=[1,2,3,4,5]}"], "no honest node is there in step 12"),
+                ([LATE, "cluster.attackers={kind='noise',nodes=[1,2,3,4,5]}"], "no honest node is a member in step 12"),
                 (["cluster.members={kind='random',late=0.5,leaving=0.5}"], "no node is there in the whole run")):
             with self.subTest(says):
                 words = [word for setting in settings for word in ("--set", setting)]

@@ -220,7 +220,7 @@ class Pilots(PilotTest):
                  "phase.1.algorithm.control.estimator: \"theta\" with a topology that changes"),
                 ([budget], "phase.2.algorithm.control.bytes: enough for 0 rounds"),
                 (["--keep-phase", 9], "there is no phase 9; expected 1 to 2"),
-                (["--branch-from", bare], "has kept no checkpoint before a phase"),
+                (["--branch-from", bare], "has saved no checkpoint before a phase"),
                 (["--branch-from", kept], "seed: is 2 there, but 1 here")):
             self.refused("run", scenario, *words, "-o", output, says=[says])
             self.assertEqual(self.left(), [])

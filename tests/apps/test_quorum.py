@@ -100,7 +100,7 @@ class Quorum(program.ProgramTest):
     def test_nodes_that_gossip_have_none(self):
         for algorithm in ("slowmo", "local_sgd"):
             self.refused("run", self.scenario(TIMED), "-o", self.folder / "no.h5",
-                         "--set", f"algorithm={{kind='{algorithm}',quorum=0.5}}", says=["the nodes gossip"])
+                         "--set", f"algorithm={{kind='{algorithm}',quorum=0.5}}", says=["not possible with gossip"])
         self.refused("run", self.scenario(TIMED), "-o", self.folder / "no.h5",
                      "--set", "algorithm={kind='allreduce',grace='1 s'}", says=["expected a quorum below 1"])
 

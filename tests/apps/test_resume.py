@@ -73,7 +73,7 @@ class ResumeOfAnEnd(program.ProgramTest):
         before, ring = output.read_bytes(), graph.read_text()
         graph.write_text("".join(f"{i},{(i + 3) % 8}\n" for i in range(8)))
         self.refused("run", *words, "--resume",
-                     says=["a file of the data, a model, a graph, weights or a reference has changed since the run began"])
+                     says=["a data, model, graph, weight or reference file has changed since the run began"])
         self.assertEqual(output.read_bytes(), before)
         graph.write_text(ring)
         self.run_ok("run", *words, "--resume")

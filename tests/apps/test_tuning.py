@@ -161,10 +161,10 @@ class Tuning(TuningTest):
                 ('lowest = "train_loss"', 'lowest = "train_loss"\nhighest = "epoch"', "together with"),
                 ("set = { run.epochs = 3 }", "sets = {}", "tune.sets"),
                 ("[0.001, 0.02, 0.6]", '["fast"]', "optimizer.learning_rate"),
-                ("seeds = [11, 12]", "seeds = [11, 11]", "is there twice"),
+                ("seeds = [11, 12]", "seeds = [11, 11]", "appears twice"),
                 ('lowest = "train_loss"', 'lowest = "test_loss"', "a quadratic function has no test_loss"),
                 ("run.epochs = 4", 'run.epochs = 4\nalgorithm.control = { kind = "fraction_of_max", reference = "arm:ring" }',
-                 "in a sweep that tunes"),
+                 "in a sweep with [tune]"),
                 ("set = { topology", "set = { optimizer.learning_rate = 0.1, topology", "replaces")):
             with self.subTest(new):
                 self.assertIn(says, self.batch(SWEEP.replace(old, new), code=2))

@@ -49,7 +49,7 @@ class Upgrade(program.ProgramTest):
             done = program.consim("run", scenario, "-o", output, "--resume",
                                   env=program.with_moment("rename after 2 TERM"))
             self.assertEqual(done.returncode, 128 + signal.SIGTERM, done.stderr)
-            notes.append(done.stderr.count("may round differently. The result file records it"))
+            notes.append(done.stderr.count("may round differently. The result file records this"))
         self.assertEqual(notes, [1, 0, 1])
         self.run_ok("run", scenario, "-o", output, "--resume")
         with h5py.File(output) as file:
@@ -77,7 +77,7 @@ class Upgrade(program.ProgramTest):
         self.stopped(*words)
         by_another_program(output.with_name("stopped.h5.checkpoint"))
         self.write_translations(WORDS | {"one": "uno"}, test_every=11)
-        self.refused("run", *words, "--resume", says=["a file of the data", "has changed since the run began"])
+        self.refused("run", *words, "--resume", says=["a data, model, graph, weight or reference file", "has changed since the run began"])
         self.write_translations(WORDS, test_every=11)
         self.run_ok("run", *words, "--resume")
 
@@ -109,11 +109,11 @@ class Upgrade(program.ProgramTest):
                     "--set", "optimizer.momentum=0", "-o", tracking)
         with h5py.File(tracking) as file:
             self.assertGreater(file.attrs["numerics_version"], 2)
-        self.assertNotIn("calculate differently", self.run_ok("table", files[1], tracking).stderr)
+        self.assertNotIn("different numerics versions", self.run_ok("table", files[1], tracking).stderr)
         with h5py.File(files[0], "r+") as file:
             file.attrs.modify("numerics_version", 1)
             del file.attrs["program_numerics"]
-        self.assertIn(f"calculate differently: 1 of version 1, such as {files[0]}; 1 of version 2",
+        self.assertIn(f"different numerics versions: 1 of version 1, such as {files[0]}; 1 of version 2",
                       self.run_ok("table", *files).stderr)
 
 
@@ -171,14 +171,14 @@ class Batches(program.ProgramTest):
         tuning = self.folder / "out" / "tuning.json"
         for text, what in (("[1]", "isn't from consim batch"), ('{"version": 2}', "isn't from consim batch"),
                            ("no JSON", "isn't from consim batch"),
-                           ('[{"version": 3}]', "is of version 3")):
+                           ('[{"version": 3}]', "has version 3")):
             with self.subTest(text):
                 tuning.write_text(text)
                 self.assertIn(f"consim: left out: {tuning}: {what}", self.run_ok("table", self.folder / "out").stderr)
         tuned = self.folder / "tuned.toml"
         tuned.write_text(self.SWEEP + '[tune]\nseeds = [11]\nlowest = "train_loss"\n'
                          "[tune.axes]\noptimizer.learning_rate = [0.01, 0.02]\n")
-        self.refused("batch", tuned, *words[1:], says=["tuning.json: is of version 3", "move it away"])
+        self.refused("batch", tuned, *words[1:], says=["tuning.json: has version 3", "move it away"])
         self.assertIn('"version": 3', tuning.read_text())
 
 

@@ -123,8 +123,7 @@ BOOST_AUTO_TEST_CASE(a_device_too_slow_for_the_counted_work_is_refused) {
   const std::string modelled = kMinimal + "[run]\nsteps = 1\n";
   BOOST_TEST(problems_of_assembly(modelled, {device("1 FLOP/s")}) == "");
   const std::string problem = problems_of_assembly(modelled, {device("1e-9 FLOP/s")});
-  BOOST_TEST(problem.starts_with("cluster.device: a step of the counted work on \"abacus\" takes"),
-             problem);
+  BOOST_TEST(problem.starts_with("cluster.device: a modeled step on \"abacus\" takes"), problem);
 }
 
 // 12 weights · 100 rounds · 8 MB · 4.3e9 steps = 4.1e19 bytes.
@@ -185,7 +184,7 @@ const Wrong kWrong[] = {
      "f.toml:8:46: workload.partition.reshuffled: unknown key with kind = \"dirichlet\"; expected "
      "one of kind, alpha; reshuffled goes with kind = \"iid\""},
     {"{ kind = 'shards', shards_per_node = 0 }",
-     "f.toml:8:50: workload.partition.shards_per_node: found 0; expected a whole number from 1 to "
+     "f.toml:8:50: workload.partition.shards_per_node: found 0; expected an integer from 1 to "
      "100000000"},
     {"{ kind = 'shards', shards_per_node = 3 }",
      "f.toml:8:50: workload.partition.shards_per_node: 3 doesn't divide a node's 100 samples (402 "

@@ -26,15 +26,15 @@ std::ostream& operator<<(std::ostream& out, const Wrong& wrong) { return out << 
 
 const Wrong kWrongValues[] = {
     {"dimension = 0",
-     "f.toml:6:13: workload.dimension: found 0; expected a whole number from 1 to 1000000000"},
+     "f.toml:6:13: workload.dimension: found 0; expected an integer from 1 to 1000000000"},
     {"dimension = 2.0",
-     "f.toml:6:13: workload.dimension: found 2.0; expected a whole number from 1 to 1000000000"},
+     "f.toml:6:13: workload.dimension: found 2.0; expected an integer from 1 to 1000000000"},
     {"dimension = '64'",
-     "f.toml:6:13: workload.dimension: found \"64\"; expected a whole number from 1 to 1000000000"},
+     "f.toml:6:13: workload.dimension: found \"64\"; expected an integer from 1 to 1000000000"},
     {"dimension = true",
-     "f.toml:6:13: workload.dimension: found true; expected a whole number from 1 to 1000000000"},
+     "f.toml:6:13: workload.dimension: found true; expected an integer from 1 to 1000000000"},
     {"[algorithm]\ngossip_rounds = 0",
-     "f.toml:7:17: algorithm.gossip_rounds: found 0; expected a whole number from 1 to 1000"},
+     "f.toml:7:17: algorithm.gossip_rounds: found 0; expected an integer from 1 to 1000"},
     {"[run]\nevaluate_local_models = true",
      "f.toml:7:25: run.evaluate_local_models: found true; expected \"never\", \"end\" or "
      "\"always\""},
@@ -130,7 +130,7 @@ const Wrong kWrongValues[] = {
      "f.toml:7:9: algorithm.order: found \"adapt_then_combin\"; expected \"adapt_then_combine\", "
      "\"combine_then_adapt\" or \"combine_then_compute\"; did you mean \"adapt_then_combine\"?"},
     {"[run]\nsteps = 4294967296",
-     "f.toml:7:9: run.steps: found 4294967296; expected a whole number from 1 to 4294967295"},
+     "f.toml:7:9: run.steps: found 4294967296; expected an integer from 1 to 4294967295"},
     {"[output]\npath = ''", "f.toml:7:8: output.path: found \"\"; expected the path of a file"},
     {"[[output]]\npath = 'a.h5'", "f.toml:6:1: output: found a list of 1; expected a table"},
 };
@@ -144,8 +144,8 @@ BOOST_AUTO_TEST_CASE(top_level_values_are_checked) {
   BOOST_TEST(
       problems_in("schema = 2\nname = \"a/b\"\nseed = -1\n" + kMinimal) ==
       "f.toml:1:10: schema: found 2; expected 1\n"
-      "f.toml:2:8: name: found \"a/b\"; expected a text of 1 to 200 characters without \"/\"\n"
-      "f.toml:3:8: seed: found -1; expected a whole number >= 0");
+      "f.toml:2:8: name: found \"a/b\"; expected a string of 1 to 200 characters without \"/\"\n"
+      "f.toml:3:8: seed: found -1; expected an integer >= 0");
 }
 
 BOOST_AUTO_TEST_CASE(an_empty_file_lacks_what_has_no_default) {
@@ -197,13 +197,13 @@ const WrongKeys kUnknown[] = {
      "f.toml:4:1: topology.file: unknown key with family = \"ring\"; expected one of family, "
      "nodes, neighbours, mixing"},
     {"[topology]\nfamily = 'ring'\nrows = 4\n" QUADRATIC,
-     "f.toml:1:1: topology.nodes: missing; expected a whole number from 1 to 16777216\n"
+     "f.toml:1:1: topology.nodes: missing; expected an integer from 1 to 16777216\n"
      "f.toml:3:1: topology.rows: unknown key with family = \"ring\"; expected one of family, "
      "nodes, neighbours, mixing; rows goes with family = \"torus\""},
     {"[topology]\nfamily = 'ring'\nn = 4\nnodes = 4\n" QUADRATIC,
      "f.toml:4:1: topology.nodes: given twice; \"n\" is short for \"nodes\""},
     {"[topology]\nfamily = 'ring'\nn = '4'\n" QUADRATIC,
-     "f.toml:3:5: topology.nodes: found \"4\"; expected a whole number from 1 to 16777216"},
+     "f.toml:3:5: topology.nodes: found \"4\"; expected an integer from 1 to 16777216"},
     {RING QUADRATIC "batch_size = 32",
      "f.toml:6:1: workload.batch_size: unknown key with dataset = \"quadratic\"; expected one of "
      "dataset, dimension, "
@@ -248,15 +248,13 @@ const WrongKeys kContradictions[] = {
      "dimension"},
     {RING SYNTHETIC "train_samples = 100\nbatch_size = 26",
      "f.toml:8:14: workload.batch_size: 26 is more than a node's shard of 25 samples (100 over 4 "
-     "nodes); expected at most "
-     "the shard"},
+     "nodes); expected at most the shard size"},
     {"[topology]\nfamily = 'ring'\nnodes = 2000\n[workload]\ndataset = 'fashion_mnist'\nmodel = "
      "'mlp'\n",
      "f.toml:4:1: workload.batch_size: 32 is more than a node's shard of 30 samples (60000 over "
-     "2000 nodes); expected at "
-     "most the shard"},
+     "2000 nodes); expected at most the shard size"},
     {RING SYNTHETIC "train_samples = 3000000",
-     "f.toml:7:17: workload.train_samples: 3001000 pictures of 784 bytes; expected at most "
+     "f.toml:7:17: workload.train_samples: 3001000 images of 784 bytes; expected at most "
      "2147483648 bytes in all"},
     {RING QUADRATIC "[optimizer]\nnesterov = true",
      "f.toml:7:12: optimizer.nesterov: true without momentum; expected momentum > 0"},
@@ -278,8 +276,8 @@ const WrongKeys kContradictions[] = {
      "the one before"},
     {RING QUADRATIC "[cluster.network]\ncollective = 'hierarchical'",
      "f.toml:7:14: cluster.network.collective: \"hierarchical\", but the nodes don't fill servers; "
-     "expected sharing = \"flows\", a fabric with servers, such as \"dgx1\", and as many nodes as "
-     "fill them"},
+     "expected sharing = \"flows\", a fabric with servers, such as \"dgx1\", and a number of nodes "
+     "that fills them"},
     {RING QUADRATIC "[cluster.network]\nsharing = 'flows'\nport = ['1 Gbit/s', '2 Gbit/s']",
      "f.toml:8:8: cluster.network.port: a list of 2 for 4 hosts; expected one for each host"},
     {RING QUADRATIC "[cluster.network]\nsharing = 'flows'\nfabric = { kind = 'dgx1' }\n"
@@ -297,11 +295,12 @@ const WrongKeys kContradictions[] = {
      "each host"},
     {RING QUADRATIC "[cluster.network]\nsharing = 'flows'\nfabric = { kind = 'direct', graph = "
                     "{ family = 'one_peer_exponential', nodes = 4 } }",
-     "f.toml:8:37: cluster.network.fabric.graph: a graph with a direction, or one that changes; "
-     "expected fixed cables"},
+     "f.toml:8:37: cluster.network.fabric.graph: a directed or time-varying graph; expected a "
+     "static undirected graph"},
     {RING QUADRATIC "[cluster]\nprecision = 'tf32'",
-     "f.toml:7:13: cluster.precision: not known of the device \"v100-sxm2-16gb\"; expected "
-     "\"float32\", or a device whose profile has the precision's peak"},
+     "f.toml:7:13: cluster.precision: not supported by the profile of the device "
+     "\"v100-sxm2-16gb\"; expected "
+     "\"float32\", or a device whose profile has a peak throughput for this precision"},
     {RING QUADRATIC "[cluster]\nstragglers = { kind = 'nodes', slow = { 4 = 2, x = 3 } }",
      "f.toml:7:48: cluster.stragglers.slow.x: not the number of a node; expected 0, 1, …"},
     {RING QUADRATIC
@@ -359,7 +358,7 @@ BOOST_AUTO_TEST_CASE(a_contradiction_with_a_wrong_key_isnt_reported_on_top) {
   BOOST_TEST(
       problems_in(RING SYNTHETIC
                   "train_samples = -1\nbatch_size = 10000000\n[optimizer]\nnesterov = true\n") ==
-      "f.toml:7:17: workload.train_samples: found -1; expected a whole number from 1 to 100000000\n"
+      "f.toml:7:17: workload.train_samples: found -1; expected an integer from 1 to 100000000\n"
       "f.toml:10:12: optimizer.nesterov: true without momentum; expected momentum > 0");
 }
 
@@ -368,9 +367,9 @@ BOOST_AUTO_TEST_CASE(all_problems_come_in_one_report_by_position) {
       problems_in("seed = 1.5\n[run]\nsteps = 0\n[topology]\nfamily = 'ring'\nnodes = 0\n",
                   {"run.x=1", "y=2"}) ==
       "f.toml:1:1: workload: missing; expected a table with dataset\n"
-      "f.toml:1:8: seed: found 1.5; expected a whole number >= 0\n"
-      "f.toml:3:9: run.steps: found 0; expected a whole number from 1 to 4294967295\n"
-      "f.toml:6:9: topology.nodes: found 0; expected a whole number from 1 to 16777216\n"
+      "f.toml:1:8: seed: found 1.5; expected an integer >= 0\n"
+      "f.toml:3:9: run.steps: found 0; expected an integer from 1 to 4294967295\n"
+      "f.toml:6:9: topology.nodes: found 0; expected an integer from 1 to 16777216\n"
       "--set[1]:1:1: run.x: unknown key; expected one of epochs, steps, evaluate_every_epochs, "
       "record_every_steps, checkpoint_every_epochs, train_samples_evaluated, "
       "test_samples_evaluated, evaluation_batch_size, batch_norm_statistics, "

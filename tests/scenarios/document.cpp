@@ -169,11 +169,10 @@ const Wrong kWrong[] = {
     {"run..steps=3", "--set[1]:1:1: run..steps: a part of the key is empty"},
     {"run.steps.=3", "--set[1]:1:1: run.steps.: a part of the key is empty"},
     {dots(100) + "=1", "--set[1]:1:1: the key has too many parts; at most 100"},
-    {"seed=", "--set[1]:1:6: seed: found \"\"; expected a whole number >= 0"},
-    {"seed=ten", "--set[1]:1:6: seed: found \"ten\"; expected a whole number >= 0"},
-    {"seed=1\nschema=2",
-     "--set[1]:1:6: seed: found \"1\\x0aschema=2\"; expected a whole number >= 0"},
-    {"seed=1 # one", "--set[1]:1:6: seed: found \"1 # one\"; expected a whole number >= 0"},
+    {"seed=", "--set[1]:1:6: seed: found \"\"; expected an integer >= 0"},
+    {"seed=ten", "--set[1]:1:6: seed: found \"ten\"; expected an integer >= 0"},
+    {"seed=1\nschema=2", "--set[1]:1:6: seed: found \"1\\x0aschema=2\"; expected an integer >= 0"},
+    {"seed=1 # one", "--set[1]:1:6: seed: found \"1 # one\"; expected an integer >= 0"},
     {"name=\"x", "--set[1]:1:6: name: not a TOML value"},
     {"cluster.jitter={kind=", "--set[1]:1:16: cluster.jitter: not a TOML value"},
     {"workload.curvature=" + std::string(200, '['),
@@ -181,13 +180,13 @@ const Wrong kWrong[] = {
     {"workload.noise=nan",
      "--set[1]:1:16: workload.noise: found nan; expected a number in [0, 1000000]"},
     {"seed.x=1",
-     "--set[1]:1:1: seed.x: \"seed\" is 7, neither a table nor a list; give the whole of it"},
+     "--set[1]:1:1: seed.x: \"seed\" is 7, neither a table nor a list; set its value as a whole"},
     {"cluster.step_time.4=1 ms",
      "--set[1]:1:1: cluster.step_time.4: \"cluster.step_time\" is a list of 4; its elements are "
-     "addressed from 0"},
+     "indexed from 0"},
     {"cluster.step_time.first=1 ms",
      "--set[1]:1:1: cluster.step_time.first: \"cluster.step_time\" is a list of 4; its elements "
-     "are addressed from 0"},
+     "are indexed from 0"},
     {"cluster.step_time.2=1 parsec",
      "--set[1]:1:21: cluster.step_time.2: found \"1 parsec\"; expected a number and a unit (ns, "
      "us, ms, s, min or h), "

@@ -116,7 +116,7 @@ BOOST_AUTO_TEST_CASE(both_names_of_a_key_are_refused) {
   BOOST_TEST(problems_in(kMinimal + "[[phase]]\nuntil = 0.5\nalgorithm = { kind = 'allreduce', "
                                     "collective = 'ring' }\n[[phase]]\nalgorithm = { kind = "
                                     "'allreduce', collective = 'halving_doubling' }\n") ==
-             "f.toml:10:35: phase.1.algorithm.collective: another value than "
+             "f.toml:10:35: phase.1.algorithm.collective: conflicts with "
              "phase.0.algorithm.collective; it is the former name of cluster.network.collective");
   BOOST_TEST(problems_in(kMinimal +
                          "[cluster]\ndevice = { call_time = '1 us', operator_overhead = "
@@ -166,6 +166,81 @@ BOOST_AUTO_TEST_CASE(values_are_found_under_former_names) {
   BOOST_TEST(value_of(scenario, "phase.*.algorithm.collective") == "ring");
   BOOST_TEST(heading_of(scenario, "algorithm.collective") == "ring");
   BOOST_TEST(value_of(scenario, "cluster.device.launch_overhead") == "7 us");
+}
+
+// Overrides in their former and their current spelling.
+const std::vector<std::pair<std::string, std::string>> kRespelled = {
+    {"cluster.attackers={kind='a_little',deviations=2}", "cluster.attackers={kind='alie',z=2}"},
+    {"cluster.attackers={kind='inner_product'}", "cluster.attackers={kind='ipm'}"},
+    {"cluster.attackers={kind='flipped_signs'}", "cluster.attackers={kind='sign_flipping'}"},
+    {"cluster.attackers={kind='flipped_labels'}", "cluster.attackers={kind='label_flipping'}"},
+    {"cluster.attackers={kind='old'}", "cluster.attackers={kind='stale'}"},
+    {"cluster.attackers={kind='copied'}", "cluster.attackers={kind='mimic'}"},
+    {"cluster.attackers={kind='noise',deviation=2}", "cluster.attackers={kind='noise',std=2}"},
+    {"cluster.outages={kind='random',every='1 s',lasting='2 s'}",
+     "cluster.outages={kind='random',every='1 s',duration='2 s'}"},
+    {"cluster.outages={kind='given',list=[{node=1,from='1 s',to='2 s'}]}",
+     "cluster.outages={kind='scheduled',list=[{node=1,from='1 s',to='2 s'}]}"},
+    {"cluster.members={kind='given',list=[{node=1,from=1}]}",
+     "cluster.members={kind='scheduled',list=[{node=1,from=1}]}"},
+    {"algorithm.mixing_scale.least=0.5", "algorithm.mixing_scale.minimum=0.5"},
+    {"algorithm={kind='streaming_diloco',parts=2,kept=0.25}",
+     "algorithm={kind='streaming_diloco',fragments=2,local_weight=0.25}"},
+    {"algorithm={kind='decoupled_diloco',parts=2,kept=0.25}",
+     "algorithm={kind='decoupled_diloco',fragments=2,local_weight=0.25}"},
+    {"algorithm={kind='shatter',pieces=2}", "algorithm={kind='shatter',fragments=2}"},
+    {"algorithm={kind='divshare',pieces=2}", "algorithm={kind='divshare',fragments=2}"},
+    {"algorithm={kind='choco',compression='cosine_top_k'}",
+     "algorithm={kind='choco',compression='dct_top_k'}"},
+    {"algorithm={kind='demo',compression={kept=2,side=4}}",
+     "algorithm={kind='demo',compression={k=2,block_size=4}}"},
+};
+
+BOOST_AUTO_TEST_CASE(both_spellings_are_the_same_scenario_without_a_note) {
+  const std::string digits =
+      "[topology]\nfamily = 'complete'\nnodes = 4\n[workload]\ndataset = 'digits'\nmodel = 'mlp'\n";
+  std::string tested;
+  for (const auto& [former, now] : kRespelled) {
+    Texts notes;
+    const Scenario scenario = parse_scenario(digits, kOrigin, {former}, &notes);
+    BOOST_TEST(to_toml(scenario) == to_toml(parse_scenario(digits, kOrigin, {now})), former);
+    BOOST_TEST(to_toml(scenario) != to_toml(parse_scenario(digits, kOrigin)), former);
+    BOOST_TEST(notes.empty(), former);
+    BOOST_TEST(spelled_alike(former, now, scenario_spellings()), former);
+    tested += former;
+  }
+  for (const description::Spelling& one : scenario_spellings())
+    BOOST_TEST(tested.find(one.former) != std::string::npos, one.former);
+}
+
+BOOST_AUTO_TEST_CASE(labels_match_in_either_spelling) {
+  BOOST_TEST(matching_label("a_little", {"ipm", "alie"}) == "alie");
+  BOOST_TEST(matching_label("old", {"stale", "old"}) == "old");
+  BOOST_TEST(matching_label("bold", {"bstale"}) == "bold");
+  BOOST_TEST(matching_label("a_little", {"alie, z=2"}) == "a_little");
+}
+
+BOOST_AUTO_TEST_CASE(a_sweep_adopts_results_of_the_other_spelling) {
+  const Files files(
+      "[axes]\ncluster.attackers.kind = ['alie', 'inner_product', 'mimic']\n"
+      "algorithm.mixing_scale.minimum = [0.5]\n",
+      kMinimal);
+  BOOST_TEST(files.points().at(0).name == "kind=alie,minimum=0.5");
+  std::filesystem::create_directories(files.folder.path() / "out");
+  files.folder.write("out/kind=a_little,least=0.5.h5", "");
+  files.folder.write("out/kind=ipm,least=0.5.h5.checkpoint", "");
+  const std::vector<SweepPoint> points = files.points();
+  BOOST_TEST(points.at(0).name == "kind=a_little,least=0.5");
+  BOOST_TEST(points.at(0).scenario.name == "kind=a_little,least=0.5");
+  BOOST_TEST(points.at(1).name == "kind=ipm,least=0.5");
+  BOOST_TEST(points.at(2).name == "kind=mimic,least=0.5");
+
+  SweepRequest request{.file = files.folder.path() / "s.toml",
+                       .directory = files.folder.path() / "out"};
+  request.only = {"kind=alie,minimum=0.5", "kind=copied"};
+  BOOST_TEST(load_sweep(request).size() == 2u);
+  request.overrides = {"algorithm.mixing_scale.least=0.25"};
+  BOOST_CHECK_THROW(load_sweep(request), base::InputError);
 }
 
 }  // namespace

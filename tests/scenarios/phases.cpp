@@ -36,7 +36,7 @@ const Wrong kWrong[] = {
      "f.toml:7:9: phase.0.until: found 0; expected a number in (0, 1], or "
      "\"lr_decay:k\" with k from 1 to 1000"},
     {"[[phase]]\nuntil_epoch = 0.5",
-     "f.toml:7:15: phase.0.until_epoch: found 0.5; expected a whole number from 1 to 1000000000"},
+     "f.toml:7:15: phase.0.until_epoch: found 0.5; expected an integer from 1 to 1000000000"},
     {"[[phase]]\nwork = 1",
      "f.toml:7:1: phase.0.work: unknown key; expected one of until, until_epoch, algorithm, "
      "optimizer, topology"},
@@ -96,13 +96,12 @@ const Wrong kWrong[] = {
     {"[algorithm]\ncontrol = { kind = 'budget' }",
      "f.toml:7:11: algorithm.control: neither bytes nor time; expected one of the two"},
     {"[algorithm]\ncontrol = { kind = 'target', distance = 1 }\n[run]\ntiming_only = true",
-     "f.toml:7:11: algorithm.control: without learning there is no consensus distance; expected "
+     "f.toml:7:11: algorithm.control: without training there is no consensus distance; expected "
      "none "
      "with run.timing_only = true"},
     {"[algorithm]\ncontrol = { kind = 'critical' }\n[optimizer]\nlearning_rate = 0.0",
-     "f.toml:7:11: algorithm.control: \"critical\" with a learning rate of 0: smoothness is "
-     "measured "
-     "where nodes move; expected another control"},
+     "f.toml:7:11: algorithm.control: \"critical\" with a learning rate of 0: smoothness can't be "
+     "estimated without updates; expected another control"},
     {"[[phase]]\nuntil = 0.5\n[[phase]]\nalgorithm = { kind = 'dsgd', control = { kind = "
      "'critical' } "
      "}\noptimizer = { learning_rate = { peak = 0 } }",
@@ -129,12 +128,15 @@ BOOST_AUTO_TEST_CASE(phases_are_written_with_their_topologies_and_read_back) {
   const Scenario scenario = load_with(
       "[[phase]]\nuntil = 0.25\ntopology = { family = 'star', n = 4 }\n[[phase]]\n[run]\n");
   const std::string text = to_toml(scenario);
-  BOOST_TEST(text.find("\n[[phase]]\nuntil = 0.25\n# until_epoch: until is given instead\n"
-                       "# algorithm: the scenario's\n# optimizer: the scenario's\n\n"
-                       "[phase.topology]\nfamily = \"star\"\nnodes = 4\nmixing = "
-                       "\"metropolis\"\n\n[[phase]]\nuntil = 1.0\n# until_epoch: until is given "
-                       "instead\n# algorithm: the scenario's\n# optimizer: the scenario's\n# "
-                       "topology: the scenario's\n\n[run]\n") != std::string::npos);
+  BOOST_TEST(
+      text.find(
+          "\n[[phase]]\nuntil = 0.25\n# until_epoch: until is given instead\n"
+          "# algorithm: inherited from the scenario\n# optimizer: inherited from the scenario\n\n"
+          "[phase.topology]\nfamily = \"star\"\nnodes = 4\nmixing = "
+          "\"metropolis\"\n\n[[phase]]\nuntil = 1.0\n# until_epoch: until is given "
+          "instead\n# algorithm: inherited from the scenario\n# optimizer: inherited from the "
+          "scenario\n# "
+          "topology: inherited from the scenario\n\n[run]\n") != std::string::npos);
   BOOST_TEST((parse_scenario(text, kOrigin) == scenario));
 }
 
@@ -176,7 +178,7 @@ BOOST_AUTO_TEST_CASE(a_phase_without_a_step_is_refused) {
       assemble(load_with(text)), base::InputError, [](const base::InputError& error) {
         return error.what() == std::string(
                                    "phase.1.until: the phase ends at step 9 and begins at "
-                                   "9; expected at least a step in each phase");
+                                   "9; expected at least one step in each phase");
       });
 }
 
@@ -184,9 +186,10 @@ BOOST_AUTO_TEST_CASE(a_critical_distance_needs_an_estimate) {
   BOOST_CHECK_EXCEPTION(
       load_with("[algorithm]\ncontrol = { kind = 'critical' }", {"topology.nodes=1"}),
       base::InputError, [](const base::InputError& error) {
-        return error.what() == std::string(
-                                   "f.toml:7:11: algorithm.control: \"critical\" with one node, "
-                                   "which is at no distance; expected another control");
+        return error.what() ==
+               std::string(
+                   "f.toml:7:11: algorithm.control: \"critical\" with one node, "
+                   "whose consensus distance is always 0; expected another control");
       });
 }
 
@@ -208,8 +211,7 @@ std::string note_of(const std::string& more) {
 BOOST_AUTO_TEST_CASE(warnings_name_the_topology_that_they_are_of) {
   const std::string star = "topology = { family = 'star', n = 4, mixing = 'uniform' }\n";
   const std::string text =
-      "column sums differ from 1 by up to 0.75 (node 0): gossip doesn't keep "
-      "the average";
+      "column sums differ from 1 by up to 0.75 (node 0): gossip doesn't preserve the average";
   BOOST_TEST(note_of("") == "");
   BOOST_TEST(note_of("[[phase]]\nuntil = 0.5\n[[phase]]\n" + star) == "phase.1.topology: " + text);
   BOOST_TEST(note_of("[[phase]]\n" + star + "[algorithm]\nkind = 'allreduce'") == "");
@@ -343,10 +345,10 @@ BOOST_AUTO_TEST_CASE(both_are_written_and_read_back) {
   const std::string text = to_toml(scenario);
   BOOST_TEST(text.find("[[phase]]\nuntil = \"lr_decay:2\"\n# until_epoch: until is given") !=
              std::string::npos);
-  BOOST_TEST(text.find("[phase.optimizer]\nmomentum = 0.5\n# nesterov: the scenario's\n# "
-                       "weight_decay: the scenario's\nlearning_rate_factor = "
-                       "1.0\n\n[phase.optimizer.learning_rate]\npeak = 0.25\n") !=
-             std::string::npos);
+  BOOST_TEST(
+      text.find("[phase.optimizer]\nmomentum = 0.5\n# nesterov: inherited from the scenario\n# "
+                "weight_decay: inherited from the scenario\nlearning_rate_factor = "
+                "1.0\n\n[phase.optimizer.learning_rate]\npeak = 0.25\n") != std::string::npos);
   BOOST_TEST((parse_scenario(text, kOrigin) == scenario));
 }
 

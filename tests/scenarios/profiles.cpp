@@ -108,11 +108,11 @@ BOOST_AUTO_TEST_CASE(a_wrong_profile_file_is_reported_after_the_scenarios_own_pr
   const std::string d = device.string();
   BOOST_TEST(problem_of([&] { load_scenario(file); }) ==
              file.string() +
-                 ":9:9: run.steps: found 0; expected a whole number from 1 to 4294967295\n" + d +
+                 ":9:9: run.steps: found 0; expected an integer from 1 to 4294967295\n" + d +
                  ":1:1: memory_bandwidth: missing; expected a number and a unit (kbit/s, Mbit/s, "
                  "Gbit/s, kB/s, MB/s or "
                  "GB/s), such as \"10 Gbit/s\"\n" +
-                 d + ":1:15: description: found 1; expected a text in quotes\n" + d +
+                 d + ":1:15: description: found 1; expected a quoted string\n" + d +
                  ":2:13: peak_fp32: found \"1 GB/s\"; expected a number and a unit (GFLOP/s or "
                  "TFLOP/s), such as "
                  "\"15.7 TFLOP/s\"\n" +
@@ -125,7 +125,7 @@ BOOST_AUTO_TEST_CASE(a_wrong_profile_file_is_reported_after_the_scenarios_own_pr
                  ":5:15: kernel_time: found \"-1 us\"; expected a number and a unit (ns, us, "
                  "ms, s, min or h), such "
                  "as \"12 ms\", at most 1000 h\n" +
-                 d + ":6:11: sources: found \"x\"; expected a list, each element a text in quotes");
+                 d + ":6:11: sources: found \"x\"; expected a list, each element a quoted string");
 }
 
 }  // namespace

@@ -135,11 +135,11 @@ NetworkWorkload images() {
   if (coin())
     images.model = models::Mlp{
         *rc::gen::container<std::vector<std::int64_t>>(rc::gen::inRange<std::int64_t>(1, 500))};
-  images.partition =
-      one_of<models::Dealing>({models::Iid{coin()}, models::Dirichlet{10 * fraction()},
-                               models::DirichletByClass{10 * fraction(), 10, coin()},
-                               models::ByLabel{static_cast<int>(whole(1, 10))}, models::Shards{1},
-                               models::Unequal{10 * fraction()}, models::PartitionFile{"/a.npy"}});
+  images.partition = one_of<models::PartitionKind>(
+      {models::Iid{coin()}, models::Dirichlet{10 * fraction()},
+       models::DirichletByClass{10 * fraction(), 10, coin()},
+       models::ByLabel{static_cast<int>(whole(1, 10))}, models::Shards{1},
+       models::Unequal{10 * fraction()}, models::PartitionFile{"/a.npy"}});
   images.augment = coin();
   images.validation_samples = coin() ? whole(1, 9) : 0;
   return images;

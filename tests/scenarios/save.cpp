@@ -237,7 +237,7 @@ BOOST_AUTO_TEST_CASE(a_file_that_cant_be_read_is_named) {
 const char* const kResolved = R"(schema = 1
 name = "f"
 seed = 1
-# phase: one, the whole run
+# phase: a single phase
 
 [topology]
 family = "ring"
@@ -248,26 +248,26 @@ mixing = "metropolis"
 [cluster]
 device = "v100-sxm2-16gb"
 precision = "float32"
-# step_time: modelled from counted work and device
+# step_time: modeled from counted work and device
 # message_size: all parameters
 jitter = { kind = "none" }
 stragglers = { kind = "none" }
 outages = { kind = "none" }
 members = { kind = "all" }
 attackers = { kind = "none" }
-# clients: the nodes
+# clients: one per node
 
 [cluster.network]
 link = "ethernet-10g"
-# latency: the link's
-# bandwidth: the link's
+# latency: from the link profile
+# bandwidth: from the link profile
 sharing = "nic"
 overhead = "0 s"
 collective = "ring"
 bucket = "0 B"
 loss = { kind = "resent", probability = 0.0, timeout = "0 s" }
 fabric = { kind = "star" }
-# port: the link's, or as fast as one message
+# port: from the link profile, or else B
 window = "0 B"
 hosts = []
 
@@ -382,7 +382,7 @@ BOOST_AUTO_TEST_CASE(differences_name_the_key_and_both_values) {
       {"algorithm.gossip_rounds", "1", "(not given)"},
       {"algorithm.control.kind", "\"none\"", "(not given)"},
       {"algorithm.mixing_scale.value", "1.0", "(not given)"},
-      {"algorithm.mixing_scale.least", "0.1", "(not given)"},
+      {"algorithm.mixing_scale.minimum", "0.1", "(not given)"},
       {"algorithm.mixing_scale.power", "3.0", "(not given)"},
       {"run.epochs", "(not given)", "1"},
       {"run.steps", "5", "(not given)"},

@@ -109,26 +109,25 @@ const Wrong kWrong[] = {
     {"[axes]\nseed = 3\nname = { a = 1 }",
      "s.toml:3:8: axes.seed: found 3; expected a list of at least one value\n"
      "s.toml:4:8: axes.name: found a table; expected a list of at least one value"},
-    {"[axes]\nworkload.noise = [1, 2, 1.0]",
-     "s.toml:3:25: axes.workload.noise: 1.0 is there twice"},
+    {"[axes]\nworkload.noise = [1, 2, 1.0]", "s.toml:3:25: axes.workload.noise: 1.0 appears twice"},
     {"[axes]\nname = ['a b', 'a_b']",
-     "s.toml:3:16: axes.name: two values are called \"a_b\" in the files' names; give them names "
-     "of their own as [[arms]]"},
+     "s.toml:3:16: axes.name: two values have the same label \"a_b\" in file names; define them as "
+     "[[arms]] with distinct names"},
     {"[axes]\n'seed' = [1]\n'run.' = [2]", "s.toml:4:1: axes.run.: a part of the key is empty"},
     {"[axes]\ntopolgy.family = ['star']",
      "s.toml:3:9: topolgy: unknown key; expected one of schema, name, seed, topology, cluster, "
      "workload, "
      "optimizer, algorithm, phase, run, output; did you mean \"topology\"?"},
     {"[axes]\nseed = [1, -2]\nrun.steps = [5]",
-     "s.toml:3:12: seed: found -2 (in steps=5,seed=-2); expected a whole number >= 0"},
+     "s.toml:3:12: seed: found -2 (in steps=5,seed=-2); expected an integer >= 0"},
     {"[axes]\n'phase.2.until' = [1]",
-     "s.toml:3:1: phase.2.until: \"phase\" is a list of 2; its elements are addressed from 0"},
+     "s.toml:3:1: phase.2.until: \"phase\" is a list of 2; its elements are indexed from 0"},
     {"[axes]\n'run.steps' = [5]\nrun = [{ steps = 3 }]",
-     "s.toml:4:1: run: replaces run.steps, set in line 3; give that arm an axis of its own with "
-     "this key; an axis that changes a part of another axis's value must come after it"},
+     "s.toml:4:1: run: replaces run.steps, set in line 3; give that arm its own axis for this key; "
+     "an axis that changes a part of another axis's value must come after it"},
     {"[axes]\nseed = [1]\n[[arms]]\nname = 'a'\nset = { seed = 3 }",
-     "s.toml:3:1: seed: replaces seed, set in line 6; give that arm an axis of its own with this "
-     "key; an axis that changes a part of another axis's value must come after it"},
+     "s.toml:3:1: seed: replaces seed, set in line 6; give that arm its own axis for this key; an "
+     "axis that changes a part of another axis's value must come after it"},
     {"[set]\n'run' = { steps = 1 }\n'run.steps' = 3",
      "s.toml:4:1: set.run.steps: overlaps with run in line 3"},
     {"[[arms]]\nnam = 'a'\n[[arms]]\nname = '../b'\n[[arms]]\nname = 'c'\n[[arms]]\nname = 'c'",
@@ -138,7 +137,7 @@ const Wrong kWrong[] = {
      "s.toml:5:8: arms.1.name: found \"../b\"; expected a name of 1 to 60 letters, digits, '.', "
      "'_', '+' and '-' "
      "that begins with a letter or digit\n"
-     "s.toml:9:8: arms.3.name: \"c\" is there twice"},
+     "s.toml:9:8: arms.3.name: \"c\" appears twice"},
 };
 
 BOOST_DATA_TEST_CASE(what_is_wrong_is_told_at_its_place, boost::unit_test::data::make(kWrong),
@@ -199,7 +198,7 @@ BOOST_AUTO_TEST_CASE(points_that_are_asked_for_come_with_those_they_refer_to) {
   request.only = {"fre"};
   BOOST_CHECK_EXCEPTION(load_sweep(request), base::InputError, [](const base::InputError& error) {
     return std::string(error.what()) ==
-           "--only: no point of the sweep is called \"fre\"; expected "
+           "--only: no point of the sweep matches \"fre\"; expected "
            "parts of a name such as kept,fraction=0,seed=3";
   });
 }
@@ -218,7 +217,7 @@ BOOST_AUTO_TEST_CASE(an_override_replaces_what_the_file_and_its_arms_set) {
   request.overrides = {"workload.noise=3", "seed=1"};
   BOOST_CHECK_EXCEPTION(load_sweep(request), base::InputError, [](const base::InputError& error) {
     return std::string(error.what()) ==
-           "--set[2]:1:1: seed: is an axis of the sweep; --only chooses some of its values";
+           "--set[2]:1:1: seed: is an axis of the sweep; use --only to select some of its values";
   });
   const Files former("[axes]\ncluster.network.collective = ['ring', 'halving_doubling']\n");
   request.file = former.folder.path() / "s.toml";
