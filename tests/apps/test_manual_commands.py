@@ -1,6 +1,6 @@
-"""The commands of README.md and docs/*.md work. Those of a page run in their order, in a folder of its own.
+"""The commands of README.md and docs/*.md work. Each page's commands run in order, in a separate folder.
 
-A command is run here unless ELSEWHERE names its test, or NOT_RUN a reason. `-k batch` tries the page batch.md alone.
+A command is run here unless ELSEWHERE names its test, or NOT_RUN a reason. `-k batch` tests only batch.md.
 """
 
 import fnmatch
@@ -18,9 +18,9 @@ from manual_pages import blocks, commands
 
 TOP = program.SCENARIOS.parent
 PAGES = {page.stem: page.read_text(encoding="utf-8") for page in (TOP / "README.md", *TOP.glob("docs/*.md"))}
-FORMULAS = PAGES.pop("formulas")  # some begin with a word, as commands do
+FORMULAS = PAGES.pop("formulas")  # some formulas start with a word, and would be mistaken for commands
 
-# These tests take the commands from the page's blocks of `sh`, of which they know so many.
+# Pages whose `sh` blocks are run by another test, and the number of these blocks. Their `bash` blocks are run here.
 SHELL_BLOCKS = {
     "adding-an-algorithm": (4, "tests/install/test_own_algorithm.py"),
     "own-data": (1, "tests/apps/test_own_data.py"),
@@ -30,36 +30,43 @@ SHELL_BLOCKS = {
     "trained-models": (1, "tests/apps/test_trained_models.py"),
     "with-other-tools": (2, "tests/python/test_other_tools.py"),
 }
+# Likewise for `python` blocks.
 PYTHON_BLOCKS = {
     "README": (1, "tests/python/test_documentation.py"),
     "adding-an-algorithm": (1, "tests/install/test_own_algorithm.py"),
-    "clusters": (1, "tests/apps/test_attackers.py"),
+    "byzantine": (1, "tests/apps/test_attackers.py"),
     "figures": (1, "tests/apps/test_export.py"),
+    "fine-tuning": (2, "tests/python/test_other_tools.py"),
     "own-data": (1, "tests/apps/test_own_data.py"),
     "own-networks": (1, "tests/apps/test_own_networks.py"),
-    "python": (9, "tests/python/test_documentation.py"),
+    "python": (5, "tests/python/test_documentation.py"),
+    "python-algorithms": (2, "tests/python/test_documentation.py"),
     "result-file": (5, "tests/sim/record/test_reading.py"),
     "text": (1, "tests/apps/test_text.py"),
     "trained-models": (1, "tests/apps/test_trained_models.py"),
-    "with-other-tools": (9, "tests/python/test_other_tools.py"),
+    "tutorial-python": (5, "tests/python/test_documentation.py"),
+    "with-other-tools": (7, "tests/python/test_other_tools.py"),
 }
 
 # In both lists, * stands for any text.
 ELSEWHERE = {
     "./dev test": ".ci/run",
+    "./dev docs": ".ci/run",
     "pip install ./consim-*.whl": "tests/packaging/wheel",
     "/usr/bin/python3 -m venv --system-site-packages DIR": "tests/packaging/wheel",
     "consim list algorithms FILE": "tests/install/test_own_algorithm.py",
     "python3 phones.py >> mine.toml": "tests/apps/test_phones.py",
+    "cd docs/gallery": "tests/python/test_gallery.py",
+    "python3 spectral_gap.py": "tests/python/test_gallery.py",
     "sbatch job.sh": "tests/apps/test_slurm.py",
 }
 NOT_RUN = {
     "needs the internet": ("consim data fetch *", "wandb sync *"),
     "installs packages": (
-        "apt install *", "conda install *", "pip install git+*", "pip install sentencepiece", "pip install --no-deps",
+        "apt install *", "conda install *", "pip install sentencepiece", "pip install --no-deps",
         "python3 -m venv build/pytorch && *",
     ),
-    "compiles for many minutes": ("./dev quickstart", "./dev gpu", "./dev package", "./dev fuzz"),
+    "compiles for many minutes": ("./dev quickstart", "./dev gpu", "./dev package", "./dev fuzz", "pip install ."),
     "needs what ./dev gpu or ./dev package builds": (
         "build/gpu/apps/consim run quickstart -o result.h5", "tar -xf consim-*", "consim-*/bin/consim run quickstart",
         "man consim",
@@ -69,13 +76,14 @@ NOT_RUN = {
     "is a server that doesn't end": ("tensorboard --logdir boards",),
 }
 
-# Regular expressions, and what takes their place: long runs become short, and need no downloaded data.
+# Regular expressions and their replacements, which shorten long runs and avoid downloaded data.
 DIGITS = " --set workload.dataset=digits --set workload.train_samples=1024 --set workload.augment=false"
 SMALL = " --set 'workload.model={name=\"mlp\",hidden=[8]}'"
 SHORT = " --set run.epochs=4 --set optimizer.learning_rate.warmup_epochs=0"
 SHRUNK = {
     r"^consim run (quickstart|mine.toml|ring.toml)": r"\g<0>" + SMALL,
     r"^consim batch topology-study": r"\g<0> --only family=ring,seed=1" + SMALL,
+    r"^consim batch graphs.toml": r"\g<0> --only seed=1 --set run.epochs=1",
     r"^consim run cifar10": r"\g<0>" + DIGITS + SMALL,
     r"^consim run multi30k": r"\g<0> --set workload.data_dir=. --set workload.vocabulary=300 --set run.epochs=2"
                              " --set workload.model.width=8 --set run.translations=2 --set workload.tokenised=false",
@@ -87,10 +95,8 @@ SHRUNK = {
     r"batch \S+/ring-64.toml": r"\g<0> --only iid,seed=1 --set topology.nodes=4 --set run.steps=10" + DIGITS + SMALL,
     r"batch \S+/attackers.toml": r"\g<0> --only median,attackers=none,seed=1 --set run.epochs=1",
     r"batch \S+/networks.toml": r"\g<0> --only DiLoCo",
-    r"estimate mine.toml": "estimate scenario.toml",
     r"karate --mixing fastest": "path:n=6 --mixing fastest",
     r"batch \S+/outages.toml": r"\g<0> --set run.steps=200",
-    r"validation/\*/": "validation/diloco/",  # test_validation.py has the others
     r"results/(imagenet32|multi30k) docs": "results/study docs",
     r"^docs/\S+\.py": r"python3 \g<0>",
     r"^mpirun": "mpirun --allow-run-as-root",
@@ -98,7 +104,7 @@ SHRUNK = {
     r"\bSCENARIO\b": "quickstart",
 }
 
-# What a page expects its readers to have.
+# Commands that create what a page expects its readers to have.
 QUICK = "consim run quickstart" + SMALL
 BEFORE = {
     "batch": "consim batch tuned.toml -o DIR",
@@ -114,11 +120,12 @@ FILES = {
     "tuned.toml": 'base = "scenario.toml"\n[tune]\nseeds = [3]\nlowest = "train_loss"\n'
                   "axes.optimizer.learning_rate = [0.01, 0.02]\n",
 }
-# Files that a page shows: the language of the block, and its number among these.
+# Files that a page shows: the language of the block, and its index among the blocks of that language.
 SHOWN = {
     "clusters": {"mine.toml": ("toml", -1), "steps.csv": ("text", -1)},
     "cost": {"cost.toml": ("toml", 0)},
     "scenario": {"ring.toml": ("toml", 0)},
+    "tutorial": {"ring.toml": ("toml", 0), "graphs.toml": ("toml", 1)},
 }
 
 # Only such commands are run, so that a new one never installs or builds something unasked.
@@ -148,7 +155,8 @@ class Pages(program.ProgramTest):
         (self.folder / "bin").mkdir()
         (self.folder / "bin/consim").symlink_to(program.PROGRAM)
         for folder in ("scenarios", "docs"):
-            shutil.copytree(TOP / folder, self.folder / folder)
+            if any(f"{folder}/" in command for command in to_run(name)):
+                shutil.copytree(TOP / folder, self.folder / folder)
         # Trial runs get one learning rate, and hold out fewer samples than the digits have.
         for sweep in self.folder.glob("scenarios/benchmarks/*.toml"):
             text = re.sub(r"validation_samples = \d+", "validation_samples = 64", sweep.read_text())
@@ -175,7 +183,7 @@ class Pages(program.ProgramTest):
         for command in to_run(name):
             with self.subTest(command):
                 self.try_command(command)
-        if name not in PYTHON_BLOCKS:
+        if name not in PYTHON_BLOCKS and blocks(PAGES[name], "python"):
             (self.folder / "page.py").write_text("\n".join(blocks(PAGES[name], "python")))
             self.shell("python3 page.py")
 

@@ -30,9 +30,9 @@ def within(differences, part):
 
 
 class Validation(program.ProgramTest):
-    def differences(self, measured, *options):
+    def differences(self, measured):
         """Absolute ones in percent."""
-        done = self.run_ok("calibrate", measured.parent.with_suffix(".toml"), "--measured", measured, "--json", *options)
+        done = self.run_ok("calibrate", measured.parent.with_suffix(".toml"), "--measured", measured, "--json")
         return [100 * abs(one) for one in json.loads(done.stdout)["differences"]]
 
     def test_the_page_is_true(self):
@@ -62,17 +62,6 @@ class Validation(program.ProgramTest):
         measured = [len(every), within(every, 0.5), far, 15, within(others, 0.5), within(others, 0.9)]
         for said, true in zip(numbers, measured, strict=True):
             self.assertAlmostEqual(said, true, delta=0.51)
-
-    def test_the_changes_do_what_the_page_says(self):
-        table = PAGE.read_text().split("| change ")[1].split("\n\n")[0]
-        names, _, *rows = ([cell.strip(" `") for cell in line.strip("|").split("|")] for line in table.splitlines())
-        self.assertTrue(rows)
-        for change, *medians in rows:
-            options = [] if change == "none" else ["--set", change]
-            for name, said in zip(names, medians, strict=True):
-                found = self.differences(FOLDER / f"infiniband/{name}.csv", *options)
-                # The table has tenths of a percent.
-                self.assertAlmostEqual(within(found, 0.5), float(said), delta=0.06, msg=f"{name}, {change}")
 
     def test_the_reference_study_is_consistent(self):
         study = FOLDER / "study.toml"

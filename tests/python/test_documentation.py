@@ -1,4 +1,4 @@
-"""The Python of README.md, docs/python.md and the notebook runs, from the top to the bottom."""
+"""The Python examples of README.md, the tutorial, the guides that continue it, and the notebook run in order."""
 
 import json
 import os
@@ -12,6 +12,13 @@ import matplotlib
 matplotlib.use("Agg")
 
 DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs"
+
+
+def run_examples(page, names):
+    """Execute the Python blocks of a page in the namespace `names`, and return it."""
+    for code in re.findall(r"(?ms)^```python\n(.*?)^```$", page.read_text(encoding="utf-8")):
+        exec(code, names)
+    return names
 
 
 class Documentation(unittest.TestCase):
@@ -36,7 +43,7 @@ class Documentation(unittest.TestCase):
         self.assertEqual(len(rows), 3)
         for link, *seconds in rows:
             for algorithm, shown_seconds in zip(header[1:], seconds):
-                # Another PyTorch rounds otherwise, so that an accuracy may be reached an epoch sooner or later.
+                # Another PyTorch rounds differently, so an accuracy may be reached an epoch sooner or later.
                 self.assertLess(
                     abs(float(shown_seconds) - found[link, algorithm]),
                     1.01 * epochs[link, algorithm],
@@ -44,23 +51,22 @@ class Documentation(unittest.TestCase):
                 )
 
     def test_the_readme_runs(self):
-        (code,) = re.findall(r"```python\n(.*?)```", (DOCS.parent / "README.md").read_text(encoding="utf-8"), re.DOTALL)
-        names = {}
-        exec(code.replace('"epochs": 20', '"epochs": 1'), names)
-        self.assertEqual(names["result"].status, "complete")
+        result = run_examples(DOCS.parent / "README.md", {})["result"]
+        self.assertEqual(result.status, "complete")
+        self.assertGreater(result.evaluations.test_accuracy.iloc[-1], 0.9)
 
-    def test_the_page_runs(self):
-        names = {}
-        for code in re.findall(
-            r"^```python\n(.*?)^```$", (DOCS / "python.md").read_text(encoding="utf-8"), re.DOTALL | re.MULTILINE
-        ):
-            exec(code, names)
-        self.assertGreater(names["result"].evaluations.test_accuracy.iloc[-1], 0.9)
-        self.assertEqual(names["corrected"].status, "complete")
-        gossip = names["result"].steps.gossip_rounds
-        self.assertEqual(set(gossip), {1})
-        self.assertEqual(len(names["table"]), 4)
-        self.assertLess(list(names["results"].values())[1].steps.gossip_rounds.mean(), 0.5)
+    def test_the_tutorial_and_the_guides_that_continue_it_run(self):
+        tutorial = run_examples(DOCS / "tutorial-python.md", {})
+        self.assertGreater(tutorial["result"].evaluations.test_accuracy.iloc[-1], 0.9)
+        self.assertEqual(set(tutorial["result"].steps.gossip_rounds), {1})
+        self.assertEqual(len(tutorial["table"]), 4)
+
+        guide = run_examples(DOCS / "python.md", dict(tutorial))
+        self.assertEqual((guide["built_in"].status, guide["own_loss"].status), ("complete", "complete"))
+
+        rules = run_examples(DOCS / "python-algorithms.md", dict(tutorial))
+        self.assertEqual(rules["corrected"].status, "complete")
+        self.assertLess(list(rules["results"].values())[1].steps.gossip_rounds.mean(), 0.5)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""The examples of docs/with-other-tools.md run, and the other tools get what consim has recorded."""
+"""The examples of docs/with-other-tools.md and docs/fine-tuning.md run, and the tools get what consim recorded."""
 
 import functools
 import importlib.util
@@ -18,8 +18,10 @@ import torch
 
 import consim
 
-PAGE = (pathlib.Path(__file__).resolve().parents[2] / "docs" / "with-other-tools.md").read_text(encoding="utf-8")
+DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs"
+PAGE = (DOCS / "with-other-tools.md").read_text(encoding="utf-8")
 SECTIONS = {part.partition("\n")[0]: part for part in PAGE.split("\n## ")}
+SECTIONS["Hugging Face"] = (DOCS / "fine-tuning.md").read_text(encoding="utf-8")
 STAND_INS = {"srun": 'shift; exec "$@"', "scontrol": 'echo "$@" > requeued'}  # for job scripts without Slurm
 
 
@@ -98,7 +100,7 @@ class OtherTools(unittest.TestCase):
 
         here = functools.partial(submitit.AutoExecutor, cluster="local")
         with mock.patch("submitit.AutoExecutor", here):
-            sweep = self.run_blocks("Slurm")["sweep"]
+            sweep = self.run_blocks("submitit")["sweep"]
         self.assertEqual((len(sweep.results), sweep.failures), (4, {}))
         self.assertEqual(len(list(pathlib.Path("jobs").glob("*_result.pkl"))), 4)
 
@@ -106,7 +108,7 @@ class OtherTools(unittest.TestCase):
         for name, code in {**STAND_INS, "python3": f'exec {sys.executable} "$@"'}.items():
             pathlib.Path(name).write_text(f"#!/bin/sh\n{code}\n", encoding="utf-8")
             pathlib.Path(name).chmod(0o755)
-        (script,) = blocks("Slurm", "sh")
+        (script,) = blocks("submitit", "sh")
         task = pathlib.Path("task.py")
         task.write_text(task.read_text(encoding="utf-8").replace('"epochs": 10', '"epochs": 100'), encoding="utf-8")
         here = {**os.environ, "PATH": f"{os.getcwd()}:{os.environ['PATH']}", "SLURM_CPUS_PER_TASK": "1"}
@@ -152,7 +154,7 @@ class OtherTools(unittest.TestCase):
         distilbert = DistilBertForSequenceClassification(DistilBertConfig())  # as large as the one of the page
         whole = bytes_a_step(distilbert)
         part = bytes_a_step(get_peft_model(distilbert, names["config"]))
-        stated = re.search(r"sends (\S+) MB .*, not (\d+) MB: (\d+) times less", SECTIONS["Hugging Face"])
+        stated = re.search(r"sends (\S+) MB .* instead of (\d+) MB, or (\d+) times less", SECTIONS["Hugging Face"])
         self.assertEqual(stated.groups(), (f"{part / 1e6:.1f}", f"{whole / 1e6:.0f}", f"{whole / part:.0f}"))
 
 
