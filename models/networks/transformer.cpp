@@ -17,7 +17,7 @@ namespace nn = torch::nn;
 
 // Returns sinusoidal position encodings: for position p, columns 2i and 2i + 1 are the sine and
 // cosine of p/10000^(2i/width).
-at::Tensor waves(std::int64_t positions, std::int64_t width) {
+at::Tensor sinusoidal_positions(std::int64_t positions, std::int64_t width) {
   const at::Tensor columns = at::arange(width, at::kDouble);
   const at::Tensor odd = columns.remainder(2);
   const at::Tensor frequencies =
@@ -47,13 +47,13 @@ struct Stack : nn::Module {
     return x;
   }
 
-  std::vector<TransformerLayerImpl::Begun> begin(const TransformerLayerImpl::Source& source) {
-    std::vector<TransformerLayerImpl::Begun> begun;
-    for (TransformerLayer& layer : layers) begun.push_back(layer->begin(source));
-    return begun;
+  std::vector<TransformerLayerImpl::Cache> begin(const TransformerLayerImpl::Source& source) {
+    std::vector<TransformerLayerImpl::Cache> caches;
+    for (TransformerLayer& layer : layers) caches.push_back(layer->begin(source));
+    return caches;
   }
-  at::Tensor next(at::Tensor x, std::vector<TransformerLayerImpl::Begun>& begun) {
-    for (std::size_t i = 0; i < layers.size(); ++i) x = layers[i]->next(x, begun[i]);
+  at::Tensor next(at::Tensor x, std::vector<TransformerLayerImpl::Cache>& caches) {
+    for (std::size_t i = 0; i < layers.size(); ++i) x = layers[i]->next(x, caches[i]);
     return norm.is_empty() ? x : norm(x);
   }
 
@@ -67,13 +67,13 @@ struct TransformerNetwork : nn::Module {
         encoder(register_module("encoder", std::make_shared<Stack>(config, false))),
         decoder(register_module("decoder", std::make_shared<Stack>(config, true))),
         dropout(register_module("dropout", nn::Dropout(config.size.dropout))),
-        positions(waves(data.input.back() + 1, config.size.width)) {
+        positions(sinusoidal_positions(data.input.back() + 1, config.size.width)) {
     nn::init::normal_(embedding->weight, 0, 1 / std::sqrt(static_cast<double>(config.size.width)));
   }
 
   // Takes N × 2 × T tokens, with sources first and targets second.
   at::Tensor forward(const at::Tensor& pairs) {
-    return scores(decode(pairs.select(1, 1), encode(pairs.select(1, 0))).rows);
+    return logits(decode(pairs.select(1, 1), encode(pairs.select(1, 0))).rows);
   }
 
   TransformerLayerImpl::Source encode(const at::Tensor& tokens) {
@@ -92,18 +92,18 @@ struct TransformerNetwork : nn::Module {
     return {dropout(embedded(places.packed(tokens)) + places.packed(added)), places};
   }
 
-  at::Tensor scores(const at::Tensor& rows) { return fast_linear(rows, embedding->weight); }
+  at::Tensor logits(const at::Tensor& rows) { return fast_linear(rows, embedding->weight); }
 
   // Decodes greedily with a key-value cache. Finished sentences keep decoding until all have
   // finished; tokens after kEnd are ignored.
   at::Tensor translate(const at::Tensor& sources, const sim::IsStopped& is_stopped) {
-    std::vector<TransformerLayerImpl::Begun> begun = decoder->begin(encode(sources));
+    std::vector<TransformerLayerImpl::Cache> caches = decoder->begin(encode(sources));
     std::vector<at::Tensor> text = {at::full({sources.size(0)}, kBegin, sources.options())};
     at::Tensor has_ended = text.front() == kEnd;
     while (std::ssize(text) < positions.size(0) && !has_ended.all().item<bool>() && !is_stopped()) {
       const at::Tensor x = embedded(text.back()) + positions[std::ssize(text) - 1];
       text.push_back(
-          scores(decoder->next(x, begun)).narrow(1, 1, embedding->weight.size(0) - 1).argmax(1) +
+          logits(decoder->next(x, caches)).narrow(1, 1, embedding->weight.size(0) - 1).argmax(1) +
           1);
       has_ended = has_ended | (text.back() == kEnd);
     }

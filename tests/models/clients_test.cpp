@@ -9,7 +9,7 @@ namespace {
 
 constexpr int kClients = 30, kNodes = 5;
 
-std::vector<sim::NodeId> clients_at(const ClientTurns& turns, std::int64_t step) {
+std::vector<sim::NodeId> clients_at(const ClientSampler& turns, std::int64_t step) {
   std::vector<sim::NodeId> clients;
   for (sim::NodeId node = 0; node < kNodes; ++node) clients.push_back(turns.client({node, step}));
   return clients;
@@ -20,7 +20,7 @@ std::vector<sim::NodeId> clients_at(const ClientTurns& turns, std::int64_t step)
 BOOST_AUTO_TEST_SUITE(client_turns)
 
 BOOST_AUTO_TEST_CASE(a_round_has_other_clients_than_the_one_before_and_each_once) {
-  const ClientTurns turns({.clients = kClients, .seed = 3}, {{0, 4}, {10, 3}});
+  const ClientSampler turns({.clients = kClients, .seed = 3}, {{0, 4}, {10, 3}});
   // 4 + 4 + 2 steps, then 3 each
   const std::set<std::int64_t> begins = {0, 4, 8, 10, 13, 16, 19};
   for (std::int64_t step = 0; step < 20; ++step) {
@@ -31,7 +31,7 @@ BOOST_AUTO_TEST_CASE(a_round_has_other_clients_than_the_one_before_and_each_once
 }
 
 BOOST_AUTO_TEST_CASE(all_clients_are_drawn_equally_often) {
-  const ClientTurns turns({.clients = kClients, .seed = 3}, {{0, 1}});
+  const ClientSampler turns({.clients = kClients, .seed = 3}, {{0, 1}});
   constexpr int kRounds = 6000;
   std::vector<int> drawn(kClients);
   for (std::int64_t step = 0; step < kRounds; ++step)

@@ -70,7 +70,7 @@ double error(const at::Tensor& found, const at::Tensor& exact) {
 BOOST_DATA_TEST_CASE(results_and_slopes_are_those_of_double_precision,
                      boost::unit_test::data::make(kCases), c) {
   consim::models::use_fast_convolutions();
-  const consim::models::OwnRandom random(1);
+  const consim::models::GeneratorGuard random(1);
   const auto after = [&](std::int64_t size) {
     return (size + 2 * c.padding - c.size) / c.stride + 1;
   };
@@ -87,8 +87,7 @@ BOOST_DATA_TEST_CASE(results_and_slopes_are_those_of_double_precision,
       /*transposed=*/false, {0, 0}, 1);
   BOOST_TEST(error(by_libtorch, exact.back()) < 1e-5);
   // Patches may add in LibTorch's order; Winograd's method can't.
-  if (consim::models::kernels_of_processor().product != nullptr && c.stride == 1 &&
-      c.inputs % 16 == 0)
+  if (consim::models::cpu_kernels().product != nullptr && c.stride == 1 && c.inputs % 16 == 0)
     BOOST_TEST(!at::equal(by_libtorch, found.back()));
 }
 

@@ -58,7 +58,7 @@ void compare(const Tensors& given, const Function& function) {
 BOOST_DATA_TEST_CASE(linear_layers_are_those_of_double_precision,
                      make({1, 32, 299}) * make({1, 19, 784}) * make({10, 16, 277}), rows, inputs,
                      outputs) {
-  const consim::models::OwnRandom random(1);
+  const consim::models::GeneratorGuard random(1);
   const Tensors given = {at::randn({rows, inputs}), at::randn({outputs, inputs}),
                          at::randn({outputs})};
   compare(given, [](const Tensors& t) { return fast_linear(t[0], t[1], t[2]); });
@@ -66,7 +66,7 @@ BOOST_DATA_TEST_CASE(linear_layers_are_those_of_double_precision,
 }
 
 BOOST_DATA_TEST_CASE(heads_of_an_attention_are_those_of_double_precision, make({7, 32}), length) {
-  const consim::models::OwnRandom random(2);
+  const consim::models::GeneratorGuard random(2);
   compare({at::randn({5, length, 3, 2, 16})}, [](const Tensors& t) {
     const Tensors parts = t[0].permute({2, 0, 3, 1, 4}).unbind();
     return fast_matmul(fast_matmul(parts[0], parts[1].transpose(2, 3)), parts[2]);
@@ -76,7 +76,7 @@ BOOST_DATA_TEST_CASE(heads_of_an_attention_are_those_of_double_precision, make({
 BOOST_AUTO_TEST_CASE(the_kernel_computes_unless_fewer_bits_are_asked_for) {
   const at::AutoGradMode with_gradients(true);
   const at::Tensor x = at::randn({16, 16}).requires_grad_(true);
-  if (consim::models::kernels_of_processor().product != nullptr)
+  if (consim::models::cpu_kernels().product != nullptr)
     BOOST_TEST(fast_linear(x, x).grad_fn()->name().find("FastProduct") != std::string::npos);
   const consim::models::LowerPrecision lower(consim::models::Precision::kBfloat16, at::kCPU);
   BOOST_TEST(fast_linear(x, x).scalar_type() == at::kBFloat16);
@@ -89,8 +89,8 @@ BOOST_DATA_TEST_CASE(the_written_gradient_of_an_mlp_is_that_of_autograd,
   Mlp config{.hidden = {64, 21}};
   config.hidden.resize(static_cast<std::size_t>(layers));
   Model model = make_model(NetworkConfig(config), {.input = {300}, .outputs = 7}, 1);
-  if (kernels_of_processor().product == nullptr) return;
-  const OwnRandom random(3);
+  if (cpu_kernels().product == nullptr) return;
+  const GeneratorGuard random(3);
   const at::AutoGradMode with_gradients(true);
   const at::Tensor x = 5 * at::randn({13, 300}), classes = at::randint(7, {13}, at::kLong);
   const at::Tensor loss =

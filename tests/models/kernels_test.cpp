@@ -64,7 +64,7 @@ void check_close(const Floats& found, const Exact& exact) {
   BOOST_TEST(std::sqrt(error) <= 1e-5 * std::sqrt(norm));
 }
 
-std::int64_t size_of(const own::Pictures& p) { return p.count * p.height * p.width * p.channels; }
+std::int64_t size_of(const own::BatchShape& p) { return p.count * p.height * p.width * p.channels; }
 
 // Calls each(index in x, index in the filters, index in y) for all terms of the convolution.
 template <class Each>
@@ -88,12 +88,13 @@ own::Layer random_layer(Chance& chance, bool is_winograd) {
                      stride = is_winograd ? 1 : chance.between(1, 3),
                      padding = chance.between(0, size - 1),
                      least = std::max<std::int64_t>(1, size - 2 * padding);
-  const own::Pictures x{chance.between(1, 3), chance.between(least, 12), chance.between(least, 20),
-                        is_winograd ? 16 * chance.between(1, 3) : chance.between(1, 20)};
+  const own::BatchShape x{chance.between(1, 3), chance.between(least, 12),
+                          chance.between(least, 20),
+                          is_winograd ? 16 * chance.between(1, 3) : chance.between(1, 20)};
   const auto after = [&](std::int64_t length) {
     return (length + 2 * padding - size) / stride + 1;
   };
-  const own::Pictures y{x.count, after(x.height), after(x.width), 16 * chance.between(1, 7)};
+  const own::BatchShape y{x.count, after(x.height), after(x.width), 16 * chance.between(1, 7)};
   return {x, y, size, stride, padding, nullptr};
 }
 

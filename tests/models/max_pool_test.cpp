@@ -34,7 +34,7 @@ at::Tensor pictures(std::int64_t channels) {
 
 BOOST_DATA_TEST_CASE(results_and_slopes_are_those_of_libtorch,
                      make({6, 8, 24}) * make({2, 3}) * make({1, 2, 4}), channels, size, stride) {
-  const consim::models::OwnRandom random(1);
+  const consim::models::GeneratorGuard random(1);
   const at::AutoGradMode with_gradients(true);
   const at::Tensor x = pictures(channels), found = MaxPool(size, stride).forward(x),
                    expected = at::max_pool2d(x, size, stride), dy = at::randn(expected.sizes());
@@ -46,7 +46,7 @@ BOOST_DATA_TEST_CASE(results_and_slopes_are_those_of_libtorch,
 }
 
 BOOST_AUTO_TEST_CASE(a_nan_is_not_hidden) {
-  const consim::models::OwnRandom random(2);
+  const consim::models::GeneratorGuard random(2);
   const at::Tensor x = pictures(8).detach();
   x[1][5][3][2] = NAN;
   const at::Tensor found = MaxPool(3, 2).forward(x).isnan();
@@ -55,7 +55,7 @@ BOOST_AUTO_TEST_CASE(a_nan_is_not_hidden) {
 }
 
 BOOST_AUTO_TEST_CASE(second_derivatives_are_those_of_libtorch) {
-  const consim::models::OwnRandom random(3);
+  const consim::models::GeneratorGuard random(3);
   const at::AutoGradMode with_gradients(true);
   const at::Tensor x = pictures(8);
   const auto slope_of_square = [&](const at::Tensor& y) {

@@ -81,7 +81,7 @@ void check_near(const at::Tensor& found, const at::Tensor& exact, double more_ro
 
 template <class Function>
 at::Tensor in_bfloat16(const Function& function) {
-  let_norms_take_bfloat16();
+  enable_bfloat16_norms();
   const LowerPrecision lower(Precision::kBfloat16, at::kCPU);
   return function().to(at::kFloat);
 }
@@ -113,7 +113,7 @@ const Case kConvolutional[] = {{"LeNet-5", Lenet{}, kCifar, 0},
 BOOST_DATA_TEST_CASE(outputs_in_bfloat16_are_near_those_of_32_bits,
                      boost::unit_test::data::make(kConvolutional), c) {
   const Model model = make_model(c.network, c.data, 1);
-  const OwnRandom random(2);
+  const GeneratorGuard random(2);
   const at::Tensor x = at::randn({4, 3, 32, 32});
   check_near(in_bfloat16([&] { return model.forward(x); }), model.forward(x),
              roundings_of_partial_sums(model));
@@ -122,7 +122,7 @@ BOOST_DATA_TEST_CASE(outputs_in_bfloat16_are_near_those_of_32_bits,
 // A linear layer gives the norm 16 bits, as it may in users' networks.
 BOOST_DATA_TEST_CASE(gradients_pass_through_group_and_layer_norms_in_bfloat16,
                      boost::unit_test::data::make({true, false}), is_group_norm) {
-  const OwnRandom random(3);
+  const GeneratorGuard random(3);
   const at::AutoGradMode with_gradients(true);
   const at::Tensor x = at::randn({4, 20}), w = at::randn({16, 20}).requires_grad_(true),
                    scale = at::randn({16}), slopes = at::randn({4, 16});

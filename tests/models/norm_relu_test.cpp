@@ -68,7 +68,7 @@ void compare(const Results& found, const Results& exact) {
 
 BOOST_DATA_TEST_CASE(a_group_norm_is_that_of_libtorch, boost::unit_test::data::make({true, false}),
                      has_relu) {
-  const consim::models::OwnRandom random(1);
+  const consim::models::GeneratorGuard random(1);
   const Given given;
   GroupNormRelu norm(4, kChannels, has_relu);
   const auto expected = [&](const Results& leaves) {
@@ -80,7 +80,7 @@ BOOST_DATA_TEST_CASE(a_group_norm_is_that_of_libtorch, boost::unit_test::data::m
 
 BOOST_DATA_TEST_CASE(a_batch_norm_and_its_statistics_are_those_of_libtorch,
                      boost::unit_test::data::make({true, false}), has_relu) {
-  const consim::models::OwnRandom random(2);
+  const consim::models::GeneratorGuard random(2);
   const Given given;
   BatchNormRelu norm(kChannels, has_relu);
   const at::Tensor mean = at::zeros({kChannels}, at::kDouble), variance = at::ones_like(mean);
@@ -96,7 +96,7 @@ BOOST_DATA_TEST_CASE(a_batch_norm_and_its_statistics_are_those_of_libtorch,
 }
 
 BOOST_AUTO_TEST_CASE(a_shortcut_is_added_before_the_relu) {
-  const consim::models::OwnRandom random(4);
+  const consim::models::GeneratorGuard random(4);
   const Given given;
   BatchNormRelu norm(kChannels, false);
   const auto found = [&](const Results& leaves) {
@@ -114,7 +114,7 @@ BOOST_AUTO_TEST_CASE(a_shortcut_is_added_before_the_relu) {
 
 BOOST_DATA_TEST_CASE(an_evaluation_takes_the_running_statistics,
                      boost::unit_test::data::make({true, false}), has_shortcut) {
-  const consim::models::OwnRandom random(5);
+  const consim::models::GeneratorGuard random(5);
   const at::NoGradGuard without_gradients;
   const Given given;
   BatchNormRelu norm(kChannels, false);
@@ -141,7 +141,7 @@ BOOST_AUTO_TEST_CASE(a_single_number_for_each_channel_has_no_variance) {
 
 // The slope of |∇|² has second derivatives.
 BOOST_AUTO_TEST_CASE(second_derivatives_are_those_of_libtorch) {
-  const consim::models::OwnRandom random(3);
+  const consim::models::GeneratorGuard random(3);
   const Given given;
   GroupNormRelu norm(4, kChannels, true);
   const auto slope_of_square = [&](at::ScalarType precision, const auto& function) {

@@ -57,7 +57,7 @@ void write_zip(const std::string& file, const std::string& content, const char* 
 std::string problem_of(const base::TemporaryFolder& folder, const std::string& content) {
   folder.write("x.npy", content);
   try {
-    NpyArray(folder.path(), "x").whole_numbers();
+    NpyArray(folder.path(), "x").integers();
   } catch (const base::InputError& error) {
     return error.problems().at(0).what;
   }
@@ -79,7 +79,7 @@ BOOST_AUTO_TEST_CASE(a_flipped_bit_of_an_archive_is_an_error_or_harmless) {
       const models::ZipArchive archive{.name = folder.file("a.npz")};
       try {
         NpyArray array(archive, "labels");
-        BOOST_TEST((array.whole_numbers() == kValues),
+        BOOST_TEST((array.integers() == kValues),
                    "byte " << at);  // times and the like may change
       } catch (const base::InputError&) {
         ++refused;
@@ -116,9 +116,9 @@ BOOST_AUTO_TEST_CASE(impossible_headers_are_refused) {
   };
   BOOST_TEST(problem("").ends_with("has values of type "));
   BOOST_TEST(problem(header("<c8", "8,")).ends_with("has values of type c8"));
-  BOOST_TEST(problem(header("<U8", "2,")).ends_with("has texts"));
-  BOOST_TEST(problem(header("<i8", "-8,")).ends_with("has an impossible shape"));
-  BOOST_TEST(problem(header("<i8", "99999999999999999999,")).ends_with("has an impossible shape"));
+  BOOST_TEST(problem(header("<U8", "2,")).ends_with("has strings"));
+  BOOST_TEST(problem(header("<i8", "-8,")).ends_with("has an invalid shape"));
+  BOOST_TEST(problem(header("<i8", "99999999999999999999,")).ends_with("has an invalid shape"));
   BOOST_TEST(problem(header("<i8", "8000000000, 8000000000")).ends_with("this machine's memory"));
   BOOST_TEST(problem(header("<i8", "100000, 1000")) == "truncated");  // no memory is taken
 }

@@ -10,7 +10,7 @@
 #include "models/network_learner.h"
 
 using namespace consim;
-using models::DealtPartition;
+using models::AssignedPartition;
 using models::IidPartition;
 using models::KeyedPermutation;
 
@@ -169,8 +169,8 @@ BOOST_AUTO_TEST_CASE(a_batch_larger_than_a_shard_is_refused) {
 
 BOOST_AUTO_TEST_CASE(given_shards_are_met_once_an_epoch_in_a_new_order) {
   const std::vector<std::int32_t> samples = {5, 3, 9, 0, 2, 8, 4, 7};
-  const DealtPartition partition({.seed = 2, .nodes = 2, .samples = 9, .batch_size = 2},
-                                 models::in_equal_parts(samples, 2));
+  const AssignedPartition partition({.seed = 2, .nodes = 2, .samples = 9, .batch_size = 2},
+                                    models::in_equal_parts(samples, 2));
   BOOST_TEST(partition.steps_per_epoch() == 2);
   std::set<std::vector<std::int64_t>> orders;
   for (std::int64_t epoch = 0; epoch < 40; ++epoch) {
@@ -186,8 +186,8 @@ BOOST_AUTO_TEST_CASE(given_shards_are_met_once_an_epoch_in_a_new_order) {
 // 6 and 3 samples: while the first node goes through its own once, the second one does it three
 // times, and leaves out one sample each time.
 BOOST_AUTO_TEST_CASE(a_node_with_fewer_samples_meets_them_more_often) {
-  const DealtPartition partition({.seed = 2, .nodes = 2, .samples = 9, .batch_size = 2},
-                                 {{0, 1, 2, 3, 4, 5, 6, 7, 8}, {0, 6, 9}});
+  const AssignedPartition partition({.seed = 2, .nodes = 2, .samples = 9, .batch_size = 2},
+                                    {{0, 1, 2, 3, 4, 5, 6, 7, 8}, {0, 6, 9}});
   std::multiset<std::int64_t> of_first, of_second;
   for (std::int64_t step = 0; step < 3; ++step) {
     for (const auto index : batch(partition, {0, step})) of_first.insert(index);
@@ -195,8 +195,8 @@ BOOST_AUTO_TEST_CASE(a_node_with_fewer_samples_meets_them_more_often) {
   }
   BOOST_TEST((of_first == std::multiset<std::int64_t>{0, 1, 2, 3, 4, 5}));
   BOOST_TEST((of_second.size() == 6u && *of_second.begin() >= 6));
-  BOOST_CHECK_THROW(DealtPartition({.nodes = 2, .samples = 9, .batch_size = 4},
-                                   {{0, 1, 2, 3, 4, 5, 6, 7, 8}, {0, 6, 9}}),
+  BOOST_CHECK_THROW(AssignedPartition({.nodes = 2, .samples = 9, .batch_size = 4},
+                                      {{0, 1, 2, 3, 4, 5, 6, 7, 8}, {0, 6, 9}}),
                     base::InputError);
 }
 
@@ -205,7 +205,8 @@ BOOST_AUTO_TEST_CASE(a_skewed_partition_deals_out_every_sample) {
       .train_samples = 300, .test_samples = 10, .channels = 1, .height = 4, .width = 4});
   models::NetworkLearnerConfig config{.nodes = 5, .batch_size = 20};
   config.partition = models::ByLabel{2};
-  const auto partition = std::get<DealtPartition>(make_partition(config, deck_of(config, data)));
+  const auto partition =
+      std::get<AssignedPartition>(make_partition(config, partition_input(config, data)));
   std::set<std::int64_t> met;
   for (int node = 0; node < 5; ++node) {
     std::set<std::int32_t> labels;

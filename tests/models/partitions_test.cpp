@@ -16,8 +16,8 @@ BOOST_AUTO_TEST_SUITE(partitions)
 namespace {
 
 using namespace consim;
-using models::Dealt;
-using models::Deck;
+using models::PartitionInput;
+using models::SampleAssignment;
 namespace data = boost::unit_test::data;
 using models::share_out;
 using models::ShareProblem;
@@ -38,7 +38,8 @@ std::vector<int> counts(std::span<const std::int32_t> dealt,
   return result;
 }
 
-Deck deck(std::uint64_t seed, int nodes, const std::vector<std::int32_t>& labels, int classes) {
+PartitionInput deck(std::uint64_t seed, int nodes, const std::vector<std::int32_t>& labels,
+                    int classes) {
   return {.seed = seed,
           .nodes = nodes,
           .samples = std::ssize(labels),
@@ -47,8 +48,8 @@ Deck deck(std::uint64_t seed, int nodes, const std::vector<std::int32_t>& labels
 }
 
 template <class Kind>
-std::vector<std::vector<int>> counts_of_nodes(const Kind& kind, const Deck& of) {
-  const Dealt dealt = deal(kind, of);
+std::vector<std::vector<int>> counts_of_nodes(const Kind& kind, const PartitionInput& of) {
+  const SampleAssignment dealt = assign_samples(kind, of);
   std::vector<std::vector<int>> result;
   const std::vector<std::int32_t> labels(of.labels.begin(), of.labels.end());
   for (int i = 0; i < of.nodes; ++i) result.push_back(counts(dealt.of(i), labels, of.classes));
@@ -73,7 +74,7 @@ Moment first_nodes_variance(double alpha, int seeds) {
   const auto labels = equal_classes(kNodes * kShard, kClasses);
   double sum = 0, squares = 0;
   for (int seed = 0; seed < seeds; ++seed) {
-    const Deck of = deck(static_cast<std::uint64_t>(seed), kNodes, labels, kClasses);
+    const PartitionInput of = deck(static_cast<std::uint64_t>(seed), kNodes, labels, kClasses);
     const auto first = static_cast<std::size_t>(
         random_order(of, base::NodeId{kNodes}, models::kNodeOrder).front());
     double variance = 0;
@@ -95,14 +96,14 @@ BOOST_AUTO_TEST_CASE(no_sample_is_dealt_twice_and_all_nodes_have_equally_many) {
     for (std::int32_t i = 0; i < 8 * classes; ++i)  // of each class enough for every node
       labels[static_cast<std::size_t>(i)] = i % classes;
     const int shard = 500 / nodes;
-    const Deck of = deck(*rc::gen::arbitrary<std::uint64_t>(), nodes, labels, classes);
+    const PartitionInput of = deck(*rc::gen::arbitrary<std::uint64_t>(), nodes, labels, classes);
     const auto holds = [&](const auto& kind) {
-      const Dealt dealt = deal(kind, of);
+      const SampleAssignment dealt = assign_samples(kind, of);
       for (int node = 0; node < nodes; ++node) RC_ASSERT(std::ssize(dealt.of(node)) == shard);
       const std::set<std::int32_t> distinct(dealt.samples.begin(), dealt.samples.end());
       RC_ASSERT(std::ssize(distinct) == nodes * shard);
       RC_ASSERT(*distinct.begin() >= 0 && *distinct.rbegin() < 500);
-      RC_ASSERT(deal(kind, of) == dealt);
+      RC_ASSERT(assign_samples(kind, of) == dealt);
     };
     holds(models::Dirichlet{0.01});
     holds(models::Dirichlet{1});
@@ -116,7 +117,8 @@ BOOST_AUTO_TEST_CASE(no_sample_is_dealt_twice_and_all_nodes_have_equally_many) {
 BOOST_AUTO_TEST_CASE(a_deal_is_a_function_of_the_seed) {
   const auto labels = equal_classes(400, 10);
   const auto differs = [&](const auto& kind) {
-    return deal(kind, deck(1, 4, labels, 10)) != deal(kind, deck(2, 4, labels, 10));
+    return assign_samples(kind, deck(1, 4, labels, 10)) !=
+           assign_samples(kind, deck(2, 4, labels, 10));
   };
   BOOST_TEST(differs(models::Dirichlet{0.5}));
   BOOST_TEST(differs(models::DirichletByClass{.alpha = 0.5}));
@@ -151,13 +153,14 @@ BOOST_AUTO_TEST_CASE(classes_without_samples_belong_to_no_node) {
   for (std::int32_t& label : labels) label *= 1000;
   for (const auto& node : counts_of_nodes(models::ByLabel{5}, deck(7, 20, labels, 10'000)))
     BOOST_TEST(std::ranges::count(node, 20) == 5);
-  BOOST_CHECK_THROW(deal(models::ByLabel{11}, deck(7, 20, labels, 10'000)), base::InputError);
+  BOOST_CHECK_THROW(assign_samples(models::ByLabel{11}, deck(7, 20, labels, 10'000)),
+                    base::InputError);
 }
 
 BOOST_AUTO_TEST_CASE(classes_that_cannot_be_shared_out_are_refused) {
   const auto labels = equal_classes(1600, 10);
   BOOST_CHECK_EXCEPTION(
-      deal(models::ByLabel{1}, deck(1, 16, labels, 10)), base::InputError,
+      assign_samples(models::ByLabel{1}, deck(1, 16, labels, 10)), base::InputError,
       [](const base::InputError& error) {
         return error.what() ==
                std::string(
@@ -174,7 +177,7 @@ BOOST_DATA_TEST_CASE(shards_are_pieces_of_the_sorted_labels, data::make({1, 2, 4
   for (std::size_t i = 0; i < 400; ++i) sorted[i] = static_cast<std::int32_t>(i);
   std::ranges::stable_sort(sorted, {},
                            [&](std::int32_t i) { return labels[static_cast<std::size_t>(i)]; });
-  const Dealt dealt = deal(models::Shards{own}, deck(5, 4, labels, 10));
+  const SampleAssignment dealt = assign_samples(models::Shards{own}, deck(5, 4, labels, 10));
   const auto size = static_cast<std::size_t>(100 / own);
   std::multiset<std::vector<int>> pieces, expected;
   for (std::size_t begin = 0; begin < 400; begin += size) {
@@ -217,7 +220,8 @@ BOOST_AUTO_TEST_CASE(what_cannot_be_dealt_is_refused) {
 
 // Partitions that give the nodes different numbers of samples.
 
-Deck unequal_deck(std::uint64_t seed, int nodes, const std::vector<std::int32_t>& labels) {
+PartitionInput unequal_deck(std::uint64_t seed, int nodes,
+                            const std::vector<std::int32_t>& labels) {
   return {
       .seed = seed, .nodes = nodes, .samples = std::ssize(labels), .labels = labels, .classes = 10};
 }
@@ -230,8 +234,8 @@ BOOST_AUTO_TEST_CASE(a_class_is_divided_in_proportions_of_the_distribution) {
   const auto labels = equal_classes(5000, 10);
   double sum = 0, squares = 0;
   for (std::uint64_t seed = 0; seed < kSeeds; ++seed) {
-    const Dealt dealt =
-        deal(models::DirichletByClass{.alpha = kAlpha}, unequal_deck(seed, kNodes, labels));
+    const SampleAssignment dealt = assign_samples(models::DirichletByClass{.alpha = kAlpha},
+                                                  unequal_deck(seed, kNodes, labels));
     const auto own =
         std::ranges::count_if(dealt.of(0), [](auto sample) { return sample % 10 == 0; });
     const double square = std::pow(static_cast<double>(own) / 500.0 - 0.25, 2);
@@ -246,8 +250,8 @@ BOOST_AUTO_TEST_CASE(a_divided_class_leaves_every_node_half_the_mean_and_no_samp
   const auto labels = equal_classes(5000, 10);
   for (const double alpha : {0.05, 0.1, 1.0})
     for (std::uint64_t seed = 0; seed < 10; ++seed) {
-      const Dealt dealt =
-          deal(models::DirichletByClass{.alpha = alpha}, unequal_deck(seed, 10, labels));
+      const SampleAssignment dealt =
+          assign_samples(models::DirichletByClass{.alpha = alpha}, unequal_deck(seed, 10, labels));
       const std::set<std::int32_t> distinct(dealt.samples.begin(), dealt.samples.end());
       BOOST_TEST(distinct.size() == 5000u);
       for (int node = 0; node < 10; ++node) BOOST_TEST(dealt.of(node).size() >= 250u);
@@ -260,8 +264,9 @@ BOOST_AUTO_TEST_CASE(without_balance_sizes_vary_as_sums_of_independent_shares) {
   const auto labels = equal_classes(5000, 10);
   double sum = 0, squares = 0;
   for (std::uint64_t seed = 0; seed < kSeeds; ++seed) {
-    const Dealt dealt = deal(models::DirichletByClass{.alpha = 0.1, .balanced = false},
-                             unequal_deck(seed, kNodes, labels));
+    const SampleAssignment dealt =
+        assign_samples(models::DirichletByClass{.alpha = 0.1, .balanced = false},
+                       unequal_deck(seed, kNodes, labels));
     const double square = std::pow(static_cast<double>(dealt.of(1).size()) / 500 - 2.5, 2);
     sum += square;
     squares += square * square;
@@ -272,9 +277,10 @@ BOOST_AUTO_TEST_CASE(without_balance_sizes_vary_as_sums_of_independent_shares) {
 
 BOOST_AUTO_TEST_CASE(without_balance_every_node_still_has_a_mini_batch) {
   const auto labels = equal_classes(5000, 10);
-  Deck of = unequal_deck(1, 64, labels);
+  PartitionInput of = unequal_deck(1, 64, labels);
   of.least = 32;
-  Dealt dealt = deal(models::DirichletByClass{.alpha = 0.001, .balanced = false}, of);
+  SampleAssignment dealt =
+      assign_samples(models::DirichletByClass{.alpha = 0.001, .balanced = false}, of);
   for (int node = 0; node < 64; ++node) BOOST_TEST(dealt.of(node).size() >= 32u);
   BOOST_TEST(dealt.samples.size() == 5000u);
   BOOST_TEST(std::set(dealt.samples.begin(), dealt.samples.end()).size() == 5000u);
@@ -283,18 +289,21 @@ BOOST_AUTO_TEST_CASE(without_balance_every_node_still_has_a_mini_batch) {
 // As in published tables for 16 nodes: groups of 10 and 6, each with its part of the samples.
 BOOST_AUTO_TEST_CASE(groups_of_nodes_share_their_part_of_the_samples) {
   const auto labels = equal_classes(1600, 10);
-  const Deck of = unequal_deck(3, 16, labels);
-  const Dealt dealt = deal(models::DirichletByClass{.alpha = 0.1, .group = 10}, of);
+  const PartitionInput of = unequal_deck(3, 16, labels);
+  const SampleAssignment dealt =
+      assign_samples(models::DirichletByClass{.alpha = 0.1, .group = 10}, of);
   BOOST_TEST(dealt.first[10] == 1000);
-  const Dealt equal = deal(models::DirichletByClass{.alpha = 0.1, .group = 10, .equal = true}, of);
+  const SampleAssignment equal =
+      assign_samples(models::DirichletByClass{.alpha = 0.1, .group = 10, .equal = true}, of);
   BOOST_TEST((equal.samples == dealt.samples));
   for (int node = 0; node < 16; ++node) BOOST_TEST(equal.of(node).size() == 100u);
 }
 
 BOOST_AUTO_TEST_CASE(classes_that_leave_a_node_too_little_in_every_draw_are_refused) {
   const auto labels = equal_classes(4, 1);
-  BOOST_CHECK_THROW(deal(models::DirichletByClass{.alpha = 1e-9}, unequal_deck(1, 4, labels)),
-                    base::InputError);
+  BOOST_CHECK_THROW(
+      assign_samples(models::DirichletByClass{.alpha = 1e-9}, unequal_deck(1, 4, labels)),
+      base::InputError);
 }
 
 // What is left beside the least has proportions from Dir(α·1).
@@ -303,8 +312,8 @@ BOOST_AUTO_TEST_CASE(unequal_numbers_vary_with_alpha_and_have_a_least) {
   for (const double alpha : {0.1, 1.0, 20.0}) {
     double sum = 0, squares = 0;
     for (std::uint64_t seed = 0; seed < kSeeds; ++seed) {
-      const Dealt dealt = deal(models::Unequal{alpha},
-                               {.seed = seed, .nodes = kNodes, .samples = 10'000, .least = 100});
+      const SampleAssignment dealt = assign_samples(
+          models::Unequal{alpha}, {.seed = seed, .nodes = kNodes, .samples = 10'000, .least = 100});
       BOOST_TEST_REQUIRE(dealt.samples.size() == 10'000u);
       for (int node = 0; node < kNodes; ++node) BOOST_TEST_REQUIRE(dealt.of(node).size() >= 100u);
       const double share = (static_cast<double>(dealt.of(2).size()) - 100) / 9500;
