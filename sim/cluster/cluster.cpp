@@ -23,7 +23,7 @@ base::Duration compute_time(const Cluster& cluster, base::NodeId node, std::uint
   return base::Duration{std::llround(drawn)};
 }
 
-Cluster some_of(const Cluster& cluster, const std::vector<base::NodeId>& nodes) {
+Cluster subcluster(const Cluster& cluster, const std::vector<base::NodeId>& nodes) {
   Cluster some = cluster;
   some.nodes = static_cast<int>(nodes.size());
   some.hosts.clear();

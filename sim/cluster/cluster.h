@@ -1,5 +1,5 @@
-// A cluster: what computing, sending and averaging cost in simulated time. Immutable; its ports'
-// state is a Network.
+// The cluster's cost model: how much simulated time computation, messages and collectives take. A
+// Cluster is immutable; the state of the network ports is in Network.
 //
 //   Cluster cluster{.nodes = 4, .step_time = {Duration{12'000'000}}, .link = link};
 //   compute_time(cluster, node, step);       // nominal time × jitter factor, rounded once
@@ -20,30 +20,36 @@ namespace consim::sim {
 struct Cluster {
   int nodes = 1;
   std::uint64_t seed = 0;
-  std::vector<base::Duration> step_time = {
-      base::Duration{1}};            ///< nominal; one for all, or one a node
+  /// Nominal compute time of a step: one value for all nodes, or one per node.
+  std::vector<base::Duration> step_time = {base::Duration{1}};
   Distribution jitter = Constant{};  ///< multiplies the nominal time
   OutageConfig outages = NoOutages{};
-  std::vector<Stay> stays = {};  ///< of nodes that come late or leave for good
+  std::vector<MembershipSpan> stays = {};  ///< nodes that join late or leave permanently
   LinkModel link = {};
   Loss loss = {};
   Fabric fabric = {};           ///< with Sharing::kFlows
-  std::vector<int> hosts = {};  ///< of the fabric, by node; empty: node i is on host i
+  std::vector<int> hosts = {};  ///< fabric host of each node; empty: node i is on host i
   AllReduce all_reduce = AllReduce::kRing;
-  int group = 1;  ///< nodes in a server: CollectiveSize
-  base::Bandwidth reduction{std::numeric_limits<double>::infinity()};  ///< adding up received bytes
-  base::Bytes bucket = {};  ///< in which gradients are averaged while nodes compute; 0: afterwards
-  base::Bytes message_size = {};  ///< of one variable of a node on the wire
+  int group = 1;  ///< nodes per server (CollectiveSize::group)
+  /// Rate of summing received data.
+  base::Bandwidth reduction{std::numeric_limits<double>::infinity()};
+  /// Gradient bucket size, for overlapping the all-reduce with the backward pass; 0 disables the
+  /// overlap.
+  base::Bytes bucket = {};
+  base::Bytes message_size = {};  ///< size of one uncompressed variable on the wire
 };
 
-/// The time of local step `step` on `node`: round(nominal · factor(seed, node, step)). What lasts
-/// longer than the clock goes is as long as the clock goes (base::kEndOfTime).
+/// Returns the compute time of local step `step` on `node`: round(nominal · factor(seed, node,
+/// step)), capped at the clock's range (base::kEndOfTime).
 base::Duration compute_time(const Cluster& cluster, base::NodeId node, std::uint32_t step);
 
-/// A cluster of some of the nodes, for the cost of collectives among them.
-Cluster some_of(const Cluster& cluster, const std::vector<base::NodeId>& nodes);
+/// Returns the cluster restricted to `nodes`, to compute the cost of collectives among them.
+Cluster subcluster(const Cluster& cluster, const std::vector<base::NodeId>& nodes);
+inline Cluster some_of(const Cluster& cluster, const std::vector<base::NodeId>& nodes) {
+  return subcluster(cluster, nodes);  // former name
+}
 
-/// The host that a node runs on.
+/// Returns the host that a node runs on.
 int host_of(const Cluster& cluster, base::NodeId node);
 
 }  // namespace consim::sim

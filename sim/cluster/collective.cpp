@@ -23,8 +23,8 @@ struct Cost {
   }
 };
 
-// In each group n − 1 exchanges reduce and scatter, and n − 1 gather. In between, each node
-// averages its chunk with those in its place in the other groups, in the same way.
+// Each group does a reduce-scatter and an all-gather of size.group − 1 exchanges each. In between,
+// each node all-reduces its chunk, on a ring, with the nodes of the same rank in the other groups.
 CollectiveCost rings(Cost cost, CollectiveSize size) {
   CONSIM_ASSERT(size.nodes % size.group == 0, size.nodes, size.group);
   const int groups = size.nodes / size.group;
@@ -56,7 +56,7 @@ void double_recursively(Cost& cost, base::Bytes size, int power, int pairs) {
   }
 }
 
-// `among` charges what the nodes do that are left, the largest power of two.
+// `among` charges the exchanges among the remaining nodes, whose number is a power of two.
 CollectiveCost doublings(Cost cost, CollectiveSize size, decltype(double_recursively) among) {
   const auto power = static_cast<int>(std::bit_floor(static_cast<unsigned>(size.nodes)));
   const int pairs = size.nodes - power;
@@ -74,7 +74,7 @@ CollectiveCost doublings(Cost cost, CollectiveSize size, decltype(double_recursi
   return total;
 }
 
-// Of the nodes that take part, the odd ones of the pairs come first.
+// The participating nodes are renumbered, starting with the odd nodes of the pairs.
 base::NodeId partner_of(const CollectiveExchange& exchange, base::NodeId node) {
   const base::NodeId paired = 2 * exchange.pairs;
   if (node < paired && node % 2 == 0) return -1;

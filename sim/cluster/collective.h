@@ -1,24 +1,24 @@
-// The cost of an all-reduce of m bytes over n nodes, by the algorithm that carries it out.
+// The cost of an all-reduce of m bytes over n nodes, for each all-reduce algorithm.
 //
 //   ring                2(n−1)·(α + c/B) + (n−1)·c·γ,              chunks of c = ⌈m/n⌉ bytes
-//   hierarchical        a ring in each server of g nodes, of m bytes; then g rings at once, each
-//                       through all n/g servers, of ⌈m/g⌉ bytes
+//   hierarchical        a ring on m bytes within each server of g nodes, and g concurrent rings on
+//                       ⌈m/g⌉ bytes across the n/g servers
 //   halving-doubling    2 Σ_{j=1}^{k} (α + c_j/B) + Σ c_j·γ,       c_j = ⌈m/2^j⌉, n = 2^k
 //   recursive doubling  k·(α + m/B + mγ),                          n = 2^k
-//   fastest             the one of these that ends first
+//   fastest             whichever of these finishes first
 //
-// The doublings take 2(α + m/B) + mγ more if n isn't a power of two. Then k = ⌊log₂ n⌋: of the
-// first 2(n − 2^k) nodes the even ones give their numbers to the odd ones, stand aside, and get the
-// result.
+// If n is not a power of two, the two doubling algorithms use k = ⌊log₂ n⌋ and take an extra 2(α +
+// m/B) + mγ. Among the first 2(n − 2^k) nodes, each even node sends its data to the next odd node,
+// sits out, and receives the result at the end.
 //
-// Source: patarasuk2009bandwidth (ring), thakur2005optimization (doublings).
+// Source: patarasuk2009bandwidth (ring), thakur2005optimization (doubling algorithms).
 //
-// α latency, B bandwidth, γ seconds to reduce a byte. Each chunk's time is rounded once to the
-// nearest nanosecond, so the sums hold exactly. Every node sends and receives at the same time
-// (full duplex), as many bytes one way as the other. n = 1 costs nothing.
+// α is the latency, B the bandwidth, and γ the time to reduce one byte. Each chunk's time is
+// rounded once to the nearest nanosecond, so the sums are exact. Links are full duplex, and every
+// node receives as many bytes as it sends. For n = 1 the cost is 0.
 //
-// On a fabric, α + c/B is what the slowest message of an exchange takes, when all of its messages
-// share the cables (Flows), and the next exchange begins when it has ended.
+// On a fabric, α + c/B is replaced by the time of the slowest message of an exchange, with all its
+// messages sharing the links (Flows). The next exchange starts when that message has arrived.
 //
 //   CollectiveCost cost = all_reduce_cost(AllReduce::kRing, {32, Bytes{1 << 20}}, link, reduction);
 //   cost.duration; cost.bytes_of(3);
@@ -42,9 +42,9 @@ enum class AllReduce : std::uint8_t {
 
 struct CollectiveCost {
   base::Duration duration{};
-  base::Bytes bytes_sent;  ///< by each node; as many are received
-  int pairs = 0;           ///< of the first nodes, an even and an odd one, that send other numbers
-  base::Bytes even, odd;   ///< of these
+  base::Bytes bytes_sent;  ///< per node; the same amount is received
+  int pairs = 0;           ///< leading (even, odd) node pairs whose traffic differs from bytes_sent
+  base::Bytes even, odd;   ///< bytes sent by the even and the odd node of such a pair
 
   base::Bytes bytes_of(base::NodeId node) const {
     if (node >= 2 * pairs) return bytes_sent;
@@ -55,37 +55,37 @@ struct CollectiveCost {
 struct CollectiveSize {
   int nodes = 1;
   base::Bytes bytes;
-  int group = 1;  ///< nodes in a server, with kHierarchical; divides `nodes`
+  int group = 1;  ///< nodes per server, for kHierarchical; must divide `nodes`
 };
 
-/// Messages of one size that nodes send at the same time.
+/// One round of a collective: messages of equal size that the nodes send simultaneously.
 struct CollectiveExchange {
   enum class Pattern : std::uint8_t {
-    kInGroup,    ///< each of `distance` nodes in a row to the next one, the last to the first
-    kNextGroup,  ///< each node to the one that is `distance` further on
-    kPartner,    ///< each node to the one whose number differs by `distance`, a power of two
-    kToOdd,      ///< of the first `pairs` pairs, the even node to the odd one
-    kToEven      ///< and back
+    kInGroup,    ///< a ring within each group of `distance` consecutive nodes
+    kNextGroup,  ///< node i sends to node (i + distance) mod n
+    kPartner,    ///< node i sends to node i XOR `distance`, a power of two
+    kToOdd,      ///< in each of the first `pairs` pairs, the even node sends to the odd one
+    kToEven      ///< the reverse of kToOdd
   };
   Pattern pattern = Pattern::kInGroup;
   base::Bytes size{};
   int distance = 0;
-  int pairs = 0;  ///< with kPartner: of these the even nodes stand aside, and the others are
-                  ///< numbered anew
+  /// With kPartner, the even nodes of the first `pairs` pairs sit out and the rest are renumbered.
+  int pairs = 0;
   bool operator==(const CollectiveExchange&) const = default;
 };
 
-/// To whom the node sends; nobody (−1) if it stands aside.
+/// Returns the node that `node` sends to, or −1 if it sits out.
 base::NodeId target_of(const CollectiveExchange& exchange, base::NodeId node, int nodes);
 
-/// From the beginning until the last byte has arrived everywhere.
+/// Returns the time from the start of an exchange until its last byte has arrived.
 using ExchangeTime = std::function<base::Duration(const CollectiveExchange&)>;
 
-/// `reduction` is the speed at which received bytes are added up (1/γ); infinity for free.
-/// Requires nodes >= 1.
+/// Returns the cost of an all-reduce. `reduction` is the rate at which received bytes are summed
+/// (1/γ); infinity makes it free. Requires nodes >= 1.
 CollectiveCost all_reduce_cost(AllReduce kind, CollectiveSize size, const ExchangeTime& time,
                                base::Bandwidth reduction);
-/// Of messages that don't disturb each other.
+/// Overload for a network without contention between messages.
 CollectiveCost all_reduce_cost(AllReduce kind, CollectiveSize size, const LinkModel& link,
                                base::Bandwidth reduction);
 

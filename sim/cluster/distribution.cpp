@@ -12,10 +12,10 @@ namespace {
 
 // Coefficients of numerator and denominator, constant term first.
 struct Rational {
-  std::array<double, 8> above, below;
+  std::array<double, 8> numerator, denominator;
 
-  double operator()(double x) const { return evaluate(above, x) / evaluate(below, x); }
-  // Even and odd powers apart, so that the processor works on both at once.
+  double operator()(double x) const { return evaluate(numerator, x) / evaluate(denominator, x); }
+  // Evaluates even and odd powers separately, for instruction-level parallelism.
   static double evaluate(const std::array<double, 8>& c, double x) {
     const double y = x * x;
     const double even = ((c[6] * y + c[4]) * y + c[2]) * y + c[0];
@@ -61,7 +61,7 @@ namespace {
 struct Draw {
   base::RandomStream stream;
 
-  // In (0, 1): the middle of one of 2^52 intervals.
+  // Returns a value in (0, 1): the midpoint of one of 2^52 intervals.
   double positive_uniform() {
     return static_cast<double>(stream.bits64() >> 12) * 0x1p-52 + 0x1p-53;
   }
@@ -79,30 +79,30 @@ struct Draw {
 
 }  // namespace
 
-description::Part<Constant> Constant::part() { return {"none", "1"}; }
+description::Part<Constant> Constant::part() { return {"none", "constant factor 1"}; }
 
 description::Part<LogNormal> LogNormal::part() {
   using namespace description;
-  return {"lognormal", "exp(sigma z), z standard normal: median 1",
+  return {"lognormal", "exp(sigma z) for standard normal z, with median 1",
           Fields<LogNormal>().add(&LogNormal::sigma, number({.least = 0, .most = 2}),
                                   {.name = "sigma", .doc = "standard deviation of the logarithm"})};
 }
 
 description::Part<Exponential> Exponential::part() {
-  return {"exponential", "E, exponential with mean 1"};
+  return {"exponential", "exponentially distributed E, with mean 1"};
 }
 
 description::Part<ShiftedExponential> ShiftedExponential::part() {
   using namespace description;
-  return {
-      "shifted_exponential", "shift + (1 − shift) E: mean 1",
-      Fields<ShiftedExponential>().add(&ShiftedExponential::shift, number({.least = 0, .most = 1}),
-                                       {.name = "shift", .doc = "smallest value over mean"})};
+  return {"shifted_exponential", "shift + (1 − shift) E for exponential E, with mean 1",
+          Fields<ShiftedExponential>().add(
+              &ShiftedExponential::shift, number({.least = 0, .most = 1}),
+              {.name = "shift", .doc = "ratio of the minimum to the mean"})};
 }
 
 description::Part<Pareto> Pareto::part() {
   using namespace description;
-  return {"pareto", "U^(−1/shape), U uniform on (0, 1): minimum 1",
+  return {"pareto", "U^(−1/shape) for U uniform on (0, 1), with minimum 1",
           Fields<Pareto>().add(&Pareto::shape, number({.above = 1, .most = 1e6}),
                                {.name = "shape", .doc = "tail index"})};
 }
@@ -110,21 +110,22 @@ description::Part<Pareto> Pareto::part() {
 description::Part<Uniform> Uniform::part() {
   using namespace description;
   const Format<double> factor = number({.least = 1e-6, .most = 1e6});
-  return {"uniform", "uniform from low to high",
-          Fields<Uniform>()
-              .add(&Uniform::low, factor, {.name = "low", .doc = "the smallest factor"})
-              .add(&Uniform::high, factor,
-                   {.name = "high", .doc = "the largest factor, at least `low`"})};
+  return {
+      "uniform", "uniform between `low` and `high`",
+      Fields<Uniform>()
+          .add(&Uniform::low, factor, {.name = "low", .doc = "minimum factor"})
+          .add(&Uniform::high, factor, {.name = "high", .doc = "maximum factor, at least `low`"})};
 }
 
 description::Part<Transient> Transient::part() {
   using namespace description;
-  return {"transient", "factor with the given probability, else 1",
+  return {"transient",
+          "transient stragglers, with `factor` at the given `probability` and 1 otherwise",
           Fields<Transient>()
               .add(&Transient::probability, number({.least = 0, .most = 1}),
-                   {.name = "probability", .doc = "of a step that takes longer"})
+                   {.name = "probability", .doc = "probability that a step is slow"})
               .add(&Transient::factor, number({.least = 1, .most = 1e6}),
-                   {.name = "factor", .doc = "how much longer"})};
+                   {.name = "factor", .doc = "factor that multiplies the time of a slow step"})};
 }
 
 double draw(const Distribution& distribution, std::uint64_t seed, base::NodeId node,

@@ -1,7 +1,7 @@
-// A random factor on a compute time: how much longer than nominal one local step of one node takes.
+// Compute jitter: a random factor that multiplies the nominal time of one local step on one node.
 //
-// Each draw is a function of (seed, node, step), so it depends on no other draw. All are at least
-// 0.
+// Each draw is a function of (seed, node, step) only, independent of other draws. Factors are
+// non-negative.
 //
 //   | kind                | factor                                   | mean                  |
 //   |---------------------|------------------------------------------|-----------------------|
@@ -15,8 +15,9 @@
 //
 //   double factor = draw(LogNormal{0.05}, seed, node, step);
 //
-// Scenarios use the name in `part()`. A kind with `kNominal` can also describe a step's time: the
-// scenario then gives that value of the time, for example its median.
+// Scenarios refer to a distribution by the name in `part()`. One with `kNominal` can also describe
+// the step time itself; `kNominal` names the statistic that the scenario then specifies, such as
+// the median.
 #pragma once
 
 #include <cstdint>
@@ -29,8 +30,9 @@ namespace consim::sim {
 
 // The standard normal distribution's quantile: normal_quantile(u) = Φ⁻¹(u), 0 < u < 1.
 //
-// One uniform number gives one normal number, without the logarithm and the angle of Box-Muller for
-// 85 % of them: the draws of compute times are a visible part of the cost of simulating time.
+// It turns one uniform sample into one normal sample, and in 85 % of cases needs none of the
+// logarithms and trigonometric functions of Box-Muller. This matters because drawing compute times
+// is a noticeable share of the cost of a timing-only run.
 //
 // Rational approximations in three ranges, relative error about 1e-16; algorithm AS 241, PPND16.
 // Source: wichura1988algorithm.
@@ -73,7 +75,7 @@ struct Uniform {
   static description::Part<Uniform> part();
 };
 
-/// Now and then a step takes much longer, on any node.
+/// Transient stragglers: any step of any node is occasionally much slower.
 struct Transient {
   double probability = 0.05;
   double factor = 6;

@@ -37,14 +37,16 @@ description::Fields<Loss> Loss::keys() {
            choice<Kind>(
                {{"resent", Kind::kResent}, {"messages", Kind::kMessages}, {"links", Kind::kLinks}}),
            {.name = "kind",
-            .doc = "`resent`: what is lost is sent again after the timeout; `messages`: it never "
-                   "comes, and the receiver takes its own parameters in its place; `links`: "
-                   "like `messages`, but the message in the other direction is lost too"})
+            .doc = "how message loss is handled; `resent`: a lost message is retransmitted after "
+                   "the timeout; `messages`: it is dropped, and the receiver uses its own "
+                   "parameters instead; `links`: like `messages`, but the message in the opposite "
+                   "direction is lost too"})
       .add(&Loss::probability, number({.least = 0, .most = 0.9}),
-           {.name = "probability", .doc = "that a message gets lost"})
+           {.name = "probability", .doc = "probability that a message is lost"})
       .add(&Loss::timeout, duration(Zero::kAllowed),
            {.name = "timeout",
-            .doc = "how long after a message should have come it is sent again, or given up"});
+            .doc = "time after a lost message's expected arrival until it is retransmitted or "
+                   "dropped"});
   return fields;
 }
 
@@ -55,9 +57,9 @@ namespace {
 
 using namespace description;
 
-constexpr Duration kShortest{1'000'000};  // a step's outages are gone through one by one
+constexpr Duration kShortest{1'000'000};  // limits the outages that a step iterates over
 
-// At least a nanosecond; kEndOfTime if the clock doesn't reach it.
+// Advances `time` by at least one nanosecond, saturating at kEndOfTime.
 Time later(Time time, double nanoseconds) {
   const auto left = static_cast<double>((base::kEndOfTime - time).count());
   if (nanoseconds >= left) return base::kEndOfTime;
@@ -66,17 +68,20 @@ Time later(Time time, double nanoseconds) {
 
 }  // namespace
 
-Part<NoOutages> NoOutages::part() { return {"none", "nodes are always there"}; }
+Part<NoOutages> NoOutages::part() { return {"none", "nodes are always online"}; }
 
 Part<RandomOutages> RandomOutages::part() {
-  return {"random", "each node is away from time to time",
+  return {"random", "each node goes offline at random times",
           Fields<RandomOutages>()
               .add(&RandomOutages::every, duration(Zero::kRefused),
                    {.name = "every",
                     .doc = "mean time from the end of an outage to the next one, at least 1 ms",
                     .required = true})
               .add(&RandomOutages::lasting, duration(Zero::kRefused),
-                   {.name = "lasting", .doc = "mean length of an outage", .required = true})
+                   {.name = "duration",
+                    .doc = "mean duration of an outage",
+                    .required = true,
+                    .former = {spelled("lasting")}})
               .check([](RandomOutages& outages, const Given& given) {
                 return outages.every >= kShortest ||
                        given.refuse("every", "found " + base::to_string(outages.every),
@@ -87,13 +92,14 @@ Part<RandomOutages> RandomOutages::part() {
 Fields<Outage> Outage::keys() {
   Fields<Outage> fields;
   fields
-      .add(&Outage::node, whole<int>(0, std::numeric_limits<int>::max()),
-           {.name = "node", .doc = "the node, from 0", .required = true})
-      .add(
-          &Outage::from, duration(Zero::kAllowed),
-          {.name = "from", .doc = "when it goes, since the beginning of the run", .required = true})
+      .add(&Outage::node, integer<int>(0, std::numeric_limits<int>::max()),
+           {.name = "node", .doc = "zero-based index of the node", .required = true})
+      .add(&Outage::from, duration(Zero::kAllowed),
+           {.name = "from",
+            .doc = "time at which the node goes offline, from the start of the run",
+            .required = true})
       .add(&Outage::to, duration(Zero::kRefused),
-           {.name = "to", .doc = "when it is back", .required = true})
+           {.name = "to", .doc = "time at which the node is back online", .required = true})
       .check([](Outage& outage, const Given& given) {
         return outage.from < outage.to || given.refuse("to", "found " + base::to_string(outage.to),
                                                        "expected a time after `from`");
@@ -102,12 +108,14 @@ Fields<Outage> Outage::keys() {
 }
 
 Part<GivenOutages> GivenOutages::part() {
-  return {"given", "the outages of a list",
-          Fields<GivenOutages>().add(&GivenOutages::list, list_of(table(Outage::keys())),
-                                     {.name = "list",
-                                      .doc = "outages, each with a `node` and the times `from` and "
-                                             "`to`, which count from the beginning of the run",
-                                      .required = true})};
+  return Part<GivenOutages>{
+      "scheduled", "an explicit list of outages",
+      Fields<GivenOutages>().add(&GivenOutages::list, list_of(table(Outage::keys())),
+                                 {.name = "list",
+                                  .doc = "outages, each with a `node` and the times `from` and "
+                                         "`to`, measured from the start of the run",
+                                  .required = true})}
+      .formerly("given");
 }
 
 Outages::Outages(const OutageConfig& config, int nodes, std::uint64_t seed) : seed_(seed) {
@@ -121,10 +129,10 @@ Outages::Outages(const OutageConfig& config, int nodes, std::uint64_t seed) : se
       given_.at(static_cast<std::size_t>(one.node))
           .push_back({base::kStart + one.from, base::kStart + one.to});
   }
-  for (std::vector<Away>& list : given_) {
-    std::ranges::sort(list, {}, &Away::from);
-    std::vector<Away> joined;
-    for (const Away& one : list)
+  for (std::vector<Downtime>& list : given_) {
+    std::ranges::sort(list, {}, &Downtime::from);
+    std::vector<Downtime> joined;
+    for (const Downtime& one : list)
       if (joined.empty() || one.from > joined.back().to)
         joined.push_back({one.from, one.to, static_cast<std::uint32_t>(joined.size() + 1)});
       else
@@ -133,10 +141,10 @@ Outages::Outages(const OutageConfig& config, int nodes, std::uint64_t seed) : se
   }
 }
 
-Outages::Away Outages::after(base::NodeId node, const Away& last) const {
-  const Away none{base::kEndOfTime, base::kEndOfTime, last.number};
+Outages::Downtime Outages::after(base::NodeId node, const Downtime& last) const {
+  const Downtime none{base::kEndOfTime, base::kEndOfTime, last.number};
   if (!given_.empty()) {
-    const std::vector<Away>& list = given_[static_cast<std::size_t>(node)];
+    const std::vector<Downtime>& list = given_[static_cast<std::size_t>(node)];
     return last.number < list.size() ? list[last.number] : none;
   }
   if (last.to == base::kEndOfTime) return none;
@@ -147,19 +155,19 @@ Outages::Away Outages::after(base::NodeId node, const Away& last) const {
   return {from, to, last.number + 1};
 }
 
-const Outages::Away& Outages::next(base::NodeId node, Time now) {
-  Away& away = nodes_[static_cast<std::size_t>(node)];
+const Outages::Downtime& Outages::next(base::NodeId node, Time now) {
+  Downtime& away = nodes_[static_cast<std::size_t>(node)];
   while (away.to <= now && away.from < base::kEndOfTime) away = after(node, away);
   return away;
 }
 
 Time Outages::back(base::NodeId node, Time now) {
-  const Away& away = next(node, now);
+  const Downtime& away = next(node, now);
   return away.from <= now ? away.to : now;
 }
 
 Time Outages::end_of(base::NodeId node, Time begin, Duration work) {
-  Away away = next(node, begin);
+  Downtime away = next(node, begin);
   Time at = away.from <= begin ? away.to : begin;
   if (away.from <= begin) away = after(node, away);
   while (work > away.from - at) {
@@ -173,7 +181,7 @@ Time Outages::end_of(base::NodeId node, Time begin, Duration work) {
 
 std::vector<base::Interval> Outages::in(base::NodeId node, const base::Interval& time) {
   std::vector<base::Interval> found;
-  for (Away away = next(node, time.begin); away.from < time.end; away = after(node, away))
+  for (Downtime away = next(node, time.begin); away.from < time.end; away = after(node, away))
     found.push_back({away.from, away.to});
   return found;
 }
@@ -182,32 +190,35 @@ Part<AllMembers> AllMembers::part() { return {"all", "all nodes take part in the
 
 Part<RandomMembers> RandomMembers::part() {
   const Format<double> share = number({.least = 0, .below = 1});
-  return {"random", "some nodes come at random steps of the first half, others leave in the second",
+  return {"random",
+          "random churn, where some nodes join in the first half of the run and others leave in "
+          "the second",
           Fields<RandomMembers>()
               .add(&RandomMembers::late, share,
-                   {.name = "late", .doc = "fraction of the nodes that come late"})
+                   {.name = "late", .doc = "fraction of the nodes that join late"})
               .add(&RandomMembers::leaving, share,
-                   {.name = "leaving", .doc = "fraction of the nodes that leave for good"})
+                   {.name = "leaving", .doc = "fraction of the nodes that leave permanently"})
               .check([](RandomMembers& members, const Given& given) {
                 return members.late + members.leaving < 1 ||
-                       given.refuse("leaving", "no node is there in the whole run",
+                       given.refuse("leaving", "no node takes part in the whole run",
                                     "expected less than 1 − late");
               })};
 }
 
 namespace {
 
-Fields<Stay> stay_keys() {
-  Fields<Stay> fields;
+Fields<MembershipSpan> membership_span_keys() {
+  Fields<MembershipSpan> fields;
   fields
-      .add(&Stay::node, whole<int>(0, std::numeric_limits<int>::max()),
-           {.name = "node", .doc = "the node, from 0", .required = true})
-      .add(&Stay::from, whole<std::int64_t>(0, std::numeric_limits<int>::max()),
-           {.name = "from", .doc = "the first step that it takes part in"})
-      .add(&Stay::until,
-           optional(whole<std::int64_t>(1, std::numeric_limits<int>::max()), "the run's end"),
-           {.name = "until", .doc = "the first step that it takes no part in any more"})
-      .check([](Stay& stay, const Given& given) {
+      .add(&MembershipSpan::node, integer<int>(0, std::numeric_limits<int>::max()),
+           {.name = "node", .doc = "zero-based index of the node", .required = true})
+      .add(&MembershipSpan::from, integer<std::int64_t>(0, std::numeric_limits<int>::max()),
+           {.name = "from", .doc = "first step in which the node takes part"})
+      .add(
+          &MembershipSpan::until,
+          optional(integer<std::int64_t>(1, std::numeric_limits<int>::max()), "the end of the run"),
+          {.name = "until", .doc = "first step in which the node no longer takes part"})
+      .check([](MembershipSpan& stay, const Given& given) {
         return !stay.until || stay.from < *stay.until ||
                given.refuse("until", fmt::format("found {}", *stay.until),
                             "expected a step after `from`");
@@ -218,15 +229,18 @@ Fields<Stay> stay_keys() {
 }  // namespace
 
 Part<GivenMembers> GivenMembers::part() {
-  return {"given", "the nodes of a list come late, or leave for good; the others are always there",
-          Fields<GivenMembers>().add(
-              &GivenMembers::list, list_of(table(stay_keys())),
-              {.name = "list",
-               .doc = "nodes, each with the steps `from` and `until` between which it takes part",
-               .required = true})};
+  return Part<GivenMembers>{
+      "scheduled",
+      "the listed nodes join late or leave permanently, and the others take part in the whole run",
+      Fields<GivenMembers>().add(
+          &GivenMembers::list, list_of(table(membership_span_keys())),
+          {.name = "list",
+           .doc = "nodes, each with the steps `from` and `until` between which it takes part",
+           .required = true})}
+      .formerly("given");
 }
 
-std::vector<Stay> stays_of(const MemberConfig& config, const RunSize& run) {
+std::vector<MembershipSpan> stays_of(const MemberConfig& config, const RunSize& run) {
   if (const auto* given = std::get_if<GivenMembers>(&config)) return given->list;
   const auto* random = std::get_if<RandomMembers>(&config);
   if (random == nullptr || run.steps < 3) return {};
@@ -240,9 +254,9 @@ std::vector<Stay> stays_of(const MemberConfig& config, const RunSize& run) {
   const std::size_t late = std::min(count(random->late), order.size() - 1);
   const std::size_t all = std::min(late + count(random->leaving), order.size() - 1);
   const std::int64_t half = run.steps / 2;
-  std::vector<Stay> stays;
+  std::vector<MembershipSpan> stays;
   for (std::size_t i = 0; i < all; ++i) {
-    Stay stay{.node = order[i]};
+    MembershipSpan stay{.node = order[i]};
     if (i < late)
       stay.from = 1 + static_cast<std::int64_t>(draw.below(static_cast<std::uint64_t>(half)));
     else
@@ -254,19 +268,21 @@ std::vector<Stay> stays_of(const MemberConfig& config, const RunSize& run) {
   return stays;
 }
 
-description::Part<NoStragglers> NoStragglers::part() { return {"none", "none"}; }
+description::Part<NoStragglers> NoStragglers::part() { return {"none", "no stragglers"}; }
 
 description::Part<Slowdown> Slowdown::part() {
   using namespace description;
-  return {
-      "slowdown", "some nodes, drawn from the seed, are slower in every step",
-      Fields<Slowdown>()
-          .add(&Slowdown::fraction, number({.least = 0, .most = 1}),
-               {.name = "fraction",
-                .doc = "fraction of the nodes that are slower, rounded to a whole number of nodes",
-                .required = true})
-          .add(&Slowdown::factor, number({.least = 1, .most = 1e6}),
-               {.name = "factor", .doc = "factor on their compute times", .required = true})};
+  return {"slowdown", "randomly chosen nodes are slower in every step",
+          Fields<Slowdown>()
+              .add(&Slowdown::fraction, number({.least = 0, .most = 1}),
+                   {.name = "fraction",
+                    .doc = "fraction of the nodes that are stragglers; their number is rounded to "
+                           "the nearest integer",
+                    .required = true})
+              .add(&Slowdown::factor, number({.least = 1, .most = 1e6}),
+                   {.name = "factor",
+                    .doc = "factor that multiplies the stragglers' compute times",
+                    .required = true})};
 }
 
 namespace {
@@ -280,7 +296,8 @@ std::optional<int> node_of(const std::string& key) {
 // `{ 3 = 5.0 }`: node 3 takes 5 times as long.
 Format<std::map<int, double>> factors_by_node() {
   const Format<double> factor = number({.least = 1, .most = 1e6});
-  const std::string allowed = "a table of nodes, from 0, and their factors, such as { 3 = 5.0 }";
+  const std::string allowed =
+      "a table that maps zero-based node indices to factors, such as { 3 = 5.0 }";
   const auto read = [=](const Value& value, const At& at, std::map<int, double>& out) {
     const Table* table = value.get<Table>();
     if (table == nullptr || table->entries.empty()) return at.unexpected(value, allowed);
@@ -288,8 +305,8 @@ Format<std::map<int, double>> factors_by_node() {
     for (const Entry& entry : table->entries) {
       const std::optional<int> node = node_of(entry.key);
       if (!node)
-        at.child(entry.key).problem(
-            entry.place, {.what = "not the number of a node", .allowed = "expected 0, 1, …"});
+        at.child(entry.key).problem(entry.place,
+                                    {.what = "not a node index", .allowed = "expected 0, 1, …"});
       good = node && factor.read(entry.value, at.child(entry.key), out[*node]) && good;
     }
     return good;
@@ -308,14 +325,14 @@ Format<std::map<int, double>> factors_by_node() {
 }  // namespace
 
 Part<SlowNodes> SlowNodes::part() {
-  return {"nodes", "the nodes that `slow` names are slower in every step",
+  return {"nodes", "the nodes listed in `slow` are slower in every step",
           Fields<SlowNodes>().add(&SlowNodes::slow, factors_by_node(),
                                   {.name = "slow",
-                                   .doc = "factors on the compute times of nodes, by their numbers",
+                                   .doc = "factors that multiply the compute times, by node index",
                                    .required = true})};
 }
 
-// The first nodes of a random order are slow.
+// With Slowdown, the stragglers are the first nodes of a random permutation.
 std::vector<double> straggler_factors(const Stragglers& stragglers, int nodes, std::uint64_t seed) {
   std::vector<double> factors(static_cast<std::size_t>(nodes), 1);
   if (const auto* given = std::get_if<SlowNodes>(&stragglers))

@@ -1,5 +1,5 @@
-// What goes wrong in a cluster: messages get lost, nodes are away for some time (outages), come
-// late or leave for good (members), and are slower than others (stragglers).
+// Faults in a cluster: message loss, temporary outages, churn (nodes that join late or leave
+// permanently), and stragglers.
 #pragma once
 
 #include <cstdint>
@@ -14,72 +14,74 @@
 
 namespace consim::sim {
 
-// Messages that get lost.
+// Message loss.
 //
-// Each message is lost with a probability p, whatever happens to the others. What then happens:
+// Each message is lost independently with probability p. The kinds differ in what happens next:
 //
-//   kResent    it is sent again after the timeout, until it arrives: k times with probability p^k
-//   kMessages  it never comes. After the timeout the receiver goes on without it, and takes its
-//              own variables in place of the sender's: the weight w_ij goes to w_ii
-//   kLinks     the same, and the message in the other direction of the same exchange is lost too.
-//              If W is symmetric it stays doubly stochastic, so the mean of all nodes is kept
+//   kResent    it is retransmitted after each timeout until it arrives; at least k retransmissions
+//              have probability p^k
+//   kMessages  it is dropped. After the timeout, the receiver uses its own variables instead of the
+//              sender's, which moves the weight w_ij to w_ii
+//   kLinks     like kMessages, but the opposite message of the same exchange is lost too. A
+//              symmetric W then stays doubly stochastic, which preserves the mean over nodes
 //
-// Collectives lose nothing.
+// Collectives are not subject to loss.
 //
 //   Loss loss{.kind = Loss::Kind::kLinks, .probability = 0.01, .timeout = Duration{5'000'000}};
 //   is_lost(loss, seed, {.from = 3, .to = 4, .step = 17});
 //
-// Each draw is a function of its arguments alone. Source of kLinks: kar2009distributed.
+// Each draw depends only on its arguments. Source of kLinks: kar2009distributed.
 
 struct Loss {
   enum class Kind : std::uint8_t { kResent, kMessages, kLinks };
 
   Kind kind = Kind::kResent;
   double probability = 0;    ///< at most 0.9
-  base::Duration timeout{};  ///< counted from when the message should have come
+  base::Duration timeout{};  ///< counted from the message's expected arrival
   bool operator==(const Loss&) const = default;
   static description::Fields<Loss> keys();
 
-  /// Whether messages may never come.
+  /// Whether messages can be lost permanently.
   bool is_final() const { return probability > 0 && kind != Kind::kResent; }
 };
 
-/// Which message it is: the exchange that it belongs to, and its nodes.
+/// Identifies a message by its sender, receiver and exchange.
 struct MessagePlace {
   base::NodeId from = 0, to = 0;
   std::uint32_t step = 0, round = 0;
 };
 
-/// How often a message is sent in vain; with another kind than kResent at most once.
+/// Returns the number of failed transmissions of a message; at most 1 unless the kind is kResent.
 std::int64_t failures(const Loss& loss, std::uint64_t seed, const MessagePlace& message);
 
-/// How often it is sent at all. One that never comes takes its way through the network too.
+/// Returns the total number of transmissions. A permanently lost message also loads the network
+/// once.
 inline std::int64_t copies(const Loss& loss, std::uint64_t seed, const MessagePlace& message) {
   if (loss.probability == 0 || loss.is_final()) return 1;
   return 1 + failures(loss, seed, message);
 }
 
-/// Whether it never comes.
+/// Whether the message is lost permanently.
 inline bool is_lost(const Loss& loss, std::uint64_t seed, const MessagePlace& message) {
   return loss.is_final() && failures(loss, seed, message) > 0;
 }
 
-// Outages: times at which a node is away, because it has crashed, was taken back, or sleeps.
+// Outages: periods in which a node is offline, because it has crashed, was preempted or is asleep.
 //
-// While it is away, a node neither computes nor answers. It keeps its state and goes on where it
-// stopped. What was sent to it waits for it, so neighbours that need an answer wait too; nodes with
-// an asynchronous algorithm go on without it.
+// An offline node neither computes nor responds. It keeps its state and resumes where it stopped.
+// Messages to it are held until then, so neighbors that need its reply wait too. With an
+// asynchronous algorithm, the other nodes continue without it.
 //
-//   RandomOutages   from time to time: both the time between two outages and their length are
-//                   exponentially distributed
-//   GivenOutages    a list
+//   RandomOutages   exponentially distributed uptimes and downtimes
+//   GivenOutages    an explicit list
 //
 //   Outages outages(RandomOutages{.every = hour, .lasting = minute}, n, seed);
 //   outages.back(3, now);            // now, or the end of the outage
-//   outages.end_of(3, now, work);    // when the node has worked that long, without its outages
+//   outages.end_of(3, now, work);    // when `work` is done, including outages
 //
-// All times follow from the seed alone: nothing is saved. Complexity: O(1) amortised a call, if
-// each node's calls are in the order of time, and O(outages until then) for the first one.
+// All times are derived from the seed, so checkpoints store nothing. Complexity: amortized O(1) per
+// call if each node's calls are in time order; the first call is linear in the number of earlier
+// outages.
 
 struct NoOutages {
   bool operator==(const NoOutages&) const = default;
@@ -87,15 +89,15 @@ struct NoOutages {
 };
 
 struct RandomOutages {
-  base::Duration every{};    ///< mean time from the end of one to the next
-  base::Duration lasting{};  ///< mean length
+  base::Duration every{};    ///< mean uptime between two outages
+  base::Duration lasting{};  ///< mean duration of an outage
   bool operator==(const RandomOutages&) const = default;
   static description::Part<RandomOutages> part();
 };
 
 struct Outage {
   int node = 0;
-  base::Duration from{}, to{};  ///< since the beginning of the run; away in [from, to)
+  base::Duration from{}, to{};  ///< since the start of the run; offline during [from, to)
   bool operator==(const Outage&) const = default;
   static description::Fields<Outage> keys();
 };
@@ -110,36 +112,39 @@ using OutageConfig = std::variant<NoOutages, RandomOutages, GivenOutages>;
 
 class Outages {
  public:
-  /// Requires that the nodes of given outages exist, and from < to for each of these.
+  /// Requires that each listed outage has an existing node and from < to.
   Outages(const OutageConfig& config, int nodes, std::uint64_t seed);
 
-  /// False: nobody is ever away.
+  /// Whether outages are configured. If not, no node is ever offline.
   bool any() const { return !nodes_.empty(); }
-  /// When the node is there, from now on. kEndOfTime if it doesn't come back.
+  /// Returns the earliest time from `now` on at which the node is online, or kEndOfTime if there is
+  /// none.
   base::Time back(base::NodeId node, base::Time now);
-  /// kEndOfTime if the clock doesn't reach it.
+  /// Returns when `work` that starts at `begin` finishes, pausing during outages; kEndOfTime if
+  /// that is beyond the clock's range.
   base::Time end_of(base::NodeId node, base::Time begin, base::Duration work);
-  /// Those that begin in the interval. Requires that the node is there at its end.
+  /// Returns the outages that begin in the interval. Requires that the node is online at its end.
   std::vector<base::Interval> in(base::NodeId node, const base::Interval& time);
 
  private:
-  struct Away {
+  struct Downtime {
     base::Time from = base::kStart, to = base::kStart;
-    std::uint32_t number = 0;  ///< from 1; 0: there was none yet
+    std::uint32_t number = 0;  ///< counts from 1; 0 before the first outage
   };
 
-  /// The next outage of the node. It begins at kEndOfTime if there is none.
-  Away after(base::NodeId node, const Away& last) const;
-  /// The first outage that ends later.
-  const Away& next(base::NodeId node, base::Time now);
+  /// Returns the outage after `last`. If there is none, the result begins at kEndOfTime.
+  Downtime after(base::NodeId node, const Downtime& last) const;
+  /// Returns the first outage that ends after `now`.
+  const Downtime& next(base::NodeId node, base::Time now);
 
   RandomOutages random_;
   std::uint64_t seed_ = 0;
-  std::vector<std::vector<Away>> given_;  ///< by node, in order, without overlap; empty if random
-  std::vector<Away> nodes_;               ///< by node: the last one asked for
+  /// Outages by node, sorted and disjoint; empty if random.
+  std::vector<std::vector<Downtime>> given_;
+  std::vector<Downtime> nodes_;  ///< by node: the most recently queried outage
 };
 
-// Members: nodes that come after the run has begun, or leave it for good (sim/learning/members.h).
+// Churn: nodes that join after the start of the run or leave permanently (sim/learning/members.h).
 //
 //   stays_of(RandomMembers{.late = 0.25, .leaving = 0.25}, {.nodes = 8, .steps = 100, .seed = 1});
 
@@ -148,8 +153,8 @@ struct AllMembers {
   static description::Part<AllMembers> part();
 };
 
-/// round(late·n) nodes come at random steps of the first half, and round(leaving·n) others leave at
-/// random steps of the second half.
+/// round(late·n) nodes join at random steps in the first half of the run, and round(leaving·n)
+/// other nodes leave at random steps in the second half.
 struct RandomMembers {
   double late = 0;  ///< late + leaving < 1
   double leaving = 0;
@@ -158,7 +163,7 @@ struct RandomMembers {
 };
 
 struct GivenMembers {
-  std::vector<Stay> list;
+  std::vector<MembershipSpan> list;
   bool operator==(const GivenMembers&) const = default;
   static description::Part<GivenMembers> part();
 };
@@ -170,19 +175,20 @@ struct RunSize {
   std::int64_t steps = 1;
   std::uint64_t seed = 0;
 };
-/// When those nodes come and leave that aren't always there. Requires that given ones exist.
-std::vector<Stay> stays_of(const MemberConfig& config, const RunSize& run);
+/// Returns the membership spans of the nodes that join late or leave. Requires that listed nodes
+/// exist.
+std::vector<MembershipSpan> stays_of(const MemberConfig& config, const RunSize& run);
 
-// Stragglers: nodes that are slower than their device in every step.
+// Persistent stragglers: nodes that are slower than their device profile in every step.
 //
-//   straggler_factors(Slowdown{.fraction = 0.25, .factor = 3}, 4, seed)   // {1, 3, 1, 1}, say
+//   straggler_factors(Slowdown{.fraction = 0.25, .factor = 3}, 4, seed)   // e.g. {1, 3, 1, 1}
 
 struct NoStragglers {
   bool operator==(const NoStragglers&) const = default;
   static description::Part<NoStragglers> part();
 };
 
-/// round(fraction·n) nodes, drawn from the seed, compute `factor` times as long as the others.
+/// round(fraction·n) nodes, drawn from the seed, take `factor` times as long to compute.
 struct Slowdown {
   double fraction = 0;  ///< in [0, 1]
   double factor = 1;    ///< in [1, 1e6]
@@ -190,7 +196,7 @@ struct Slowdown {
   static description::Part<Slowdown> part();
 };
 
-/// Certain nodes compute so many times as long as the others.
+/// The listed nodes take longer to compute, each by its own factor.
 struct SlowNodes {
   std::map<int, double> slow;  ///< factor by node, in [1, 1e6]
   bool operator==(const SlowNodes&) const = default;
@@ -199,7 +205,7 @@ struct SlowNodes {
 
 using Stragglers = std::variant<NoStragglers, Slowdown, SlowNodes>;
 
-/// What each node's compute times are multiplied by. Requires that the slow nodes exist.
+/// Returns the factor that multiplies each node's compute times. Requires that listed nodes exist.
 std::vector<double> straggler_factors(const Stragglers& stragglers, int nodes, std::uint64_t seed);
 
 }  // namespace consim::sim

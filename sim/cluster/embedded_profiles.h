@@ -1,4 +1,4 @@
-// The texts of the folder profiles/, put into the program when it is built.
+// The contents of the files in profiles/, embedded at build time.
 #pragma once
 
 #include <span>
@@ -7,7 +7,7 @@
 
 namespace consim::sim {
 
-/// By name, ascending.
+/// Both lists are sorted by name.
 std::span<const base::EmbeddedText> embedded_devices();
 std::span<const base::EmbeddedText> embedded_links();
 

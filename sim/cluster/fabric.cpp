@@ -11,10 +11,11 @@ namespace consim::sim {
 
 namespace {
 
-// Costs in whole numbers: nanoseconds of latency, a cable, and a host that passes a message on.
+// Integer route costs: 1 per nanosecond of latency, far more per link, and more still per
+// forwarding host.
 constexpr std::int64_t kCableCost = std::int64_t{1} << 36;
 constexpr std::int64_t kHostCost = 64 * kCableCost;
-constexpr std::size_t kMostKnown = 1 << 20;  // routes; more are found again
+constexpr std::size_t kMaxCachedRoutes = 1 << 20;  // routes in the cache; others are recomputed
 constexpr std::int64_t kUnreachable = std::numeric_limits<std::int64_t>::max();
 
 std::uint64_t key_of(HostPair hosts) {
@@ -83,7 +84,7 @@ bool Routes::are_joined(HostPair hosts) {
 }
 
 const Route& Routes::between(HostPair hosts) {
-  if (routes_.size() >= kMostKnown) routes_.clear();
+  if (routes_.size() >= kMaxCachedRoutes) routes_.clear();
   const auto [found, is_new] = routes_.try_emplace(key_of(hosts));
   if (is_new && hosts.from != hosts.to) found->second = walk(hosts);
   return found->second;

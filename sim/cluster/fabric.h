@@ -1,11 +1,11 @@
-// A fabric: the hosts of a cluster, the switches between them, and the cables.
+// A fabric is the physical network of a cluster: hosts, switches and the links between them.
 //
-// The fabric is what messages run over; who sends to whom is the gossip topology. Hosts are the
-// vertices 0 … hosts − 1, switches those after them.
+// The fabric carries the messages, whereas the gossip topology determines who sends to whom. Hosts
+// are the vertices 0 … hosts − 1, followed by the switches.
 //
 //   Fabric star{.hosts = 2, .switches = 1, .cables = {{0, 2, rate}, {1, 2, rate}}};
 //
-// Source of the window's effect: padhye1998modeling.
+// Source for the throughput limit of a TCP window: padhye1998modeling.
 #pragma once
 
 #include <cstdint>
@@ -19,12 +19,13 @@
 
 namespace consim::sim {
 
-/// Full duplex: as fast one way as the other, at the same time.
+/// A physical link. It is full duplex, with the full bandwidth in each direction.
 struct Cable {
-  int one = 0, other = 0;  ///< vertices
+  int one = 0, other = 0;  ///< the two vertices that it connects
   base::Bandwidth bandwidth{1e9};
   base::Duration latency{};
-  bool port = false;  ///< a network port: the fabric's limits hold for messages that cross it
+  /// Whether it is a network port; messages crossing it are subject to the fabric's limits.
+  bool port = false;
   bool operator==(const Cable&) const = default;
 };
 
@@ -32,30 +33,31 @@ struct Fabric {
   int hosts = 0;
   int switches = 0;
   std::vector<Cable> cables = {};
-  // These hold once for each message that crosses a network port.
-  base::Duration latency{};  ///< besides that of its cables
+  // The following apply once to each message that crosses a network port.
+  base::Duration latency{};  ///< in addition to the latencies of its links
+  /// Maximum rate of a single message.
   base::Bandwidth limit{std::numeric_limits<double>::infinity()};
-  /// Bytes that may be on their way unconfirmed, as TCP's window: the message isn't faster than
-  /// window / (2 · latency of its route). 0: any number.
+  /// Maximum unacknowledged bytes in flight, like a TCP window. It limits a message's rate to
+  /// window / (2 · route latency). 0 means unlimited.
   base::Bytes window{};
   bool operator==(const Fabric&) const = default;
 
   int vertices() const { return hosts + switches; }
 };
 
-// The way of a message through a fabric.
+// Routing of messages through a fabric.
 //
-// A route has the fewest cables, and among these the least latency. A network port counts as two
-// cables, so that messages don't leave a server to come back. Where several are equally good,
-// a hash of both hosts picks one at each switch, as equal-cost multipath routing (ECMP) does. A
-// host passes on the messages of others only where there is no other way, as in a torus.
+// A route has the fewest links, and among those the lowest latency. A network port counts as two
+// links, so that traffic within a server stays inside it. Ties are broken at each switch by a hash
+// of both hosts, as in equal-cost multipath routing (ECMP). A host forwards other hosts' messages
+// only if there is no other path, as in a torus.
 //
 //   Routes routes(fabric);
-//   for (int channel : routes.between({0, 5}).channels) …   // cable channel / 2, one of its ways
+//   for (int channel : routes.between({0, 5}).channels) …   // one direction of link channel / 2
 //
-// Complexity: O(vertices + cables · log) for the first message to a host, O(length) for each new
-// pair, O(1) from then on. Memory: 8 bytes for each host that receives and each vertex, and at most
-// about 200 MB for the routes themselves.
+// Complexity: O(vertices + links · log) for the first message to a host, O(route length) for each
+// new pair of hosts, and O(1) afterwards. Memory: 8 bytes per vertex and receiving host, plus at
+// most about 200 MB of cached routes.
 
 struct HostPair {
   int from = 0, to = 0;
@@ -63,21 +65,22 @@ struct HostPair {
 };
 
 struct Route {
-  std::vector<int> channels;  ///< 2k: cable k from `one` to `other`; 2k + 1: back
+  std::vector<int> channels;  ///< 2k: link k from `one` to `other`; 2k + 1: the reverse
   base::Duration latency{};
-  double limit = std::numeric_limits<double>::infinity();  ///< bytes a second of one message
+  /// Maximum rate of a message, in bytes/s.
+  double limit = std::numeric_limits<double>::infinity();
 };
 
 class Routes {
  public:
-  /// Requires cables between vertices of the fabric.
+  /// Requires that all links connect vertices of the fabric.
   explicit Routes(Fabric fabric);
   Routes(Routes&&) noexcept;
   ~Routes();
   const Fabric& fabric() const { return fabric_; }
 
-  /// Empty for a host and itself. Valid until the next call. Requires hosts, and a way between
-  /// them.
+  /// Returns the route between two connected hosts, which is empty from a host to itself. The
+  /// reference is valid until the next call.
   const Route& between(HostPair hosts);
   bool are_joined(HostPair hosts);
 
@@ -87,7 +90,7 @@ class Routes {
     int to = 0;
     int number = 0;
   };
-  struct Search;  ///< for ways to a host
+  struct Search;  ///< shortest-path search toward a host
 
   const std::vector<Cost>& costs_to(int host);
   const Cable& cable_of(const Channel& channel) const {
@@ -97,7 +100,7 @@ class Routes {
   Route walk(HostPair hosts);
 
   Fabric fabric_;
-  std::vector<std::vector<Channel>> channels_;  ///< by the vertex that they leave
+  std::vector<std::vector<Channel>> channels_;  ///< outgoing channels, by vertex
   std::unique_ptr<const Search> search_;
   std::vector<std::vector<Cost>> costs_;  ///< by host, then by vertex; empty if not needed yet
   std::unordered_map<std::uint64_t, Route> routes_;

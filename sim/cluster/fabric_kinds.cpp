@@ -20,13 +20,14 @@ namespace {
 int divide_up(int a, int b) { return static_cast<int>(base::divide_up(a, b)); }
 
 Key hop_latency_key() {
-  return {.name = "hop_latency", .doc = "latency of each cable between switches"};
+  return {.name = "hop_latency", .doc = "latency of each link between switches"};
 }
 
-Key hosts_per_switch_key() { return {.name = "hosts_per_switch", .doc = "nodes at one switch"}; }
+Key hosts_per_switch_key() {
+  return {.name = "hosts_per_switch", .doc = "number of nodes per switch"};
+}
 
-// New numbers for the vertices of a file. Hosts are the first of those with a single cable, or the
-// first of all if there are fewer of those.
+// Renumbers a file's vertices so that the hosts come first (see FabricFile).
 std::vector<int> hosts_first(const FabricFile& file, int hosts) {
   std::vector<int> cables(static_cast<std::size_t>(file.vertices));
   for (const Cable& cable : file.cables)
@@ -41,12 +42,12 @@ std::vector<int> hosts_first(const FabricFile& file, int hosts) {
   return number;
 }
 
-// Adds the cables of one kind.
+// Adds the switches and links of each kind of fabric.
 struct MakeFabric {
   Fabric& fabric;
   const HostLink& link;
 
-  // The first switch is 0.
+  // Links the hosts to consecutive switches, starting with switch 0.
   void join_hosts(int hosts_per_switch) const {
     for (int host = 0; host < fabric.hosts; ++host)
       fabric.cables.push_back({.one = host,
@@ -88,7 +89,7 @@ struct MakeFabric {
     for (int group = 0; group < groups; ++group) {
       for (int i = 0; i < size; ++i)
         for (int k = 0; k < i; ++k) join_switches(group * size + i, group * size + k, cable);
-      // The cables to the other groups are dealt to the switches in turn.
+      // Links to other groups are assigned to the switches round-robin.
       for (int other = 0; other < group; ++other)
         join_switches(group * size + other % size, other * size + (group - 1) % size, cable);
     }
@@ -96,16 +97,16 @@ struct MakeFabric {
 
   void operator()(const Dgx1& server) const {
     constexpr int kGpus = Dgx1::kGpus, kSwitches = 4,
-                  kInServer = kSwitches + 1;  // and what joins them
-    // NVLink 2 cables between GPUs: `nvidia-smi topo -m` of a server with eight V100 SXM2. GPUs 0,
-    // 3, 2, 1, 5, 6, 7, 4 are nodes 0, 1, … here, a ring of double cables.
+                  kInServer = kSwitches + 1;  // plus the CPU that connects them
+    // NVLink 2 links between GPUs: `nvidia-smi topo -m` of a server with eight V100 SXM2. GPUs 0,
+    // 3, 2, 1, 5, 6, 7, 4 are nodes 0, 1, … here, a ring of double links.
     constexpr int kMesh[][3] = {{0, 3, 1}, {0, 2, 1}, {0, 1, 2}, {0, 7, 2}, {2, 3, 2}, {1, 3, 1},
                                 {3, 4, 2}, {1, 2, 2}, {2, 5, 1}, {1, 6, 1}, {4, 7, 1}, {5, 7, 1},
                                 {6, 7, 2}, {4, 5, 2}, {4, 6, 1}, {5, 6, 2}};
     constexpr std::array<int, kGpus> kSwitchOf = {0, 1, 1, 0, 2, 3, 3, 2};
     const LinkProfile pcie = load_link("pcie3-x16");
-    const LinkProfile nvlink = load_link("nvlink2");  // two cables
-    const Cable to_processor{.bandwidth = pcie.bandwidth, .latency = pcie.latency / 2};
+    const LinkProfile nvlink = load_link("nvlink2");  // the profile describes two links
+    const Cable to_cpu{.bandwidth = pcie.bandwidth, .latency = pcie.latency / 2};
     const int servers = divide_up(fabric.hosts, kGpus), network = servers * kInServer;
     fabric.switches = network + 1;
     for (int i = 0; i < servers; ++i) {
@@ -120,7 +121,7 @@ struct MakeFabric {
             {gpu, fabric.hosts + kInServer * i + kSwitchOf[static_cast<std::size_t>(gpu % kGpus)],
              pcie.bandwidth});
       for (int k = 0; k < kSwitches; ++k) {
-        join_switches(kInServer * i + k, kInServer * i + kSwitches, to_processor);
+        join_switches(kInServer * i + k, kInServer * i + kSwitches, to_cpu);
         if (k % (kSwitches / server.ports) == 0)
           join_switches(kInServer * i + k, network, {.bandwidth = link.port, .port = true});
       }
@@ -150,14 +151,15 @@ struct MakeFabric {
   }
 };
 
-// Cables have no direction, whatever the file says of its edges.
+// Links are undirected, even if the file declares directed edges.
 topologies::FileGraph read_with(const std::string& path, const topologies::EdgeNumber& number) {
   topologies::FileGraph file =
       topologies::read_graph_file(path, {.directed = false, .number = number});
   if (file.duplicates > 0)
-    throw base::InputError(base::Problem{.file = path,
-                                         .what = "several cables join the same two vertices",
-                                         .allowed = "expected one, as fast as all of them"});
+    throw base::InputError(
+        base::Problem{.file = path,
+                      .what = "several links connect the same two vertices",
+                      .allowed = "expected a single link with their total bandwidth"});
   return file;
 }
 
@@ -176,9 +178,10 @@ void read_cables(FabricFile& fabric) {
       read_with(fabric.path, {"latency", delay, "expected a duration, such as 5 us"});
   fabric.has_latencies = !delays.weights.empty();
   if (speeds.weights.empty() && delays.weights.empty())
-    throw base::InputError(base::Problem{.file = fabric.path,
-                                         .what = "no edge has a bandwidth or a latency",
-                                         .allowed = "expected cables with one of them or both"});
+    throw base::InputError(
+        base::Problem{.file = fabric.path,
+                      .what = "no edge has a bandwidth or a latency",
+                      .allowed = "expected links with a bandwidth, a latency or both"});
   fabric.vertices = speeds.graph.nodes();
   fabric.connected = topologies::component_count(speeds.graph) == 1;
   fabric.cables.clear();
@@ -196,53 +199,58 @@ void read_cables(FabricFile& fabric) {
 
 }  // namespace
 
-Part<StarFabric> StarFabric::part() { return {"star", "one switch, which is never full"}; }
+Part<StarFabric> StarFabric::part() { return {"star", "a single non-blocking switch"}; }
 
 Part<FatTree> FatTree::part() {
-  return {"fat_tree", "two levels of switches",
-          Fields<FatTree>()
-              .add(&FatTree::hosts_per_switch, whole<int>(1, 4096), hosts_per_switch_key())
-              .add(&FatTree::oversubscription, number({.least = 1, .most = 1000}),
-                   {.name = "oversubscription",
-                    .doc = "what the nodes at a switch can send, divided by what its cables to the "
-                           "upper level carry"})
-              .add(&FatTree::hop_latency, duration(Zero::kAllowed), hop_latency_key())};
+  return {
+      "fat_tree", "two levels of switches (leaf-spine)",
+      Fields<FatTree>()
+          .add(&FatTree::hosts_per_switch, integer<int>(1, 4096), hosts_per_switch_key())
+          .add(&FatTree::oversubscription, number({.least = 1, .most = 1000}),
+               {.name = "oversubscription",
+                .doc =
+                    "ratio of the total bandwidth of a leaf switch's nodes to that of its uplinks"})
+          .add(&FatTree::hop_latency, duration(Zero::kAllowed), hop_latency_key())};
 }
 
 Part<Dragonfly> Dragonfly::part() {
-  return {"dragonfly", "groups of switches that are all joined; each pair of groups by one cable",
+  return {"dragonfly",
+          "fully connected groups of switches, with one link between each pair of groups",
           Fields<Dragonfly>()
-              .add(&Dragonfly::hosts_per_switch, whole<int>(1, 4096), hosts_per_switch_key())
-              .add(&Dragonfly::switches_per_group, whole<int>(1, 1024),
-                   {.name = "switches_per_group", .doc = "switches of a group"})
+              .add(&Dragonfly::hosts_per_switch, integer<int>(1, 4096), hosts_per_switch_key())
+              .add(&Dragonfly::switches_per_group, integer<int>(1, 1024),
+                   {.name = "switches_per_group", .doc = "number of switches per group"})
               .add(&Dragonfly::hop_latency, duration(Zero::kAllowed), hop_latency_key())};
 }
 
 Part<Dgx1> Dgx1::part() {
-  return {"dgx1", "servers of eight V100, joined by NVLink inside and by one switch outside",
+  return {"dgx1", "servers of eight V100 GPUs with NVLink, connected by one switch",
           Fields<Dgx1>()
-              .add(&Dgx1::ports, whole<int>(1, 4),
-                   {.name = "ports", .doc = "network ports of a server: 1, 2 or 4"})
+              .add(&Dgx1::ports, integer<int>(1, 4),
+                   {.name = "ports", .doc = "number of network ports per server: 1, 2 or 4"})
               .check([](Dgx1& server, const Given& given) {
                 return server.ports != 3 || given.refuse("ports", "3", "expected 1, 2 or 4");
               })};
 }
 
 Part<DirectFabric> DirectFabric::part() {
-  return {"direct", "no switches: the nodes are joined as in a graph, and pass messages on",
-          Fields<DirectFabric>().add(&DirectFabric::graph, topologies::topology_format(),
-                                     {.name = "graph",
-                                      .doc = "a topology with as many nodes; its edges are cables",
-                                      .required = true})};
+  return {
+      "direct", "nodes are linked directly along a graph, without switches, and forward messages",
+      Fields<DirectFabric>().add(
+          &DirectFabric::graph, topologies::topology_format(),
+          {.name = "graph",
+           .doc = "topology whose edges are the links; it must have as many nodes as the cluster",
+           .required = true})};
 }
 
 Part<FabricFile> FabricFile::part() {
-  return {"file", "the cables of a graph file",
+  return {"file", "a custom network from a graph file",
           Fields<FabricFile>()
               .add(&FabricFile::path, description::path("the path of a graph file"),
                    {.name = "path",
-                    .doc = "a graph whose edges have a `bandwidth`, a `latency` or both; the nodes "
-                           "are the first vertices with one cable, or the first of all",
+                    .doc = "graph file whose edges have a `bandwidth`, a `latency` or both; the "
+                           "nodes are the first vertices of degree 1 or, if there are too few of "
+                           "those, the first vertices",
                     .required = true})
               .check([](FabricFile& file, const Given& given) {
                 try {

@@ -1,9 +1,9 @@
-// The kinds of fabrics between the nodes of a cluster.
+// The kinds of network fabric that can connect the nodes of a cluster.
 //
 //   Fabric fabric = make_fabric(FatTree{.hosts_per_switch = 16, .oversubscription = 2}, 64, link);
 //
-// A host's cable carries what a port of the link does. A message takes the link's latency once, and
-// `hop_latency` for each cable between switches.
+// The link from a host to its switch has the bandwidth HostLink::port. A message incurs
+// HostLink::latency once, plus `hop_latency` for each link between switches.
 #pragma once
 
 #include <string>
@@ -16,14 +16,14 @@
 
 namespace consim::sim {
 
-/// One switch, which is never full.
+/// A single non-blocking switch.
 struct StarFabric {
   bool operator==(const StarFabric&) const = default;
   static description::Part<StarFabric> part();
 };
 
-/// Two levels: each lower switch has a cable to each upper one. Together these carry
-/// 1 / oversubscription of what the switch's hosts can send.
+/// A two-level (leaf-spine) tree in which every leaf switch is linked to every spine switch. A
+/// leaf's uplinks carry 1 / oversubscription of its hosts' total bandwidth.
 struct FatTree {
   int hosts_per_switch = 16;
   double oversubscription = 1;
@@ -32,8 +32,8 @@ struct FatTree {
   static description::Part<FatTree> part();
 };
 
-/// Groups of switches; within a group each is joined to each, and each pair of groups by one cable.
-/// Source: kim2008dragonfly.
+/// Fully connected groups of switches, with one link between each pair of groups. Source:
+/// kim2008dragonfly.
 struct Dragonfly {
   int hosts_per_switch = 4;
   int switches_per_group = 8;
@@ -42,9 +42,9 @@ struct Dragonfly {
   static description::Part<Dragonfly> part();
 };
 
-/// Servers with eight V100 in a hybrid cube mesh of NVLink, joined by one switch. Their nodes are
-/// numbered along a ring of double NVLink cables. Pairs of GPUs share a PCIe switch; 1, 2 or 4 of
-/// these have a network port.
+/// Servers with eight V100 GPUs in an NVLink hybrid cube mesh, connected by one switch. Within a
+/// server, nodes are numbered along a ring of double NVLink links. Pairs of GPUs share a PCIe
+/// switch, and 1, 2 or 4 of these switches have a network port.
 struct Dgx1 {
   static constexpr int kGpus = 8;
   int ports = 4;
@@ -52,21 +52,21 @@ struct Dgx1 {
   static description::Part<Dgx1> part();
 };
 
-/// No switches: hosts are joined to hosts, as in a torus, and pass messages on.
+/// A network without switches, such as a torus: hosts are linked directly and forward messages.
 struct DirectFabric {
   topologies::TopologySpec graph;
   bool operator==(const DirectFabric&) const = default;
   static description::Part<DirectFabric> part();
 };
 
-/// Any network: a graph whose edges are cables with a bandwidth, a latency or both, which replace
-/// those of the link. Hosts are the first vertices with a single cable, or the first of all if
-/// there are fewer of those; the others are switches.
+/// A custom network from a graph file. Each edge is a link whose bandwidth, latency or both
+/// override those of the HostLink. The hosts are the first vertices of degree 1 or, if there are
+/// too few of those, simply the first vertices. All other vertices are switches.
 struct FabricFile {
   std::string path;
-  int vertices = 0;                ///< the rest is what the file has
-  std::vector<Cable> cables = {};  ///< a bandwidth of 0 stands for the link's
-  bool has_latencies = true;       ///< otherwise the link's holds, once for each message
+  int vertices = 0;                ///< this and the following are read from the file
+  std::vector<Cable> cables = {};  ///< a bandwidth of 0 means HostLink::port
+  bool has_latencies = true;       ///< if false, HostLink::latency applies once per message
   bool connected = true;
   bool operator==(const FabricFile&) const = default;
   static description::Part<FabricFile> part();
@@ -74,23 +74,23 @@ struct FabricFile {
 
 using FabricConfig = std::variant<StarFabric, FatTree, Dragonfly, Dgx1, DirectFabric, FabricFile>;
 
-/// What a host's port and the network do for a message.
+/// Latency and bandwidth of a host's network connection.
 struct HostLink {
   base::Duration latency{};
-  base::Bandwidth bandwidth{1e9};  ///< of one message
-  base::Bandwidth port{1e9};       ///< of all together
+  base::Bandwidth bandwidth{1e9};  ///< limit for a single message
+  base::Bandwidth port{1e9};       ///< limit for all concurrent messages together
   base::Bytes window{};            ///< see Fabric
 };
 
-/// Hosts in a server or at a lower switch, numbered one after another; 1 if there is nothing such.
+/// Returns the number of consecutive hosts per server or leaf switch, or 1 if hosts are not
+/// grouped.
 int hosts_together(const FabricConfig& config);
 
-/// Requires hosts >= 1: as many as a direct fabric has nodes, and not more than the vertices of a
-/// file.
+/// Builds a fabric. Requires hosts >= 1. For a direct fabric, `hosts` must equal the number of
+/// nodes in its graph; for a file, it must not exceed the number of vertices.
 Fabric make_fabric(const FabricConfig& config, int hosts, const HostLink& link);
 
-/// Slows down the ports of hosts that are faster. Requires one bandwidth for all hosts, or one for
-/// each.
+/// Caps the bandwidth of the hosts' ports. `ports` holds one value for all hosts, or one per host.
 void limit_ports(Fabric& fabric, const std::vector<base::Bandwidth>& ports);
 
 }  // namespace consim::sim

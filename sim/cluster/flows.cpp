@@ -9,8 +9,7 @@
 namespace consim::sim {
 namespace {
 
-// Shares that differ by less are equal: they differ by rounding, which adds up over the flows of a
-// cable.
+// Rates within this ratio count as equal, because rounding errors accumulate over a link's flows.
 constexpr double kTie = 1 + 1e-9;
 
 template <class Item>
@@ -27,10 +26,10 @@ Item pop(std::vector<Item>& heap) {
   return item;
 }
 
-// When the rest has arrived; kEndOfTime if the clock doesn't reach it.
+// Returns when the remaining bytes will have arrived, or kEndOfTime if beyond the clock's range.
 base::Time end_of(base::Time now, double left, double rate) {
   const double seconds = left / rate;
-  if (!(seconds < base::seconds(base::kLongestModelled))) return base::kEndOfTime;
+  if (!(seconds < base::seconds(base::kMaxModeledDuration))) return base::kEndOfTime;
   return std::min(now + base::round_seconds(seconds), base::kEndOfTime);
 }
 
@@ -88,7 +87,7 @@ void Flows::leave(Id id) {
     flows.pop_back();
     changed_.push_back(hop.channel);
   }
-  flows_[id].from = kNobody;
+  flows_[id].from = kNoHost;
   free_.push_back(id);
   --under_way_;
 }
@@ -96,11 +95,11 @@ void Flows::leave(Id id) {
 base::Time Flows::next_end() {
   CONSIM_ASSERT(any());
   settle();
-  const auto is_old = [&](const End& end) {
+  const auto is_stale = [&](const End& end) {
     const Flow& flow = flows_[end.flow];
-    return flow.from == kNobody || flow.end != end.time;
+    return flow.from == kNoHost || flow.end != end.time;
   };
-  while (!ends_.empty() && is_old(ends_.front())) pop(ends_);
+  while (!ends_.empty() && is_stale(ends_.front())) pop(ends_);
   return ends_.empty() ? base::kEndOfTime : ends_.front().time;
 }
 
@@ -110,7 +109,7 @@ const std::vector<Flows::Id>& Flows::end_next() {
   while (!ends_.empty() && ends_.front().time == end) {
     const Id id = pop(ends_).flow;
     const Flow& flow = flows_[id];
-    if (flow.from == kNobody || flow.end != end) continue;
+    if (flow.from == kNoHost || flow.end != end) continue;
     leave(id);
     ended_.push_back(id);
   }
@@ -121,7 +120,7 @@ const std::vector<Flows::Id>& Flows::end_next() {
 std::vector<Flows::Id> Flows::under_way() const {
   std::vector<Id> ids;
   for (Id id = 0; id < flows_.size(); ++id)
-    if (flows_[id].from != kNobody) ids.push_back(id);
+    if (flows_[id].from != kNoHost) ids.push_back(id);
   return ids;
 }
 
@@ -131,17 +130,17 @@ void Flows::settle() {
   fill();
   for (const Id id : found_flows_) change_rate(id, shares_[id].rate);
   changed_.clear();
-  if (ends_.size() > 4 * flows_.size() + 64) note_ends();  // most entries are old
+  if (ends_.size() > 4 * flows_.size() + 64) rebuild_ends();  // most entries are stale
 }
 
-// All channels and flows on which the changes can have an effect.
+// Finds all channels and flows that the changes can affect.
 void Flows::search() {
   ++searches_;
   found_channels_.clear();
   found_flows_.clear();
   for (const std::uint32_t channel : changed_) visit(channel);
   std::size_t looked_at = 0;
-  while (looked_at < found_channels_.size())  // visit finds more
+  while (looked_at < found_channels_.size())  // visit appends to found_channels_
     for (const FlowHop& one : channels_[found_channels_[looked_at++]].flows) {
       if (shares_[one.flow].seen == searches_) continue;
       shares_[one.flow].rate = -1;
@@ -160,8 +159,8 @@ void Flows::visit(std::uint32_t number) {
   found_channels_.push_back(number);
 }
 
-// Progressive filling. A channel's level can only rise while other channels fill up, so that an old
-// entry of the heap is never too high.
+// Progressive filling. A channel's level can only rise as other channels saturate, so a stale heap
+// entry is never too high.
 void Flows::fill() {
   const auto first_flow = static_cast<std::uint32_t>(channels_.size());
   levels_.clear();
@@ -209,7 +208,7 @@ void Flows::change_rate(Id id, double rate) {
   push(ends_, {flow.end, id});
 }
 
-void Flows::note_ends() {
+void Flows::rebuild_ends() {
   ends_.clear();
   for (const Id id : under_way()) ends_.push_back({flows_[id].end, id});
   std::make_heap(ends_.begin(), ends_.end(), std::greater{});
@@ -218,7 +217,7 @@ void Flows::note_ends() {
 void Flows::Flow::check_loaded() const {
   base::require_loaded(std::isfinite(left) && left >= 0 && std::isfinite(rate) && rate >= 0 &&
                            since >= base::kStart && since <= end && end <= base::kEndOfTime,
-                       "a message under way");
+                       "invalid message in flight");
 }
 
 void Flows::rebuild() {
@@ -229,19 +228,19 @@ void Flows::rebuild() {
   under_way_ = 0;
   for (Id id = 0; id < flows_.size(); ++id) {
     const Flow& flow = flows_[id];
-    if (flow.from == kNobody) {
+    if (flow.from == kNoHost) {
       free_.push_back(id);
       continue;
     }
     const int hosts = routes_.fabric().hosts;
     base::require_loaded(flow.from >= 0 && flow.from < hosts && flow.to >= 0 && flow.to < hosts &&
                              flow.since <= now_ && flow.end >= now_,
-                         "a message under way");
+                         "invalid message in flight");
     enter(id);
   }
-  note_ends();
+  rebuild_ends();
   for (const std::uint32_t channel : changed_)
-    base::require_loaded(channel < channels_.size(), "a cable");
+    base::require_loaded(channel < channels_.size(), "a flow refers to an unknown link");
 }
 
 }  // namespace consim::sim

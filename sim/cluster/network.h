@@ -1,22 +1,23 @@
-// Links: when a message that leaves now reaches its target.
+// The link model, which determines when a message arrives.
 //
-// α-β model, m bytes, latency α, bandwidth B, sender's host overhead o a message:
-//   Sharing::kNone   delivered at now + o + α + m/B; messages don't disturb each other.
+// It is an α-β model, for m bytes, latency α, bandwidth B and sender overhead o per message:
+//
+//   Sharing::kNone   delivered at now + o + α + m/B; there is no contention between messages.
 //   Sharing::kNic    each node has one full-duplex port. A sender's messages leave one after
-//                    another, each holding the port for o + m/B; the head reaches the receiver α
-//                    after m's transmission begins (at o into the hold), and the receiver's port
-//                    takes messages in the order of their heads' arrival, m/B each. An idle pair:
-//                    o + α + m/B. Ring, two neighbours, o = 0: α + 2m/B a round.
-//   Sharing::kFlows  messages share the cables of a fabric at the same time: flows.h.
+//                    another, each occupying the port for o + m/B. The first byte (the head) leaves
+//                    after o and reaches the receiver α later. The receiver's port serves messages
+//                    in order of their heads' arrival, for m/B each. Between idle nodes this takes
+//                    o + α + m/B; a round on a ring with two neighbors and o = 0 takes α + 2m/B.
+//   Sharing::kFlows  concurrent messages share the links of a fabric (flows.h).
 //
-// A message of which copies get lost takes the link's latency and m/B for each copy. The copies
-// hold the sender's port one right after another; only the last one takes the receiver's.
+// A message that is retransmitted after loss takes the latency and m/B once per copy. The copies
+// occupy the sender's port back to back, but only the last one occupies the receiver's port.
 //
 // m/B is rounded once, to the nearest nanosecond.
 //
 //   Network network({.latency = α, .bandwidth = B, .sharing = Sharing::kNic}, n);
 //   Time head = network.depart(i, now, size);     // kNic: schedule the head's arrival;
-//   Time end = network.arrive(j, head, size);     // when it arrives: the time of the last byte
+//   Time end = network.arrive(j, head, size);     // at that time: when the last byte arrives
 //   network.deliver_directly(now, size);          // kNone
 #pragma once
 
@@ -40,36 +41,40 @@ struct LinkModel {
   Sharing sharing = Sharing::kNone;
 };
 
-/// count · duration, but at most kLongestModelled. Requires count >= 1 and a modelled duration.
+/// Returns count · duration, capped at kMaxModeledDuration. Requires count >= 1 and a duration
+/// within that cap.
 inline base::Duration times(std::int64_t count, base::Duration duration) {
-  return duration > base::kLongestModelled / count ? base::kLongestModelled : count * duration;
+  return duration > base::kMaxModeledDuration / count ? base::kMaxModeledDuration
+                                                      : count * duration;
 }
 
 class Network {
  public:
   Network(const LinkModel& link, int nodes);
 
-  /// kNone: when a message sent now has arrived. Requires copies >= 1, here and below.
+  /// For kNone: returns the arrival time of a message sent now. Requires copies >= 1, as does
+  /// depart.
   base::Time deliver_directly(base::Time now, base::Bytes size, std::int64_t copies = 1) {
     return now + link_.overhead + times(copies, link_.latency) + times(copies, transmission(size));
   }
-  /// kNic: takes the sender's port; when the last copy's head reaches the receiver.
+  /// For kNic: occupies the sender's port, and returns when the last copy's head reaches the
+  /// receiver.
   base::Time depart(base::NodeId sender, base::Time now, base::Bytes size,
                     std::int64_t copies = 1) {
     base::Time& free = ports_[static_cast<std::size_t>(sender)].egress_free;
     free = std::max(now, free) + link_.overhead + times(copies, transmission(size));
     return free - transmission(size) + times(copies, link_.latency);
   }
-  /// kNic: takes the receiver's port for a message whose head has just arrived; when the last byte
-  /// is there.
+  /// For kNic: occupies the receiver's port with a message whose head has just arrived, and returns
+  /// the arrival time of its last byte.
   base::Time arrive(base::NodeId receiver, base::Time now, base::Bytes size) {
     base::Time& free = ports_[static_cast<std::size_t>(receiver)].ingress_free;
     free = std::max(now, free) + transmission(size);
     return free;
   }
-  /// Fetches a node's port into the processor's cache.
+  /// Prefetches a node's port into the CPU cache.
   void prefetch(base::NodeId node) const {
-    __builtin_prefetch(ports_.data() + node);  // no port: a hint may be to nowhere
+    __builtin_prefetch(ports_.data() + node);  // harmless without ports: a prefetch cannot fault
   }
 
   template <class Archive>
@@ -84,8 +89,8 @@ class Network {
     void check_loaded() const {
       for (const base::Time free : {egress_free, ingress_free})
         base::require_loaded(
-            free >= base::kStart && free <= base::kEndOfTime + 3 * base::kLongestModelled,
-            "the time at which a port is free");
+            free >= base::kStart && free <= base::kEndOfTime + 3 * base::kMaxModeledDuration,
+            "invalid time of a network port");
     }
   };
 
@@ -99,7 +104,7 @@ class Network {
 
   LinkModel link_;
   std::vector<Port> ports_;     ///< by node; empty with kNone
-  base::Bytes known_size_{-1};  ///< messages nearly always have one size
+  base::Bytes known_size_{-1};  ///< cached, since most messages have the same size
   base::Duration known_transmission_{};
 };
 

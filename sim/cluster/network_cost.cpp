@@ -20,8 +20,8 @@ double round_seconds(const LinkModel& link, double busiest, base::Bytes message)
 
 namespace {
 
-// As in the engine, a node sends to its receivers in the order of their distance, and heads that
-// arrive at the same time take a port in the order of their senders.
+// As in the engine, a node sends in order of the receivers' index offsets, and messages whose first
+// bytes arrive simultaneously occupy a port in order of their senders.
 base::Duration port_time(const LinkModel& link, int nodes, std::vector<HostPair> messages,
                          base::Bytes size) {
   Network network(link, nodes);
@@ -44,7 +44,7 @@ double round_seconds(const Cluster& cluster, const topologies::MixingMatrix& w,
   const LinkModel& link = cluster.link;
   if (link.sharing != Sharing::kFlows) {
     const double formula = round_seconds(link, topologies::traffic(w).busiest, message);
-    const bool fits_the_clock = formula <= base::seconds(base::kLongestModelled);
+    const bool fits_the_clock = formula <= base::seconds(base::kMaxModeledDuration);
     if (link.sharing == Sharing::kNone || !fits_the_clock) return formula;
   }
   std::vector<HostPair> messages;

@@ -19,34 +19,35 @@ description::Fields<Device> Device::keys() {
   Fields<Device> fields;
   fields
       .add(&Device::description, any_text(),
-           {.name = "description", .doc = "what it is", .required = true})
+           {.name = "description", .doc = "short description of the device", .required = true})
       .add(&Device::peak_fp32, flop_rate(),
-           {.name = "peak_fp32", .doc = "peak rate in single precision", .required = true})
+           {.name = "peak_fp32", .doc = "peak FLOP/s in float32", .required = true})
       .add(&Device::memory_bandwidth, bandwidth(),
-           {.name = "memory_bandwidth", .doc = "peak rate of the memory", .required = true})
+           {.name = "memory_bandwidth", .doc = "peak memory bandwidth", .required = true})
       .add(&Device::flop_efficiency, fraction,
-           {.name = "flop_efficiency", .doc = "fraction of the peak rate that kernels reach"})
-      .add(&Device::memory_efficiency, fraction,
-           {.name = "memory_efficiency", .doc = "fraction of the memory's rate that kernels reach"})
-      .add(&Device::peak_tf32, optional(flop_rate(), "the device has none"),
-           {.name = "peak_tf32", .doc = "peak rate of matrix products in TF32"})
-      .add(&Device::peak_half, optional(flop_rate(), "the device has none"),
+           {.name = "flop_efficiency", .doc = "fraction of `peak_fp32` that kernels reach"})
+      .add(
+          &Device::memory_efficiency, fraction,
+          {.name = "memory_efficiency", .doc = "fraction of `memory_bandwidth` that kernels reach"})
+      .add(&Device::peak_tf32, optional(flop_rate(), "not supported"),
+           {.name = "peak_tf32", .doc = "peak FLOP/s of matrix products in TF32"})
+      .add(&Device::peak_half, optional(flop_rate(), "not supported"),
            {.name = "peak_half",
-            .doc = "peak rate of matrix products in half precision, summed up in 32 bits"})
+            .doc = "peak FLOP/s of matrix products in half precision with float32 accumulation"})
       .add(&Device::matrix_efficiency, fraction,
            {.name = "matrix_efficiency",
             .doc = "fraction of `peak_tf32` and `peak_half` that kernels reach"})
       .add(&Device::kernel_time, duration(Zero::kAllowed),
            {.name = "kernel_time",
-            .doc = "shortest time of a kernel on the device",
+            .doc = "minimum duration of a kernel on the device",
             .former = {{"launch_overhead"}}})
-      .add(
-          &Device::call_time, duration(Zero::kAllowed),
-          {.name = "call_time",
-           .doc = "time on the host to call an operator",
-           .former = {{"operator_overhead", "host and device work at the same time, not in turn"}}})
+      .add(&Device::call_time, duration(Zero::kAllowed),
+           {.name = "call_time",
+            .doc = "host time to dispatch one operator",
+            .former = {{"operator_overhead",
+                        "host and device time now overlap instead of adding up"}}})
       .add(&Device::sources, list_of(any_text()),
-           {.name = "sources", .doc = "where the figures come from", .required = true});
+           {.name = "sources", .doc = "sources of the values", .required = true});
   return fields;
 }
 
@@ -57,7 +58,7 @@ bool Device::supports(Precision wanted) const {
 
 namespace {
 
-// FLOP a second.
+// Returns the achieved FLOP/s of an operator.
 double reached_peak(const Device& device, const OperatorWork& work) {
   if (device.precision == Precision::kFloat32 || !work.multiplies_matrices)
     return device.flop_efficiency * device.peak_fp32.flop_per_second;
@@ -160,15 +161,17 @@ Fields<LinkProfile> LinkProfile::keys() {
   Fields<LinkProfile> fields;
   fields
       .add(&LinkProfile::description, any_text(),
-           {.name = "description", .doc = "what it is", .required = true})
+           {.name = "description", .doc = "short description of the link", .required = true})
       .add(&LinkProfile::latency, duration(Zero::kAllowed),
-           {.name = "latency", .doc = "α", .required = true})
+           {.name = "latency", .doc = "latency α of a message", .required = true})
       .add(&LinkProfile::bandwidth, description::bandwidth(),
-           {.name = "bandwidth", .doc = "B, as applications see it", .required = true})
-      .add(&LinkProfile::port, optional(description::bandwidth(), "no more than one message"),
-           {.name = "port", .doc = "what a node's port carries in several messages at once"})
+           {.name = "bandwidth",
+            .doc = "bandwidth B of one message, as measured by applications",
+            .required = true})
+      .add(&LinkProfile::port, optional(description::bandwidth(), "equal to `bandwidth`"),
+           {.name = "port", .doc = "total bandwidth of a node's port over concurrent messages"})
       .add(&LinkProfile::sources, list_of(any_text()),
-           {.name = "sources", .doc = "where the figures come from", .required = true});
+           {.name = "sources", .doc = "sources of the values", .required = true});
   return fields;
 }
 

@@ -1,7 +1,7 @@
-// Profiles: figures of devices and links, with the sources they come from.
+// Hardware profiles: performance figures of devices and links, with their sources.
 //
-// The profiles of the folder `profiles/` are part of the program, so they are found from anywhere.
-// A name that contains '/' or ends in ".toml" is the path of a file of the same form.
+// The profiles in `profiles/` are compiled in, so they are available by name from any directory. A
+// name that contains '/' or ends in ".toml" is the path of a custom profile in the same format.
 //
 //   Device v100 = load_device("v100-sxm2-16gb");
 //   v100.peak_fp32.flop_per_second;                        // 1.57e13
@@ -22,25 +22,26 @@
 
 namespace consim::sim {
 
-// Devices: how long one training step takes, from its counted work.
+// The device model estimates the time of a training step from its counted work.
 //
-// The host calls the operators o of a step one after another. It runs ahead of the device, which
-// carries out their kernels, so over many steps the slower of the two sets the pace:
+// The host dispatches the operators o of a step in sequence, running ahead of the device, which
+// executes their kernels. Over many steps, the slower of the two determines the step time:
 //
 //   t = max(C·h, Σ_o max(K_o·k, F_o / (e_f·peak), Q_o / (e_m·bandwidth)))
 //
-// In half precision all operators but the optimizer's move half as many bytes. Products of
-// matrices, convolutions among them, run on tensor cores there, and in TF32. They reach
-// `matrix_efficiency` of these cores' peak.
+// In mixed precision, all operators except the optimizer's move half as many bytes. In mixed
+// precision and TF32, matrix products (including convolutions) run on tensor cores and reach
+// `matrix_efficiency` of their peak rate.
 //
-// C operator calls, h the host's time for one; K_o kernels of an operator, k the shortest time of a
-// kernel; F_o floating-point operations; Q_o bytes moved; e_f and e_m the fractions of the peaks
-// that kernels reach (williams2009roofline). Rounded once to the nearest nanosecond.
+// C is the number of operator calls and h the host time per call. Operator o launches K_o kernels
+// of at least k each, performs F_o floating-point operations and moves Q_o bytes. e_f and e_m are
+// the fractions of the peak rates that kernels reach (williams2009roofline). The result is rounded
+// once to the nearest nanosecond.
 //
 //   Duration step = step_time(device, learner.work());
 //   operator_time(device, work.operators[0]).limit;   // Limit::kMemory
 
-/// What a device multiplies matrices in.
+/// The precision of matrix products on a device.
 enum class Precision : std::uint8_t { kFloat32, kTf32, kMixed };
 
 struct Device {
@@ -49,19 +50,20 @@ struct Device {
   base::Bandwidth memory_bandwidth{1e11};
   double flop_efficiency = 1;    ///< e_f, in (0, 1]
   double memory_efficiency = 1;  ///< e_m, in (0, 1]
-  /// Of products of matrices; not given: the device can't.
+  /// Peak rates of matrix products; empty if the device does not support the precision.
   std::optional<base::FlopRate> peak_tf32 = {}, peak_half = {};
-  double matrix_efficiency = 1;  ///< of these peaks
-  base::Duration kernel_time{};  ///< k, of the smallest kernel
-  base::Duration call_time{};    ///< h, of an operator on the host
-  /// "[S] …" read in a public source, "[C] …" computed, "[R] …" recalled.
+  double matrix_efficiency = 1;  ///< fraction of these two peaks that kernels reach
+  base::Duration kernel_time{};  ///< k, minimum duration of a kernel
+  base::Duration call_time{};    ///< h, host time per operator call
+  /// Provenance of the figures: "[S] …" from a public source, "[C] …" computed, "[R] …" recalled
+  /// and unverified.
   std::vector<std::string> sources = {};
-  Precision precision = Precision::kFloat32;  ///< in which it is used; no key of a profile
+  Precision precision = Precision::kFloat32;  ///< set by the run; not a key of the profile
   bool operator==(const Device&) const = default;
 
-  /// Whether it has the precision.
+  /// Whether the device supports the precision.
   bool supports(Precision wanted) const;
-  /// The keys of a device profile.
+  /// Returns the keys of a device profile.
   static description::Fields<Device> keys();
 };
 
@@ -74,17 +76,17 @@ struct OperatorTime {
 };
 OperatorTime operator_time(const Device& device, const OperatorWork& work);
 
-/// In seconds.
+/// Host time and device time of a step, in seconds.
 struct StepParts {
   double host = 0, device = 0;
   double longer() const { return std::max(host, device); }
 };
 StepParts step_parts(const Device& device, const StepWork& work);
 
-/// Requires a time that the clock can show.
+/// Returns the duration of a step, which must be within the clock's range.
 base::Duration step_time(const Device& device, const StepWork& work);
 
-// Where the time of a training step goes: the work of each layer, and what limits it on a device.
+// Per-layer breakdown of a training step: each layer's work, and its bottleneck on a device.
 //
 //   for (const LayerTime& layer : layer_times(device, learner.work()))
 //     fmt::print("{}: {} s\n", layer.work.layer, layer.seconds);
@@ -93,12 +95,11 @@ base::Duration step_time(const Device& device, const StepWork& work);
 
 struct LayerTime {
   OperatorWork work;              ///< the sum over its operators, forward and backward
-  double seconds = 0;             ///< on the device
-  Limit limit = Limit::kKernels;  ///< of the operators that take most of the time
+  double seconds = 0;             ///< device time
+  Limit limit = Limit::kKernels;  ///< the bottleneck that accounts for the most time
 };
 
-/// In the order in which the layers first appear. Their times add up to the device's part of a
-/// step.
+/// Returns the layers in order of first appearance. Their times sum to the device time of a step.
 std::vector<LayerTime> layer_times(const Device& device, const StepWork& work);
 
 /// A message of m bytes takes latency + m / bandwidth between two nodes.
@@ -106,23 +107,25 @@ struct LinkProfile {
   std::string description;
   base::Duration latency{};
   base::Bandwidth bandwidth;
-  std::optional<base::Bandwidth> port;  ///< of all messages at once; not given: no more
-  std::vector<std::string> sources;     ///< as a device's
+  std::optional<base::Bandwidth> port;  ///< total over concurrent messages; default: `bandwidth`
+  std::vector<std::string> sources;     ///< see Device::sources
   bool operator==(const LinkProfile&) const = default;
   static description::Fields<LinkProfile> keys();
 };
 
-/// Names in alphabetical order.
+/// These return the names of the built-in profiles, in alphabetical order.
 std::vector<std::string> device_names();
 std::vector<std::string> link_names();
 
-/// Whether a device or a link is named by the path of its file.
+/// Whether `name` is the path of a profile file instead of the name of a built-in profile.
 bool is_profile_path(std::string_view name);
 
-/// Throws InputError for an unknown name (with the nearest) or a wrong file.
+/// These load a profile by name or path. They throw InputError for an invalid file or an unknown
+/// name, suggesting the closest one.
 Device load_device(const std::string& name);
 LinkProfile load_link(const std::string& name);
-/// The same. Adds a line to `notes` for each key that the file calls by a former name.
+/// Like load_device(name), and appends a line to `notes` for each key for which the file uses an
+/// old name.
 Device load_device(const std::string& name, std::vector<std::string>& notes);
 
 }  // namespace consim::sim

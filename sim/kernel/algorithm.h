@@ -1,14 +1,14 @@
-// A decentralized algorithm: a state machine for each node that answers an event with intents.
+// A decentralized algorithm is a per-node state machine that responds to events with intents.
 //
-// It decides what to compute, send and mix; it never sees a duration, the queue or a variable's
-// value. It is tested by feeding it events and reading the outbox. Handlers must not depend on
-// anything but their arguments and their state.
+// It decides what to compute, send and mix, but never sees durations, the event queue or the values
+// of variables. It is tested by feeding it events and reading the outbox. Handlers must depend only
+// on their arguments and the algorithm's state.
 //
-// Most algorithms take steps that consist of a gradient and of exchanges with the neighbours: they
-// are a Rule (sim/algorithms/rule.h) and need no state machine of their own.
+// In most algorithms, a step consists of one gradient and some exchanges with neighbors. These are
+// written as a Rule (sim/algorithms/rule.h) and need no custom state machine.
 //
 //   algorithm.begin_step(node, 0, outbox);   // at time 0, for node = 0, …, n − 1; later whenever
-//                                            // the node has ended the step before
+//                                            // the node has finished the previous step
 //   algorithm.on(node, event, outbox);       // ComputeDone, MessageReceived or CollectiveDone
 #pragma once
 
@@ -23,7 +23,7 @@
 
 namespace consim::sim {
 
-// What variables weigh in a message.
+// Sizes of variables on the wire.
 //
 //   const MessageSizes sizes{.plain = {1'000'000}, .compressed = {{change, {80'000}}}};
 //   sizes.of({kModel, change});     // 1,080,000 bytes
@@ -34,13 +34,13 @@ struct MessageSizes {
     base::Bytes size;
   };
 
-  base::Bytes plain = {};  ///< of a variable that is sent as it is
+  base::Bytes plain = {};  ///< size of an uncompressed variable
   std::vector<Compressed> compressed = {};
-  VariableSet conditional = {};  ///< weigh nothing while they are 0, unless the run is timing-only
+  VariableSet conditional = {};  ///< take no bytes while they are 0, except in timing-only runs
 
   VariableSet early = {};  ///< see Variables::declare_early
 
-  /// Of one of `parts` equal parts of them, rounded up.
+  /// Returns the size of one of `parts` equal fragments of the variables, rounded up.
   base::Bytes of(VariableSet variables, std::uint32_t parts) const {
     return {(of(variables).count + parts - 1) / parts};
   }
@@ -52,13 +52,13 @@ struct MessageSizes {
   }
 };
 
-/// What an algorithm decided on a measurement.
+/// The decision that an algorithm makes based on a measurement.
 struct Decision {
-  double target = 0;         ///< of the consensus distance
-  double distance = 0;       ///< what the decision leads to
-  std::uint32_t rounds = 0;  ///< of gossip after which it does
-  bool reached = true;       ///< false ends the run: no allowed decision reaches the target
-  bool resolved = true;      ///< false: since the parameters' numbers don't resolve it
+  double target = 0;         ///< target consensus distance
+  double distance = 0;       ///< consensus distance that results from the decision
+  std::uint32_t rounds = 0;  ///< gossip rounds needed to reach `distance`
+  bool reached = true;       ///< false if no allowed decision reaches the target; ends the run
+  bool resolved = true;      ///< false if the target is missed for lack of floating-point precision
 };
 
 /// Logical steps begin, …, end − 1.
@@ -71,31 +71,31 @@ struct StepRange {
 class Algorithm {
  public:
   virtual ~Algorithm() = default;
-  /// The steps that are its own: it ends each of them for every node.
+  /// Returns the steps that this algorithm runs. It must end each of them on every node.
   virtual StepRange steps() const = 0;
-  /// True: nodes take steps without waiting for each other, as many as they can. Then a logical
-  /// step isn't a step of each node, but as many steps as there are nodes, whoever takes them. It
-  /// must be the run's only algorithm, and end each step in the event that applies its gradient.
+  /// Whether nodes take steps at their own pace, without waiting for each other. A logical step
+  /// then consists of any n local steps, no matter which nodes take them. An asynchronous algorithm
+  /// must be the run's only one, and must end each step in the event that applies its gradient.
   virtual bool asynchronous() const { return false; }
-  /// The variables that it has beside x and the gradient.
+  /// Returns the variables that the algorithm uses besides x and the gradient.
   virtual VariableSet variables() const { return {}; }
-  /// Of these, those that it takes over from the phase before, if that has them.
+  /// Returns the subset of variables() that is inherited from the previous phase, if present there.
   virtual VariableSet taken_over() const { return variables(); }
-  /// The node has ended the step before, and begins this one.
+  /// Called when the node has finished the previous step and starts `step`.
   virtual void begin_step(NodeId node, std::uint32_t step, Outbox& outbox) = 0;
   virtual void on(NodeId node, const Payload& event, Outbox& outbox) = 0;
-  /// All nodes have joined a measurement under this tag; called once, before any of them is told
-  /// that it has ended. The only place where an algorithm sees values.
+  /// Called once when all nodes have joined the measurement with this tag, before any of them
+  /// receives CollectiveDone. This is the only place where an algorithm sees values.
   virtual Decision decide(Tag tag, const Measurement&) {
     CONSIM_ASSERT(false, tag.step, tag.round);
     return {};
   }
-  /// An average with a quorum has begun: nobody can join it any more.
+  /// Called when an average with a quorum starts. No more nodes can join it.
   virtual void has_begun(Tag) {}
   virtual void save(base::Saver& saver) = 0;
   virtual void load(base::Loader& loader) = 0;
-  /// An event for the node is near: its state may be fetched into the processor's cache. Changes
-  /// nothing.
+  /// Hints that an event for the node is imminent, so its state may be prefetched into the CPU
+  /// cache. Must not change any state.
   virtual void prefetch(NodeId) const {}
 };
 

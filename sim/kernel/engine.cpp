@@ -22,7 +22,7 @@ std::uint64_t digest(const Event& event) {
 }
 
 bool is_modelled(base::Duration duration) {
-  return duration.count() >= 0 && duration <= base::kLongestModelled;
+  return duration.count() >= 0 && duration <= base::kMaxModeledDuration;
 }
 
 }  // namespace
@@ -56,7 +56,7 @@ void Engine::start() {
 void Engine::begin_step(NodeId node, std::uint32_t step) {
   if (asynchronous_ ? is_over() : step >= steps_ || !members_.has(node, step)) return;
   algorithm_.begin_step(node, step, outbox_);
-  carry_out(node);
+  execute_intents(node);
 }
 
 Engine::Outcome Engine::run() {
@@ -90,12 +90,13 @@ void Engine::prefetch(const Event& event) const {
   algorithm_.prefetch(event.target);
 }
 
-// The network goes on without a node, the node's host doesn't.
+// Packets still reach an offline node's port, but the node handles no events until it is back.
 void Engine::handle(const Event& event) {
-  if (event.event_class == EventClass::kComputeDone && is_given_up(event)) return;
+  if (event.event_class == EventClass::kComputeDone && is_discarded(event)) return;
   if (event.event_class == EventClass::kGraceOver) return end_grace(event);
   now_ = event.time;
-  if (outages_.any() && event.event_class != EventClass::kPacketArrived && !awaits_nobody(event))
+  if (outages_.any() && event.event_class != EventClass::kPacketArrived &&
+      !is_quorum_average(event))
     if (const base::Time back = outages_.back(event.target, now_); back > now_)
       return postpone(event, back);
   ++events_;
@@ -117,12 +118,12 @@ void Engine::handle(const Event& event) {
       return;
   }
   const bool is_message = event.event_class == EventClass::kMessageReceived;
-  if (asynchronous_ && is_message && is_lost(event)) return;  // nobody waits for it
+  if (asynchronous_ && is_message && is_lost(event)) return;  // no node waits for it
   algorithm_.on(event.target, payload(event), outbox_);
-  carry_out(event.target);
+  execute_intents(event.target);
 }
 
-// False ends the run.
+// Whether `time` is within the clock's range. If not, the run ends.
 inline bool Engine::reaches(base::Time time) {
   if (EventQueue::reaches(time)) [[likely]]
     return true;
@@ -138,14 +139,14 @@ void Engine::postpone(const Event& event, base::Time time) {
   queue_.push(later);
 }
 
-// An average with a quorum. Nodes that are away have its mean when they are back, so they may as
-// well have it now.
-bool Engine::awaits_nobody(const Event& event) {
+// Whether the event completes an average with a quorum. It is delivered to offline nodes at once,
+// since they would get the same mean when they are back.
+bool Engine::is_quorum_average(const Event& event) {
   return event.event_class == EventClass::kCollectiveDone && event.size_bytes == kWithQuorum;
 }
 
-// The node has ended the step of this gradient.
-bool Engine::is_given_up(const Event& event) const {
+// Whether the gradient was discarded, because the node has already ended its step.
+bool Engine::is_discarded(const Event& event) const {
   return event.tag.step < steps_behind(event.target);
 }
 
@@ -175,8 +176,8 @@ void Engine::message_received(const Event& event) {
   at(event.source).end_traffic(now_);
 }
 
-// In a timing-only run the outbox drops the intents that need a Swarm.
-struct Engine::Carry {
+// In a timing-only run, the outbox has already discarded the intents that need a Swarm.
+struct Engine::IntentVisitor {
   Engine& engine;
   NodeId node;
 
@@ -202,14 +203,14 @@ struct Engine::Carry {
   }
 };
 
-void Engine::carry_out(NodeId node) {
+void Engine::execute_intents(NodeId node) {
   ended_step_ = -1;
   for (const Intent& intent : outbox_.intents()) {
-    if (const auto* message = std::get_if<Send>(&intent))  // most are, and std::visit is slower
+    if (const auto* message = std::get_if<Send>(&intent))  // common case; faster than std::visit
       send(node, *message);
     else
-      std::visit(Carry{*this, node}, intent);
-    if (time_exhausted_) break;  // nothing more may be added to the time at which a port is free
+      std::visit(IntentVisitor{*this, node}, intent);
+    if (time_exhausted_) break;  // further sends could overflow the time at which a port is free
   }
   outbox_.clear();
   if (ended_step_ >= 0 && !time_exhausted_)
@@ -220,12 +221,14 @@ void Engine::check_loaded() const {
   const auto is_node = [&](NodeId id) { return id >= 0 && id < cluster_.nodes; };
   const bool has_packets = cluster_.link.sharing != Sharing::kNone;
   for (const Event& event : queue_.sorted()) {
-    base::require_loaded(is_node(event.target) && is_node(event.source), "the node of an event");
+    base::require_loaded(is_node(event.target) && is_node(event.source),
+                         "an event refers to an unknown node");
     base::require_loaded(has_packets || event.event_class != EventClass::kPacketArrived,
-                         "the class of an event");
+                         "invalid event class");
   }
   for (const Collective& collective : collectives_)
-    base::require_loaded(collective.versions.size() == nodes_.size(), "who joins a collective");
+    base::require_loaded(collective.versions.size() == nodes_.size(),
+                         "a collective has the wrong number of nodes");
 }
 
 NodeTotals Engine::totals(NodeId node) const {
@@ -264,8 +267,9 @@ base::Bytes Engine::size_of(NodeId id, const Send& intent) const {
   return {size};
 }
 
-// Of its last byte without sharing, else of its first. The copies that are lost come first. A node
-// may be away when the run begins; later it only sends while it is there.
+// Returns the arrival time of the last byte with Sharing::kNone, and otherwise of the first byte.
+// Lost copies are sent first. The sender can be offline only at the start of the run; later, only
+// online nodes send.
 inline base::Time Engine::arrival(const Event& message, std::int64_t copies) {
   const base::Time begin = outages_.any() ? outages_.back(message.source, now_) : now_;
   if (flows_) return begin + cluster_.link.overhead + times(copies, flows_->latency(message));
@@ -340,7 +344,7 @@ void Engine::begin_collective(std::vector<Collective>::iterator found) {
   collectives_.erase(found);
 }
 
-// All may have joined meanwhile.
+// Ends the grace period. The collective may already have started, if all nodes joined in time.
 void Engine::end_grace(const Event& event) {
   const auto found = std::ranges::find_if(
       collectives_, [&](const Collective& one) { return one.what.tag == event.tag; });
@@ -349,7 +353,7 @@ void Engine::end_grace(const Event& event) {
   begin_collective(found);
 }
 
-// False ends the run.
+// Asks the algorithm for a decision. Returns false, and ends the run, if the target is unreachable.
 bool Engine::decide(const Collective& collective) {
   const Tag tag = collective.what.tag;
   CONSIM_ASSERT(swarm_ != nullptr, tag.step);
@@ -368,14 +372,15 @@ CollectiveCost Engine::cost_of(const Join& what) {
   const std::int64_t since = members_.last_change(what.tag.step);
   const auto [known, is_new] = collective_costs_.try_emplace({kind, is_early, size, since});
   if (is_new) {
-    const Cluster some = some_of(cluster_, members_.at(what.tag.step));
-    known->second = is_early ? gradient_cost(some, kind, size) : all_reduce_cost(some, kind, size);
+    const Cluster members = subcluster(cluster_, members_.at(what.tag.step));
+    known->second =
+        is_early ? gradient_cost(members, kind, size) : all_reduce_cost(members, kind, size);
   }
   return known->second;
 }
 
-// The last node has joined: the collective is charged from now on, to all nodes at once. It begins
-// when all are there, and the one before has ended.
+// Charges the collective to all nodes, from the time at which the last node joined. The transfer
+// starts when all nodes are online and the previous collective has finished.
 void Engine::finish_collective(Collective& collective) {
   const CollectiveCost cost = cost_of(collective.what);
   CONSIM_ASSERT(is_modelled(cost.duration), cost.duration.count());
@@ -417,14 +422,14 @@ void Engine::finish_collective(Collective& collective) {
   }
 }
 
-// With all nodes that take part in it.
+// Whether all participating nodes have ended the first open step.
 bool Engine::first_has_ended() const {
   if (open_steps_.empty()) return false;
   return open_steps_.front() == (asynchronous_ ? cluster_.nodes : members_.count(first_open_step_));
 }
 
-// In order: where nodes leave, a later step may end before their last one. If a step makes the run
-// pause, the next ones are reported when it goes on.
+// Reports finished steps in order. When nodes leave, a later step may finish before their last step
+// does. If the observer pauses the run, the remaining steps are reported when it resumes.
 void Engine::report_ended() {
   for (bool pauses = false; !pauses && first_has_ended(); pause_ |= pauses) {
     const std::uint32_t step = first_open_step_++;
@@ -437,9 +442,9 @@ void Engine::report_ended() {
   }
 }
 
-void Engine::give_up_gradient(NodeId id, std::uint32_t step) {
+void Engine::discard_gradient(NodeId id, std::uint32_t step) {
   NodeAccount& node = at(id);
-  if (outages_.any()) {  // some of those that interrupt the step are still to come
+  if (outages_.any()) {  // subtract the outages of this step that still lie ahead
     const base::Time end = node.step_began + compute_time(cluster_, id, step) + node.interrupted;
     for (const base::Interval& away : outages_.in(id, {now_, end}))
       node.interrupted -= away.end - std::max(away.begin, now_);
@@ -451,7 +456,7 @@ void Engine::give_up_gradient(NodeId id, std::uint32_t step) {
 void Engine::end_step(NodeId id, EndStep intent) {
   NodeAccount& node = at(id);
   CONSIM_ASSERT(intent.step == node.steps + members_.first_step(id), id, intent.step, node.steps);
-  if (node.computing != 0) give_up_gradient(id, intent.step);
+  if (node.computing != 0) discard_gradient(id, intent.step);
   ++node.steps;
   ended_step_ = intent.step;
   last_end_ = intent;

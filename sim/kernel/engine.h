@@ -1,50 +1,51 @@
-// The engine: pops the earliest event, hands it to the algorithm, and carries out the intents. It
-// alone advances time.
+// The discrete-event engine. It pops the earliest event, passes it to the algorithm, and executes
+// the resulting intents. Nothing else advances simulated time.
 //
 //   loop: e = queue.pop();  now = e.time
-//         PacketArrived  -> the network's port is charged, MessageReceived is pushed; or the
-//                           message begins to flow through the fabric
+//         PacketArrived  -> the receiver's port is occupied and MessageReceived is pushed, or the
+//                           message starts to flow through the fabric
 //         anything else  -> algorithm.on(e.target, e, outbox)
-//         each intent    -> time is charged (cluster, network), future events are pushed,
-//                           and the tensor part is issued to the Swarm, which runs it later;
+//         each intent    -> simulated time is charged (cluster, network), future events are pushed,
+//                           and tensor operations are issued to the Swarm, which runs them later;
 //                           a node that has ended a step begins the next one
-//   An event waits while its node is away (sim/cluster/disturbances.h), and a message that is lost
-//   arrives without a version (sim/cluster/disturbances.h).
-//   until the queue is empty, or the observer or a signal asks to pause, or an activity would end
-//   beyond the clock (EventQueue::reaches).
 //
-// Time doesn't wait for tensors: without a Swarm (`nullptr`) the very same events happen at the
-// same times.
+// The loop ends when the queue is empty, the observer or a signal requests a pause, or an activity
+// would end beyond the clock's range (EventQueue::reaches). Events for an offline node are
+// postponed, and a lost message arrives without a version (sim/cluster/disturbances.h).
 //
-// A node may end a step before its gradient is there, and gives the gradient up with it.
+// Simulated time does not depend on tensor computations: without a Swarm (`nullptr`), the same
+// events happen at the same times.
 //
-// A node that comes late sleeps until a message wakes it; one that has left does nothing more
-// (sim/learning/members.h).
+// A node may end a step before its gradient is ready, which discards that gradient.
 //
-// A logical step t has ended when every node that takes part in it has ended it, or, with an
-// asynchronous algorithm, when the nodes have ended n·(t + 1) steps together. The observer is told
-// in the order of t. An asynchronous run ends with the last logical step, whatever is under way
-// then.
+// A node that joins late is inactive until it receives a message. A node that has left does nothing
+// more (sim/learning/members.h).
 //
-// State is a value: between two calls of `run` everything is in the queue and in the persisted
-// members, so a run that is saved and loaded ends with the same bits as one that is not.
+// Logical step t ends when every participating node has ended it or, with an asynchronous
+// algorithm, when the nodes have ended n·(t + 1) steps in total. The observer is notified in order
+// of t. An asynchronous run stops after its last logical step, regardless of work in flight.
+//
+// Between two calls of `run`, the whole state is in the queue and the persisted members. A run that
+// is saved and resumed is therefore bitwise identical to an uninterrupted one.
 //
 //   Engine engine(cluster, {algorithm, swarm, observer});
 //   engine.start();
 //   while (engine.run() == Engine::Outcome::kPaused) save_checkpoint();
 //
-// When all nodes have joined a measurement, the algorithm decides: there alone time waits for
-// tensors. A target that no decision reaches is an outcome, kTargetUnreachable.
+// When all nodes have joined a measurement, the algorithm makes a decision. The event loop has to
+// wait for tensor results at that point. If no decision reaches the target, the outcome is
+// kTargetUnreachable.
 //
-// The end of the clock is an outcome, kTimeExhausted: the run ends at the event whose consequence
-// would be an event beyond it, and can't go on. A jitter's draw that is too long for the clock ends
-// it so too: to cut it off would change the distribution.
+// If handling an event would schedule another beyond the clock's range, the run ends with
+// kTimeExhausted and cannot be resumed. This includes extremely long compute times drawn from the
+// jitter distribution, because truncating them would change the distribution.
 //
-// Requires latency, overhead, each transfer and each collective of at most base::kLongestModelled,
-// messages below 2^56 bytes (asserted), and less than 2^63 bytes in a run.
+// Requires that latency, overhead, each transfer and each collective last at most
+// base::kMaxModeledDuration, that messages are smaller than 2^56 bytes (asserted), and that a run
+// sends fewer than 2^63 bytes.
 //
-// Complexity: O(1) amortised an event, but for messages that flow through a fabric (flows.h); about
-// 64 bytes a node plus the pending events.
+// Complexity: amortized O(1) per event, except for messages that flow through a fabric (flows.h).
+// Memory: about 64 bytes per node, plus the pending events.
 #pragma once
 
 #include <atomic>
@@ -66,15 +67,16 @@ namespace consim::sim {
 
 class Swarm;
 
-/// Logical step `step` has been ended by all nodes, the last of them now. No padding, since it is
-/// saved as bytes.
+/// Reports that the last node has just ended logical step `step`. The struct has no padding,
+/// because it is saved as raw bytes.
 struct StepEnd {
   std::uint32_t step = 0;
   std::uint32_t rounds = 0;  ///< gossip rounds of the node that ended it last
-  std::int64_t tests = 0;    ///< distance tests of the same node
+  std::int64_t tests = 0;    ///< consensus distance checks of that node
   base::Time time = {};
-  std::int64_t bytes_sent = 0;  ///< by all nodes, from the beginning of the run
-  double target = std::numeric_limits<double>::quiet_NaN();  ///< that a decision in it was made for
+  std::int64_t bytes_sent = 0;  ///< total over all nodes since the start of the run
+  /// Target consensus distance of the decision made in this step; NaN if there was none.
+  double target = std::numeric_limits<double>::quiet_NaN();
 };
 
 class Observer {
@@ -90,33 +92,34 @@ class Engine {
 
   struct Parts {
     Algorithm& algorithm;
-    Swarm* swarm = nullptr;  ///< none: timing only
+    Swarm* swarm = nullptr;  ///< null in a timing-only run
     Observer& observer;
-    /// While it is set, `run` returns (kPaused) before the next event; for signal handlers.
+    /// While this flag is set, `run` returns kPaused before the next event. For signal handlers.
     const std::atomic<bool>* stop = nullptr;
-    MessageSizes sizes = {};  ///< of compressed variables; the others have Cluster::message_size
-    ActivityObserver* activities = nullptr;  ///< none: nobody traces the run
+    MessageSizes sizes = {};  ///< sizes of compressed variables; others use Cluster::message_size
+    ActivityObserver* activities = nullptr;  ///< null if the run is not traced
   };
 
   Engine(const Cluster& cluster, Parts parts);
 
-  /// Begins the first step on every node. Call once, unless a state is loaded.
+  /// Begins the first step on every node. Call it once, unless resuming from a checkpoint.
   void start();
   Outcome run();
-  /// Makes `run` return (kPaused) before the next event, or the next call of `run` at once; one
-  /// return for all requests before it. From the thread that runs.
+  /// Makes the current or next call of `run` return kPaused before it handles another event.
+  /// Several pending requests cause only one pause. Call it from the thread that calls `run`.
   void request_pause() { pause_requested_ = true; }
 
   base::Time now() const { return now_; }
   std::uint64_t events() const { return events_; }
   std::uint64_t messages() const { return messages_; }
-  /// The last decision of the algorithm; with kTargetUnreachable the one that ended the run.
+  /// Returns the algorithm's last decision. After kTargetUnreachable, this decision ended the run.
   const Decision& last_decision() const { return decided_.decision; }
   std::uint32_t last_decided_step() const { return decided_.step; }
-  /// A hash of all events so far, in order.
+  /// Returns an order-dependent hash of all events so far.
   base::Hash64 event_hash() const { return event_hash_; }
   NodeTotals totals(NodeId node) const;
-  /// Logical steps up to the last one that the node has ended.
+  /// Returns the index of the last logical step that the node has ended, plus 1; 0 if it has ended
+  /// none.
   std::int64_t steps_behind(NodeId node) const;
 
   template <class Archive>
@@ -152,12 +155,12 @@ class Engine {
     }
   };
 
-  static constexpr VersionId kAbsent = kNoVersion - 1;  ///< of a node that hasn't joined
+  static constexpr VersionId kAbsent = kNoVersion - 1;  ///< marks a node that has not joined
 
-  struct Carry;  // carries out one intent of a node
+  struct IntentVisitor;  // visitor that executes one intent of a node
   void prefetch(const Event& event) const;
   void handle(const Event& event);
-  void carry_out(NodeId node);
+  void execute_intents(NodeId node);
   void begin_step(NodeId node, std::uint32_t step);
   void compute(NodeId node, Compute intent);
   base::Bytes size_of(NodeId node, const Send& intent) const;
@@ -175,13 +178,13 @@ class Engine {
   void message_received(const Event& event);
   bool reaches(base::Time time);
   bool is_lost(const Event& message) const;
-  static bool awaits_nobody(const Event& event);
-  bool is_given_up(const Event& event) const;
-  void give_up_gradient(NodeId node, std::uint32_t step);
+  static bool is_quorum_average(const Event& event);
+  bool is_discarded(const Event& event) const;
+  void discard_gradient(NodeId node, std::uint32_t step);
   void postpone(const Event& event, base::Time time);
   Outcome stopped() const;
   bool unreachable() const { return decided_.any && !decided_.decision.reached; }
-  /// The nodes of an asynchronous run have taken all steps.
+  /// Whether this is an asynchronous run that has completed all its steps.
   bool is_over() const { return asynchronous_ && first_open_step_ == steps_; }
   bool first_has_ended() const;
   void report_ended();
@@ -195,21 +198,21 @@ class Engine {
   const std::atomic<bool>* stop_;
   ActivityObserver* activities_;
   MessageSizes sizes_;
-  std::uint32_t steps_;  ///< of the algorithm
-  bool asynchronous_;    ///< whether the algorithm is
+  std::uint32_t steps_;  ///< total number of logical steps
+  bool asynchronous_;    ///< cached Algorithm::asynchronous()
 
   EventQueue queue_;
   Network network_;
   Outages outages_;
   std::optional<MessageFlows> flows_;  ///< with Sharing::kFlows
   std::vector<NodeAccount> nodes_;
-  std::vector<Collective> collectives_;  ///< those that some node has joined and that haven't begun
-  base::Time collectives_end_ = base::kStart;  ///< of those that have
-  /// How many nodes have ended steps first_open_step_, …; of an asynchronous run, how many steps of
-  /// the first open one have been ended.
+  std::vector<Collective> collectives_;        ///< joined by some node, but not yet started
+  base::Time collectives_end_ = base::kStart;  ///< end time of the last started collective
+  /// For each step from first_open_step_ on, the number of nodes that have ended it. In an
+  /// asynchronous run, the number of local steps completed in the first open logical step.
   std::vector<std::int64_t> open_steps_;
   std::uint32_t first_open_step_ = 0;
-  EndStep last_end_;  ///< the last intent of its kind
+  EndStep last_end_;  ///< most recent EndStep intent
   base::Time now_ = base::kStart;
   std::uint64_t events_ = 0;
   std::uint64_t messages_ = 0;
@@ -217,10 +220,11 @@ class Engine {
   base::Hash64 event_hash_;
 
   Outbox outbox_;
+  /// Cache for cost_of.
   std::map<std::tuple<AllReduce, bool, base::Bytes, std::int64_t>, CollectiveCost>
-      collective_costs_;  ///< known ones
+      collective_costs_;
   Decided decided_;
-  std::int64_t ended_step_ = -1;  ///< by the node whose intents are carried out
+  std::int64_t ended_step_ = -1;  ///< step that the current node's intents ended; -1 if none
   bool time_exhausted_ = false;
   bool pause_ = false;
   bool pause_requested_ = false;

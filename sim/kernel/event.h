@@ -1,13 +1,13 @@
-// Events: what happens to a node at a point of simulated time. Plain values, so a checkpoint can
-// hold the whole queue.
+// An event is something that happens to a node at a point in simulated time. Events are plain
+// values, so a checkpoint can store the whole queue.
 //
-// Order of events: by (time, class, target, source, sequence), where the sequence number counts the
-// events that one source has caused. The order is total and depends on nothing else: not on when an
-// event was pushed and not on a container. docs/time-and-order.md explains it.
+// Events are ordered by (time, class, target, source, sequence), where the sequence number counts
+// the events that one source has caused. This order is total, and independent of the container and
+// of the order of insertion. See docs/time-and-order.md.
 //
-// An Event is 40 bytes, since a big run holds millions and moves each several times: the parts of
-// all classes lie side by side, and what a class doesn't need is 0. An algorithm gets the part that
-// concerns it as a Payload.
+// An Event takes only 40 bytes, because a large run holds millions and moves each several times.
+// All event classes share the same fields, and unused fields are 0. An algorithm receives the
+// relevant fields as a Payload.
 //
 //   Event event{.time = kStart + Duration{5}, .target = 3, .source = 2, .sequence = 17,
 //               .tag = {0, 1}, .size_bytes = 1024, .event_class = EventClass::kMessageReceived};
@@ -34,30 +34,30 @@ namespace consim::sim {
 
 using base::NodeId;
 
-/// Which exchange a message belongs to.
+/// Identifies the exchange that a message belongs to.
 struct Tag {
   std::uint32_t step = 0;
   std::uint32_t round = 0;
   auto operator<=>(const Tag&) const = default;
 };
 
-/// Bits of an Event that hold the size of its message.
+/// Number of bits in which an Event stores the size of its message.
 inline constexpr int kSizeBits = 56;
 
-/// In place of a size: the collective has a quorum.
+/// Value of Event::size_bytes that marks a collective with a quorum.
 inline constexpr std::uint64_t kWithQuorum = 1;
 
-/// What happens; also the order within one instant.
+/// The kind of an event. Simultaneous events are handled in this order.
 enum class EventClass : std::uint8_t {
   kPacketArrived,    ///< internal to the cluster: a message's first byte arrives
-  kMessageReceived,  ///< as the payloads of these names
+  kMessageReceived,  ///< this and the next two: see the payloads of the same names
   kCollectiveDone,
   kComputeDone,
-  kGraceOver  ///< internal to the engine: an average with a quorum waits no longer
+  kGraceOver  ///< internal to the engine: the grace period of a quorum average ends
 };
 
-/// The last byte of a message has arrived. The receiver owns the version until it has combined all
-/// of its variables.
+/// The last byte of a message has arrived. The receiver owns `version` until it has consumed all of
+/// its variables.
 struct MessageReceived {
   Tag tag;
   base::Bytes size;
@@ -65,20 +65,20 @@ struct MessageReceived {
   NodeId from = 0;
   bool operator==(const MessageReceived&) const = default;
 };
-/// The collective that all nodes joined under this tag has ended; `version` has the means, if these
-/// were asked for. Owned as a message's is.
+/// The collective that the nodes joined under this tag has finished. For an average, `version`
+/// holds the means; the receiver owns it, as in MessageReceived.
 struct CollectiveDone {
   Tag tag;
   VersionId version = kNoVersion;
   bool operator==(const CollectiveDone&) const = default;
 };
-/// The node's gradient for this local step is there.
+/// The node has finished computing the gradient of this local step.
 struct ComputeDone {
   std::uint32_t step = 0;
   bool operator==(const ComputeDone&) const = default;
 };
 
-/// What an algorithm is told.
+/// An event as an algorithm receives it.
 using Payload = std::variant<MessageReceived, CollectiveDone, ComputeDone>;
 
 struct Event {
@@ -86,15 +86,15 @@ struct Event {
   NodeId target = 0;
   NodeId source = 0;
   std::uint32_t sequence = 0;                ///< modulo 2^32
-  VersionId version = kNoVersion;            ///< of a message or a collective
-  Tag tag = {};                              ///< of a compute, the step
-  std::uint64_t size_bytes : kSizeBits = 0;  ///< of a message; of a collective, or kWithQuorum
+  VersionId version = kNoVersion;            ///< contents of a message or result of a collective
+  Tag tag = {};                              ///< compute events use only the step
+  std::uint64_t size_bytes : kSizeBits = 0;  ///< message size; for a collective, 0 or kWithQuorum
   EventClass event_class : 8 = EventClass::kComputeDone;
 
   base::Bytes size() const { return {static_cast<std::int64_t>(size_bytes)}; }
   void check_loaded() const {
-    base::require_loaded(time >= base::kStart && time < base::kEndOfTime, "the time of an event");
-    base::require_loaded(event_class <= EventClass::kGraceOver, "the class of an event");
+    base::require_loaded(time >= base::kStart && time < base::kEndOfTime, "invalid event time");
+    base::require_loaded(event_class <= EventClass::kGraceOver, "invalid event class");
   }
   bool operator==(const Event&) const = default;
 };
@@ -115,7 +115,7 @@ inline MessagePlace place_of(const Event& message) {
   return {message.source, message.target, message.tag.step, message.tag.round};
 }
 
-/// Requires an event that algorithms are told of.
+/// Converts an event for the algorithm. Requires an event class that is not internal.
 inline Payload payload(const Event& event) {
   switch (event.event_class) {
     case EventClass::kMessageReceived:

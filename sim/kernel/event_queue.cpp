@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::size_t kEventsPerBucket = 4;
 constexpr std::size_t kSortedAtOnce = 4 * kEventsPerBucket;
-constexpr std::size_t kMovedAtMost = 16;  // events that make room for one in current_
+constexpr std::size_t kMaxShifted = 16;  // events shifted to insert one into current_
 constexpr std::size_t kKeptCapacity = 256;
 constexpr std::size_t kMinBuckets = 16;
 constexpr std::size_t kMaxBuckets = 1024;
@@ -24,7 +24,7 @@ struct Later {
   bool operator()(const Event& a, const Event& b) const { return earlier(b, a); }
 };
 
-// The median of about kSamples evenly spaced members.
+// Returns the median time of about kSamples evenly spaced events.
 std::int64_t sampled_median(const std::vector<Event>& events) {
   std::vector<std::int64_t> times;
   const std::size_t stride = events.size() / kSamples + 1;
@@ -37,7 +37,7 @@ std::int64_t sampled_median(const std::vector<Event>& events) {
 }  // namespace
 
 void EventQueue::push_late(Event event) {
-  const std::size_t last = current_.size() - std::min(current_.size(), kMovedAtMost);
+  const std::size_t last = current_.size() - std::min(current_.size(), kMaxShifted);
   if (last == 0 || earlier(event, current_[last])) {
     current_.push_back(event);
     auto place = current_.end() - 1;
@@ -76,7 +76,7 @@ const Event& EventQueue::next() {
 void EventQueue::advance() {
   while (current_.empty() && !fine_.take(current_)) {
     if (coarse_.take(taken_))
-      cut_finely();
+      split_coarse_bucket();
     else
       build_ladder();
   }
@@ -85,7 +85,7 @@ void EventQueue::advance() {
   coming_ = fine_.next();
 }
 
-void EventQueue::cut_finely() {
+void EventQueue::split_coarse_bucket() {
   const int bits = coarse_.width_bits();
   const std::int64_t end = coarse_.reached();
   if (taken_.size() <= kSortedAtOnce || bits == 0) {
@@ -97,30 +97,32 @@ void EventQueue::cut_finely() {
   fine_.cover({end - (std::int64_t{1} << bits), bits - cuts, std::size_t{1} << cuts});
   for (const Event& event : taken_) fine_.bucket(nanoseconds(event)).push_back(event);
   taken_.clear();
-  if (taken_.capacity() > kKeptCapacity) taken_.shrink_to_fit();  // it would add up over buckets
+  if (taken_.capacity() > kKeptCapacity)
+    taken_.shrink_to_fit();  // capacity would pile up in buckets
 }
 
-// Half of the rest lies before its median, so buckets that hold kEventsPerBucket there (more when
-// there are kMaxBuckets) reach at least as far again.
+// Half of the overflow list lies before its median. Buckets are sized to hold kEventsPerBucket
+// there (more if limited by kMaxBuckets), and the ladder extends at least as far beyond the median.
 void EventQueue::build_ladder() {
-  const auto first = std::min_element(rest_.begin(), rest_.end(), earlier);
+  const auto first = std::min_element(overflow_.begin(), overflow_.end(), earlier);
   const std::int64_t begin = nanoseconds(*first);
-  const auto half_span = static_cast<std::uint64_t>(sampled_median(rest_) - begin);
-  const std::size_t wanted = std::clamp(rest_.size() / kEventsPerBucket, kMinBuckets, kMaxBuckets);
+  const auto half_span = static_cast<std::uint64_t>(sampled_median(overflow_) - begin);
+  const std::size_t wanted =
+      std::clamp(overflow_.size() / kEventsPerBucket, kMinBuckets, kMaxBuckets);
   const std::uint64_t width = half_span / (wanted / 2) + 1;
-  const int most_bits = kTimeBits - std::bit_width(2 * wanted);
-  coarse_.cover({begin, std::min<int>(std::bit_width(width - 1), most_bits), 2 * wanted});
+  const int max_bits = kTimeBits - std::bit_width(2 * wanted);
+  coarse_.cover({begin, std::min<int>(std::bit_width(width - 1), max_bits), 2 * wanted});
   fine_.cover({.begin = begin});
   current_end_ = begin;
   std::vector<Event> old;
-  old.swap(rest_);
+  old.swap(overflow_);
   for (const Event& event : old) place(nanoseconds(event)).push_back(event);
 }
 
 std::vector<Event> EventQueue::sorted() const {
   std::vector<Event> events = current_;
   events.insert(events.end(), late_.begin(), late_.end());
-  events.insert(events.end(), rest_.begin(), rest_.end());
+  events.insert(events.end(), overflow_.begin(), overflow_.end());
   coarse_.append_to(events);
   fine_.append_to(events);
   std::sort(events.begin(), events.end(), earlier);

@@ -1,19 +1,20 @@
-// The pending events, earliest first: a ladder of two rungs of buckets.
+// Priority queue of pending events, earliest first: a ladder queue with two rungs of buckets.
 //
-// Time ahead is cut into coarse buckets; an event is appended to its bucket. When time reaches a
-// coarse bucket, it is cut into fine ones, and a fine one is sorted only when time reaches it.
-// An event for the bucket being emptied is put in its place there, or, if that is far from the next
-// event, into a heap beside it. Events beyond the last coarse bucket go to an unsorted rest, from
-// which the next ladder is built with a width fitted to the rest's median. Sorting by the total
-// order of events makes the result independent of buckets and of the order of pushes.
+// Future time is divided into coarse buckets, and a new event is appended to its bucket. When time
+// reaches a coarse bucket, it is split into fine buckets, each of which is sorted only when time
+// reaches it. An event for the current bucket is inserted in order or, if that would move many
+// events, pushed onto a separate heap. Events beyond the last coarse bucket go to an unsorted
+// overflow list, from which the next ladder is built with a bucket width fitted to the list's
+// median. Because events are totally ordered, the result is independent of the buckets and of the
+// order of pushes.
 //
 //   EventQueue queue;  queue.push(event);
 //   while (!queue.empty()) handle(queue.pop());
 //
-// Complexity: push and pop O(1) amortised when pending times are spread smoothly, O(log n) at worst
-// (all within one bucket). Memory: about 2–4 × 40 bytes a pending event. Few coarse buckets keep
-// the places that are written to in the processor's cache. Source: tang2005ladder (two rungs,
-// sampled width).
+// Complexity: push and pop take amortized O(1) if pending times are evenly spread, and O(log n) at
+// worst (all in one bucket). Memory: about 2–4 × 40 bytes per pending event. The number of coarse
+// buckets is small so that their write positions stay in the CPU cache. Source: tang2005ladder (two
+// rungs, sampled width).
 #pragma once
 
 #include <cstddef>
@@ -26,10 +27,10 @@
 
 namespace consim::sim {
 
-// One rung of the event queue: a span of time cut into buckets of equal width, a power of two of
-// nanoseconds.
+// One rung of the event queue: a time span divided into buckets of equal width. The width in
+// nanoseconds is a power of two.
 //
-// An event is appended to its bucket; buckets are taken in the order of time. Their storage is kept
+// Events are appended to their bucket, and buckets are taken in time order. Their storage is reused
 // for the next span.
 //
 //   BucketRung rung;  rung.cover({.begin = 0, .width_bits = 10, .buckets = 64});   // 65,536 ns
@@ -48,25 +49,25 @@ class BucketRung {
     std::size_t buckets = 0;
   };
 
-  /// Starts a new span. Requires that all buckets are taken.
+  /// Starts a new span. Requires that all buckets have been taken.
   void cover(const Span& span) {
     span_ = span;
     end_ = span.begin + (static_cast<std::int64_t>(span.buckets) << span.width_bits);
     next_ = 0;
     if (buckets_.size() < span.buckets) buckets_.resize(span.buckets);
   }
-  /// ns at which the first bucket that isn't taken begins.
+  /// Returns the start time, in ns, of the first bucket that has not been taken.
   std::int64_t reached() const {
     return span_.begin + (static_cast<std::int64_t>(next_) << span_.width_bits);
   }
   std::int64_t end() const { return end_; }
   int width_bits() const { return span_.width_bits; }
 
-  /// Where an event of this time belongs. Requires reached() <= time < end().
+  /// Returns the bucket for an event at this time. Requires reached() <= time < end().
   std::vector<Event>& bucket(std::int64_t time) {
     return buckets_[static_cast<std::uint64_t>(time - span_.begin) >> span_.width_bits];
   }
-  /// Swaps the next bucket that isn't empty into `bucket`, which must be empty; false if there is
+  /// Swaps the next non-empty bucket into `bucket`, which must be empty. Returns false if there is
   /// none.
   bool take(std::vector<Event>& bucket) {
     while (next_ < span_.buckets && buckets_[next_].empty()) ++next_;
@@ -74,7 +75,7 @@ class BucketRung {
     bucket.swap(buckets_[next_++]);
     return true;
   }
-  /// The next bucket as it is, empty at the end.
+  /// Returns the next bucket without taking it, or an empty span if none is left.
   std::span<const Event> next() const {
     return next_ < span_.buckets ? std::span<const Event>(buckets_[next_])
                                  : std::span<const Event>();
@@ -92,11 +93,11 @@ class BucketRung {
 
 class EventQueue {
  public:
-  /// Whether a time is from kStart to before kEndOfTime.
+  /// Whether a time is within the clock's range, [kStart, kEndOfTime).
   static bool reaches(base::Time time) {
     return static_cast<std::uint64_t>(time.time_since_epoch().count()) >> kTimeBits == 0;
   }
-  /// Requires a time that the clock reaches.
+  /// Adds an event. Requires reaches(event.time).
   void push(const Event& event) {
     const std::int64_t time = nanoseconds(event);
     CONSIM_ASSERT(reaches(event.time), time);
@@ -106,18 +107,20 @@ class EventQueue {
     else
       place(time).push_back(event);
   }
-  /// The earliest event. Requires !empty().
+  /// Removes and returns the earliest event. Requires !empty().
   Event pop();
-  /// The same, which stays in the queue. Valid until the queue changes. Requires !empty().
+  /// Returns the earliest event without removing it. The reference is valid until the queue
+  /// changes. Requires !empty().
   const Event& next();
   bool empty() const { return size_ == 0; }
   std::size_t size() const { return size_; }
 
-  /// Some of the events that come soon, each shown once, right after a pop: a hint for prefetching.
-  /// Empty for short queues, whose users' state is in the cache anyway.
+  /// Returns some upcoming events as a prefetch hint. Call it right after pop(); each event is
+  /// returned at most once. The span is empty for short queues, where the nodes' state is in the
+  /// cache anyway.
   std::span<const Event> coming() const { return coming_; }
 
-  /// All pending events, earliest first. O(n log n).
+  /// Returns all pending events, earliest first, in O(n log n).
   std::vector<Event> sorted() const;
 
   template <class Archive>
@@ -137,19 +140,19 @@ class EventQueue {
 
   std::vector<Event>& place(std::int64_t time) {
     if (time < fine_.end()) return fine_.bucket(time);
-    return time < coarse_.end() ? coarse_.bucket(time) : rest_;
+    return time < coarse_.end() ? coarse_.bucket(time) : overflow_;
   }
   void push_late(Event event);  // by value, so that `push` can keep its event in registers
   void advance();
   void build_ladder();
-  void cut_finely();
+  void split_coarse_bucket();
 
   BucketRung coarse_;
   BucketRung fine_;               ///< covers the coarse bucket taken last
   std::int64_t current_end_ = 0;  ///< ns; earlier events belong to current_ or late_
-  std::vector<Event> current_;    ///< the bucket being emptied, latest first
-  std::vector<Event> late_;       ///< heap of events that came too late for current_
-  std::vector<Event> rest_;       ///< events beyond the last coarse bucket
+  std::vector<Event> current_;    ///< the bucket being drained, latest event first
+  std::vector<Event> late_;       ///< heap of events pushed after current_ was sorted
+  std::vector<Event> overflow_;   ///< events beyond the last coarse bucket
   std::vector<Event> taken_;      ///< scratch: a coarse bucket
   std::span<const Event> coming_;
   std::size_t size_ = 0;

@@ -19,7 +19,7 @@ void MessageFlows::flow(const Event& message) {
   messages_[id] = message;
 }
 
-// Rates are found once for all messages that begin at the same moment, when the last has.
+// Rates are computed only once for all messages that start at the same time, after the last one.
 base::Time MessageFlows::next(EventQueue& queue, base::Time now) {
   const base::Time event = queue.empty() ? base::kEndOfTime : queue.next().time;
   if (event == now && queue.next().event_class == EventClass::kPacketArrived) return now;
@@ -40,7 +40,7 @@ base::Time MessageFlows::next(EventQueue& queue, base::Time now) {
   return end;
 }
 
-// The connection of a message that has arrived is free for the next one.
+// Frees the connection of a message that has arrived, or hands it to the next waiting message.
 void MessageFlows::close(const Event& received) {
   std::vector<Connection>& connections = connections_from(received);
   const auto busy = std::ranges::find(connections, received.target, &Connection::to);
@@ -62,7 +62,7 @@ std::vector<Event> MessageFlows::all_waiting() const {
 }
 
 void MessageFlows::connect(const std::vector<Event>& waiting) {
-  const auto require = [](bool holds) { base::require_loaded(holds, "a message under way"); };
+  const auto require = [](bool holds) { base::require_loaded(holds, "invalid message in flight"); };
   const auto is_node = [&](NodeId node) { return node >= 0 && node < cluster_.nodes; };
   const auto find = [&](const Event& message) {
     require(is_node(message.source) && is_node(message.target));

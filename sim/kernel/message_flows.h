@@ -1,17 +1,17 @@
-// Messages on their way through a fabric: events of which the first byte has arrived and the last
-// has not.
+// Tracks messages in flight through a fabric: their first byte has arrived, but not their last.
 //
-// When a message's last byte arrives isn't known when it begins to, since others may begin or end
-// before. So it isn't in the event queue: it gets there when nothing else can happen earlier.
+// The arrival time of the last byte is not known in advance, because other flows may start or
+// finish in the meantime. A message therefore enters the event queue only once no other event can
+// precede it.
 //
-// Messages from one node to another follow each other, as over one TCP connection: a message begins
-// when the last byte of the one before has arrived. Those of other pairs of nodes share the cables
-// with it. While a lost message waits to be sent again, later ones overtake it.
+// Messages between the same pair of nodes are serialized, as on one TCP connection: each starts
+// when the last byte of the previous one has arrived. Messages of other pairs share the links with
+// it. While a lost message waits for retransmission, later ones overtake it.
 //
 //   MessageFlows flows(cluster);
-//   flows.latency(event);                 // until its first byte arrives, if all goes well
-//   flows.begin(event);                   // now, at event.time
-//   Time next = flows.next(queue, now);   // of the earliest event, with those that end then
+//   flows.latency(event);                 // time to the first byte, without loss
+//   flows.begin(event);                   // starts the flow at event.time
+//   Time next = flows.next(queue, now);   // time of the earliest event, including arrivals
 #pragma once
 
 #include <vector>
@@ -24,7 +24,7 @@ namespace consim::sim {
 
 class MessageFlows {
  public:
-  /// Keeps a reference. Requires a fabric.
+  /// Keeps a reference to `cluster`, which must have a fabric.
   explicit MessageFlows(const Cluster& cluster)
       : cluster_(cluster),
         flows_(cluster.fabric),
@@ -33,8 +33,8 @@ class MessageFlows {
   base::Duration latency(const Event& message) { return flows_.route(hosts_of(message)).latency; }
   void begin(const Event& message);
   bool any() const { return flows_.any(); }
-  /// Returns the time of the next event, kEndOfTime or later if the clock doesn't reach it.
-  /// Messages that arrive by then are moved to the queue. Requires any().
+  /// Returns the time of the next event, or at least kEndOfTime if that is beyond the clock's
+  /// range. Messages that arrive by then are moved to the queue. Requires any().
   base::Time next(EventQueue& queue, base::Time now);
 
   template <class Archive>
@@ -50,10 +50,10 @@ class MessageFlows {
     return {host_of(cluster_, message.source), host_of(cluster_, message.target)};
   }
 
-  /// From one node to another, while a message is under way there.
+  /// A connection between two nodes. It exists while a message is in flight on it.
   struct Connection {
     NodeId to = 0;
-    std::vector<Event> waiting;  ///< for the end of that message, in order
+    std::vector<Event> waiting;  ///< messages queued behind the one in flight, in order
   };
 
   void flow(const Event& message);

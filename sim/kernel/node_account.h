@@ -1,11 +1,12 @@
-// What a node does with its time, and what it sends.
+// Per-node accounting of simulated time and of bytes sent and received.
 //
-// A node computes; or it communicates: it isn't computing, and a message to or from it, or a
-// collective, is under way; or it is idle. If it is away (sim/cluster/disturbances.h) during a
-// step, that time is idle. A message to a node that is away is under way until the node is back.
+// At any time a node is computing, communicating or idle. It is communicating if it is not
+// computing and a collective, or a message to or from it, is in flight. Time spent offline
+// (sim/cluster/disturbances.h) during a step counts as idle. A message to an offline node stays in
+// flight until the node is back.
 //
-// The sum of communication holds minus the beginning while the activity lasts, so that only a
-// change of activity costs anything.
+// The start time of a communication period is subtracted from the running total and its end time is
+// added, so the total is updated only when the activity changes.
 //
 //   account.begin_traffic(now);  account.begin_compute(now);  account.end_compute(later);
 //   account.totals(later);        // compute = later − now, communication and idle 0 since now
@@ -22,7 +23,7 @@ namespace consim::sim {
 /// Compute, communication and idle time add up to the time simulated so far.
 struct NodeTotals {
   base::Duration compute{};
-  base::Duration communication{};  ///< not computing, and a message to or from it is under way
+  base::Duration communication{};  ///< not computing, with a message to or from the node in flight
   base::Duration idle{};
   std::int64_t bytes_sent = 0;
   std::int64_t bytes_received = 0;
@@ -30,15 +31,15 @@ struct NodeTotals {
 };
 
 struct NodeAccount {
-  base::Duration compute{};  ///< of the steps that have ended
+  base::Duration compute{};  ///< total over the finished steps
   base::Duration communication{};
   base::Time step_began{};
-  base::Duration interrupted{};  ///< how long the node is away in this step
+  base::Duration interrupted{};  ///< time spent offline in the current step
   std::int64_t bytes_sent = 0;
   std::int64_t bytes_received = 0;
   std::uint32_t steps = 0;
-  std::uint32_t sequence = 0;  ///< of the events that this node has caused, modulo 2^32
-  std::uint32_t under_way = 0;
+  std::uint32_t sequence = 0;   ///< number of events caused by this node, modulo 2^32
+  std::uint32_t under_way = 0;  ///< messages and collectives in flight
   std::uint32_t computing = 0;  ///< 0 or 1
 
   void begin_compute(base::Time now, base::Duration away = {}) {
@@ -68,26 +69,27 @@ struct NodeAccount {
     sum.idle = elapsed - sum.compute - sum.communication;
     return sum;
   }
-  /// In this step. Until it has ended, as if the node were away first.
+  /// Returns the compute time so far in the current step. While the step is running, its offline
+  /// time is assumed to come first.
   base::Duration computed(base::Time now) const {
     return std::max(base::Duration{}, now - step_began - interrupted);
   }
 };
 
-// An observer of what each node does, for a trace of the run.
+// Observes the activity of each node, to record a trace of the run.
 //
-// The engine reports a local step and a collective when they begin, and a message twice: when it is
-// sent, and when it has arrived.
+// The engine reports local steps and collectives when they begin. It reports each message twice:
+// when it is sent and when it arrives.
 
 class ActivityObserver {
  public:
   virtual ~ActivityObserver() = default;
 
   virtual void computes(NodeId node, std::uint32_t step, base::Interval time) = 0;
-  /// Until the message arrives, its source and sequence number identify it.
+  /// A message in flight is identified by its source and sequence number.
   virtual void sends(const Event& message, base::Time begin) = 0;
   virtual void receives(const Event& message) = 0;
-  /// The node's part of a collective.
+  /// Reports one node's participation in a collective.
   virtual void joins(const Event& end, base::Interval time, base::Bytes sent) = 0;
 };
 

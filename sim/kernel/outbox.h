@@ -1,14 +1,15 @@
-// What an algorithm asks for in answer to an event: intents, carried out in the order in which they
-// were given.
+// An algorithm responds to an event by writing intents (requested operations) to an Outbox. The
+// engine executes them in the order in which they were added.
 //
-// An intent about a variable means the node's own as it is at that place in the order: `apply` then
-// `send` sends the updated x, `send` then `apply` the old one. The engine charges time for compute,
-// send and join; the Swarm carries out the tensor part later, in the same order for each variable.
-// A test feeds an event to an algorithm and compares the intents.
+// An intent refers to the node's own variables, with their values at that point in the sequence:
+// `apply` then `send` sends the updated x, `send` then `apply` the old one. The engine charges
+// simulated time for compute, send and join. The Swarm performs the tensor operations later,
+// preserving their order for each variable. To test an algorithm, feed it an event and compare the
+// intents.
 //
 //   outbox.combine(last, {own(kGradient)});          // last <- g: a rename, not a copy
 //   outbox.apply();                                  // x <- x − η·(update by the last gradient)
-//   outbox.send(right, {step, 0}, {kModel, tracker});       // both as they are now
+//   outbox.send(right, {step, 0}, {kModel, tracker});       // their current values
 //   outbox.combine(kModel, {own(kModel, 0.5), {left_version, 0.25}, {right_version, 0.25}});
 //   outbox.end_step(step, rounds);
 #pragma once
@@ -25,21 +26,21 @@
 
 namespace consim::sim {
 
-/// Start computing the gradient of local step `step` at x as it is now; ends with ComputeDone, and
-/// then the variable kGradient holds it.
+/// Starts computing the gradient of local step `step` at the current x. After the ComputeDone
+/// event, the variable kGradient holds the result.
 struct Compute {
   std::uint32_t step = 0;
   bool operator==(const Compute&) const = default;
 };
-/// x <- x − η·u, where u is the optimizer's update along a variable. Weight decay counts with the x
-/// at which the gradient was taken.
+/// Optimizer step x <- x − η·u, where u is the optimizer's update with `direction` as its gradient.
+/// Weight decay uses the x at which the gradient was computed.
 struct Apply {
   Variable direction = kGradient;
   bool operator==(const Apply&) const = default;
 };
-/// out <- Σ weight·variable over `count` terms from `first`, in their order. A received variable is
-/// given up with it, unless the term keeps it. `out` isn't kGradient, which can only be read. With
-/// a part, the rest of `out` stays as it is.
+/// Linear combination out <- Σ weight·variable over the `count` terms starting at `first`, summed
+/// in order. A received variable is released afterwards, unless Term::kept is set. `out` must not
+/// be kGradient, which is read-only. With a slice, the rest of `out` is unchanged.
 struct Combine {
   Variable out = kModel;
   std::uint32_t first = 0;
@@ -47,41 +48,44 @@ struct Combine {
   Slice slice = {};
   bool operator==(const Combine&) const = default;
 };
-/// x <- a robust mean (sim/learning/aggregation.h) of such terms, of which the first is the node's
-/// own x.
+/// Replaces x with a robust aggregate (sim/learning/aggregation.h) of the terms. The first term
+/// must be the node's own x.
 struct Aggregate {
   Combine terms;
   const Aggregation* by = nullptr;
   bool operator==(const Aggregate&) const = default;
 };
-/// Gives up a received version that terms have kept.
+/// Releases a received version that was only read by terms with Term::kept.
 struct Drop {
   VersionId version = kNoVersion;
   bool operator==(const Drop&) const = default;
 };
-/// v <- Q(v), a lossy compression as v is declared with (sim/learning/compression.h). Low-rank
-/// parts keep their factors in another variable, which isn't shared.
+/// Lossy compression v <- Q(v), with the compressor that v was declared with
+/// (sim/learning/compression.h). Low-rank compression stores its factors in the variable `factors`,
+/// which must not be shared.
 struct Compress {
   Variable variable = kModel;
   Variable factors = kModel;
   bool operator==(const Compress&) const = default;
 };
-/// out <- f(a, b), a function of own variables that isn't linear (sim/learning/variable.h).
+/// Applies a nonlinear function to the node's variables: out <- f(a, b) (sim/learning/variable.h).
 struct Map {
   Mapped from;
   Variable out = kModel;
   bool operator==(const Map&) const = default;
 };
-/// out <- 0; it takes no memory any more.
+/// Resets a variable to 0 and frees its memory.
 struct Forget {
   Variable variable = kModel;
   bool operator==(const Forget&) const = default;
 };
+/// Size on the wire of each scalar in Send::numbers.
 inline constexpr std::int64_t kBytesOfNumber = 8;
 
-/// Send some variables to another node, and numbers that the algorithm knows, of kBytesOfNumber
-/// each; arrives as MessageReceived. What variables weigh: sim/kernel/algorithm.h. With `parts`
-/// > 1 the message has one of so many equal parts of each.
+/// Sends variables to another node, which gets a MessageReceived event. `numbers` counts additional
+/// scalars that the algorithm tracks itself; each adds kBytesOfNumber to the message size. For the
+/// sizes of variables, see MessageSizes (sim/kernel/algorithm.h). With `parts` > 1, the message
+/// carries only one of that many equal fragments of each variable.
 struct Send {
   NodeId to = 0;
   Tag tag;
@@ -90,37 +94,38 @@ struct Send {
   std::uint32_t parts = 1;
   bool operator==(const Send&) const = default;
 };
-/// What a collective does with the variables of all nodes.
+/// The operation that a collective performs on the nodes' variables.
 enum class Operand : std::uint8_t {
-  kAverage,  ///< each node gets the mean; Cluster::message_size a variable
-  kMeasure,  ///< the algorithm decides on what is measured of them; an oracle's costs no time
-  kScalars   ///< nothing: numbers whose sum the algorithm knows are charged
+  kAverage,  ///< each node receives the mean; Cluster::message_size bytes per variable
+  kMeasure,  ///< measures them for Algorithm::decide; an oracle's measurement takes no time
+  kScalars   ///< only charges the time to sum scalars, whose sum the algorithm already knows
 };
-/// Offer variables to a collective over all nodes; when the last node has joined, it is charged
-/// (an average as the cluster's all-reduce, measurements and scalars as recursive doubling of
-/// `size` bytes, none of 0 bytes) and ends with CollectiveDone.
+/// Contributes variables to a collective over all nodes. The collective starts when the last node
+/// has joined, and ends with CollectiveDone. An average costs as much as the cluster's all-reduce.
+/// Measurements and scalars cost a recursive doubling of `size` bytes, or nothing if `size` is 0.
 struct Join {
   Tag tag;
   Operand operand = Operand::kAverage;
   VariableSet variables = kModel;
-  base::Bytes size = {};    ///< of measurements and scalars
+  base::Bytes size = {};    ///< bytes reduced by kMeasure and kScalars
   std::uint32_t parts = 1;  ///< as in Send
-  /// How many nodes are enough for an average; 0: all. When they have joined, it waits for others
-  /// for the time of `grace`, and until the average before has ended. All nodes get the mean over
-  /// those that have joined, by their weights. The others can join the next one
-  /// (Algorithm::has_begun).
+  /// Number of nodes that suffice for an average; 0 means all. Once the quorum is reached, the
+  /// average waits for more nodes until `grace` has passed and the previous average has finished.
+  /// All nodes then receive the weighted mean over those that joined. Late nodes can join the next
+  /// average (Algorithm::has_begun).
   std::uint32_t quorum = 0;
   base::Duration grace = {};
   double weight = 1;
   bool operator==(const Join&) const = default;
 };
-/// x now enters the mixing of logical step `step`: it counts for consensus_distance_before_mixing.
+/// Marks the current x as the input to the mixing of logical step `step`, for
+/// consensus_distance_before_mixing.
 struct EnterMixing {
   std::uint32_t step = 0;
   bool operator==(const EnterMixing&) const = default;
 };
-/// The node's logical step `step` ends with x as it is, after `rounds` gossip rounds and `tests` of
-/// the nodes' distance.
+/// Ends the node's logical step `step` with the current x. The step took `rounds` gossip rounds and
+/// `tests` checks of the consensus distance.
 struct EndStep {
   std::uint32_t step = 0;
   std::uint32_t rounds = 0;
@@ -135,10 +140,10 @@ class Outbox {
  public:
   enum class For { kLearning, kTimingOnly };
 
-  /// In a timing-only run nothing is learned, and intents about variables alone (apply, combine,
-  /// aggregate, drop, compress, map, forget, enter_mixing) are dropped.
+  /// A timing-only run does not train, so its outbox discards the intents that only affect
+  /// variables (apply, combine, aggregate, drop, compress, map, forget, enter_mixing).
   explicit Outbox(For purpose = For::kLearning) : learning_(purpose == For::kLearning) {}
-  /// False: the terms of a combination needn't be prepared.
+  /// False in a timing-only run, where callers can skip building the terms of a combination.
   bool learning() const { return learning_; }
 
   void compute(std::uint32_t step) { intents_.push_back(Compute{step}); }
@@ -167,9 +172,10 @@ class Outbox {
   void map(Variable out, const Mapped& from) {
     if (learning_) intents_.push_back(Map{from, out});
   }
-  void forget(Variable variable) {
+  void zero(Variable variable) {
     if (learning_) intents_.push_back(Forget{variable});
   }
+  void forget(Variable variable) { zero(variable); }  // former name
   void send(NodeId to, Tag tag, VariableSet variables = kModel, std::uint32_t numbers = 0) {
     send(Send{to, tag, variables, numbers});
   }

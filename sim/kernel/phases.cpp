@@ -13,12 +13,12 @@ std::uint32_t step_of(const Payload& event) {
 
 }  // namespace
 
-Phases::Phases(Algorithms algorithms, std::function<Algorithms()> as_before)
-    : as_before_(std::move(as_before)) {
-  consist_of(std::move(algorithms));
+Phases::Phases(Algorithms algorithms, std::function<Algorithms()> legacy_phases)
+    : legacy_phases_(std::move(legacy_phases)) {
+  set_algorithms(std::move(algorithms));
 }
 
-void Phases::consist_of(Algorithms algorithms) {
+void Phases::set_algorithms(Algorithms algorithms) {
   algorithms_ = std::move(algorithms);
   begins_.clear();
   CONSIM_ASSERT(!algorithms_.empty());
@@ -55,17 +55,18 @@ Decision Phases::decide(Tag tag, const Measurement& measured) {
 }
 
 void Phases::save(base::Saver& saver) {
-  saver.since(6, is_as_before_);
+  saver.since(6, is_legacy_);
   saver(begun_);
   for (std::size_t i = 0; i < begun_; ++i) algorithms_[i]->save(saver);
 }
 
 void Phases::load(base::Loader& loader) {
-  is_as_before_ = true;
-  loader.since(6, is_as_before_);
-  if (is_as_before_ && as_before_) consist_of(as_before_());
+  is_legacy_ = true;
+  loader.since(6, is_legacy_);
+  if (is_legacy_ && legacy_phases_) set_algorithms(legacy_phases_());
   loader(begun_);
-  base::require_loaded(begun_ >= 1 && begun_ <= algorithms_.size(), "the phases that have begun");
+  base::require_loaded(begun_ >= 1 && begun_ <= algorithms_.size(),
+                       "invalid number of started phases");
   for (std::size_t i = 0; i < begun_; ++i) algorithms_[i]->load(loader);
 }
 

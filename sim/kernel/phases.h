@@ -1,18 +1,18 @@
-// A run as a list of algorithms, each with some of the steps: events go to the algorithm of their
-// step.
+// Runs a sequence of algorithms, each for a range of steps (a phase). Every event is dispatched to
+// the algorithm of its step.
 //
-// Nodes don't wait for each other at the end of a phase, so that several algorithms may be at work
-// at a time, each for the nodes that are in its steps. What a node carries over from one phase to
-// the next is its variables: those of the same name. Variables that the next algorithm doesn't have
-// are forgotten.
+// Nodes do not synchronize at the end of a phase, so several algorithms may be active at once, on
+// different nodes. A node carries variables over to the next phase by name. Variables that the next
+// algorithm does not use are reset.
 //
 //   std::vector<std::unique_ptr<Algorithm>> parts;       // steps 0 … 99, then 100 … 499
 //   Phases run(std::move(parts));
 //   Engine engine(cluster, {run, &swarm, observer});
 //
-// Requires: at least one algorithm; their steps follow one another from 0. An asynchronous one is
-// alone.
-// Complexity: as many comparisons as phases for each event.
+// Requires at least one algorithm, and consecutive step ranges starting at 0. An asynchronous
+// algorithm must be the only one.
+//
+// Complexity: O(phases) per event.
 #pragma once
 
 #include <functional>
@@ -27,8 +27,9 @@ class Phases final : public Algorithm {
  public:
   using Algorithms = std::vector<std::unique_ptr<Algorithm>>;
 
-  /// `as_before`: what the run consisted of in states before format 6; by default the same.
-  explicit Phases(Algorithms algorithms, std::function<Algorithms()> as_before = {});
+  /// `legacy_phases` builds the algorithms with which checkpoints before format 6 were written. By
+  /// default these are the same as `algorithms`.
+  explicit Phases(Algorithms algorithms, std::function<Algorithms()> legacy_phases = {});
 
   StepRange steps() const override { return {0, algorithms_.back()->steps().end}; }
   bool asynchronous() const override { return algorithms_.front()->asynchronous(); }
@@ -36,8 +37,7 @@ class Phases final : public Algorithm {
   void on(NodeId node, const Payload& event, Outbox& outbox) override;
   Decision decide(Tag tag, const Measurement& measured) override;
   void has_begun(Tag tag) override { algorithms_[phase_of(tag.step)]->has_begun(tag); }
-  /// Only of the phases that nodes have come to, so that the later ones may be others when it is
-  /// loaded.
+  /// Saves only the phases that some node has reached, so a resumed run may change the later ones.
   void save(base::Saver& saver) override;
   void load(base::Loader& loader) override;
   void prefetch(NodeId node) const override { algorithms_[begun_ - 1]->prefetch(node); }
@@ -49,13 +49,13 @@ class Phases final : public Algorithm {
     return phase;
   }
 
-  void consist_of(Algorithms algorithms);
+  void set_algorithms(Algorithms algorithms);
 
   Algorithms algorithms_;
-  std::function<Algorithms()> as_before_;  ///< empty if there is nothing else that it can be
-  std::vector<std::uint32_t> begins_;      ///< their first steps
-  std::size_t begun_ = 1;                  ///< phases that nodes have come to
-  bool is_as_before_ = false;
+  std::function<Algorithms()> legacy_phases_;  ///< empty if old checkpoints have the same phases
+  std::vector<std::uint32_t> begins_;          ///< first step of each phase
+  std::size_t begun_ = 1;                      ///< number of phases that some node has reached
+  bool is_legacy_ = false;
 };
 
 }  // namespace consim::sim

@@ -7,6 +7,6 @@ consim_add_module(learning
           measures.cpp members.cpp moments.cpp optimizer.cpp remote_worker.cpp plan.cpp swarm.cpp training_tasks.cpp versions.cpp ${optimizers_sources}
   PUBLIC consim::base consim::results Threads::Threads
   PRIVATE consim::description consim::topologies Eigen3::Eigen)
-# -ffp-contract=off: the same bits on every machine, see vector_clones.h.
+# -ffp-contract=off: bitwise identical results on every machine; see vector_clones.h.
 set_source_files_properties(column_kernels.cpp cosine_blocks.cpp gram.cpp low_rank.cpp ${optimizers_sources} PROPERTIES COMPILE_OPTIONS "-O3;-ffp-contract=off")
 consim_inline_more(consim_learning)

@@ -20,7 +20,7 @@ double distance(const T* a, const T* b, std::size_t size) {
   return std::sqrt(square);
 }
 
-// What isn't a number comes last, as if it were the largest.
+// Orders NaN after all other values.
 template <class T>
 bool is_less(T a, T b) {
   return a < b || (std::isnan(b) && !std::isnan(a));
@@ -31,11 +31,11 @@ struct Aggregate {
   std::span<const WeightedRow<T>> rows;
   std::span<T> out;
 
-  // Of the sorted numbers without `left_out` at each end.
-  void inner_mean(std::size_t left_out) const {
+  // Computes the coordinate-wise mean without the `trimmed_count` smallest and largest values.
+  void trimmed_mean(std::size_t trimmed_count) const {
     std::vector<T> numbers(rows.size());
-    const auto begin = numbers.begin() + static_cast<std::ptrdiff_t>(left_out);
-    const auto end = numbers.end() - static_cast<std::ptrdiff_t>(left_out);
+    const auto begin = numbers.begin() + static_cast<std::ptrdiff_t>(trimmed_count);
+    const auto end = numbers.end() - static_cast<std::ptrdiff_t>(trimmed_count);
     for (std::size_t c = 0; c < out.size(); ++c) {
       for (std::size_t k = 0; k < rows.size(); ++k) numbers[k] = rows[k].row[c];
       std::ranges::sort(numbers, is_less<T>);
@@ -44,12 +44,12 @@ struct Aggregate {
       out[c] = static_cast<T>(sum / static_cast<double>(end - begin));
     }
   }
-  std::size_t most_left_out() const { return (rows.size() - 1) / 2; }
+  std::size_t max_trimmed() const { return (rows.size() - 1) / 2; }
 
   void operator()(const TrimmedMean& mean) const {
-    inner_mean(std::min(static_cast<std::size_t>(mean.trimmed), most_left_out()));
+    trimmed_mean(std::min(static_cast<std::size_t>(mean.trimmed), max_trimmed()));
   }
-  void operator()(const Median&) const { inner_mean(most_left_out()); }
+  void operator()(const Median&) const { trimmed_mean(max_trimmed()); }
   void operator()(const Clipping& clipping) const {
     const T* own = rows.front().row;
     std::vector<double> distances;
@@ -77,23 +77,23 @@ struct Aggregate {
 
 description::Format<Aggregation> aggregation_format() {
   using namespace description;
-  Tagged<Aggregation> tagged("kind", "how a node combines its parameters with those it received");
+  Tagged<Aggregation> tagged("kind", "robust aggregator for a node's own and received parameters");
   tagged
       .option(
           "trimmed_mean",
-          Fields<TrimmedMean>().add(
-              &TrimmedMean::trimmed, whole<int>(0, 1'000'000),
-              {.name = "trimmed",
-               .doc = "numbers that are left out at each end of each coordinate, or as many as the "
-                      "neighbours allow"}),
-          "the mean without the largest and smallest numbers of each coordinate")
-      .option("median", Fields<Median>(), "the median of each coordinate")
+          Fields<TrimmedMean>().add(&TrimmedMean::trimmed, integer<int>(0, 1'000'000),
+                                    {.name = "trimmed",
+                                     .doc = "number of values trimmed from each end per "
+                                            "coordinate; reduced if a node has too few neighbors"}),
+          "coordinate-wise trimmed mean")
+      .option("median", Fields<Median>(), "coordinate-wise median")
       .option("clipping",
               Fields<Clipping>().add(
                   &Clipping::radius,
-                  optional(number({.above = 0}), "the second largest distance to a neighbour"),
-                  {.name = "radius", .doc = "τ, how far a neighbour can pull at most"}),
-              "the weights of W, with differences that are cut to a radius");
+                  optional(number({.above = 0}), "the second largest distance to a neighbor"),
+                  {.name = "radius",
+                   .doc = "clipping radius τ, the maximum norm of the difference to a neighbor"}),
+              "gossip with the weights of W, with differences to neighbors clipped to a radius");
   return tagged.format({.section = false, .default_tag = "trimmed_mean", .bare = true});
 }
 

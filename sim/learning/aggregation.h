@@ -1,17 +1,18 @@
-// Robust aggregation: what a node makes of its own parameters x_0 and those x_1, …, x_m that it has
-// received, so that a few wrong ones do little harm.
+// Robust aggregation: combines a node's own parameters x_0 with the received x_1, …, x_m so that a
+// few Byzantine inputs have limited influence.
 //
-//   trimmed mean   in each coordinate the mean without the b largest and the b smallest numbers
-//   median         in each coordinate; of an even number the mean of the two in the middle
+//   trimmed mean   coordinate-wise mean without the b largest and the b smallest values
+//   median         coordinate-wise; for an even count, the mean of the two middle values
 //   clipping       x_0 + Σ_j w_j (x_j − x_0) min(1, τ/‖x_j − x_0‖)
 //
-// The first two don't use the weights w. Without a radius τ, clipping takes the second largest of
-// the distances ‖x_j − x_0‖ (the largest, if there is only one).
+// Trimmed mean and median ignore the weights w. If no radius τ is given, clipping uses the second
+// largest distance ‖x_j − x_0‖, or the only one if m = 1.
 //
 //   aggregate<float>(TrimmedMean{1}, {{1.0 / 3, x0}, {1.0 / 3, x1}, {1.0 / 3, x2}}, out);
 //
-// Requires more than 2b rows; where there are fewer, b is as large as they allow.
-// Complexity: O(m log m) a coordinate; clipping O(m). Source: he2022byzantine.
+// With 2b rows or fewer, b is reduced so that at least one value remains.
+//
+// Complexity: O(m log m) per coordinate, or O(m) for clipping. Source: he2022byzantine.
 #pragma once
 
 #include <optional>
@@ -39,7 +40,7 @@ using Aggregation = std::variant<TrimmedMean, Median, Clipping>;
 
 description::Format<Aggregation> aggregation_format();
 
-/// The first row is the node's own; `out` must not overlap any.
+/// Writes the aggregate to `out`, which must not overlap any row. The first row is the node's own.
 template <class T>
 void aggregate(const Aggregation& by, std::span<const WeightedRow<T>> rows, std::span<T> out);
 

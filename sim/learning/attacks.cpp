@@ -17,11 +17,14 @@ namespace {
 template <class Kind>
 Fields<Kind> attacking_nodes() {
   return Fields<Kind>()
-      .add(static_cast<double Kind::*>(&Kind::fraction), number({.least = 0, .below = 1}),
-           {.name = "fraction", .doc = "fraction of the nodes that attack, drawn from the seed"})
+      .add(
+          static_cast<double Kind::*>(&Kind::fraction), number({.least = 0, .below = 1}),
+          {.name = "fraction", .doc = "fraction of the nodes that are Byzantine, chosen at random"})
       .add(static_cast<std::vector<int> Kind::*>(&Kind::nodes),
-           list_of(whole<int>(0, std::numeric_limits<int>::max())),
-           {.name = "nodes", .doc = "the nodes that attack, from 0", .default_text = "drawn"});
+           list_of(integer<int>(0, std::numeric_limits<int>::max())),
+           {.name = "nodes",
+            .doc = "zero-based indices of the Byzantine nodes",
+            .default_text = "chosen at random"});
 }
 
 }  // namespace
@@ -29,45 +32,62 @@ Fields<Kind> attacking_nodes() {
 Part<NoAttack> NoAttack::part() { return {"none", "all nodes are honest"}; }
 
 Part<FlippedSigns> FlippedSigns::part() {
-  return {"flipped_signs", "attackers send −s x in place of x",
-          attacking_nodes<FlippedSigns>().add(&FlippedSigns::scale, number({.above = 0}),
-                                              {.name = "scale", .doc = "s"})};
+  return Part<FlippedSigns>{"sign_flipping",
+                            "sign flipping, where Byzantine nodes send −s x instead of x",
+                            attacking_nodes<FlippedSigns>().add(
+                                &FlippedSigns::scale, number({.above = 0}),
+                                {.name = "scale", .doc = "scale s of the flipped values"})}
+      .formerly("flipped_signs");
 }
 
 Part<AddedNoise> AddedNoise::part() {
-  return {
-      "noise", "attackers add normal noise to what they send",
-      attacking_nodes<AddedNoise>().add(&AddedNoise::deviation, number({.above = 0}),
-                                        {.name = "deviation", .doc = "its standard deviation"})};
+  return {"noise", "Byzantine nodes add Gaussian noise to their messages",
+          attacking_nodes<AddedNoise>().add(&AddedNoise::deviation, number({.above = 0}),
+                                            {.name = "std",
+                                             .doc = "standard deviation of the noise",
+                                             .former = {spelled("deviation")}})};
 }
 
 Part<OldModels> OldModels::part() {
-  return {"old", "attackers send the parameters with which they began",
-          attacking_nodes<OldModels>()};
+  return Part<OldModels>{"stale", "Byzantine nodes send a stale model, their initial parameters",
+                         attacking_nodes<OldModels>()}
+      .formerly("old");
 }
 
 Part<CopiedModels> CopiedModels::part() {
-  return {"copied", "attackers send what the first honest node has",
-          attacking_nodes<CopiedModels>()};
+  return Part<CopiedModels>{
+      "mimic", "mimic attack, where Byzantine nodes send the values of the first honest node",
+      attacking_nodes<CopiedModels>()}
+      .formerly("copied");
 }
 
 Part<ALittle> ALittle::part() {
-  return {"a_little",
-          "attackers send the mean of the honest nodes less some standard deviations, number by "
-          "number",
-          attacking_nodes<ALittle>().add(&ALittle::deviations, number({.above = 0}),
-                                         {.name = "deviations", .doc = "how many"})};
+  return Part<ALittle>{"alie",
+                       "A Little Is Enough (ALIE), where Byzantine nodes send the honest nodes' "
+                       "coordinate-wise mean minus z standard deviations",
+                       attacking_nodes<ALittle>().add(&ALittle::deviations, number({.above = 0}),
+                                                      {.name = "z",
+                                                       .doc = "number of standard deviations z",
+                                                       .former = {spelled("deviations")}})}
+      .formerly("a_little");
 }
 
 Part<InnerProduct> InnerProduct::part() {
-  return {"inner_product", "attackers send −ε times the mean of the honest nodes",
-          attacking_nodes<InnerProduct>().add(&InnerProduct::scale, number({.above = 0}),
-                                              {.name = "scale", .doc = "ε"})};
+  return Part<InnerProduct>{
+      "ipm",
+      "inner product manipulation (IPM), where Byzantine nodes send −ε times the mean of the "
+      "honest nodes",
+      attacking_nodes<InnerProduct>().add(&InnerProduct::scale, number({.above = 0}),
+                                          {.name = "scale", .doc = "attack strength ε"})}
+      .formerly("inner_product");
 }
 
 Part<FlippedLabels> FlippedLabels::part() {
-  return {"flipped_labels", "attackers train on the last class in place of the first, and so on",
-          attacking_nodes<FlippedLabels>()};
+  return Part<FlippedLabels>{
+      "label_flipping",
+      "label flipping, where Byzantine nodes train on class C − 1 − c instead of c",
+      attacking_nodes<FlippedLabels>()}
+      .formerly("flipped_labels");
 }
 
 std::vector<NodeId> attackers(const Attack& attack, int nodes, std::uint64_t seed) {
@@ -101,10 +121,10 @@ void add_noise(double deviation, const CompressionPlace& place, std::span<const 
     out[c] = own[c] + static_cast<T>(deviation * draw.normal());
 }
 
-// a·mean + b·(standard deviation), number by number.
+// Computes scale·mean + deviations·(standard deviation) over the honest rows, coordinate-wise.
 template <class T>
-void move_mean(double scale, double deviations, std::span<const T* const> honest,
-               std::span<T> out) {
+void shifted_mean(double scale, double deviations, std::span<const T* const> honest,
+                  std::span<T> out) {
   const auto n = static_cast<double>(honest.size());
   for (std::size_t c = 0; c < out.size(); ++c) {
     double sum = 0, squares = 0;
@@ -129,9 +149,9 @@ void forge(const Attack& attack, const CompressionPlace& place, const AttackRows
   else if (const auto* noise = std::get_if<AddedNoise>(&attack))
     add_noise(noise->deviation, place, own, out);
   else if (const auto* little = std::get_if<ALittle>(&attack))
-    move_mean(1, -little->deviations, honest, out);
+    shifted_mean(1, -little->deviations, honest, out);
   else if (const auto* product = std::get_if<InnerProduct>(&attack))
-    move_mean(-product->scale, 0, honest, out);
+    shifted_mean(-product->scale, 0, honest, out);
   else
     CONSIM_ASSERT(false, attack.index());
 }

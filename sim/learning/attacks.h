@@ -1,22 +1,22 @@
-// Attackers: nodes that harm the others. They take part as all do, but send something else, or
-// train on wrong labels. Only the others are measured.
+// Byzantine attacks. Byzantine nodes follow the protocol, but send forged values or train on wrong
+// labels. Metrics cover only the honest nodes. Instead of each variable x, a Byzantine node sends:
 //
-//   flipped_signs    −s x              in place of x, for each variable that is sent
-//   noise            x + σz            z: standard normal numbers, drawn in each step for each
-//                                      variable; the same for all receivers
-//   old              x_0               the parameters with which the node began
-//   copied           x_h               what the first honest node has
-//   a_little         m − zσ            mean and standard deviation over the honest nodes, number by
-//                                      number: so near to them that it looks honest
-//   inner_product    −εm
-//   flipped_labels   x, trained on class C − 1 − c in place of c
+//   sign_flipping    −s x      the negated and scaled value
+//   noise            x + σz    z is standard normal, drawn for each step and variable
+//   stale            x_0       the node's initial parameters
+//   mimic            x_h       the value of the first honest node
+//   alie             m − zσ    m and σ are the coordinate-wise mean and standard deviation over the
+//                              honest nodes; close enough to look honest ("A Little Is Enough")
+//   ipm              −εm       inner product manipulation
+//   label_flipping   x         trained on class C − 1 − c instead of c
 //
-// Attackers know what all nodes have when they send, and send the same to all. Some algorithms keep
-// a variable only while it is sent; an attacker that finds it with nobody else sends its own.
+// Byzantine nodes are omniscient: they see the current state of all nodes when they send. They send
+// the same value to all receivers. Some algorithms hold a variable only while sending it; if an
+// attack needs it from honest nodes and none holds it, the node sends its own value.
 //
 //   const std::vector<NodeId> nodes = attackers(FlippedSigns{.fraction = 0.2}, 10, seed);
 //
-// Source: xie2020fall (inner products), baruch2019little, karimireddy2022byzantine (copies).
+// Source: xie2020fall (IPM), baruch2019little (ALIE), karimireddy2022byzantine (mimic).
 #pragma once
 
 #include <cstdint>
@@ -30,7 +30,8 @@
 
 namespace consim::sim {
 
-/// Either round(fraction·n) nodes, drawn from the seed, or those that are named.
+/// Selects the Byzantine nodes: those listed in `nodes`, or else round(fraction·n) drawn from the
+/// seed.
 struct AttackingNodes {
   double fraction = 0.1;
   std::vector<int> nodes = {};
@@ -77,30 +78,31 @@ struct FlippedLabels : AttackingNodes {
 using Attack = std::variant<NoAttack, FlippedSigns, AddedNoise, OldModels, CopiedModels, ALittle,
                             InnerProduct, FlippedLabels>;
 
-/// Ascending. At least one node is honest. Requires that the named ones exist.
+/// Returns the Byzantine nodes in ascending order. At least one node stays honest. Requires that
+/// listed nodes exist.
 std::vector<base::NodeId> attackers(const Attack& attack, int nodes, std::uint64_t seed);
 
-/// Whether what is sent isn't what the node has.
+/// Whether the attack sends something other than the node's own values.
 inline bool forges(const Attack& attack) {
   return !std::holds_alternative<NoAttack>(attack) &&
          !std::holds_alternative<FlippedLabels>(attack);
 }
 
-/// Whether it follows from what the others have.
+/// Whether the forged value depends on the honest nodes' values.
 inline bool needs_others(const Attack& attack) {
   return std::holds_alternative<CopiedModels>(attack) || std::holds_alternative<ALittle>(attack) ||
          std::holds_alternative<InnerProduct>(attack);
 }
 
-/// Rows of equal length.
+/// Inputs and output of an attack, all of the same length.
 template <class T>
 struct AttackRows {
   std::span<const T> own;
-  std::span<const T* const> honest;  ///< the others', at least one
-  std::span<T> out;                  ///< what is sent in place of `own`
+  std::span<const T* const> honest;  ///< rows of the honest nodes, at least one
+  std::span<T> out;                  ///< sent instead of `own`
 };
 
-/// For the attacks that compute what they send.
+/// Computes the forged row, for the attacks FlippedSigns, AddedNoise, ALittle and InnerProduct.
 template <class T>
 void forge(const Attack& attack, const CompressionPlace& place, const AttackRows<T>& rows);
 

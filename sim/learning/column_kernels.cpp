@@ -10,7 +10,7 @@ namespace consim::sim {
 namespace {
 
 constexpr std::size_t kLanes = 8;
-constexpr std::size_t kStrip = 512;   // columns whose sums stay in the first-level cache
+constexpr std::size_t kStrip = 512;   // columns whose sums stay in the L1 cache
 constexpr std::size_t kTogether = 4;  // rows that are added in one pass over a strip
 
 template <class T>
@@ -21,7 +21,7 @@ double sum_lanes(const std::array<double, kLanes>& lanes) {
          ((lanes[2] + lanes[6]) + (lanes[3] + lanes[7]));
 }
 
-// out = Σ of the first `count` terms, or out += them, column by column in their order.
+// Sums the first `count` terms in order, and assigns the result to `out` or, with `add`, adds it.
 template <std::size_t count, bool add, class T>
 [[gnu::always_inline]] inline void sum_terms(T* __restrict out, const WeightedRow<T>* terms,
                                              std::size_t columns) {
@@ -122,7 +122,7 @@ template <class T, class Other>
   });
 }
 
-// Only functions that aren't templates can be cloned.
+// Function templates cannot have target clones.
 CONSIM_VECTOR_CLONES void combine_cloned(std::span<float> out, Terms<float> terms) {
   combine_any(out, terms);
 }

@@ -1,12 +1,12 @@
-// Passes over blocks of columns of parameter rows: weighted sums, means and running moments.
+// Kernels on blocks of columns of parameter rows: weighted sums, means and running moments.
 //
-// All are elementwise in the columns, so a block of columns of all rows stays in cache through a
-// chain of them. Sums over columns are taken in pieces of kPiece columns with a fixed order of
-// additions inside a piece; callers add the pieces in order. So no result depends on how columns
-// are shared out between threads.
+// All are elementwise, so one block of columns of all rows stays in cache through a chain of
+// kernels. Reductions over columns are split into "summation pieces" of kPiece columns. The order
+// of additions within a piece is fixed, and callers add the pieces in order, so no result depends
+// on how columns are divided among threads.
 //
 //   combine(out, {{w_0, x_0}, {w_1, x_1}});     // out = w_0·x_0 + w_1·x_1, in this order
-//   double part = fold(x, mean, 1.0 / k);       // k-th member of a mean; its part of Σ (x − mean)²
+//   double part = fold(x, mean, 1.0 / k);       // adds the k-th row; its share of Σ (x − mean)²
 #pragma once
 
 #include <cstddef>
@@ -22,14 +22,14 @@ struct ColumnRange {
   std::size_t size() const { return static_cast<std::size_t>(end - begin); }
 };
 
-/// Those that lie in both; empty if there are none.
+/// Returns the intersection of two ranges, which may be empty.
 constexpr ColumnRange common(ColumnRange a, ColumnRange b) {
   const std::int64_t begin = a.begin > b.begin ? a.begin : b.begin;
   const std::int64_t end = a.end < b.end ? a.end : b.end;
   return {begin, end > begin ? end : begin};
 }
 
-/// Columns in one summation piece. Blocks handed to the kernels begin at multiples of it.
+/// Number of columns in a summation piece. Blocks passed to the kernels start at multiples of it.
 inline constexpr std::int64_t kPiece = 1024;
 
 constexpr std::int64_t pieces(std::int64_t columns) { return (columns + kPiece - 1) / kPiece; }
@@ -49,11 +49,11 @@ template <class T>
 void average(std::span<T> out, std::span<const T* const> rows);
 
 /// Welford's step (welford1962note) for at most kPiece columns: mean += (x − mean)·reciprocal,
-/// where reciprocal = 1/k for the k-th row. Returns this row's part of Σ_rows (x − final mean)².
+/// where reciprocal = 1/k for the k-th row. Returns this row's share of Σ_rows (x − final mean)².
 template <class T>
 double fold(std::span<const T> x, std::span<double> mean, double reciprocal);
 
-/// Σ_c x[c]² in double, in their order.
+/// Returns Σ_c x[c]², summed sequentially in double.
 template <class T>
 double squared_norm(std::span<const T> x) {
   double square = 0;
@@ -61,9 +61,9 @@ double squared_norm(std::span<const T> x) {
   return square;
 }
 
-/// The same for the norms of gradients, which every step measures. Floats are added in vector
-/// lanes, which rounds differently. Doubles keep the order, so stored runs continue with the same
-/// bits.
+/// Like squared_norm, but faster, for the gradient norms that every step measures. Floats are
+/// summed in vector lanes, which rounds differently. Doubles are summed sequentially, so that
+/// existing checkpoints resume bitwise identically.
 double measured_square(std::span<const float> x);
 inline double measured_square(std::span<const double> x) { return squared_norm(x); }
 
@@ -71,7 +71,7 @@ inline double measured_square(std::span<const double> x) { return squared_norm(x
 template <class T>
 double squared_distance(std::span<const T> a, std::span<const T> b);
 
-/// The same from a row to a mean that is kept in double.
+/// Like squared_distance, between a row and a mean that is stored in double.
 template <class T>
 double squared_distance_to_mean(std::span<const T> x, std::span<const double> mean);
 

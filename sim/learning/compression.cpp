@@ -20,7 +20,8 @@ std::int64_t kept_of(double fraction, std::int64_t size) {
                     static_cast<long long>(size));
 }
 
-// x <- the mean of its group: sign, and magnitude above the mean of those that aren't 0.
+// Replaces each nonzero entry with the mean of its group. The four groups are defined by the sign
+// and by whether the magnitude exceeds the mean nonzero magnitude.
 template <class T>
 void round_to_two_bits(std::span<T> values) {
   struct Mean {
@@ -41,11 +42,11 @@ void round_to_two_bits(std::span<T> values) {
     if (x != 0) x = static_cast<T>(group_of(x).value());
 }
 
-// Of one tensor.
+// Computes the compressed size of one tensor.
 struct BytesOf {
   const std::vector<std::int64_t>& shape;
   std::int64_t size;
-  double number;  // bytes
+  double number;  // bytes per element
 
   double operator()(const TopK& top) const {
     const double sparse = static_cast<double>(kept_of(top.fraction, size)) * (number + 4);
@@ -101,7 +102,7 @@ struct CompressTensor {
   }
   void operator()(const Threshold&) const {}
   void operator()(const LowRank& by) const { CONSIM_ASSERT(false, by.rank); }
-  // Each place in turn is kept with the chance that the rest needs (selection sampling).
+  // Selection sampling: keeps each entry with probability (entries needed) / (entries remaining).
   void operator()(const RandomK& one) const {
     auto needed = static_cast<std::uint64_t>(kept_of(one.fraction, std::ssize(v)));
     for (std::size_t i = 0; i < v.size(); ++i)
@@ -135,7 +136,7 @@ template <class Part>
 description::Fields<Part> kept() {
   return description::Fields<Part>().add(
       &Part::fraction, description::number({.above = 0, .most = 1}),
-      {.name = "fraction", .doc = "how many of the numbers of each tensor are sent"});
+      {.name = "fraction", .doc = "fraction of each tensor's entries that are sent"});
 }
 
 }  // namespace
@@ -143,32 +144,38 @@ description::Fields<Part> kept() {
 description::Fields<CosineTopK> cosine_top_k_fields() {
   using namespace description;
   return Fields<CosineTopK>()
-      .add(&CosineTopK::kept, whole<std::int64_t>(1, 1'000'000),
-           {.name = "kept", .doc = "numbers of each block that are sent"})
-      .add(&CosineTopK::side, whole<int>(1, 1024),
-           {.name = "side", .doc = "greatest number of rows and of columns of a block"});
+      .add(&CosineTopK::kept, integer<std::int64_t>(1, 1'000'000),
+           {.name = "k",
+            .doc = "number of DCT coefficients sent per block",
+            .former = {spelled("kept")}})
+      .add(&CosineTopK::side, integer<int>(1, 1024),
+           {.name = "block_size",
+            .doc = "maximum number of rows and columns of a block",
+            .former = {spelled("side")}});
 }
 
 description::Format<Compression> compression_format(const std::string& usual) {
   using namespace description;
-  Tagged<Compression> tagged("kind", "how messages are compressed, tensor by tensor");
-  tagged.option("top_k", kept<TopK>(), "the numbers of largest magnitude")
-      .option("random_k", kept<RandomK>(), "random ones")
-      .option("sign", Fields<Sign>(), "signs and the mean magnitude")
+  Tagged<Compression> tagged("kind", "compressor for messages, applied to each tensor");
+  tagged.option("top_k", kept<TopK>(), "top-k sparsification by magnitude")
+      .option("random_k", kept<RandomK>(), "random-k sparsification")
+      .option("sign", Fields<Sign>(), "signs, scaled by the mean magnitude")
       .option("quantized",
-              Fields<Quantized>().add(&Quantized::levels, whole<int>(1, 1'000'000),
-                                      {.name = "levels", .doc = "s, levels of magnitude"}),
-              "random rounding to levels of the norm, as QSGD does")
-      .option("chunked_top_k",
-              kept<ChunkedTopK>()
-                  .add(&ChunkedTopK::chunk, whole<std::int64_t>(1, 1'000'000'000),
-                       {.name = "chunk", .doc = "numbers of a chunk"})
-                  .add(&ChunkedTopK::two_bits, flag(),
-                       {.name = "two_bits",
-                        .doc = "send a sign and one of two magnitudes in place of each number"}),
-              "the numbers of largest magnitude of each chunk, in two bits, as SparseLoCo does")
-      .option("cosine_top_k", cosine_top_k_fields(),
-              "the largest numbers of the cosine transform of each block, as DeMo does");
+              Fields<Quantized>().add(&Quantized::levels, integer<int>(1, 1'000'000),
+                                      {.name = "levels", .doc = "number of quantization levels s"}),
+              "stochastic quantization relative to the norm, as in QSGD")
+      .option(
+          "chunked_top_k",
+          kept<ChunkedTopK>()
+              .add(&ChunkedTopK::chunk, integer<std::int64_t>(1, 1'000'000'000),
+                   {.name = "chunk", .doc = "number of entries per chunk"})
+              .add(&ChunkedTopK::two_bits, flag(),
+                   {.name = "two_bits",
+                    .doc = "quantize each sent entry to 2 bits: a sign and one of two magnitudes"}),
+          "top-k sparsification per chunk with 2-bit quantization, as in SparseLoCo")
+      .option("dct_top_k", cosine_top_k_fields(),
+              "top-k of a blockwise discrete cosine transform (DCT), as in DeMo")
+      .formerly("cosine_top_k");
   return tagged.format({.section = false, .default_tag = usual, .bare = true});
 }
 

@@ -18,7 +18,7 @@ std::int64_t largest_divisor(std::int64_t number, std::int64_t most) {
   return divisor;
 }
 
-/// A matrix, row by row.
+/// A row-major matrix.
 struct Matrix {
   std::int64_t rows = 0, columns = 0;
   std::vector<double> values = std::vector<double>(static_cast<std::size_t>(rows * columns));

@@ -1,15 +1,15 @@
-// The discrete cosine transform of a tensor, block by block, of which only the largest numbers are
-// kept: what DeMo sends.
+// DeMo's compressor: a blockwise discrete cosine transform (DCT) of a tensor, followed by top-k
+// sparsification.
 //
-//   C = A B Dᵀ      B a block of r × c numbers, A and D the orthonormal DCT-II of r and c:
+//   C = A B Dᵀ      B an r × c block, A and D the orthonormal DCT-II matrices of sizes r and c:
 //                   a_kj = √(2/r) cos(π (j + ½) k / r),  1/√r for k = 0
 //   B <- Aᵀ top(C) D
 //
-// A tensor of shape (a, b, …) is cut as a matrix of a rows; one of a single dimension as one row.
-// The sides of its blocks are the largest divisors of the matrix's sides up to `side`.
+// A tensor of shape (a, b, …) is viewed as a matrix with a rows, and a 1-D tensor as a single row.
+// Each side of a block is the largest divisor of the matrix's side that is at most `side`.
 //
 //   const CosineBlocks blocks({64, 32, 3, 3}, 64);      // 64 × 288, in blocks of 64 × 48
-//   blocks.keep_largest<float>(32, tensor);             // of each block
+//   blocks.keep_largest<float>(32, tensor);             // 32 coefficients per block
 //
 // Complexity: O(d·side). Source: peng2024decoupled.
 #pragma once
@@ -22,12 +22,12 @@
 
 namespace consim::sim {
 
-// The numbers of largest magnitude.
+// Top-k sparsification.
 //
 //   keep_largest<float>(2, v);      // {3, −5, 1, 4} -> {0, −5, 0, 4}
 
-/// Sets all but the `kept` numbers of largest magnitude to 0. What isn't a number counts as the
-/// largest; of equal ones at the limit, the earlier are kept. Requires kept >= 1. O(d) on average.
+/// Zeroes all but the `kept` entries of largest magnitude. NaN counts as the largest, and ties
+/// favor lower indices. Requires kept >= 1. Takes O(d) on average.
 template <class T>
 void keep_largest(std::int64_t kept, std::span<T> values) {
   if (kept >= std::ssize(values)) return;
@@ -51,9 +51,10 @@ class CosineBlocks {
   CosineBlocks(const std::vector<std::int64_t>& shape, int side);
 
   std::int64_t count() const { return rows_ * columns_ / (block_rows_ * block_columns_); }
-  /// Numbers in a block.
+  /// Returns the number of elements per block.
   std::int64_t size() const { return block_rows_ * block_columns_; }
-  /// Requires rows × columns numbers.
+  /// Keeps the `kept` largest DCT coefficients of each block. `tensor` must have the constructor's
+  /// shape.
   template <class T>
   void keep_largest(std::int64_t kept, std::span<T> tensor) const;
 

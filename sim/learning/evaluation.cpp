@@ -16,10 +16,10 @@ namespace consim::sim {
 
 namespace {
 
-constexpr int kLeastIterations = 15, kMostIterations = 40;
+constexpr int kMinIterations = 15, kMaxIterations = 40;
 constexpr int kProbes = 16;
 constexpr double kTolerance = 0.01;
-constexpr double kRounding = 1e-6;  // of networks' products, in floats
+constexpr double kRounding = 1e-6;  // relative error of Hessian-vector products in float32
 
 using Vector = std::vector<double>;
 
@@ -27,7 +27,7 @@ double dot(const Vector& a, const Vector& b) {
   return std::inner_product(a.begin(), a.end(), b.begin(), 0.0);
 }
 
-// Numbers ±1.
+// Returns a Rademacher vector (random ±1 entries).
 Vector signs(std::uint64_t probe, std::size_t dimension) {
   base::RandomStream random(0, base::Purpose::kSharpness, {probe});
   Vector z(dimension);
@@ -35,8 +35,8 @@ Vector signs(std::uint64_t probe, std::size_t dimension) {
   return z;
 }
 
-// β_{j+1} v_{j+1} = H v_j − α_j v_j − β_j v_{j−1}, without reorthogonalisation: what that costs is
-// copies of eigenvalues, which don't matter here (topologies/lanczos.h).
+// Lanczos iteration, β_{j+1} v_{j+1} = H v_j − α_j v_j − β_j v_{j−1}. Omitting reorthogonalization
+// only duplicates eigenvalues, which is harmless here (topologies/lanczos.h).
 double largest_eigenvalue(const HessianProduct& multiply, Vector v) {
   const double length = std::sqrt(dot(v, v));
   for (double& value : v) value /= length;
@@ -55,7 +55,7 @@ double largest_eigenvalue(const HessianProduct& multiply, Vector v) {
     const auto iterations = static_cast<int>(std::ssize(tridiagonal.diagonal));
     const bool is_exact = beside <= kRounding * std::abs(ritz.value);
     const bool is_close = residual <= kTolerance * std::abs(ritz.value);
-    if (is_exact || (is_close && iterations >= kLeastIterations) || iterations == kMostIterations)
+    if (is_exact || (is_close && iterations >= kMinIterations) || iterations == kMaxIterations)
       return ritz.value;
     tridiagonal.beside.push_back(beside);
     for (double& value : next) value /= beside;
@@ -86,8 +86,8 @@ Sharpness sharpness(const HessianProduct& multiply, std::int64_t dimension) {
 
 namespace {
 
-// Parts of the gradient sample whose gradients are held at a time.
-constexpr std::int64_t kGradientsTogether = 16;
+// Number of parts of the gradient sample whose gradients are in memory at once.
+constexpr std::int64_t kGradientsAtOnce = 16;
 
 std::vector<std::byte> narrow(Scalar scalar, const std::vector<double>& values) {
   return with_type(scalar, [&]<class T>(T) {
@@ -111,13 +111,13 @@ Part total(const std::vector<Part>& scores, Part sum = {}) {
   return sum;
 }
 
-// Of nodes that don't take part there is none.
+// Removes the empty scores of nodes that do not take part.
 std::vector<Score> of_members(std::vector<Score> scores) {
   std::erase_if(scores, [](const Score& score) { return score.samples == 0; });
   return scores;
 }
 
-// Of one score a node; NaN without any.
+// Returns the mean accuracy over one score per node, or NaN if there are none.
 double mean_accuracy(const std::vector<Score>& scores) {
   double mean = scores.empty() ? kNotMeasured : 0;
   for (const Score& score : scores) mean += score.accuracy() / static_cast<double>(scores.size());
@@ -134,7 +134,7 @@ void add_local_models(const AveragedModel& model, Evaluation& row) {
   row.local_test_accuracy_max = greatest.accuracy();
 }
 
-// The buffers, recomputed on training data. Nothing if the learner doesn't recompute them.
+// Recomputes the buffers on training data. Returns nullopt if the learner does not do that.
 std::optional<std::vector<double>> recomputed_buffers(TensorWork& work, TensorWork::Lock& lock,
                                                       EvaluationState& state) {
   const std::int64_t parts = work.learner.statistics_parts();
@@ -150,18 +150,18 @@ std::optional<std::vector<double>> recomputed_buffers(TensorWork& work, TensorWo
   return sum;
 }
 
-// Over the gradient sample, per sample: the gradient of the loss, or the product of the Hessian
-// with state.direction where there is one. Parts are added in order, in double.
+// Returns the mean gradient over the gradient sample or, if state.direction is set, the mean
+// Hessian-vector product. Parts are summed in order, in double.
 std::vector<double> mean_over_sample(TensorWork& work, TensorWork::Lock& lock,
                                      EvaluationState& state) {
   const std::int64_t parts = work.learner.gradient_parts();
   std::vector<double> sum(static_cast<std::size_t>(work.store.dimension));
   std::int64_t samples = 0;
-  const auto together = static_cast<std::size_t>(std::min(parts, kGradientsTogether));
+  const auto together = static_cast<std::size_t>(std::min(parts, kGradientsAtOnce));
   state.gradients.assign(together, std::vector<std::byte>(work.store.pool.row_bytes()));
   state.gradient_samples.assign(together, 0);
-  for (std::int64_t first = 0; first < parts && !work.is_stopped(); first += kGradientsTogether) {
-    const auto count = static_cast<std::size_t>(std::min(kGradientsTogether, parts - first));
+  for (std::int64_t first = 0; first < parts && !work.is_stopped(); first += kGradientsAtOnce) {
+    const auto count = static_cast<std::size_t>(std::min(kGradientsAtOnce, parts - first));
     std::vector<TaskRef> tasks;
     for (std::size_t slot = 0; slot < count; ++slot)
       tasks.push_back(
@@ -176,7 +176,7 @@ std::vector<double> mean_over_sample(TensorWork& work, TensorWork::Lock& lock,
   return sum;
 }
 
-double length_of(const std::vector<double>& values) {
+double l2_norm(const std::vector<double>& values) {
   return std::sqrt(std::inner_product(values.begin(), values.end(), values.begin(), 0.0));
 }
 
@@ -185,7 +185,7 @@ void add_sharpness(TensorWork& work, TensorWork::Lock& lock, EvaluationState& st
   const auto multiply = [&](std::vector<double>& v) {
     state.direction = narrow(work.store.scalar, v);
     v = mean_over_sample(work, lock, state);
-    if (work.is_stopped()) v.front() = kNotMeasured;  // which ends the measurement
+    if (work.is_stopped()) v.front() = kNotMeasured;  // NaN aborts the measurement
   };
   const Sharpness found = sharpness(multiply, work.store.dimension);
   row.hessian_eigenvalue = found.eigenvalue;
@@ -230,7 +230,7 @@ std::optional<Evaluation> evaluate(TensorWork& work, TensorWork::Lock& lock,
   const double log_loss = test.log_loss / static_cast<double>(test.score.samples);
   result.test_perplexity = std::exp(work.learner.predicts_text() ? result.test_loss : log_loss);
   if (work.learner.gradient_parts() > 0) {
-    result.mean_model_gradient_norm = length_of(mean_over_sample(work, lock, state));
+    result.mean_model_gradient_norm = l2_norm(mean_over_sample(work, lock, state));
     if (model.measure_sharpness) add_sharpness(work, lock, state, result);
     if (work.is_stopped()) return std::nullopt;
   }
@@ -238,22 +238,22 @@ std::optional<Evaluation> evaluate(TensorWork& work, TensorWork::Lock& lock,
   return result;
 }
 
-void Evaluate::run(Store& store, Workplace& workplace) const {
-  if (workplace.is_stopped()) return;
-  evaluation->scores(split)[static_cast<std::size_t>(part)] = workplace.worker->evaluate_weighted(
+void Evaluate::run(Store& store, Workspace& workspace) const {
+  if (workspace.is_stopped()) return;
+  evaluation->scores(split)[static_cast<std::size_t>(part)] = workspace.worker->evaluate_weighted(
       split, part, store.row_in(evaluation->parameters), store.buffers_in(evaluation->buffers));
 }
 
-void Statistics::run(Store& store, Workplace& workplace) const {
-  if (workplace.is_stopped()) return;
-  workplace.worker->statistics(
+void Statistics::run(Store& store, Workspace& workspace) const {
+  if (workspace.is_stopped()) return;
+  workspace.worker->statistics(
       part, store.row_in(evaluation->parameters),
       store.buffers_in(evaluation->statistics[static_cast<std::size_t>(part)]));
 }
 
-void SampleGradient::run(Store& store, Workplace& workplace) const {
-  if (workplace.is_stopped()) return;
-  LearnerWorker& worker = *workplace.worker;
+void SampleGradient::run(Store& store, Workspace& workspace) const {
+  if (workspace.is_stopped()) return;
+  LearnerWorker& worker = *workspace.worker;
   const Row x = store.row_in(evaluation->parameters);
   const Row buffers = store.buffers_in(evaluation->buffers);
   std::vector<std::byte>& out = evaluation->gradients[slot];
@@ -264,15 +264,15 @@ void SampleGradient::run(Store& store, Workplace& workplace) const {
                  : worker.sample_gradient(part, x, buffers, store.row_in(out));
 }
 
-void EvaluateNode::run(Store& store, Workplace& workplace) const {
+void EvaluateNode::run(Store& store, Workspace& workspace) const {
   std::vector<Score> scores;
-  for (std::int64_t p = 0; p < parts && !workplace.is_stopped(); ++p)
+  for (std::int64_t p = 0; p < parts && !workspace.is_stopped(); ++p)
     scores.push_back(
-        workplace.worker->evaluate(Split::kLocalTest, p, store.row(model.row), buffers));
-  if (!workplace.is_stopped()) *score = total(scores);
+        workspace.worker->evaluate(Split::kLocalTest, p, store.row(model.row), buffers));
+  if (!workspace.is_stopped()) *score = total(scores);
 }
 
-// The node's next gradient, which changes the buffers, comes later.
+// The node's next gradient has not run yet, so the buffers are still unchanged.
 void EvaluateNode::finish(RowPool& pool) const {
   --moments->pending;
   if (score->samples > 0) return pool.release(model.row);

@@ -17,25 +17,25 @@
 
 namespace consim::sim {
 
-// How sharp a minimum is: the largest eigenvalue and the trace of a Hessian H, from products H·v.
+// Sharpness of a minimum: the largest eigenvalue and the trace of a Hessian H, estimated from
+// Hessian-vector products.
 //
 //   eigenvalue   Lanczos iteration from a random vector, until the residual is below 1 % of the
 //                eigenvalue: 15 to 40 products. It converges much faster than power iteration, and
 //                to the largest eigenvalue even if a negative one has a larger magnitude. With
-//                fewer products it might stop at the second largest, if the random vector has
-//                little of the first.
-//   trace        mean of zᵀHz over 16 random vectors z of ±1 (Hutchinson's estimator). Its standard
-//                error comes with it. For a diagonal H it is exact.
+//                fewer products it might stop at the second largest, if the random vector is nearly
+//                orthogonal to the top eigenvector.
+//   trace        mean of zᵀHz over 16 Rademacher vectors z (Hutchinson's estimator), reported with
+//                its standard error. It is exact for a diagonal H.
 //
-// Both are functions of H alone: the random vectors are always the same. Memory: a few rows of d
-// doubles. Sources: lanczos1950iteration, hutchinson1989stochastic; for networks
-// yao2020pyhessian.
+// Both depend only on H, because the random vectors are fixed. Memory: a few vectors of d doubles.
+// Sources: lanczos1950iteration, hutchinson1989stochastic; for neural networks, yao2020pyhessian.
 //
 //   const Sharpness found = sharpness([&](std::vector<double>& v) { v = hessian * v; }, d);
 
-/// NaN where it isn't measured.
+/// Values that were not measured are NaN.
 struct Sharpness {
-  double eigenvalue = kNotMeasured;  ///< the largest
+  double eigenvalue = kNotMeasured;  ///< largest eigenvalue
   double trace = kNotMeasured;
   double trace_error = kNotMeasured;  ///< standard error of the trace
 };
@@ -43,19 +43,19 @@ struct Sharpness {
 /// Replaces v by H·v.
 using HessianProduct = std::function<void(std::vector<double>& v)>;
 
-/// Requires dimension ≥ 1. NaN if a product isn't finite.
+/// Estimates the sharpness. Requires dimension ≥ 1. The result is NaN if a product is not finite.
 Sharpness sharpness(const HessianProduct& multiply, std::int64_t dimension);
 
 struct AveragedModel {
   const std::vector<double>& parameters;
-  const std::vector<Score>& local_test;  ///< of the nodes' own models; none if they weren't scored
-  const std::vector<Score>& local_test_before_mixing;  ///< likewise
+  const std::vector<Score>& local_test;  ///< scores of the local models; empty if not evaluated
+  const std::vector<Score>& local_test_before_mixing;  ///< their scores before mixing
   bool measure_sharpness = false;
 };
 
-/// Replaces `buffers`, the mean of the nodes', if the learner recomputes them. Nothing, with the
-/// buffers as they were, if the run is to end before that is done (work.is_stopped). Requires the
-/// lock; waits.
+/// Evaluates the averaged model. `buffers` holds the mean of the nodes' buffers, and is overwritten
+/// if the learner recomputes them. If a stop is requested first (work.is_stopped), returns nullopt
+/// and leaves `buffers` unchanged. Requires the lock, and blocks.
 std::optional<Evaluation> evaluate(TensorWork& work, TensorWork::Lock& lock,
                                    const AveragedModel& model, std::vector<double>& buffers);
 

@@ -9,8 +9,8 @@ namespace consim::sim {
 
 namespace {
 
-// What a group works on at a time. More than a second-level cache: rows are long, so that pages and
-// prefetching matter as well (a ring of 32 × 1 M floats: 2 MiB is 10 to 20 % faster than 512 KiB).
+// Working set of one block of a group. It exceeds the L2 cache because rows are long, so paging and
+// prefetching matter too (on a ring of 32 × 1 M floats, 2 MiB is 10 to 20 % faster than 512 KiB).
 constexpr std::size_t kCacheBytes = 2048 * 1024;
 
 }  // namespace
@@ -47,7 +47,7 @@ TaskRef Executor::submit(TensorTask&& work, std::span<const TaskRef> after) {
   task.sequence = next_sequence_++;
   task.index = index;
   task.grouped = false;
-  task.blockers = 1;  // itself, until all predecessors are known
+  task.blockers = 1;  // blocks itself until all dependencies are registered
   for (const TaskRef ref : after)
     if (is_pending(ref)) {
       tasks_[ref.index].dependents.push_back(&task);
@@ -76,7 +76,7 @@ void Executor::unblock(Task& task) {
 
 void Executor::finish(Task& task) {
   runner_.finished(task.work);
-  // Those in the same group aren't among them.
+  // make_group has already removed the dependents in the same group.
   for (Task* dependent : task.dependents) unblock(*dependent);
   task.dependents.clear();
   task.sequence = 0;
@@ -84,8 +84,8 @@ void Executor::finish(Task& task) {
   --pending_;
 }
 
-// Every column task that can run now, or after others of this group and nothing else: predecessors
-// come first in issue order.
+// Collects every column task that is ready or depends only on tasks of this group. One pass
+// suffices, because dependencies come first in issue order.
 Executor::Group Executor::collect_group() {
   Group group;
   group.tasks.reserve(waiting_columns_.size());
@@ -114,7 +114,7 @@ bool Executor::make_group() {
   return true;
 }
 
-// Each task brings about one row of its own, and a step's accumulators stay as well.
+// Each task adds about one row to the working set, and a step's accumulators add about four.
 std::int64_t Executor::block_width(std::size_t tasks) const {
   const auto columns = static_cast<std::int64_t>(kCacheBytes / (bytes_per_column_ * (tasks + 4)));
   return std::max<std::int64_t>(1, columns / kPiece) * kPiece;
@@ -141,7 +141,7 @@ void Executor::fail(std::exception_ptr error) {
   wake();
 }
 
-// Tasks under way may still use what the caller is about to leave.
+// Waits for the running tasks, which may use objects that the exception would destroy.
 void Executor::throw_error(Lock& lock) {
   work_or_progress_.wait(lock, [&] { return running_ == 0; });
   std::rethrow_exception(error_);
@@ -194,7 +194,7 @@ void Executor::thread_main(const std::stop_token& stop, int thread) {
   Lock guard(mutex_);
   while (!stop.stop_requested()) try {
       if (!run_one(guard, thread)) work_or_progress_.wait(guard);
-    } catch (...) {  // wrong code outside of a task
+    } catch (...) {  // a bug outside of any task
       fail(std::current_exception());
     }
 }
@@ -210,15 +210,15 @@ void Executor::help_until(Lock& guard, const std::function<bool()>& done) {
 
 namespace {
 
-// Threads of this process make their workers themselves.
-std::vector<Workplace> workplaces(const Learner& learner, const Threads& threads) {
+// Local threads create their workers later, on first use.
+std::vector<Workspace> workspaces(const Learner& learner, const Threads& threads) {
   CONSIM_ASSERT(threads.own >= 1, threads.own);
-  std::vector<Workplace> result(static_cast<std::size_t>(threads.own));
+  std::vector<Workspace> result(static_cast<std::size_t>(threads.own));
   for (const auto& worker : threads.others) {
     worker->end_early_if(threads.is_stopped);
     result.push_back({.worker = worker, .half_batch_share = learner.half_batch_share()});
   }
-  for (Workplace& workplace : result) workplace.is_stopped = threads.is_stopped;
+  for (Workspace& workspace : result) workspace.is_stopped = threads.is_stopped;
   return result;
 }
 
@@ -229,8 +229,8 @@ TensorWork::TensorWork(const Learner& what, const Threads& threads)
       is_stopped(threads.is_stopped),
       store(what),
       own_threads_(threads.own),
-      workplaces_(workplaces(what, threads)),
-      executor_(static_cast<int>(workplaces_.size()), *this, store.dimension,
+      workspaces_(workspaces(what, threads)),
+      executor_(static_cast<int>(workspaces_.size()), *this, store.dimension,
                 size_of(store.scalar)) {}
 
 void TensorWork::wait_for(Lock& lock, std::span<const TaskRef> tasks) {
@@ -240,13 +240,13 @@ void TensorWork::wait_for(Lock& lock, std::span<const TaskRef> tasks) {
 }
 
 void TensorWork::run_row(const RowTask& task, int thread) {
-  Workplace& workplace = workplaces_[static_cast<std::size_t>(thread)];
-  if (!workplace.worker) {  // made by the thread that uses it
-    workplace.worker = learner.make_worker();
-    workplace.worker->end_early_if(is_stopped);
-    workplace.half_batch_share = learner.half_batch_share();
+  Workspace& workspace = workspaces_[static_cast<std::size_t>(thread)];
+  if (!workspace.worker) {  // created on the thread that uses it
+    workspace.worker = learner.make_worker();
+    workspace.worker->end_early_if(is_stopped);
+    workspace.half_batch_share = learner.half_batch_share();
   }
-  std::visit([&](const auto& one) { one.run(store, workplace); }, task);
+  std::visit([&](const auto& one) { one.run(store, workspace); }, task);
 }
 
 void TensorWork::run_columns(const ColumnTask& task, ColumnRange columns) {

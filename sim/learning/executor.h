@@ -1,15 +1,14 @@
-// Runs tensor tasks as soon as what they depend on is done, on a fixed set of threads.
+// Runs tensor tasks on a fixed pool of threads, as soon as their dependencies have finished.
 //
-// Tasks are submitted by one thread, in issue order, each with the earlier tasks that it must
-// follow. A thread that looks for work takes, first, a block of columns of a group that is being
-// worked on; else the earliest ready row task; else it makes a group: all column tasks that are
-// ready or wait only for column tasks of the same group, in issue order. A group is run block of
-// columns by block of columns, so rows stay in cache through rounds of mixing and the folds after
-// them.
+// One thread submits all tasks in issue order, each with a list of earlier tasks that it depends
+// on. An idle thread prefers a block of columns from a running group, then the earliest ready row
+// task. If there is neither, it forms a new group from all column tasks that are ready or depend
+// only on tasks of that group, in issue order. A group runs on one block of columns at a time, so
+// the data stays in cache through several mixing rounds and the folds that follow them.
 //
-// The submitting thread is one of the threads: it works while it waits (`help_until`), so `threads`
-// = 1 starts none, and the order of tasks differs with threads but no result does, since every task
-// is a pure function of what it follows.
+// The submitting thread belongs to the pool and works while it waits (`help_until`), so `threads` =
+// 1 starts no thread. The execution order depends on the number of threads, but the results do not,
+// because every task is a pure function of its inputs.
 //
 //   Executor executor(2, runner, columns, sizeof(float));
 //   auto lock = executor.lock();
@@ -17,8 +16,8 @@
 //   TaskRef b = executor.submit(WeightedSum{…}, std::array{a});
 //   executor.help_until(lock, [&] { return !executor.is_pending(b); });
 //
-// Errors: after an exception in a task no further task is begun; when those under way have ended,
-// it is thrown by help_until, and by every later call.
+// Errors: once a task throws, no further task starts. After the running tasks have finished,
+// help_until rethrows the exception, as does every later call of it.
 #pragma once
 
 #include <condition_variable>
@@ -43,71 +42,70 @@
 
 namespace consim::sim {
 
-// The threads that compute for a Swarm: some of this process, and maybe some of others; and what
-// makes them leave an evaluation.
+// The threads that compute for a Swarm, in this process and optionally in others, and the callback
+// that interrupts their evaluations.
 
 struct Threads {
-  // NOLINTNEXTLINE(google-explicit-constructor): mostly there is but a number
+  // NOLINTNEXTLINE(google-explicit-constructor): usually only a count is given
   Threads(int count = 1, std::vector<std::shared_ptr<LearnerWorker>> workers = {},
           IsStopped stopped = never_stopped)
       : own(count), others(std::move(workers)), is_stopped(std::move(stopped)) {}
-  int own;  ///< the one that calls the Swarm among them; at least 1
-  std::vector<std::shared_ptr<LearnerWorker>> others;  ///< each a thread elsewhere: remote_worker.h
-  IsStopped is_stopped;                                ///< asked by evaluations: Swarm::evaluate
+  int own;  ///< local threads, including the Swarm's caller; at least 1
+  std::vector<std::shared_ptr<LearnerWorker>> others;  ///< one per remote thread (remote_worker.h)
+  IsStopped is_stopped;                                ///< polled by Swarm::evaluate
 };
 
-/// What tasks do; implemented by TensorWork.
+/// Executes tasks for an Executor; implemented by TensorWork.
 class TaskRunner {
  public:
   virtual ~TaskRunner() = default;
-  /// Whether another process computes for this thread. Such a thread only takes tasks that are for
-  /// the learner's worker (is_for_worker).
+  /// Whether this thread forwards its work to another process. Such a thread only takes tasks that
+  /// need a LearnerWorker (is_for_worker).
   virtual bool is_elsewhere(int) const { return false; }
-  /// A row task, on thread `thread` (0, …, threads − 1; 0 is the submitting thread). Called without
-  /// any lock.
+  /// Runs a row task on thread `thread` (0, …, threads − 1; 0 is the submitting thread). Called
+  /// without holding a lock.
   virtual void run_row(const RowTask& task, int thread) = 0;
-  /// A column task on some columns. Called without any lock.
+  /// Runs a column task on a range of columns. Called without holding a lock.
   virtual void run_columns(const ColumnTask& task, ColumnRange columns) = 0;
-  /// All of the task is done. Called under the executor's lock.
+  /// Called under the executor's lock when the whole task has finished.
   virtual void finished(const TensorTask& task) = 0;
 };
 
 class Executor {
  public:
-  /// `columns`: the width of all rows; `bytes_per_column` of one row.
+  /// `columns` is the length of a row, and `bytes_per_column` the size of one element.
   Executor(int threads, TaskRunner& runner, std::int64_t columns, std::size_t bytes_per_column);
   ~Executor() { stop(); }
   Executor(const Executor&) = delete;
   Executor& operator=(const Executor&) = delete;
 
-  /// Ends the threads when each has finished its task; no further task is begun by them. For an
-  /// owner whose tasks use what is destroyed before the executor.
+  /// Joins the threads after their current tasks, without starting new ones. Call it if tasks use
+  /// objects that are destroyed before the executor.
   void stop();
 
   using Lock = std::unique_lock<std::mutex>;
-  /// Held by whoever submits or waits. With one thread there is nobody to lock out, and it is
-  /// empty.
+  /// Returns the lock needed to submit or wait. With a single thread, it is an empty lock.
   Lock lock() { return threads_.empty() ? Lock() : Lock(mutex_); }
 
-  /// Requires the lock.
+  /// Submits a task that runs after the tasks in `after`. Requires the lock.
   TaskRef submit(TensorTask&& task, std::span<const TaskRef> after);
-  /// Requires the lock.
+  /// Whether the task has not finished yet. Requires the lock.
   bool is_pending(TaskRef ref) const {
     return ref.sequence != 0 && tasks_[ref.index].sequence == ref.sequence;
   }
 
-  /// Works, or waits for the other threads, until `done()` holds or nothing is pending. Requires
-  /// the lock, which is held again when `done` is called and at return.
+  /// Runs tasks, or waits for other threads, until `done()` is true or no task is pending. Requires
+  /// the lock, which is also held when `done` is called and on return.
   void help_until(Lock& lock, const std::function<bool()>& done);
 
  private:
   struct Task {
     TensorTask work;
     std::uint64_t sequence = 0;
-    int blockers = 0;          ///< tasks it follows that aren't done
-    int grouped_blockers = 0;  ///< those of them in the group that is being made
+    int blockers = 0;          ///< number of unfinished dependencies
+    int grouped_blockers = 0;  ///< blockers that are in the group being formed
     bool grouped = false;      ///< in a group
-    std::uint32_t index = 0;   ///< its place in tasks_
+    std::uint32_t index = 0;   ///< index in tasks_
     std::vector<Task*> dependents;
   };
   struct Group {
@@ -142,22 +140,22 @@ class Executor {
   std::mutex mutex_;
   std::condition_variable work_or_progress_;
   std::deque<Task> tasks_;              ///< a deque, since threads hold references
-  std::vector<std::uint32_t> free_;     ///< places in tasks_
+  std::vector<std::uint32_t> free_;     ///< free indices in tasks_
   std::vector<Task*> ready_rows_;       ///< heap, earliest first
   std::vector<Task*> waiting_columns_;  ///< column tasks not yet in a group, in issue order
-  std::size_t ready_columns_ = 0;       ///< those of them with no blockers
-  std::list<Group> groups_;             ///< being worked on; a list, since threads hold references
+  std::size_t ready_columns_ = 0;       ///< number of those without blockers
+  std::list<Group> groups_;             ///< running groups; a list, since threads hold references
   std::uint64_t next_sequence_ = 1;
   std::size_t pending_ = 0;
   int running_ = 0;  ///< threads inside a task
   std::exception_ptr error_;
-  std::vector<std::jthread> threads_;  ///< last, so that they end first
+  std::vector<std::jthread> threads_;  ///< last member, so that the threads are joined first
 };
 
-// Tensor tasks and the rows that they work on: what one machine's processors need to train.
+// TensorWork bundles an executor, its workers and the rows that the tasks operate on.
 //
 //   TensorWork work(learner, threads);
-//   auto lock = work.lock();                               // held by whoever issues
+//   auto lock = work.lock();                               // held by the issuing thread
 //   TaskRef step = work.submit(LocalStep{…}, {work.store.writer(x)});
 //   work.wait_for(lock, {step});
 
@@ -168,7 +166,7 @@ class TensorWork final : private TaskRunner {
   using Lock = Executor::Lock;
   Lock lock() { return executor_.lock(); }
 
-  /// All of these require the lock.
+  /// The following functions require the lock.
   TaskRef submit(TensorTask&& task, std::span<const TaskRef> after) {
     return executor_.submit(std::move(task), after);
   }
@@ -176,7 +174,7 @@ class TensorWork final : private TaskRunner {
     return executor_.submit(std::move(task), std::span(after.begin(), after.size()));
   }
   bool is_pending(TaskRef task) const { return executor_.is_pending(task); }
-  /// Works until `done()` holds or nothing is left to do.
+  /// Runs tasks until `done()` is true or no task is pending.
   void help_until(Lock& lock, const std::function<bool()>& done) {
     executor_.help_until(lock, done);
   }
@@ -184,11 +182,11 @@ class TensorWork final : private TaskRunner {
   void drain(Lock& lock) {
     help_until(lock, [] { return false; });
   }
-  /// Doesn't require the lock: ends the threads, with work left.
+  /// Joins the threads, leaving pending tasks undone. Does not require the lock.
   void stop() { executor_.stop(); }
 
   const Learner& learner;
-  const IsStopped is_stopped;  ///< makes evaluations end early
+  const IsStopped is_stopped;  ///< interrupts evaluations
   Store store;
 
  private:
@@ -198,8 +196,8 @@ class TensorWork final : private TaskRunner {
   void finished(const TensorTask& task) override;
 
   int own_threads_;
-  std::vector<Workplace> workplaces_;  ///< by thread; those elsewhere come last
-  Executor executor_;                  ///< last, so that its threads end first
+  std::vector<Workspace> workspaces_;  ///< by thread; remote threads come last
+  Executor executor_;                  ///< last member, so that its threads are joined first
 };
 
 }  // namespace consim::sim

@@ -10,9 +10,9 @@
 namespace consim::sim {
 namespace {
 
-constexpr std::size_t kStrip = 256;  // columns of all rows that are centred at a time
+constexpr std::size_t kStrip = 256;  // columns centered at a time
 constexpr std::size_t kLanes = 4;
-constexpr std::size_t kTile = 2;  // rows against rows in one pass over a strip
+constexpr std::size_t kTile = 2;  // a pass over a strip computes kTile × kTile products
 
 using Lanes = std::array<double, kLanes>;
 
@@ -20,7 +20,7 @@ using Lanes = std::array<double, kLanes>;
   return (lanes[0] + lanes[2]) + (lanes[1] + lanes[3]);
 }
 
-// Rows of kStrip numbers, columns past the end 0.
+// Centers one strip into rows of kStrip values, padded with zeros.
 template <class T>
 [[gnu::always_inline]] inline double centre(std::span<const T* const> rows, ColumnRange strip,
                                             double* centred) {
@@ -80,7 +80,7 @@ template <class T>
   return square;
 }
 
-// Only functions that aren't templates can be cloned.
+// Function templates cannot have target clones.
 CONSIM_VECTOR_CLONES double add_gram_cloned(std::span<const float* const> rows, ColumnRange columns,
                                             std::span<double> gram) {
   return add_gram_any(rows, columns, gram);

@@ -1,15 +1,15 @@
-// The Gram matrix of centred rows, a part of the columns at a time.
+// Computes the Gram matrix of centered rows, one range of columns at a time.
 //
 //   gram[i·n + j] += Σ_c (x_ic − x̄_c)(x_jc − x̄_c),  j <= i;  returns Σ_c x̄_c²
 //
-// over the columns of the part, x̄_c = (1/n) Σ_i x_ic, all in double. The order of additions
-// depends on n and the part alone, so parts whose borders don't depend on threads give the same
-// bits.
+// The sums run over the given columns, with x̄_c = (1/n) Σ_i x_ic, all in double. The order of
+// additions depends only on n and the range, so results are bitwise reproducible if the ranges do
+// not depend on the number of threads.
 //
 //   std::vector<double> gram(n * n);
 //   double square = add_gram<float>(rows, {0, d}, gram);     // the lower triangle
 //
-// Requires n >= 1 rows, gram of n² numbers. Complexity: n²/2 products a column.
+// Requires n >= 1 rows and n² elements in `gram`. Complexity: n²/2 products per column.
 #pragma once
 
 #include <span>

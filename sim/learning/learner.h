@@ -1,18 +1,19 @@
-// What is trained: loss and gradient of one node at one point, as a pure function of (node, step,
-// parameters).
+// The interface to the model and the data. A node's loss and gradient are a pure function of (node,
+// step, parameters).
 //
-// A Learner describes the model and the data; it is immutable and shared by all threads. Each
-// worker thread owns one LearnerWorker, which holds what a computation needs (a network, scratch
-// memory) but no training state: parameters, momentum and buffers live in the Swarm, and are passed
-// in and out as rows.
+// A Learner describes the model and the dataset; it is immutable and shared by all threads. Each
+// thread owns one LearnerWorker, which holds a model instance and scratch memory but no training
+// state. Parameters, optimizer state and buffers live in the Swarm, and are passed in and out as
+// rows (flat vectors).
 //
-// Shapes: a row of parameters has layout().dimension numbers, a row of buffers layout().buffers
-// numbers, both of type layout().scalar. Steps count local steps from 0; a worker's result depends
-// on its arguments alone, so it is the same for any thread and any order of calls. The initial
-// point is the same for all nodes unless a learner says otherwise.
+// A parameter row has layout().dimension elements and a buffer row has layout().buffers, both of
+// type layout().scalar. Steps are local steps, counted from 0. A worker's result depends only on
+// its arguments, not on the thread or the order of calls. All nodes start from the same parameters
+// unless the learner documents otherwise.
 //
-// Errors: files are read when a learner is made (InputError); later calls fail only by
-// CONSIM_ASSERT. A loss or a gradient that isn't finite is an outcome and is passed on.
+// Errors: files are read when the learner is constructed, which may throw InputError. Later calls
+// fail only through CONSIM_ASSERT. A non-finite loss or gradient is a valid result and is passed
+// on.
 #pragma once
 
 #include <cstdint>
@@ -29,7 +30,8 @@
 
 namespace consim::sim {
 
-// The work of a training step: what a device is charged for (sim/cluster/profiles.h).
+// The work of a training step, from which device profiles estimate its time
+// (sim/cluster/profiles.h).
 
 inline constexpr const char* kOptimizerLayer = "optimizer";
 
@@ -40,8 +42,8 @@ struct OperatorWork {
   double flops = 0;                  ///< floating-point operations; a multiply-add counts 2
   double bytes = 0;                  ///< bytes read and written once each: inputs + outputs
   std::int64_t kernels = 0;          ///< device kernels launched
-  bool multiplies_matrices = false;  ///< devices may do this faster in a lower precision
-  std::int64_t calls = 0;  ///< operator calls summed up in this entry's numbers; 1 unless merged
+  bool multiplies_matrices = false;  ///< devices may run it faster in lower precision
+  std::int64_t calls = 0;  ///< number of operator calls in this entry; 1 unless entries were merged
 
   void add(const OperatorWork& other) {
     flops += other.flops;
@@ -63,7 +65,7 @@ enum class Scalar : std::uint8_t { kFloat, kDouble };
 
 constexpr std::size_t size_of(Scalar scalar) { return scalar == Scalar::kFloat ? 4 : 8; }
 
-/// A row of parameters, gradients or buffers: numbers of one type, owned by somebody else.
+/// A read-only, non-owning view of a flat vector of parameters, gradients or buffers.
 class ConstRow {
  public:
   ConstRow() = default;
@@ -104,7 +106,7 @@ class Row {
   std::int64_t size_ = 0;
 };
 
-/// A named part of the parameter row, such as one layer's weight.
+/// One named tensor within the parameter row, such as a layer's weight.
 struct ParameterBlock {
   std::string name;
   std::vector<std::int64_t> shape;
@@ -112,46 +114,49 @@ struct ParameterBlock {
   std::int64_t size = 0;
 };
 
-/// Blocks follow one another without gaps.
+/// Describes how tensors are laid out in a row. Blocks are contiguous.
 struct ParameterLayout {
   Scalar scalar = Scalar::kFloat;
-  std::int64_t dimension = 0;  ///< trainable numbers a node (d)
-  std::int64_t buffers = 0;    ///< untrained numbers a node (batch-norm statistics)
+  std::int64_t dimension = 0;  ///< trainable parameters per node (d)
+  std::int64_t buffers = 0;    ///< buffer elements per node (batch-norm statistics)
   std::vector<ParameterBlock> blocks;
-  std::vector<ParameterBlock> buffer_blocks = {};  ///< likewise of the row of buffers
+  std::vector<ParameterBlock> buffer_blocks = {};  ///< tensors of the buffer row
   bool has_effects = false;  ///< workers report StepEffects, which requires Scalar::kFloat
 };
 
-/// What a training step did besides computing the gradient. The optimizer's next update takes it
-/// into account, as torch.optim does (sim/learning/node_effects.h).
+/// Side effects of a training step, besides its gradient. The next optimizer update accounts for
+/// them as torch.optim does (sim/learning/node_effects.h).
 struct StepEffects {
   std::vector<std::int32_t> idle = {};  ///< blocks that got no gradient, in ascending order
-  /// What the forward pass added to the parameters, as a max-norm layer does: d numbers, or none.
+  /// In-place change of the parameters by the forward pass, as in a max-norm layer: d values, or
+  /// empty.
   std::vector<float> change = {};
 };
 
-/// What a network takes and returns, for those who use it after the run.
+/// A model's input and output format, for using it after the run.
 struct ModelInputs {
-  std::vector<std::int64_t> shape = {};  ///< of one sample; empty for learners without samples
+  /// Shape of one sample; empty for learners without samples.
+  std::vector<std::int64_t> shape = {};
   std::int64_t outputs = 0;
   bool text = false;
-  /// Of each channel: a network sees (byte − mean)/deviation. Empty: numbers as they are.
+  /// Per-channel normalization: the model receives (byte − mean)/deviation. Empty if inputs are not
+  /// normalized.
   std::vector<double> mean = {}, deviation = {};
 };
 
-/// kLocalTest: the first samples of the test split, on which nodes' own models are evaluated.
+/// A dataset split. kLocalTest is the prefix of the test split on which local models are evaluated.
 enum class Split : std::uint8_t { kTrain, kTest, kLocalTest };
 
-/// Sums over the samples of an evaluated part of a split. Of text, each predicted token is a
-/// sample.
+/// Metrics summed over the samples of one part of a split. For text, each predicted token counts as
+/// a sample.
 struct Score {
   double loss = 0;     ///< sum of the samples' losses
-  double correct = 0;  ///< number classified correctly; NaN for learners without classes
-  double among_5 = 0;  ///< whose class is among the five largest outputs; NaN for up to 5 classes
+  double correct = 0;  ///< top-1 count; NaN for learners without classes
+  double among_5 = 0;  ///< top-5 count; NaN with 5 classes or fewer
   std::int64_t samples = 0;
-  base::BleuCounts translations = {};  ///< by learners that translate, of test samples
+  base::BleuCounts translations = {};  ///< BLEU counts on test samples, for translation
 
-  /// Over the samples; NaN without any.
+  /// Means over the samples; NaN if there are none.
   double mean_loss() const { return loss / static_cast<double>(samples); }
   double accuracy() const { return correct / static_cast<double>(samples); }
   double top5_accuracy() const { return among_5 / static_cast<double>(samples); }
@@ -169,7 +174,7 @@ struct Score {
 /// The score of the averaged model, whose loss need not be a plain mean over the scored targets.
 struct WeightedScore {
   Score score = {};
-  double weight = 0;  ///< score.loss / weight is the mean loss; with class weights, their sum
+  double weight = 0;  ///< the mean loss is score.loss / weight; e.g. the sum of class weights
   /// The sum of −log p(target) over a language model's tokens, without smoothing or penalties.
   double log_loss = std::numeric_limits<double>::quiet_NaN();
 
@@ -182,70 +187,72 @@ struct WeightedScore {
   }
 };
 
-/// Which training samples each node has, where that is fixed for the run.
+/// The partition of the training samples among the nodes, if it is fixed for the whole run.
 struct SamplesOfNodes {
-  std::vector<std::int32_t> node = {};    ///< of each sample; −1: none. Empty: it isn't fixed
-  std::vector<std::int32_t> labels = {};  ///< of each sample; empty without classes
+  std::vector<std::int32_t> node = {};    ///< owner of each sample, or −1; empty if not fixed
+  std::vector<std::int32_t> labels = {};  ///< label of each sample; empty without classes
   int classes = 0;
 };
 
-/// Which mini-batch of which node.
+/// Identifies a mini-batch by node and local step.
 struct BatchPlace {
   NodeId node = 0;
   std::int64_t step = 0;
 };
 
-/// Whether the run is to end now. Once that is true, it stays true.
+/// Reports whether a stop has been requested. Once true, it stays true.
 using IsStopped = std::function<bool()>;
 inline bool never_stopped() { return false; }
 
 class LearnerWorker {
  public:
   virtual ~LearnerWorker() = default;
-  /// Where an evaluation takes more than a second or so, it asks this now and then. Once the run is
-  /// to end, it returns at once, with any score.
+  /// Sets the callback that evaluations longer than about a second poll periodically. After a stop
+  /// request, an evaluation returns immediately with an arbitrary score.
   // NOLINTNEXTLINE(performance-unnecessary-value-param): workers keep it
   virtual void end_early_if(IsStopped) {}
-  /// Writes the gradient of the mini-batch's mean loss and returns that loss; updates `buffers`.
-  /// The parameters aren't changed; weight decay is the optimizer's.
+  /// Writes the gradient of the mini-batch's mean loss, updates `buffers`, and returns the loss. It
+  /// does not modify the parameters, and leaves weight decay to the optimizer.
   virtual double loss_and_gradient(BatchPlace place, ConstRow parameters, Row buffers,
                                    Row gradient) = 0;
-  /// The effects of the last call of loss_and_gradient. Only for layouts with `has_effects`.
+  /// Returns the side effects of the last loss_and_gradient call. Requires a layout with
+  /// `has_effects`.
   virtual StepEffects effects() { return {}; }
-  /// Writes the gradient of the mean loss of the first half of the mini-batch; what is shared by
-  /// the samples, such as batch-norm statistics, is that of the whole mini-batch. Only for learners
-  /// with Learner::half_batch_share() > 0.
+  /// Writes the gradient of the mean loss over the first half of the mini-batch. Quantities shared
+  /// between samples, such as batch-norm statistics, are computed on the whole mini-batch. Requires
+  /// Learner::half_batch_share() > 0.
   virtual void half_gradient(BatchPlace place, ConstRow parameters, Row buffers, Row gradient) {
     CONSIM_ASSERT(false, place.node, parameters.size(), buffers.size(), gradient.size());
   }
-  /// Writes to `buffers` what part `part` of `statistics_parts()` of the training data makes of
-  /// them at these parameters, in place of what training has gathered. Only for learners that have
-  /// such parts.
+  /// Recomputes `buffers` at these parameters on one part of the training data, replacing the
+  /// running statistics. Requires part < Learner::statistics_parts().
   virtual void statistics(std::int64_t part, ConstRow parameters, Row buffers) {
     CONSIM_ASSERT(false, part, parameters.size(), buffers.size());
   }
-  /// Loss and correct answers over part `part` of `evaluation_parts(split)`, in evaluation mode.
+  /// Returns the metrics on one part of a split, in evaluation mode. Requires part <
+  /// Learner::evaluation_parts(split).
   virtual Score evaluate(Split split, std::int64_t part, ConstRow parameters, ConstRow buffers) = 0;
-  /// As evaluate(). By default each sample has the weight 1.
+  /// Like evaluate(), with the total weight of the samples. By default each sample has weight 1.
   virtual WeightedScore evaluate_weighted(Split split, std::int64_t part, ConstRow parameters,
                                           ConstRow buffers) {
     const Score score = evaluate(split, part, parameters, buffers);
     return {.score = score, .weight = static_cast<double>(score.samples)};
   }
-  /// Writes the gradient of the *summed* loss over part `part` of the gradient sample, in
-  /// evaluation mode and of samples as they are (no augmentation, no weight decay), and returns how
-  /// many samples the part has. Requires part < Learner::gradient_parts().
+  /// Writes the gradient of the *summed* loss over one part of the gradient sample, and returns the
+  /// number of samples in that part. Uses evaluation mode, without augmentation or weight decay.
+  /// Requires part < Learner::gradient_parts().
   virtual std::int64_t sample_gradient(std::int64_t part, ConstRow parameters, ConstRow buffers,
                                        Row gradient);
-  /// Replaces `vector` by its product with the Hessian of that summed loss, and returns the same.
+  /// Multiplies `vector` in place by the Hessian of that summed loss, and returns the number of
+  /// samples.
   virtual std::int64_t hessian_product(std::int64_t part, ConstRow parameters, ConstRow buffers,
                                        Row vector);
 };
 
-/// What computes gradients, where that isn't this program.
+/// Identifies the external library that computes the gradients, if there is one.
 struct Library {
   std::string version = {};   ///< "1.13.0"
-  std::string numerics = {};  ///< libraries with equal texts compute alike on a machine
+  std::string numerics = {};  ///< equal strings imply equal results on the same machine
 };
 
 class Learner {
@@ -253,34 +260,36 @@ class Learner {
   virtual ~Learner() = default;
   virtual const ParameterLayout& layout() const = 0;
   virtual int nodes() const = 0;
-  /// Local steps in which a node goes once through its shard (the last partial batch is dropped);
-  /// at least 1.
+  /// Returns the number of local steps in one pass over a node's shard, at least 1. The last
+  /// partial batch is dropped.
   virtual std::int64_t steps_per_epoch() const = 0;
   virtual std::int64_t batch_size() const = 0;
-  /// The share of a mini-batch's samples that are in its first half; 0: it can't be halved.
+  /// Returns the fraction of a mini-batch that half_gradient uses, or 0 if a batch cannot be split.
   virtual double half_batch_share() const { return 0; }
   virtual void initial_point(NodeId node, Row parameters, Row buffers) const = 0;
-  /// A split is evaluated in this many independent parts, whose scores are added in order. 0: no
-  /// such split.
+  /// Returns the number of independent parts in which a split is evaluated, or 0 if there is no
+  /// such split. Their scores are summed in order.
   virtual std::int64_t evaluation_parts(Split split) const = 0;
-  /// Parts of the gradient sample: fixed training samples whose mean loss stands for f where the
-  /// norm of its gradient, or its Hessian, is measured. 0: neither is.
+  /// Returns the number of parts of the gradient sample: a fixed subset of the training data whose
+  /// mean loss approximates f when measuring its gradient norm or Hessian. 0 disables both
+  /// measurements.
   virtual std::int64_t gradient_parts() const { return 0; }
-  /// The averaged model is evaluated with the mean, over so many parts, of their `statistics`; 0:
-  /// with the mean of the nodes' buffers.
+  /// Returns the number of parts on which the averaged model's buffers are recomputed
+  /// (LearnerWorker::statistics) and then averaged. With 0, the mean of the nodes' buffers is used.
   virtual std::int64_t statistics_parts() const { return 0; }
-  /// Whether a sample of an evaluation is a token of a text.
+  /// Whether evaluation samples are tokens of a text.
   virtual bool predicts_text() const { return false; }
   virtual SamplesOfNodes samples_of_nodes() const { return {}; }
   virtual ModelInputs inputs() const { return {}; }
-  /// Where a node's own loss is least, if that is known; the mean loss then is least in their mean.
+  /// Returns the minimizer of a node's local loss, or an empty span if it is unknown. The mean of
+  /// these minimizers minimizes the mean loss.
   virtual std::span<const double> optimum(NodeId) const { return {}; }
-  /// The work of one gradient. The optimizer's work is not included.
+  /// Returns the work of one gradient computation, excluding the optimizer.
   virtual StepWork work() const = 0;
-  /// Differs if the data differ, or a file that the learner was made from.
+  /// Returns a hash of the data and of the files that the learner was built from.
   virtual std::uint64_t fingerprint() const { return 0; }
   virtual Library library() const { return {}; }
-  /// Where its workers compute: "cpu", or a GPU such as "cuda:0".
+  /// Returns the device on which the workers compute: "cpu", or a GPU such as "cuda:0".
   virtual std::string device() const { return "cpu"; }
   /// Called on the thread that will use the worker.
   virtual std::unique_ptr<LearnerWorker> make_worker() const = 0;

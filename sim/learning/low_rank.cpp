@@ -38,18 +38,18 @@ void add(std::span<T> a, double scale, std::span<const T> b) {
   for (std::size_t i = 0; i < a.size(); ++i) a[i] += factor * b[i];
 }
 
-// A matrix of some columns, one after the other.
+// A column-major matrix.
 template <class T>
 struct Factor {
   std::span<T> numbers;
-  std::size_t length;  ///< of a column
+  std::size_t length;  ///< elements per column
 
   std::size_t rank() const { return numbers.size() / length; }
   std::span<T> column(std::size_t k) const { return numbers.subspan(k * length, length); }
 };
 
-// Gram-Schmidt, twice, since once may leave a part of the columns before. A column that these span
-// begins again in a random direction.
+// Gram-Schmidt, applied twice because one pass can leave a component along earlier columns. A
+// linearly dependent column is reinitialized with a random direction.
 template <class T>
 void make_orthonormal(const Factor<T>& factor) {
   constexpr double kLeastPart = 1e-4;

@@ -1,16 +1,16 @@
-// Low-rank parts of matrices, found by power iterations that resume where they stopped.
+// Low-rank compression of matrices by warm-started power iteration.
 //
-// A tensor of shape (a, b, …) is a matrix M of R = a rows and C columns. Two factors belong to it,
-// P of R × r and Q of C × r. A step renews one of them, and M becomes their product:
+// A tensor of shape (a, b, …) is viewed as a matrix M with R = a rows and C columns. It has two
+// factors, P (R × r) and Q (C × r). Each step updates one factor and replaces M with their product:
 //
-//   Side::kRight    P <- orth(P),  Q <- MᵀP,   M <- PQᵀ          sends C r numbers
-//   Side::kLeft     Q <- orth(Q),  P <- M Q,   M <- PQᵀ          sends R r numbers
+//   Side::kRight    P <- orth(P),  Q <- MᵀP,   M <- PQᵀ          sends C r values
+//   Side::kLeft     Q <- orth(Q),  P <- M Q,   M <- PQᵀ          sends R r values
 //
-// If M changes slowly, steps on both sides in turn find its r largest singular directions. Columns
-// that are 0, as all are at first, begin in random directions, the same in all runs. Tensors whose
-// factors wouldn't be smaller, such as vectors, stay as they are.
+// If M changes slowly, alternating between the sides converges to its top r singular vectors. Zero
+// columns of a factor, as at the start, are initialized with random directions that are the same in
+// every run. Tensors that factorization would not shrink, such as vectors, are left unchanged.
 //
-//   std::vector<float> factors(m.size());                               // both, from step to step
+//   std::vector<float> factors(m.size());     // P and Q, kept across steps
 //   power_step<float>({.rank = 1, .side = Side::kRight}, {64, 32, 3, 3}, m, factors);
 //
 // Complexity: O(r R C). Source: vogels2020practical.
@@ -30,10 +30,10 @@ struct LowRank {
   bool operator==(const LowRank&) const = default;
 };
 
-/// How many numbers of a tensor one node sends in a step.
+/// Returns the number of values that a node sends per step for a tensor of this shape.
 std::int64_t numbers_sent(const LowRank& by, const std::vector<std::int64_t>& shape);
 
-/// Requires as many factors as numbers in the matrix.
+/// Performs one step in place. `factors` must have as many elements as `matrix`.
 template <class T>
 void power_step(const LowRank& by, const std::vector<std::int64_t>& shape, std::span<T> matrix,
                 std::span<T> factors);

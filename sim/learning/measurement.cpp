@@ -6,7 +6,7 @@ namespace consim::sim {
 
 namespace {
 
-// A step without a value leaves the average as it is.
+// Updates a moving average. A step without a value leaves it unchanged.
 void average(double& mean, double value, double decay) {
   if (std::isnan(value)) return;
   mean = std::isnan(mean) ? value : decay * mean + (1 - decay) * value;
@@ -22,7 +22,7 @@ void CriticalDistance::add(const GradientSpread& step, int nodes) {
 }
 
 double CriticalDistance::distance(const Setting& setting) const {
-  // What isn't a number stays so.
+  // Clamps to 0, but preserves NaN.
   const double gradient = mean_square_ < 0 ? 0 : mean_square_;
   return std::sqrt(setting.reach * noise_ / (smoothness_ * setting.nodes) +
                    gradient / (8 * smoothness_ * smoothness_));

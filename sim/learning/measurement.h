@@ -1,13 +1,12 @@
-// What is measured of the nodes: after each logical step, in evaluations, and for decisions.
+// Metrics of the nodes: per logical step, in evaluations, and as input to an algorithm's decisions.
 //
-// A Measurement is the operand of a control decision: what is known of all nodes' parameters at an
-// instant.
+// A Measurement summarizes the parameters of all nodes at one instant, for a control decision.
 //
-//   G = X_c X_cᵀ,  X_c = X − 1x̄ᵀ      (n × n, in double: the Gram matrix of the centred rows)
+//   G = X_c X_cᵀ,  X_c = X − 1x̄ᵀ      (n × n, in double: the Gram matrix of the centered rows)
 //
-// All consensus distances follow from it: Ξ² = tr G / n, and for any P whose rows sum to 1 that of
-// P X is tr((I − J) P G Pᵀ (I − J)) / n. So a decision needs one pass over the state, however many
-// rounds it looks ahead.
+// All consensus distances follow from G. Ξ² = tr G / n, and for any P whose rows sum to 1, the
+// squared consensus distance of P X is tr((I − J) P G Pᵀ (I − J)) / n. A decision therefore needs
+// only one pass over the parameters, however many rounds it looks ahead.
 //
 //   Measurement now = swarm.measure_all(step, versions);
 //   now.gram[i * now.nodes + j];
@@ -23,53 +22,55 @@
 
 namespace consim::sim {
 
-// The critical consensus distance Γ_t: decentralized SGD keeps the rate of centralized SGD while
-// Ξ_t <= Γ_t. It depends on the noise of the gradients, the smoothness of the loss and the gradient
-// where training is, not on the topology:
+// The critical consensus distance Γ_t: decentralized SGD converges at the rate of centralized SGD
+// as long as Ξ_t <= Γ_t. It depends on the gradient noise, the smoothness of the loss and the
+// current gradient, but not on the topology:
 //
 //   Γ_t² = η σ² / ((1 − μ) L n) + ‖∇f(x̄_t)‖² / (8 L²)
 //
-// estimated in probed steps, with g_i node i's mini-batch gradient and ḡ their mean:
+// The terms are estimated in probed steps, from the nodes' mini-batch gradients g_i and their mean
+// ḡ:
 //
 //   σ²          the noise within one node: ‖g′ − g‖² s/(1 − s), where g is the gradient of a node's
-//               mini-batch, g′ that of its first half, and s the share of the samples in that half.
+//               mini-batch, g′ the gradient of its first half, and s that half's share of samples.
 //               The nodes take turns. Both gradients use the batch-norm statistics of the whole
-//               mini-batch. If a mini-batch has one sample, S takes the place of σ².
-//   S           Σ_i ‖g_i − ḡ‖² / (n − 1). Its mean is σ² + D, D the variance of the nodes' exact
-//               gradients: Σ_i ‖∇f_i(x_i) − mean‖² / (n − 1), at most L²Ξ² n/(n − 1) for iid data
-//   ‖∇f(x̄)‖²    ‖ḡ‖² − σ²/n, which can be less than 0 by chance
+//               mini-batch. With a batch size of 1, S is used instead of σ².
+//   S           Σ_i ‖g_i − ḡ‖² / (n − 1). Its mean is σ² + D, where D is the variance of the exact
+//               gradients: Σ_i ‖∇f_i(x_i) − mean‖² / (n − 1), at most L²Ξ² n/(n − 1) for IID data
+//   ‖∇f(x̄)‖²    ‖ḡ‖² − σ²/n, which can be negative by chance
 //   L           ‖g″ − g‖ / ‖x″ − x‖, where g and g″ are gradients of one mini-batch at the start x
-//               and the end x″ of a node's local step; at most L
+//               and the end x″ of a node's local step; a lower bound on the true L
 //
-// each averaged over probed steps, v ← decay v + (1 − decay) (this step's), from the first step
-// that has one; what is below 0 then counts as 0.
+// Each is smoothed by an exponential moving average over probed steps, v ← decay·v + (1 −
+// decay)·(new value), initialized with its first value. A negative average counts as 0.
 //
 //   CriticalDistance critical(0.9);
 //   critical.add({.variance = s, .mean_square = g, .probe = {.secant = l, .noise = v}}, n);
 //   critical.distance({.reach = 0.1 / (1 - 0.9), .nodes = n});
 //
-// Errors: where the nodes' own noise differs, the average follows whose turn it is. With d
-// independent coordinates of equal variance and an average over m = (1 + decay)/(1 −
-// decay) probes' worth, a relative standard deviation of sqrt(2/(d m)) for σ², of
-// sqrt(2/((n − 1) d m)) for S. NaN until all three have been seen. Source: kong2021consensus.
-// Complexity: O(1).
+// Accuracy: if the noise differs between nodes, the average fluctuates with the node being probed.
+// With d independent coordinates of equal variance, and m = (1 + decay)/(1 − decay) effective
+// probes, the relative standard deviation is sqrt(2/(d m)) for σ² and sqrt(2/((n − 1) d m)) for S.
+// Γ is NaN until σ², ‖∇f‖² and L all have an estimate.
+//
+// Source: kong2021consensus. Complexity: O(1).
 
-/// Stands for what isn't measured.
+/// Placeholder for a value that was not measured.
 inline constexpr double kNotMeasured = std::numeric_limits<double>::quiet_NaN();
 
-/// What one node's further gradients tell; NaN where they don't.
+/// Estimates from one node's extra gradients; NaN if unavailable.
 struct Probe {
   double secant = kNotMeasured;  ///< ‖g″ − g‖ / ‖x″ − x‖
   double noise = kNotMeasured;   ///< ‖g′ − g‖² s/(1 − s)
 };
 
-/// What the gradients of one step tell; NaN where they don't.
+/// Statistics of the nodes' gradients in one step; NaN if unavailable.
 struct GradientSpread {
   double variance = kNotMeasured;     ///< S
   double mean_square = kNotMeasured;  ///< ‖ḡ‖²
   Probe probe = {};
 
-  /// σ² of this step.
+  /// Returns this step's estimate of σ².
   double noise() const { return probe.noise >= 0 ? probe.noise : variance; }
 };
 
@@ -84,12 +85,12 @@ class CriticalDistance {
   explicit CriticalDistance(double decay = 0.9) : decay_(decay) {}
 
   void add(const GradientSpread& step, int nodes);
-  /// σ².
+  /// Returns the estimate of σ².
   double noise_variance() const { return noise_; }
-  /// S.
+  /// Returns the estimate of S.
   double gradient_variance() const { return variance_; }
   double smoothness() const { return smoothness_; }
-  /// Γ.
+  /// Returns Γ.
   double distance(const Setting& setting) const;
 
   template <class Archive>
@@ -101,37 +102,38 @@ class CriticalDistance {
   double decay_;
   double noise_ = kNotMeasured;
   double variance_ = kNotMeasured;
-  double mean_square_ = kNotMeasured;  ///< of ∇f(x̄)
+  double mean_square_ = kNotMeasured;  ///< estimate of ‖∇f(x̄)‖²
   double smoothness_ = kNotMeasured;
 };
 
 struct Measurement {
   std::size_t nodes = 0;
-  std::vector<double> gram;  ///< n², row by row; symmetric
+  std::vector<double> gram;  ///< n × n, row-major, symmetric
   double mean_norm = 0;      ///< ‖x̄‖₂
-  /// φ = sqrt((1/n) Σ ‖g_i‖²) of the gradients that this step's local updates were made with; NaN
-  /// if they aren't all there, or aren't measured (Swarm::Config::gradients).
+  /// φ = sqrt((1/n) Σ ‖g_i‖²) over the gradients of this step's local updates. It is valid only if
+  /// all of them are available and measured (Swarm::Config::gradients).
   double local_gradient_norm = 0;
-  /// Of this step's gradients, where they are all there and measured (Swarm::Config::gradients).
+  /// Statistics of this step's gradients, if all are available and measured
+  /// (Swarm::Config::gradients).
   GradientSpread gradients = {};
-  CriticalDistance::Setting setting = {};  ///< of this step
-  double rounding = 0;                     ///< of the parameters' numbers: 2⁻²⁴ or 2⁻⁵³
+  CriticalDistance::Setting setting = {};  ///< effective step size and node count of this step
+  double rounding = 0;                     ///< unit roundoff of the parameters: 2⁻²⁴ or 2⁻⁵³
 };
 
-/// The columns of /steps that the Swarm measures, when a step's tensor work is done. What wasn't
-/// measured is NaN. The recorder sets the other columns.
+/// The columns of /steps that the Swarm fills in once a step's tensor work has finished. Values
+/// that were not measured are NaN. The recorder sets the other columns.
 struct StepMeasurement : results::StepRow {
-  bool has_loss = true;  ///< false: nobody who is measured has computed a gradient
+  bool has_loss = true;  ///< false if no measured node computed a gradient
   GradientSpread gradients = {};
 };
 
-/// The nodes one by one, and the layers one by one, in an evaluated step; NaN where it wasn't
-/// measured. Empty in other steps.
+/// Per-node and per-layer metrics of an evaluation step (see moments.h); NaN if not measured. Empty
+/// in other steps.
 struct Spread {
   std::vector<double> layer_distance;       ///< Ξ_l
   std::vector<double> theta;                ///< θ_i
   std::vector<double> distance;             ///< δ_i
-  std::vector<double> local_test_accuracy;  ///< of the nodes' own models
+  std::vector<double> local_test_accuracy;  ///< accuracy of each local model
   std::vector<double> local_test_accuracy_before_mixing;
   template <class Archive>
   void persist(Archive& archive) {
@@ -140,28 +142,29 @@ struct Spread {
   }
 };
 
-/// The columns of /evaluations that are measured of the averaged model. The recorder sets the
-/// others.
+/// The columns of /evaluations that are measured on the averaged model. The recorder sets the other
+/// columns.
 using Evaluation = results::EvaluationRow;
 
-// What tasks of measuring and evaluation write into while they are under way.
+// Intermediate state that measurement and evaluation tasks write to.
 
-/// The averaged model in the learner's number type, and the scores of its parts.
+/// The averaged model in the learner's dtype, and its scores on each part of the splits.
 struct EvaluationState {
   std::vector<std::byte> parameters;
   std::vector<std::byte> buffers;
-  std::vector<std::vector<std::byte>> statistics = {};  ///< of each part, if there are any
+  std::vector<std::vector<std::byte>> statistics = {};  ///< recomputed buffers, by part
   std::vector<WeightedScore> train = {};
   std::vector<WeightedScore> test = {};
-  std::vector<std::vector<std::byte>> gradients = {};  ///< of some parts of the gradient sample
-  std::vector<std::byte> direction = {};  ///< there: products with the Hessian, not gradients
-  std::vector<std::int64_t> gradient_samples = {};  ///< in these parts
+  /// Gradients of several parts of the gradient sample.
+  std::vector<std::vector<std::byte>> gradients = {};
+  std::vector<std::byte> direction = {};  ///< if set, Hessian-vector products replace gradients
+  std::vector<std::int64_t> gradient_samples = {};  ///< sample count for each of `gradients`
 
   std::vector<WeightedScore>& scores(Split split) { return split == Split::kTrain ? train : test; }
 };
 
-/// A Gram matrix under way: its parts, each of its own columns and with n² + 1 numbers of its own,
-/// the last of which is Σ_c x̄_c².
+/// A Gram matrix being computed. Each part covers a range of columns and has its own n² + 1
+/// outputs, the last of which is Σ_c x̄_c².
 struct GramState {
   std::vector<const std::byte*> rows;
   std::vector<ColumnRange> columns;

@@ -11,12 +11,13 @@
 namespace consim::sim {
 namespace {
 
-// As many parts as keep threads busy, fewer where the matrices would be large; of n and d alone.
+// Splits the columns into enough parts to keep threads busy, or fewer if the partial matrices would
+// be large. The split depends only on n and d.
 std::vector<ColumnRange> gram_parts(std::int64_t dimension, std::int64_t nodes) {
-  constexpr std::int64_t kMostParts = 16, kMostNumbers = std::int64_t{1} << 22;
+  constexpr std::int64_t kMaxParts = 16, kMaxElements = std::int64_t{1} << 22;
   const std::int64_t all = pieces(dimension);
   const std::int64_t count =
-      std::clamp<std::int64_t>(kMostNumbers / (nodes * nodes), 1, std::min(kMostParts, all));
+      std::clamp<std::int64_t>(kMaxElements / (nodes * nodes), 1, std::min(kMaxParts, all));
   std::vector<ColumnRange> parts;
   for (std::int64_t k = 0; k < count; ++k)
     parts.push_back(
@@ -24,7 +25,7 @@ std::vector<ColumnRange> gram_parts(std::int64_t dimension, std::int64_t nodes) 
   return parts;
 }
 
-// The parts are lower triangles.
+// Sums the parts, which are lower triangles, into the symmetric Gram matrix.
 void add_up(const GramState& state, Measurement& result) {
   const std::size_t n = result.nodes;
   result.gram.resize(n * n);
@@ -54,7 +55,7 @@ void Measures::begin(TensorWork::Lock& lock, std::span<const RowId> points) {
   }
   work_.drain(lock);
   spread_ = measure_spread(initial, segments_);
-  leave_out_absent(0, spread_);
+  mask_absent(0, spread_);
   mean_ = std::move(initial.after.mean);
   mean_buffers_ = std::move(initial.after.buffers);
 }
@@ -135,8 +136,8 @@ EvaluateNode Measures::evaluation_of(const NodeModel& model, StepMoments& moment
           .unscored = &unscored_};
 }
 
-// The score follows from the row and the buffers as they are now, so the task is issued now and
-// lets go of the row when it is done; the node's next gradient, which changes the buffers, waits.
+// The score depends on the current row and buffers, so the task is issued immediately and releases
+// the row when it finishes. The node's next gradient, which updates the buffers, waits for it.
 void Measures::evaluate_node(StepMoments& step, const NodeModel& model) {
   if (work_.learner.evaluation_parts(Split::kLocalTest) == 0) return;
   Store& store = work_.store;
@@ -149,9 +150,9 @@ void Measures::evaluate_node(StepMoments& step, const NodeModel& model) {
                    {store.writer(model.row), buffers.writer, buffers.evaluation});
 }
 
-// What the tasks of attackers have added.
-void Measures::leave_out_others(std::uint32_t step, StepMoments& moments) const {
-  if (config_.members.are_always_all()) return;
+// Zeroes the contributions of nodes that are not measured, such as Byzantine nodes.
+void Measures::exclude_unmeasured(std::uint32_t step, StepMoments& moments) const {
+  if (config_.members.is_static()) return;
   for (std::size_t i = 0; i < moments.loss.size(); ++i) {
     if (config_.members.has(static_cast<NodeId>(i), step)) continue;
     for (std::vector<double>* values :
@@ -162,8 +163,8 @@ void Measures::leave_out_others(std::uint32_t step, StepMoments& moments) const 
   }
 }
 
-void Measures::leave_out_absent(std::uint32_t step, Spread& spread) const {
-  if (config_.members.are_always_all() || spread.distance.empty()) return;
+void Measures::mask_absent(std::uint32_t step, Spread& spread) const {
+  if (config_.members.is_static() || spread.distance.empty()) return;
   for (NodeId node = 0; node < work_.store.nodes; ++node)
     if (!config_.members.has(node, step))
       for (auto* values : {&spread.theta, &spread.distance, &spread.local_test_accuracy,
@@ -196,7 +197,7 @@ void Measures::score_rest(TensorWork::Lock& lock) {
         score_of(model).accuracy();
 }
 
-// Whether rows are kept is settled when the step's first node begins it, by what is open then.
+// Whether a step retains rows is decided when its first node starts it, from the steps open then.
 void Measures::prepare_spread(StepMoments& step) {
   const auto n = static_cast<std::size_t>(work_.store.nodes);
   step.after.by_segment.resize(segments_.size());
@@ -207,7 +208,7 @@ void Measures::prepare_spread(StepMoments& step) {
   step.kept.assign(n, kNoRow);
 }
 
-// The last step's rows are the nodes' own for good.
+// The last step needs no extra rows, because the nodes never replace their final parameters.
 std::size_t Measures::kept_rows() const {
   std::size_t rows = unscored_.size();
   for (const auto& [step, moments] : open_steps_)
@@ -223,7 +224,7 @@ void Measures::keep_row(StepMoments& step, NodeId node, RowId x) {
   if (step.after.folded < step.members) return;
   for (std::size_t i = 0; i < step.kept.size(); ++i) {
     const RowId row = step.kept[i];
-    if (row == kNoRow) continue;  // of a node that doesn't take part
+    if (row == kNoRow) continue;  // the node does not take part
     ++step.pending;
     double* squares =
         step.deviation.data() + static_cast<std::int64_t>(i) * pieces(store.dimension);
@@ -241,13 +242,14 @@ std::vector<RowId> Measures::rows_in_use() const {
   return rows;
 }
 
-// Of what is loaded with a size of its own.
+// Validates the sizes of the variable-length data loaded from a checkpoint.
 void Measures::require_sizes() const {
   const Store& store = work_.store;
   const auto n = static_cast<std::size_t>(store.nodes);
   const auto numbers = static_cast<std::size_t>(pieces(store.dimension));
   const auto require = [](const auto& values, std::size_t size, bool needed = false) {
-    base::require_loaded(values.size() == size || (values.empty() && !needed), "a measure's size");
+    base::require_loaded(values.size() == size || (values.empty() && !needed),
+                         "a metric has the wrong size");
   };
   const auto buffers = static_cast<std::size_t>(store.buffer_size);
   require(mean_buffers_, buffers);
@@ -262,7 +264,7 @@ void Measures::require_sizes() const {
     require(moments.kept, n);
     const auto ended = std::ssize(moments.kept) - std::ranges::count(moments.kept, kNoRow);
     base::require_loaded(moments.kept.empty() || ended == moments.after.folded,
-                         "the rows that are kept");
+                         "wrong number of models retained for metrics");
   }
   for (const auto* values : {&spread_.theta, &spread_.distance, &spread_.local_test_accuracy,
                              &spread_.local_test_accuracy_before_mixing})
@@ -276,7 +278,8 @@ void Measures::require_sizes() const {
             : (is_open ? open->second.local_test : local_test_);
     require(bytes, store.bytes_of_buffers(), true);
     require(scores, n, true);
-    base::require_loaded(model.node >= 0 && model.node < store.nodes, "a node to be evaluated");
+    base::require_loaded(model.node >= 0 && model.node < store.nodes,
+                         "an evaluation refers to an unknown node");
   }
 }
 
@@ -314,10 +317,10 @@ StepMeasurement Measures::measure(TensorWork::Lock& lock, std::uint32_t step) {
   StepMoments& moments = found->second;
   CONSIM_ASSERT(moments.after.folded == moments.members, step, moments.after.folded);
   work_.help_until(lock, [&] { return moments.pending == 0; });
-  leave_out_others(step, moments);
+  exclude_unmeasured(step, moments);
   const StepMeasurement result = sim::measure(moments, mean_);
   spread_ = config_.plan.evaluated(step) ? measure_spread(moments, segments_) : Spread{};
-  leave_out_absent(step, spread_);
+  mask_absent(step, spread_);
   mean_ = std::move(moments.after.mean);
   mean_buffers_ = std::move(moments.after.buffers);
   local_test_ = std::move(moments.local_test);

@@ -1,27 +1,27 @@
-// Measures of the nodes, logical step by logical step: consensus distances, norms, and in evaluated
-// steps the nodes and layers one by one.
+// Computes the metrics of each logical step: consensus distances, norms and, in evaluation steps,
+// per-node and per-layer values.
 //
-// Each row that a node's step leaves is folded into running moments (moments.h) by a task, so that
-// nothing waits for the last node. In evaluated steps the nodes are also told apart (`spread`). The
-// distance of a node to the mean can be measured only when all nodes have ended the step: until
-// then the rows that end it are kept. These are n rows more, or what fits in kKeptBytes if that is
-// more; where nodes are so far apart that more evaluated steps are open, the later ones have no
-// such distances (NaN).
+// When a node ends a step, a task adds its parameters to running moments (moments.h), so nothing
+// waits for the slowest node. Evaluation steps also have per-node metrics (`spread`). A node's
+// distance to the mean is known only when all nodes have ended the step, so their final rows are
+// retained until then. This takes n extra rows, or up to kKeptBytes if that is more. If nodes drift
+// so far apart that more evaluation steps are open at once, the distances of the later steps are
+// NaN.
 //
-// Nodes' own models (Plan::local_models) are evaluated by tasks that `end_step` issues, on the row
-// and the buffers that end the step, wherever the node is by then; with Plan::before_mixing also by
-// tasks of `enter_mixing`. The node's next gradient waits for them. Each costs a forward pass of
-// Split::kLocalTest a node. If the run is to end, these tasks leave their models for `score_rest`:
-// each then keeps its row, until the evaluation of its step.
+// Local models (Plan::local_models) are evaluated by tasks that `end_step` issues, using the node's
+// parameters and buffers at the end of the step, however far the node has advanced since. With
+// Plan::before_mixing, `enter_mixing` issues such tasks too. The node's next gradient waits for
+// them. Each costs one forward pass over Split::kLocalTest. After a stop request, these tasks defer
+// their models to `score_rest`, and each model holds its row until its step is evaluated.
 //
 //   measures.end_step(node, step, x);                       // for each node
 //   StepMeasurement m = measures.measure(lock, step);       // steps in order
 //   measures.score_rest(lock);                              // before the step is evaluated
 //
-// Only nodes that take part in a step, and don't attack, count in it; numbers by node are NaN for
-// the others.
+// Only honest nodes that take part in a step contribute to its metrics. Per-node values of the
+// other nodes are NaN.
 //
-// All functions require the lock of the tensor work.
+// All functions require the lock of the TensorWork.
 #pragma once
 
 #include <map>
@@ -38,61 +38,63 @@ namespace consim::sim {
 
 class Measures {
  public:
-  /// Rows that wait for a step's mean may take this much, whatever n and d are.
+  /// Memory budget for rows that wait for a step's mean, independent of n and d.
   static constexpr std::size_t kKeptBytes = std::size_t{8} << 20;
 
   struct Config {
     Plan plan = {};
-    std::vector<WatchedGradients> gradients = {};  ///< by their starts; before them kRecorded
-    const Members& members;                        ///< who is measured
+    std::vector<WatchedGradients> gradients = {};  ///< sorted by start; the default is kRecorded
+    const Members& members;                        ///< the nodes to measure
   };
 
   Measures(TensorWork& work, const Config& config);
 
-  /// Measures the initial points, one a node.
+  /// Measures the initial parameters, given as one row per node.
   void begin(TensorWork::Lock& lock, std::span<const RowId> points);
 
-  /// What is summed up over the nodes in this step; made when the first node asks for it.
+  /// Returns the accumulators of a step, creating them on first access.
   StepMoments& at(std::uint32_t step);
-  /// The node whose gradient of this step is probed; -1 in most steps.
+  /// Returns the node whose gradient is probed in this step, or −1 (in most steps).
   NodeId probing_node(std::int64_t step) const;
-  /// Whether it measures how far mixing moves a node in this step.
+  /// Whether this step measures how far mixing moves each node.
   bool measures_mixing(std::int64_t step) const {
     return config_.plan.recorded(step) || config_.plan.evaluated(step);
   }
   double* displacement(StepMoments& step, NodeId node) const {
     return step.displacement.data() + node * pieces(work_.store.dimension);
   }
-  /// Adds a node's row to one stage of the step, such as `step.after`. If `buffers_of` is a node,
-  /// its buffers are added too.
+  /// Adds a node's row to one stage of the step, such as `step.after`. If `buffers_of` >= 0, that
+  /// node's buffers are added too.
   TaskRef fold(StepMoments& step, StageMoments& stage, RowId row, NodeId buffers_of = -1);
-  /// x is what the node takes into the step's first exchange.
+  /// Records x, the node's input to the first exchange of the step.
   void enter_mixing(NodeId node, std::uint32_t step, RowId x);
   void end_step(NodeId node, std::uint32_t step, RowId x);
 
-  /// Rows that the pool may have beyond what messages and local steps need.
+  /// Returns the number of rows retained for metrics, beyond those of messages and local steps.
   std::size_t kept_rows() const;
-  /// Of one row a node, in this logical step; waits.
+  /// Measures one row per node in this logical step. Blocks.
   Measurement measure_all(TensorWork::Lock& lock, std::uint32_t step, std::span<const RowId> rows);
-  /// Of a logical step that all nodes have ended; waits. Call for every step, in order.
+  /// Returns the metrics of a logical step that all nodes have ended. Blocks. Call it for every
+  /// step, in order.
   StepMeasurement measure(TensorWork::Lock& lock, std::uint32_t step);
-  /// Evaluates the nodes' own models of the step measured last that were left; waits.
+  /// Evaluates the deferred local models of the last measured step. Blocks.
   void score_rest(TensorWork::Lock& lock);
 
-  /// Of the step measured last, at first of the initial points: the averaged model and its buffers,
-  /// the nodes' own models, and, if it was evaluated, nodes and layers one by one.
+  /// Results of the last measured step, or initially of the initial models: the averaged model and
+  /// its buffers, the scores of local models and, in evaluation steps, per-node and per-layer
+  /// metrics.
   const std::vector<double>& mean() const { return mean_; }
   std::vector<double>& mean_buffers() { return mean_buffers_; }
   const std::vector<Score>& local_test() const { return local_test_; }
   const std::vector<Score>& local_test_before_mixing() const { return local_test_before_mixing_; }
   const Spread& spread() const { return spread_; }
 
-  /// All rows that wait for a mean or a score.
+  /// Returns all rows that are retained for a mean or an evaluation.
   std::vector<RowId> rows_in_use() const;
-  /// Logical steps that some node has begun and that haven't been measured.
+  /// Returns the number of logical steps that some node has started and that are not yet measured.
   std::size_t open_steps() const { return open_steps_.size(); }
 
-  /// With all that an evaluation needs: it may come in a later part of the run.
+  /// Includes everything that an evaluation needs, since it may happen only after resuming.
   template <class Archive>
   void persist(Archive& archive) {
     archive.in_place(mean_);
@@ -113,8 +115,8 @@ class Measures {
   void evaluate_node(StepMoments& step, const NodeModel& model);
   EvaluateNode evaluation_of(const NodeModel& model, StepMoments& moments, Score& score);
   void require_sizes() const;
-  void leave_out_others(std::uint32_t step, StepMoments& moments) const;
-  void leave_out_absent(std::uint32_t step, Spread& spread) const;
+  void exclude_unmeasured(std::uint32_t step, StepMoments& moments) const;
+  void mask_absent(std::uint32_t step, Spread& spread) const;
 
   TensorWork& work_;
   Config config_;

@@ -10,9 +10,10 @@ namespace consim::sim {
 
 using base::NodeId;
 
-Members::Members(int nodes, std::span<const Stay> stays) : stays_(static_cast<std::size_t>(nodes)) {
+Members::Members(int nodes, std::span<const MembershipSpan> stays)
+    : stays_(static_cast<std::size_t>(nodes)) {
   std::set<std::int64_t> changes = {0};
-  for (const Stay& stay : stays) {
+  for (const MembershipSpan& stay : stays) {
     CONSIM_ASSERT(stay.node >= 0 && stay.node < nodes && (!stay.until || stay.from < *stay.until),
                   stay.node);
     stays_[static_cast<std::size_t>(stay.node)] = stay;
@@ -20,7 +21,7 @@ Members::Members(int nodes, std::span<const Stay> stays) : stays_(static_cast<st
     if (stay.until) changes.insert(*stay.until);
   }
   for (const std::int64_t step : changes) {
-    const auto is_there = [&](const Stay& stay) {
+    const auto is_there = [&](const MembershipSpan& stay) {
       return stay.from <= step && (!stay.until || step < *stay.until);
     };
     counts_.push_back({step, static_cast<int>(std::ranges::count_if(stays_, is_there))});

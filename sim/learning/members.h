@@ -1,11 +1,12 @@
-// Who takes part in a run: nodes may come late, or leave for good.
+// Membership under churn: which nodes take part in each step, when nodes join late or leave
+// permanently.
 //
 //   const Members members(4, {{.node = 3, .from = 100}, {.node = 0, .until = 200}});
 //   members.has(3, 99);         // false
 //   members.count(150);         // 4
 //   members.changes();          // {100, 200}
 //
-// Steps are logical ones. Complexity: `has` O(1), `count` O(log changes).
+// Steps are logical steps. Complexity: O(1) for `has`, O(log changes) for `count`.
 #pragma once
 
 #include <cstdint>
@@ -18,33 +19,36 @@
 namespace consim::sim {
 
 /// The steps in which a node takes part: from, …, until − 1.
-struct Stay {
+struct MembershipSpan {
   base::NodeId node = 0;
   std::int64_t from = 0;
-  std::optional<std::int64_t> until = {};  ///< none: to the end
-  bool operator==(const Stay&) const = default;
+  std::optional<std::int64_t> until = {};  ///< empty: until the end of the run
+  bool operator==(const MembershipSpan&) const = default;
 };
+using Stay = MembershipSpan;  // former name
 
 class Members {
  public:
-  /// Who isn't named is always there. Requires that nodes exist and are named once.
-  explicit Members(int nodes, std::span<const Stay> stays = {});
+  /// Nodes that are not listed take part in every step. Listed nodes must exist and be distinct.
+  explicit Members(int nodes, std::span<const MembershipSpan> stays = {});
 
-  bool are_always_all() const { return counts_.size() == 1; }
+  /// Whether all nodes take part in all steps.
+  bool is_static() const { return counts_.size() == 1; }
+  bool are_always_all() const { return is_static(); }  // former name
   bool has(base::NodeId node, std::int64_t step) const {
-    if (are_always_all()) return true;
-    const Stay& stay = stays_[static_cast<std::size_t>(node)];
+    if (is_static()) return true;
+    const MembershipSpan& stay = stays_[static_cast<std::size_t>(node)];
     return stay.from <= step && (!stay.until || step < *stay.until);
   }
   int count(std::int64_t step) const { return interval(step).nodes; }
-  /// The step from which on the same nodes as in this one take part.
+  /// Returns the step of the last membership change at or before `step`, or 0.
   std::int64_t last_change(std::int64_t step) const { return interval(step).from; }
-  /// In ascending order.
+  /// Returns the nodes that take part in `step`, in ascending order.
   std::vector<base::NodeId> at(std::int64_t step) const;
   std::int64_t first_step(base::NodeId node) const {
-    return are_always_all() ? 0 : stays_[static_cast<std::size_t>(node)].from;
+    return is_static() ? 0 : stays_[static_cast<std::size_t>(node)].from;
   }
-  /// The steps above 0 with which somebody comes or leaves.
+  /// Returns the steps after step 0 at which a node joins or leaves.
   std::vector<std::int64_t> changes() const;
 
  private:
@@ -54,7 +58,7 @@ class Members {
   };
   const Count& interval(std::int64_t step) const;
 
-  std::vector<Stay> stays_;  ///< by node
+  std::vector<MembershipSpan> stays_;  ///< by node
   std::vector<Count> counts_;
 };
 

@@ -73,7 +73,7 @@ std::vector<double> accuracies(const std::vector<Score>& scores, std::size_t nod
   return result;
 }
 
-// √ of the sums of equally many parts a node; NaN where there are none.
+// Returns each node's norm from its equally many partial sums of squares, or NaN if there are none.
 std::vector<double> norms_by_node(const std::vector<double>& squares, std::size_t nodes) {
   std::vector<double> norms(nodes, kNotMeasured);
   const auto parts = static_cast<std::ptrdiff_t>(squares.size() / nodes);

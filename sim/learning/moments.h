@@ -1,17 +1,18 @@
-// Running moments over nodes, of which the consensus distance and the averaged model are made.
+// Running moments over nodes, which yield the averaged model and the consensus distance.
 //
 //   mean = (1/n) Σ_i x_i,   Ξ = sqrt((1/n) Σ_i ‖x_i − mean‖²)
 //
-// Rows are folded in one at a time, in issue order, as nodes end a logical step (Welford), so no
-// row is kept for it. State: d doubles, and one partial sum for each summation piece of columns.
+// Rows are added ("folded in") one at a time with Welford's algorithm, in issue order as nodes end
+// a logical step, so none has to be retained. The state is d doubles, plus one partial sum per
+// summation piece (column_kernels.h).
 //
-// In evaluated steps also, layer by layer (block of the layout) and node by node,
+// Evaluation steps also measure each layer (block of the layout) and each node:
 //
 //   Ξ_l = sqrt((1/n) Σ_i ‖x_i − mean‖²) over the columns of layer l,   Σ_l Ξ_l² = Ξ²
-//   θ_i = ‖Σ_j w_ij x_j − x_i‖ of what enters the first exchange,      (1/n) Σ_i θ_i² = Θ²
-//   δ_i = ‖x_i − mean‖ of the state that ends the step,                (1/n) Σ_i δ_i² = Ξ²
+//   θ_i = ‖Σ_j w_ij x_j − x_i‖ for the inputs of the first exchange,   (1/n) Σ_i θ_i² = Θ²
+//   δ_i = ‖x_i − mean‖ at the end of the step,                         (1/n) Σ_i δ_i² = Ξ²
 //
-// each equation to the rounding of its sums. δ_i is the only one that rows wait for.
+// The identities hold up to rounding. Only δ_i requires retaining rows.
 #pragma once
 
 #include <cstdint>
@@ -24,12 +25,12 @@
 
 namespace consim::sim {
 
-/// Moments over nodes of one row a node.
+/// Mean and variance over nodes at one stage of a step, from one row per node.
 struct StageMoments {
   std::vector<double> mean;
   std::vector<double> squares;     ///< Σ_i ‖x_i − mean‖² by summation piece
-  std::vector<double> by_segment;  ///< the same by segment of layers, where it is measured
-  std::vector<double> buffers;     ///< mean of the nodes' buffers, in evaluated steps
+  std::vector<double> by_segment;  ///< like `squares`, by layer segment, if measured
+  std::vector<double> buffers;     ///< mean of the nodes' buffers, in evaluation steps
   std::int64_t folded = 0;         ///< rows issued so far
   TaskRef last;                    ///< the last fold that was issued
 
@@ -42,26 +43,27 @@ struct StageMoments {
   }
 };
 
-/// Everything that is summed up over the nodes of one logical step.
-struct StepMoments {  // `recorded`, `probed` and `members` follow from the plan, and aren't saved
+/// All accumulators of one logical step. `recorded`, `probed` and `members` follow from the plan
+/// and are not saved.
+struct StepMoments {
   bool recorded = false;
-  std::int64_t members = 0;  ///< nodes that take part in it
+  std::int64_t members = 0;  ///< number of participating nodes
   StageMoments before_mixing;
-  StageMoments after_mixing;  ///< where the local update comes after the mixing
+  StageMoments after_mixing;  ///< only if the local update follows the mixing
   StageMoments after;
-  StageMoments gradient;  ///< where it is measured
-  Probe probe;            ///< of one node, in probed steps
+  StageMoments gradient;  ///< only if gradients are measured
+  Probe probe;            ///< from one node, in probed steps
   bool probed = false;
-  std::int64_t gradients = 0;           ///< issued; in the end as many as there are members
+  std::int64_t gradients = 0;           ///< number issued so far; eventually `members`
   std::vector<double> loss;             ///< sum by node
-  std::vector<double> gradient_square;  ///< sum of ‖g‖² by node, where it is measured
-  std::vector<double>
-      displacement;  ///< ‖Σ_j w_ij x_j − x_i‖² by node and piece, in recorded and evaluated steps
-  std::vector<Score> local_test;  ///< by node: of its own model, where these are evaluated
-  std::vector<Score> local_test_before_mixing;  ///< likewise
-  std::vector<double> deviation;  ///< ‖x_i − mean‖² by node and piece, where it is measured
-  std::vector<RowId> kept = {};   ///< by node: the row that ended the step, until all have
-  std::int64_t pending = 0;       ///< tasks that will still write into this
+  std::vector<double> gradient_square;  ///< sum of ‖g‖² by node, if measured
+  /// ‖Σ_j w_ij x_j − x_i‖² by node and piece, in recorded and evaluated steps.
+  std::vector<double> displacement;
+  std::vector<Score> local_test;                ///< scores of the local models, if evaluated
+  std::vector<Score> local_test_before_mixing;  ///< their scores before mixing
+  std::vector<double> deviation;                ///< ‖x_i − mean‖² by node and piece, if measured
+  std::vector<RowId> kept = {};  ///< each node's final row, until all have ended the step
+  std::int64_t pending = 0;      ///< unfinished tasks that write to these moments
 
   template <class Archive>
   void persist(Archive& archive) {
@@ -70,17 +72,18 @@ struct StepMoments {  // `recorded`, `probed` and `members` follow from the plan
   }
 };
 
-/// sqrt((1/n) Σ_i ‖g_i‖²) of those that are there; NaN where it isn't measured.
+/// Returns sqrt((1/n) Σ_i ‖g_i‖²) over the available gradients, or NaN if it is not measured.
 double local_gradient_norm(const StepMoments& moments);
 
-/// Of a probed step, NaN of any other. Requires the gradients of all nodes to be folded in.
+/// Returns the gradient statistics of a probed step, or NaN for other steps. Requires that the
+/// gradients of all nodes have been folded in.
 GradientSpread gradient_spread(const StepMoments& moments);
 
-/// `previous_mean` is the averaged model one step earlier. Requires all of the step's tasks to be
-/// done.
+/// Returns the metrics of a step whose tasks have all finished. `previous_mean` is the averaged
+/// model of the previous step.
 StepMeasurement measure(const StepMoments& moments, const std::vector<double>& previous_mean);
 
-/// Requires all tasks of the step, which is evaluated, to be done.
+/// Returns the per-node and per-layer metrics of an evaluation step whose tasks have all finished.
 Spread measure_spread(const StepMoments& moments, const LayerSegments& segments);
 
 }  // namespace consim::sim

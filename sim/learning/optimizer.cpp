@@ -6,9 +6,9 @@ namespace consim::sim {
 
 namespace {
 
-// The limits of a kernel that adds two lists of tensors into a third one (PyTorch's
-// aten/src/ATen/native/cuda/MultiTensorApply.cuh).
-std::int64_t kernels_for_all(const ParameterLayout& layout) {
+// Returns the number of kernel launches of one foreach operation. The limits are those for adding
+// two tensor lists into a third (PyTorch's aten/src/ATen/native/cuda/MultiTensorApply.cuh).
+std::int64_t foreach_kernels(const ParameterLayout& layout) {
   constexpr std::int64_t kTensors = 48, kPieces = 320, kPiece = 65536;
   std::int64_t pieces = 0;
   for (const ParameterBlock& block : layout.blocks) pieces += base::divide_up(block.size, kPiece);
@@ -27,7 +27,7 @@ OperatorWork work_of(const Elementwise& operation, const ParameterLayout& layout
           .calls = 1};
 }
 
-// Products of matrices, each for itself.
+// Returns the work of the optimizer's matrix products, one entry per weight matrix.
 template <class One>
 std::vector<OperatorWork> matrix_work(const One&, const ParameterLayout& layout) {
   std::vector<OperatorWork> work;
@@ -54,7 +54,7 @@ std::vector<OperatorWork> optimizer_work(const ParameterLayout& layout, const Op
       std::visit([&](const auto& one) { return matrix_work(one, layout); }, optimizer);
   if (foreach) {
     for (const Elementwise& one : operations)
-      work.push_back(work_of(one, layout, layout.dimension, kernels_for_all(layout)));
+      work.push_back(work_of(one, layout, layout.dimension, foreach_kernels(layout)));
     return work;
   }
   for (const ParameterBlock& block : layout.blocks)

@@ -1,9 +1,9 @@
-// The list of all optimizers, and what the rest of the program asks of one.
+// The list of all optimizers, and functions that apply to any of them.
 //
 //   const Optimizer optimizer = Adam{.beta1 = 0.95};
-//   states(optimizer);        // {"first_moment", "second_moment"}: variables that it keeps
+//   states(optimizer);        // {"first_moment", "second_moment"}: its state variables
 //
-// What an optimizer consists of, and how to add one: sim/learning/optimizer_part.h.
+// For the interface of an optimizer and how to add one, see sim/learning/optimizer_part.h.
 #pragma once
 
 #include <cstdint>
@@ -28,7 +28,7 @@ inline std::vector<std::string> states(const Optimizer& optimizer) {
   return std::visit([](const auto& one) { return one.states(); }, optimizer);
 }
 
-/// Whether it has to see whole matrices.
+/// Whether the optimizer updates whole matrices instead of single elements.
 inline bool updates_matrices(const Optimizer& optimizer) {
   return std::visit([]<class One>(const One&) { return requires { One::kByMatrix; }; }, optimizer);
 }
@@ -37,7 +37,7 @@ inline double reach(const Optimizer& optimizer, double learning_rate) {
   return std::visit([&](const auto& one) { return one.reach(learning_rate); }, optimizer);
 }
 
-/// The weight decay that is part of the gradient.
+/// Returns the weight decay that is added to the gradient, or 0 if it is decoupled.
 inline double decay_in_gradient(const Optimizer& optimizer) {
   return std::visit([](const auto& one) { return one.kDecaysGradient ? one.weight_decay : 0; },
                     optimizer);
@@ -48,46 +48,47 @@ inline Optimizer without_decay(Optimizer optimizer) {
   return optimizer;
 }
 
-/// The same without the weight decay that is part of the gradient.
+/// Returns a copy without the weight decay that is added to the gradient. Decoupled decay is kept.
 inline Optimizer without_decay_in_gradient(const Optimizer& optimizer) {
   return decay_in_gradient(optimizer) == 0 ? optimizer : without_decay(optimizer);
 }
 
-/// The work of one step as PyTorch does it. (The simulator's own update is one fused pass, which
-/// isn't what a cluster would run.) With `foreach`, as by default since PyTorch 2.0, an operation
-/// has one kernel for up to 48 blocks or 320 pieces of 65,536 numbers; without, one for each block.
+/// Returns the work of one step as PyTorch performs it. (The simulator's own update is a single
+/// fused pass, which a real cluster would not run.) With `foreach`, the default since PyTorch 2.0,
+/// each operation launches one kernel per 48 tensors or 320 chunks of 65,536 elements. Otherwise it
+/// launches one kernel per tensor.
 std::vector<OperatorWork> optimizer_work(const ParameterLayout& layout, const Optimizer& optimizer,
                                          bool foreach);
 
-// Settings of the optimizer that change in the course of a run.
+// Changes of the optimizer's hyperparameters during a run.
 //
-// The change in force at a local step is the last one with start ≤ step; before the first one what
-// the run began with holds. Only the settings change: momentum rows are carried over, so with μ(t)
-// and λ(t) the settings at step t, and without dampening,
+// The change in effect at a local step is the last one with start ≤ step; before the first change,
+// the initial hyperparameters apply. The momentum buffer is carried over. With momentum μ(t) and
+// weight decay λ(t) at step t, and without dampening,
 //
 //   g <- ∇ + λ(t)·x;   u <- μ(t)·u + g,
 //
-// also while μ(t) = 0, where u is the last g.
+// This also holds while μ(t) = 0, when u is the most recent g.
 //
 //   std::vector<OptimizerChange> changes = {{.start = 200, .optimizer = Sgd{.momentum = 0.5}}};
 //   in_force(changes, 199);   // null
 //   in_force(changes, 200)->factor;   // 1
 //
-// Requires: starts ascend; one kind of optimizer in the whole run.
+// Requires ascending starts and the same kind of optimizer throughout the run.
 
 struct OptimizerChange {
   std::int64_t start = 0;  ///< local step
   Optimizer optimizer = {};
-  LearningRate learning_rate = {};  ///< of steps of the run, not from `start`
-  double factor = 1;                ///< on the learning rate
-  /// Weight decay that would be part of the gradient acts on x instead, where another direction is
-  /// applied: x <- (1 − ηλ) x − ηu.
+  LearningRate learning_rate = {};  ///< indexed by the run's step, not relative to `start`
+  double factor = 1;                ///< multiplies the learning rate
+  /// When a direction other than the gradient is applied, decays x directly instead of adding the
+  /// weight decay to the gradient: x <- (1 − ηλ) x − ηu.
   bool decays_parameters = false;
 
   double rate(std::int64_t step) const { return factor * learning_rate.at(step); }
 };
 
-/// Null before the first change.
+/// Returns the change in effect at `step`, or null before the first change.
 inline const OptimizerChange* in_force(std::span<const OptimizerChange> changes,
                                        std::int64_t step) {
   const OptimizerChange* last = nullptr;
@@ -96,7 +97,7 @@ inline const OptimizerChange* in_force(std::span<const OptimizerChange> changes,
   return last;
 }
 
-/// The variables that the optimizer keeps in some step.
+/// Declares and returns all state variables that the optimizer needs at any point in the run.
 inline std::vector<Variable> declare_states(Variables& variables, const Optimizer& first,
                                             std::span<const OptimizerChange> changes) {
   std::vector<std::string> names = states(first);

@@ -1,26 +1,26 @@
-// What an optimizer consists of.
+// The interface that an optimizer implements.
 //
-// It is a struct of its settings, `weight_decay` among them, with
+// An optimizer is a struct of hyperparameters, including `weight_decay`, with these members:
 //
 //   static description::Part<Sgd> part();       name, documentation and keys
 //   static constexpr bool kDecaysGradient;      whether weight_decay·x is added to the gradient
-//   std::vector<std::string> states() const;    variables that it keeps for every node, 0 at first
-//   std::vector<Elementwise> work() const;      the operators of a step in PyTorch
-//   double reach(double learning_rate) const;   how far x moves in the end for a gradient of 1,
-//                                               over all steps together; NaN if that isn't fixed
+//   std::vector<std::string> states() const;    names of its per-node state, initially 0
+//   std::vector<Elementwise> work() const;      the operators of one step in PyTorch
+//   double reach(double learning_rate) const;   effective step size: the total displacement of x
+//                                               due to one unit gradient; NaN if not constant
 //
-// and, for an optimizer that has to see whole matrices,
+// An optimizer that updates whole matrices also has:
 //
-//   static constexpr bool kByMatrix = true;     the function below gets one tensor at a time
-//   static MatrixWork matrix_work(…);           the work of a matrix, beside that of work()
+//   static constexpr bool kByMatrix = true;     `update` is called for one tensor at a time
+//   static MatrixWork matrix_work(…);           the work per matrix, in addition to work()
 //
-// and a function that updates one node's parameters, for T = float and double:
+// A free function updates one node's parameters, for T = float and double:
 //
 //   template <class T> void update(const Sgd&, StepSize, const StepRows<T>&);
 //
-// To add one, write these in a header and a source in sim/learning/optimizers/, include the header
-// in sim/learning/optimizer.h (from which the build takes the source too), and add the struct to
-// the list there. Scenarios, their checks and the documentation follow.
+// To add an optimizer, create a header and a source file in sim/learning/optimizers/, include the
+// header in sim/learning/optimizer.h (the build then finds the source file), and add the struct to
+// the variant there. Scenario keys, validation and documentation are derived automatically.
 #pragma once
 
 #include <array>
@@ -33,27 +33,28 @@
 
 namespace consim::sim {
 
-/// The most variables that an optimizer keeps.
-inline constexpr std::size_t kMostStates = 2;
+/// Maximum number of state variables of an optimizer.
+inline constexpr std::size_t kMaxStates = 2;
+inline constexpr auto kMostStates = kMaxStates;  // former name
 
-/// The learning rate of an update, and its number, from 1.
+/// The learning rate of an update, and its step count, starting at 1.
 struct StepSize {
   double learning_rate = 0;
   std::int64_t count = 1;
 };
 
-/// d numbers each; `out` may be `x`.
+/// Inputs and outputs of an update, all of the same length. `out` may be `x`.
 template <class T>
 struct StepRows {
-  std::span<const T> point;                          ///< where the gradient was taken
-  std::span<const T> x;                              ///< what it is applied to
-  std::span<const T> gradient;                       ///< without weight decay
-  std::array<std::span<T>, kMostStates> state = {};  ///< in the order of states()
+  std::span<const T> point;     ///< parameters at which the gradient was computed
+  std::span<const T> x;         ///< parameters to update
+  std::span<const T> gradient;  ///< without weight decay
+  std::array<std::span<T>, kMaxStates> state = {};  ///< in the order of states()
   std::span<T> out = {};
-  /// With kByMatrix: rows of the matrix that the numbers are, row by row; 0: one dimension.
+  /// With kByMatrix, the number of rows of the row-major matrix; 0 for a 1-D tensor.
   std::int64_t height = 0;
 
-  /// Throws LogicError unless they are equally long, with so many states.
+  /// Throws LogicError unless all spans, including the first `states` states, have the same length.
   void check(std::size_t states) const {
     const std::size_t d = x.size();
     CONSIM_ASSERT(out.size() == d && gradient.size() == d && point.size() == d, d);
@@ -61,11 +62,11 @@ struct StepRows {
   }
 };
 
-/// One kernel on a block of parameters, counted for each of them.
+/// The cost of one elementwise kernel, per parameter.
 struct Elementwise {
-  const char* kind;    ///< as PyTorch names the operator
+  const char* kind;    ///< PyTorch's name of the operator
   double flops = 0;    ///< a multiply-add counts 2
-  double numbers = 0;  ///< read and written
+  double numbers = 0;  ///< values read and written
 };
 
 }  // namespace consim::sim

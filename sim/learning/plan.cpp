@@ -45,28 +45,29 @@ description::Format<LearningRate> LearningRate::format() {
   Fields<LearningRate> fields;
   fields
       .add(&LearningRate::peak, number({.least = 0, .most = 1e6}),
-           {.name = "peak", .doc = "the rate after warm-up and before the first decay"})
+           {.name = "peak", .doc = "learning rate after the warm-up and before any decay"})
       .add(&LearningRate::warmup_from, number({.least = 0, .most = 1e6}),
-           {.name = "warmup_from", .doc = "the rate at the first step, if there is a warm-up"})
+           {.name = "warmup_from", .doc = "learning rate at the first step of the warm-up"})
       .add(&LearningRate::warmup_epochs, number({.least = 0, .most = 1e9}),
            {.name = "warmup_epochs",
-            .doc = "number of epochs in which the rate goes linearly from `warmup_from` to `peak`"})
+            .doc = "number of epochs of linear warm-up from `warmup_from` to `peak`"})
       .add(&LearningRate::decay_at, list_of(number({.above = 0, .below = 1})),
            {.name = "decay_at",
-            .doc = "when the rate decays, as fractions of the training, ascending"})
+            .doc = "milestones of the step decay, as ascending fractions of the run"})
       .add(&LearningRate::decay_factor, number({.above = 0, .most = 1}),
-           {.name = "decay_factor", .doc = "factor on the rate at each decay"})
+           {.name = "decay_factor",
+            .doc = "factor that multiplies the learning rate at each milestone"})
       .add(
           &LearningRate::schedule,
           choice<Decay>({{"steps", Decay::kSteps},
                          {"cosine", Decay::kCosine},
                          {"inverse_sqrt", Decay::kInverseSqrt}}),
           {.name = "schedule",
-           .doc = "what the rate does after the warm-up; `steps`: it is multiplied by "
-                  "`decay_factor` at each of `decay_at`; `cosine`: it goes from `peak` to `end` "
-                  "along half a cosine; `inverse_sqrt`: it falls with the square root of the step"})
+           .doc = "learning rate schedule after the warm-up; `steps`: step decay by `decay_factor` "
+                  "at each milestone in `decay_at`; `cosine`: cosine annealing from `peak` to "
+                  "`end`; `inverse_sqrt`: proportional to the inverse square root of the step"})
       .add(&LearningRate::end, number({.least = 0, .most = 1e6}),
-           {.name = "end", .doc = "last rate of the cosine schedule"});
+           {.name = "end", .doc = "final learning rate of the cosine schedule"});
   return table(fields, {.section = true, .shorthand = "peak"});
 }
 
@@ -90,15 +91,16 @@ description::Format<StopWhen> StopWhen::format() {
   Fields<StopWhen> fields;
   fields
       .add(&StopWhen::test_accuracy, optional(number({.above = 0, .most = 1}), absent),
-           {.name = "test_accuracy", .doc = "the test accuracy is at least this, from 0 to 1"})
+           {.name = "test_accuracy",
+            .doc = "stop when the test accuracy (0 to 1) is at least this value"})
       .add(&StopWhen::test_loss, optional(number({}), absent),
-           {.name = "test_loss", .doc = "the test loss is at most this"})
+           {.name = "test_loss", .doc = "stop when the test loss is at most this value"})
       .add(&StopWhen::train_loss, optional(number({}), absent),
-           {.name = "train_loss", .doc = "the loss on training samples is at most this"})
+           {.name = "train_loss", .doc = "stop when the training loss is at most this value"})
       .add(&StopWhen::simulated_time, optional(duration(Zero::kRefused), absent),
-           {.name = "simulated_time", .doc = "so much simulated time has passed"})
+           {.name = "simulated_time", .doc = "stop when this much simulated time has passed"})
       .add(&StopWhen::bytes_sent, optional(bytes(), absent),
-           {.name = "bytes_sent", .doc = "all nodes together have sent so much"});
+           {.name = "bytes_sent", .doc = "stop when the nodes have sent this many bytes in total"});
   return table(fields);
 }
 

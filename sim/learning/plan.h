@@ -1,8 +1,7 @@
-// The course of a run: which steps are recorded and evaluated, the learning rate, and when it stops
-// early.
+// The schedule of a run: recording and evaluation intervals, the learning rate, and early stopping.
 //
-// Which logical steps of a run are recorded and evaluated. Steps count from 0; a row's number is
-// the steps done, step + 1.
+// A Plan says which logical steps are recorded and evaluated. Steps count from 0; a row in the
+// results is labeled with the number of completed steps, step + 1.
 //
 //   Plan plan{.steps = 400, .record_every = 10, .evaluate_every = 40};
 //   plan.recorded(9);  plan.evaluated(39);  plan.evaluated(399);   // the last step is always both
@@ -20,34 +19,34 @@
 
 namespace consim::sim {
 
-// The learning rate as a function of the local step, and the scenario's keys for it.
+// Learning rate schedules, as a function of the local step, and their scenario keys.
 //
 //   warm-up       η_t = from + (peak − from)·t/T_w,  for t < T_w = warmup_epochs · steps_per_epoch
 //   steps         η_t = peak · factor^(number of fractions f in decay_at with t ≥ f·T)
 //   cosine        η_t = end + (peak − end) (1 + cos(π (t − T_w)/(T − T_w)))/2
 //   inverse_sqrt  η_t = peak · sqrt(max(1, T_w)/max(1, t))
 //
-// T is the number of steps of the run, so a fraction is one of all training samples accessed. The
-// rate is computed anew for each step, in O(decays).
+// T is the total number of steps, so f is also a fraction of all training samples seen. The rate is
+// recomputed for each step, in O(decays).
 //
 //   LearningRate rate{.peak = 1.6, .warmup_from = 0.1, .warmup_epochs = 5, .decay_at = {0.5}};
 //   rate.run = {.steps_per_epoch = 40, .steps = 4000};
 //   rate.at(0) == 0.1;  rate.at(2000) == 0.16;
 
-/// What the epochs and fractions of a schedule refer to. By default both count in steps.
+/// Converts a schedule's epochs and fractions to steps. By default both are measured in steps.
 struct RunLength {
   double steps_per_epoch = 1;
   std::int64_t steps = 1;
   bool operator==(const RunLength&) const = default;
 
-  /// The first step t ≥ f·T. The product counts as whole where it is within 1e-9 of a whole number,
-  /// relatively: 0.55 · 100 isn't in doubles.
+  /// Returns the first step t ≥ f·T. A product within a relative 1e-9 of an integer counts as that
+  /// integer, because 0.55 · 100, for example, is not exactly 55 in double precision.
   std::int64_t step_at(double fraction) const;
-  /// The step with which an epoch begins, rounded; at most 2³² − 1.
+  /// Returns the step at which an epoch starts, rounded to the nearest and at most 2³² − 1.
   std::uint32_t step_of_epoch(double epoch) const;
 };
 
-/// What follows the warm-up.
+/// The schedule after the warm-up.
 enum class Decay : std::uint8_t { kSteps, kCosine, kInverseSqrt };
 
 struct LearningRate {
@@ -57,29 +56,29 @@ struct LearningRate {
   std::vector<double> decay_at = {};  ///< fractions of the run, ascending
   double decay_factor = 0.1;
   Decay schedule = Decay::kSteps;
-  double end = 0;      ///< of the cosine
-  RunLength run = {};  ///< not a key: the run sets it
+  double end = 0;      ///< final rate of the cosine schedule
+  RunLength run = {};  ///< set by the run; not a scenario key
   bool operator==(const LearningRate&) const = default;
 
   double at(std::int64_t step) const;
   static description::Format<LearningRate> format();
 };
 
-// Ends a run before its last step, as soon as an evaluation finds one of these reached.
+// Early stopping: StopWhen ends a run as soon as an evaluation meets one of its conditions.
 //
-// Evaluations are the only place where a run may end early, so its last row is an evaluation. The
-// first one, of the initial point, doesn't count.
+// A run can stop early only at an evaluation, so its last recorded step is always evaluated. The
+// evaluation of the initial model is ignored.
 //
 //   const StopWhen stop{.test_accuracy = 0.9};
 //   stop.reached({.test_accuracy = 0.912}) == "test_accuracy is 0.912";
 
-/// What an evaluation found; NaN where it isn't measured.
+/// The metrics of an evaluation that stopping conditions test; NaN if not measured.
 struct Reached {
   double test_accuracy = kNotMeasured;
   double test_loss = kNotMeasured;
   double train_loss = kNotMeasured;
   base::Time simulated_time = {};
-  std::int64_t bytes_sent = 0;  ///< by all nodes
+  std::int64_t bytes_sent = 0;  ///< total over all nodes
 };
 
 struct StopWhen {
@@ -90,20 +89,20 @@ struct StopWhen {
   std::optional<base::Bytes> bytes_sent = {};
   bool operator==(const StopWhen&) const = default;
 
-  /// The first of them that is reached, in words; empty: none.
+  /// Describes the first condition that is met, or returns an empty string if none is.
   std::string reached(const Reached& now) const;
   static description::Format<StopWhen> format();
 };
 
-/// When nodes' own models are evaluated, beside the averaged one.
+/// When the nodes' local models are evaluated, in addition to the averaged model.
 enum class LocalModels : std::uint8_t { kNever, kEnd, kAlways };
 
-/// What is measured of the nodes' gradients beyond recorded steps. kNorms: their norms, in all
-/// steps. kSpread: also, in every kProbeEvery-th step from the first on, GradientSpread; for it one
-/// node, in turn, takes two gradients more of its mini-batch.
+/// Which gradient statistics are measured. kRecorded: only in recorded steps. kNorms: gradient
+/// norms in every step. kSpread: also a GradientSpread every kProbeEvery steps, starting with the
+/// first; for this, the nodes take turns computing two extra gradients of their mini-batch.
 enum class Gradients : std::uint8_t { kRecorded, kNorms, kSpread };
 
-/// From a step on.
+/// Selects the gradient statistics from step `start` on.
 struct WatchedGradients {
   std::int64_t start = 0;
   Gradients gradients = Gradients::kRecorded;
@@ -116,9 +115,9 @@ struct Plan {
   std::int64_t record_every = 1;
   std::int64_t evaluate_every = 0;  ///< 0: only at the end
   LocalModels local_models = LocalModels::kNever;
-  bool before_mixing = false;  ///< nodes' own models are evaluated there too
+  bool before_mixing = false;  ///< also evaluate local models before mixing
   bool sharpness = false;      ///< evaluations measure the Hessian
-  bool may_stop = false;       ///< the run may end with any evaluation
+  bool may_stop = false;       ///< early stopping is enabled
 
   bool last(std::int64_t step) const { return step + 1 == steps; }
   bool recorded(std::int64_t step) const {

@@ -18,15 +18,15 @@ enum class Call : std::uint8_t {
   kEnd
 };
 
-/// Followed by parameters and buffers, and by the vector of a Hessian product.
+/// Request header, followed by parameters, buffers and, for a Hessian-vector product, the vector.
 struct Request {
   Call call = Call::kEnd;
   Split split = Split::kTrain;
   NodeId node = 0;
-  std::int64_t place = 0;  ///< a step, or a part of the samples
+  std::int64_t place = 0;  ///< a step, or the index of a part of the samples
 };
 
-/// Followed by the rows that the call writes; or the question whether the run is to end, before it.
+/// Reply header, followed by the call's output rows. Stop polls, sent before the reply, use it too.
 struct Answer {
   bool is_question = false;
   double loss = 0;
@@ -106,7 +106,7 @@ class RemoteWorker final : public LearnerWorker {
   IsStopped is_stopped_ = never_stopped;
 };
 
-/// A row of one's own.
+/// A row that owns its memory.
 struct OwnRow {
   OwnRow(Scalar scalar, std::int64_t size)
       : bytes(static_cast<std::size_t>(size) * size_of(scalar)), row(scalar, bytes.data(), size) {}

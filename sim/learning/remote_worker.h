@@ -1,17 +1,17 @@
-// Gradients and evaluations by another process, for runs on several machines.
+// Computes gradients and evaluations in another process, for runs on several machines.
 //
-// The process that simulates sends a point, and the other one sends back what it makes of it. Both
-// have the same learner, so the results have the same bits as those of a worker of one's own.
+// The simulating process sends parameters, and the remote process returns the result. Both build
+// the same learner, so the results are bitwise identical to those of a local worker.
 //
-//   // The other process, on each of its threads:
+//   // In the remote process, on each of its threads:
 //   serve(*learner.make_worker(), learner.layout(), link);
-//   // The one that simulates:
+//   // In the simulating process:
 //   auto worker = make_remote_worker(link);
 //   double loss = worker->loss_and_gradient({node, step}, x, buffers, gradient);
 //
-// A gradient moves 2·(d + b) numbers, d parameters and b buffers. Where the other process's worker
-// asks whether the run is to end (LearnerWorker::end_early_if), the one that simulates answers.
-// `serve` returns when the remote worker is destroyed.
+// One gradient transfers 2·(d + b) values, for d parameters and b buffer elements. When the remote
+// worker polls for a stop request (LearnerWorker::end_early_if), the simulating process answers.
+// `serve` returns when the worker from make_remote_worker is destroyed.
 #pragma once
 
 #include <cstddef>
@@ -26,12 +26,12 @@ namespace consim::sim {
 class Link {
  public:
   virtual ~Link() = default;
-  /// All bytes arrive, in the order in which they are sent.
+  /// Sends bytes reliably and in order.
   virtual void send(std::span<const std::byte> bytes) = 0;
-  /// Waits until all of `bytes` are there.
+  /// Blocks until `bytes` has been filled.
   virtual void receive(std::span<std::byte> bytes) = 0;
 
-  /// Of a type that can be copied as bytes.
+  /// Sends a value of a trivially copyable type.
   template <class Value>
   void send_value(const Value& value) {
     send(std::as_bytes(std::span(&value, 1)));
@@ -44,7 +44,7 @@ class Link {
   }
 };
 
-/// The link must outlive it.
+/// Returns a worker that forwards its calls over `link`, which must outlive it.
 std::unique_ptr<LearnerWorker> make_remote_worker(Link& link);
 
 void serve(LearnerWorker& worker, const ParameterLayout& layout, Link& link);

@@ -1,6 +1,6 @@
-// Where the numbers of a run lie: rows of d numbers in a pool, and the buffers of each node (batch
-// norm's statistics). Beside them stand the tasks that write them, so that new work can wait for
-// it.
+// Tensor storage of a run: a pool of rows of d elements, and each node's buffers (batch-norm
+// statistics). The store also tracks the task that writes each of them, so that new tasks can
+// depend on it.
 //
 //   Store store(learner);
 //   RowId id = store.pool.take();
@@ -29,12 +29,13 @@ inline ColumnRange columns_of(Slice slice, std::int64_t dimension) {
   return {slice.number * dimension / slice.count, (slice.number + 1) * dimension / slice.count};
 }
 
-/// Some columns, and whether weight decay acts on them.
+/// A range of columns, and whether weight decay applies to it.
 struct DecayRange {
   ColumnRange columns;
   bool decays = true;
 };
-/// All columns, in order. Blocks of one dimension count as biases and weights of norms.
+/// Splits all columns into ranges, in order. 1-D tensors are treated as biases or normalization
+/// weights.
 std::vector<DecayRange> decay_ranges(const ParameterLayout& layout, bool decay_norms_and_biases);
 
 class Store {
@@ -59,26 +60,26 @@ class Store {
     return {scalar, all_buffers.data() + static_cast<std::size_t>(node) * bytes_of_buffers(),
             buffer_size};
   }
-  /// A row for a new version, which nobody writes yet.
+  /// Returns a fresh row that has no writer yet.
   RowId take() {
     const RowId id = pool.take();
     writers_.resize(pool.rows());
     writer(id) = {};
     return id;
   }
-  /// The task that writes a row.
+  /// Returns the task that writes a row.
   TaskRef& writer(RowId id) { return writers_[static_cast<std::size_t>(id)]; }
-  /// The tasks that change or read a node's buffers.
+  /// The tasks that write or read a node's buffers.
   struct BufferTasks {
-    TaskRef writer, fold, evaluation;  ///< the last of each kind
+    TaskRef writer, fold, evaluation;  ///< the most recent task of each kind
   };
   BufferTasks& buffer_tasks(NodeId node) { return buffer_tasks_[static_cast<std::size_t>(node)]; }
-  /// For a state that was loaded: all its tasks are done.
+  /// Clears all task dependencies, after loading a checkpoint.
   void forget_tasks() {
     writers_.assign(pool.rows(), {});
     buffer_tasks_.assign(buffer_tasks_.size(), {});
   }
-  /// Rows that lie in somebody else's memory.
+  /// These two return views of memory that the caller owns.
   Row row_in(std::vector<std::byte>& bytes) const { return {scalar, bytes.data(), dimension}; }
   Row buffers_in(std::vector<std::byte>& bytes) const {
     return {scalar, bytes.data(), buffer_size};
@@ -89,14 +90,14 @@ class Store {
 
   const Scalar scalar;
   const std::int64_t dimension;              ///< d
-  const std::int64_t buffer_size;            ///< numbers a node
-  const std::vector<ParameterBlock> blocks;  ///< of a row of parameters
+  const std::int64_t buffer_size;            ///< buffer elements per node
+  const std::vector<ParameterBlock> blocks;  ///< tensors of a parameter row
   const int nodes;
   RowPool pool;
   std::vector<std::byte> all_buffers;
-  std::vector<NodeEffects> effects;  ///< by node, or none; tasks use them in turn, like buffers
+  std::vector<NodeEffects> effects;  ///< by node, or empty; accessed in task order, like buffers
   std::vector<DecayRange> decay = {{{0, dimension}, true}};
-  double clip_norm = 0;  ///< > 0: the gradients that are used have at most this norm
+  double clip_norm = 0;  ///< if > 0, gradients are clipped to this norm before use
 
  private:
   std::vector<TaskRef> writers_;           ///< by row

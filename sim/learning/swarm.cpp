@@ -14,7 +14,7 @@
 namespace consim::sim {
 namespace {
 
-// Adds rows to a hash as if they lay one after the other.
+// Hashes rows as if they were contiguous in memory.
 class JoinedRows {
  public:
   explicit JoinedRows(base::Hash64& hash) : hash_(hash) {}
@@ -38,13 +38,14 @@ class JoinedRows {
  private:
   base::Hash64& hash_;
   std::uint64_t word_ = 0;
-  std::size_t filled_ = 0;  ///< bytes of it
+  std::size_t filled_ = 0;  ///< bytes of word_ filled so far
 };
 
-std::vector<Stay> without_attackers(std::vector<Stay> stays, std::span<const NodeId> attackers) {
+std::vector<MembershipSpan> without_attackers(std::vector<MembershipSpan> stays,
+                                              std::span<const NodeId> attackers) {
   constexpr std::int64_t kNever = std::numeric_limits<std::int64_t>::max();
   for (const NodeId node : attackers) {
-    std::erase_if(stays, [&](const Stay& stay) { return stay.node == node; });
+    std::erase_if(stays, [&](const MembershipSpan& stay) { return stay.node == node; });
     stays.push_back({.node = node, .from = kNever});
   }
   return stays;
@@ -52,9 +53,9 @@ std::vector<Stay> without_attackers(std::vector<Stay> stays, std::span<const Nod
 
 }  // namespace
 
-// Uses of a row in the pool: one for each variable of a node that it is, one for each variable of a
-// message, and one for each task that reads it. A task has no use of the row that it writes: who
-// gives up a row either is ordered after its writer or sees that another use is left.
+// A row has one reference for each node variable and each message variable that it holds, and one
+// for each task that reads it. A task holds no reference to its output row, so code that releases a
+// row must either run after the row's writer or know that another reference remains.
 
 Swarm::Swarm(const Learner& learner, const Config& config)
     : Swarm(learner, config, config.variables) {}
@@ -80,24 +81,24 @@ Swarm::Swarm(const Learner& learner, const Config& config, Variables all)
   measures_.begin(guard, points);
 }
 
-std::size_t Swarm::most_rows() const {
+std::size_t Swarm::max_rows() const {
   const std::size_t kept = states_.size() + config_.variables.count_private();
   const std::size_t exchanged = versions_.variables() - 1 - kept;  // all but the gradient
-  const std::size_t a_node = 3 * exchanged + kept;
-  return a_node * nodes_.size() + measures_.kept_rows();
+  const std::size_t per_node = 3 * exchanged + kept;
+  return per_node * nodes_.size() + measures_.kept_rows();
 }
 
-// A row for a new version. At the limit this waits until work has freed a good part of the rows,
-// which also bounds how far issuing runs ahead; if messages under way hold more, the pool grows.
+// Returns a fresh row. At the limit, it waits until tasks have freed a batch of rows, which also
+// bounds how far issuing runs ahead. If messages in flight hold more rows, the pool grows.
 RowId Swarm::take(Lock& guard) {
   const RowPool& pool = work_.store.pool;
-  const std::size_t limit = most_rows();
+  const std::size_t limit = max_rows();
   const std::size_t enough = limit - (nodes_.size() + 1) / 2;
   if (pool.in_use() >= limit) work_.help_until(guard, [&] { return pool.in_use() <= enough; });
   return work_.store.take();
 }
 
-// A row of its own for a variable that nobody has written.
+// Returns a new row of zeros, for a variable that has not been written yet.
 RowId Swarm::zeros(Lock& guard) {
   const RowId row = take(guard);
   WeightedSum nothing{.columns = {0, work_.store.dimension}};
@@ -111,7 +112,7 @@ bool Swarm::can_release(RowId row) {
          !work_.is_pending(work_.store.writer(row));
 }
 
-// Gives up a use of a row that nobody may read any more.
+// Releases a reference. If it is the last one, waits for the row's writer first.
 void Swarm::retire(Lock& guard, RowId row) {
   if (row == kNoRow) return;
   if (!can_release(row)) work_.wait_for(guard, std::array{work_.store.writer(row)});
@@ -130,7 +131,7 @@ void Swarm::compute(NodeId id, std::uint32_t batch) {
   node.pending = 1;
 }
 
-// Takes over the row of the point.
+// Describes the pending gradient, and takes over the reference to its parameters.
 NodeGradient Swarm::pending_gradient(Lock& guard, NodeId id) {
   Node& node = at(id);
   CONSIM_ASSERT(node.pending == 1, id);
@@ -147,7 +148,7 @@ NodeGradient Swarm::pending_gradient(Lock& guard, NodeId id) {
   return gradient;
 }
 
-// Gradients of a node follow one another, since they change its buffers.
+// A node's gradients run sequentially, because they update its buffers.
 TaskRef Swarm::submit_gradient(const NodeGradient& gradient, TensorTask&& task) {
   Store& store = work_.store;
   Store::BufferTasks& buffers = store.buffer_tasks(gradient.node);
@@ -163,7 +164,7 @@ TaskRef Swarm::submit_gradient(const NodeGradient& gradient, TensorTask&& task) 
   return ref;
 }
 
-// The gradient becomes a row, if it isn't one yet.
+// Materializes the pending gradient as a row, if there is one.
 void Swarm::take_gradient(Lock& guard, NodeId id) {
   if (at(id).pending == 0) return;
   const std::int64_t step = at(id).step;
@@ -177,8 +178,8 @@ void Swarm::take_gradient(Lock& guard, NodeId id) {
   work_.store.writer(task.out) = submit_gradient(task.gradient, task);
 }
 
-// Combining first: the update comes after the mixing, which leaves x as it is now. The update waits
-// for x to be folded in, so that it may still write over it.
+// With combine-then-adapt, the current x is the result of mixing, so it is measured here. The
+// update waits for this fold, so that it can still overwrite x in place.
 TaskRef Swarm::fold_mixed(NodeId id) {
   const Node& node = at(id);
   if (node.entered_step != node.step || !measured_.has(id, node.step)) return {};
@@ -218,7 +219,7 @@ void Swarm::apply(NodeId id, Variable direction) {
   const bool in_place = store.pool.uses(x) == (fused && v == x ? 2 : 1) && !probes;
   const TaskRef mixed = fold_mixed(id);
   OptimizerStep update = optimizer_step(guard, id, in_place);
-  // The fold has read x before it is written: its use doesn't keep the row until then.
+  // The fold releases its reference before x is overwritten, so the update needs its own.
   update.holds_out = in_place && mixed.sequence != 0;
   if (update.holds_out) store.pool.use(x);
   after_ = {mixed, store.writer(x)};
@@ -254,7 +255,8 @@ std::vector<WeightedVersion> Swarm::sources(Lock& guard, NodeId id, std::span<co
     const RowId row = is_own    ? row_of(id, variable)
                       : is_kept ? versions_.look(version, variable)
                                 : versions_.take(version, variable);
-    CONSIM_ASSERT(!is_own || variable != kGradient || row != kNoRow, id);  // a step has used it up
+    CONSIM_ASSERT(!is_own || variable != kGradient || row != kNoRow,
+                  id);  // consumed by a fused step
     if (row == kNoRow) continue;
     if (is_own || is_kept) work_.store.pool.use(row);
     rows.push_back({row, weight});
@@ -311,7 +313,7 @@ void Swarm::combine(NodeId id, Out to, std::span<const Term> terms, const Aggreg
     work_.store.writer(row) = work_.submit(AggregateRows{std::move(task), *by}, after_);
 }
 
-// Waits for the node's step. The others will be asked next, so their gradients begin now.
+// Waits for the value. The other nodes will be tested next, so their gradients are started now.
 bool Swarm::is_above(Lock& guard, NodeId id, Variable variable, double norm) {
   for (NodeId other = 0; other < work_.store.nodes; ++other)
     if (at(other).step == at(id).step) take_gradient(guard, other);
@@ -322,7 +324,7 @@ bool Swarm::is_above(Lock& guard, NodeId id, Variable variable, double norm) {
   const double square =
       with_type(work_.store.scalar, [&]<class T>(T) { return squared_norm<T>(values.as<T>()); });
   if (guard.mutex() != nullptr) guard.lock();
-  return !(square <= norm * norm);  // what isn't finite is above
+  return !(square <= norm * norm);  // NaN counts as above
 }
 
 void Swarm::compress(NodeId id, Variable variable, Variable factors) {
@@ -359,7 +361,7 @@ void Swarm::map(NodeId id, Variable out, const Mapped& from) {
   const auto read = [&](Variable variable) {
     if (variable == kGradient) take_gradient(guard, id);
     RowId& row = row_of(id, variable);
-    CONSIM_ASSERT(variable != kGradient || row != kNoRow, id);  // a step has used it up
+    CONSIM_ASSERT(variable != kGradient || row != kNoRow, id);  // consumed by a fused step
     if (row == kNoRow) row = zeros(guard);
     work_.store.pool.use(row);
     return row;
@@ -390,7 +392,7 @@ VersionId Swarm::share(NodeId id, VariableSet variables) {
   return versions_.add(shared, 1);
 }
 
-// Its use is the caller's.
+// Returns the row that a Byzantine node sends. The caller owns the reference.
 RowId Swarm::forged(Lock& guard, NodeId id, Variable variable) {
   Store& store = work_.store;
   const RowId own = row_of(id, variable);
@@ -408,9 +410,9 @@ RowId Swarm::forged(Lock& guard, NodeId id, Variable variable) {
   }
   const bool is_old = std::holds_alternative<OldModels>(config_.attack);
   const bool copies = std::holds_alternative<CopiedModels>(config_.attack);
-  const bool knows_too_little = task.honest.empty() && needs_others(config_.attack);
-  if (copies || knows_too_little || (is_old && variable != kModel)) {
-    const RowId row = copies && !knows_too_little ? task.honest.front() : own;
+  const bool lacks_honest_rows = task.honest.empty() && needs_others(config_.attack);
+  if (copies || lacks_honest_rows || (is_old && variable != kModel)) {
+    const RowId row = copies && !lacks_honest_rows ? task.honest.front() : own;
     store.pool.use(row);
     return row;
   }
@@ -422,7 +424,7 @@ RowId Swarm::forged(Lock& guard, NodeId id, Variable variable) {
   return out;
 }
 
-// The weights are divided by their sum.
+// The weights are normalized to sum to 1.
 TaskRef Swarm::submit_mean(std::vector<RowId> rows, std::span<const double> weights, RowId out) {
   if (std::ranges::adjacent_find(weights, std::not_equal_to()) == weights.end())
     return work_.submit(Average{std::move(rows), out}, after_);
@@ -509,18 +511,18 @@ void Swarm::drain() {
 
 std::vector<double> Swarm::values(NodeId id, Variable variable) {
   drain();
-  return numbers_of(row_of(id, variable));
+  return values_of(row_of(id, variable));
 }
 
 std::vector<std::vector<double>> Swarm::received(VersionId version) {
   drain();
   std::vector<std::vector<double>> rows;
   versions_.shared_variables(version).for_each(
-      [&](Variable variable) { rows.push_back(numbers_of(versions_.look(version, variable))); });
+      [&](Variable variable) { rows.push_back(values_of(versions_.look(version, variable))); });
   return rows;
 }
 
-std::vector<double> Swarm::numbers_of(RowId row) {
+std::vector<double> Swarm::values_of(RowId row) {
   std::vector<double> result(static_cast<std::size_t>(work_.store.dimension));
   if (row != kNoRow)
     with_type(work_.store.scalar, [&]<class T>(T) {
@@ -569,17 +571,17 @@ void Swarm::save(base::Saver& saver) {
   persist(saver);
 }
 
-// All tasks are done in a saved state, so nothing of them is in it.
+// All tasks finish before a state is saved, so a checkpoint contains no tasks.
 void Swarm::load(base::Loader& loader) {
   drain();
   persist(loader);
   for (NodeId i = 0; i < work_.store.nodes; ++i)
     base::require_loaded(
         row_of(i, kModel) != kNoRow && (at(i).pending == 0 || row_of(i, kGradient) != kNoRow),
-        "a node without parameters");
+        "a node has no parameters");
   for (const std::vector<RowId>& rows : {versions_.rows_in_use(), measures_.rows_in_use()})
     for (const RowId row : rows)
-      base::require_loaded(work_.store.pool.has(row), "a row that isn't there");
+      base::require_loaded(work_.store.pool.has(row), "a referenced tensor is missing");
   for (const NodeEffects& effects : work_.store.effects)
     effects.require_fit(work_.learner.layout());
   work_.store.forget_tasks();

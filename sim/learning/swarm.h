@@ -1,23 +1,26 @@
-// The Swarm: every node's variables, and the few operations that algorithms are made of.
+// The Swarm holds the variables of all nodes, and implements the tensor operations that algorithms
+// are built from.
 //
-//   compute(i, k)            start the gradient of node i's mini-batch k at x_i as it is now
-//   apply(i, v)              x_i <- x_i − η·u, u the optimizer's update along v (the gradient)
-//   combine(i, y, terms)     y_i <- a linear combination of own and received variables, or a part
-//                            of y_i
-//   aggregate(i, terms)      x_i <- a robust mean of its own x and those that it has received
-//   compress(i, y, p)        y_i <- Q(y_i), as y is declared; p keeps the factors of low-rank parts
-//   map(i, y, f)             y_i <- a function of own variables that isn't linear
-//   share(i, variables)      an immutable copy of them, for a message
-//   average(versions)        their mean over all nodes
-//   measure_all(t, versions) what is known of all nodes' x, for a decision
+//   compute(i, k)            start the gradient of node i's mini-batch k at the current x_i
+//   apply(i, v)              x_i <- x_i − η·u, where u is the optimizer's update for gradient v
+//   combine(i, y, terms)     y_i (or a slice of it) <- a linear combination of local and received
+//                            variables
+//   aggregate(i, terms)      x_i <- a robust aggregate of x_i and the received parameters
+//   compress(i, y, p)        y_i <- Q(y_i) with y's compressor; p stores low-rank factors
+//   map(i, y, f)             y_i <- a nonlinear function of local variables
+//   share(i, variables)      an immutable snapshot (a version) of the variables, for a message
+//   average(versions)        the mean of one version per node
+//   measure_all(t, versions) statistics of all nodes' x, for an algorithm's decision
 //
-// Calls issue work in simulated order; it is carried out later, and each variable's order is kept.
-// What `share` names never changes: a row that somebody still reads is replaced, not changed (copy
-// on write). Calls that return or save values wait for them, and `compress` if the value decides
-// what is sent; the others wait only for free memory.
+// Calls issue work in simulation order. The work runs asynchronously, but in order for each
+// variable. Each value is stored in a row, a flat vector of d elements. A shared version never
+// changes, because rows are copy-on-write. Calls that return or save values block until those are
+// ready, as does `compress` if the value determines what is sent. Other calls block only to wait
+// for free memory.
 //
-// Engine and algorithms know nothing else of tensors. Sums over nodes are added in the order of the
-// calls, however work is shared out, so that results are the same bits for any number of threads.
+// This is the only interface to tensors for the engine and the algorithms. Sums over nodes are
+// accumulated in call order regardless of scheduling, so results are bitwise identical for any
+// number of threads.
 //
 //   Swarm swarm(learner, config);
 //   swarm.compute(0, 0);  swarm.apply(0, kGradient);  swarm.enter_mixing(0, 0);
@@ -25,20 +28,21 @@
 //   swarm.combine(0, kModel, std::array{own(kModel, 0.5), Term{x1, 0.5}});  swarm.end_step(0, 0);
 //   StepMeasurement m = swarm.measure(0);     // once all nodes have ended step 0, steps in order
 //
-// Gradients are lazy: `compute` only keeps the row at which the gradient is taken. If the next
-// thing done with it is a step of the optimizer, gradient and step are one task and the gradient
-// takes no row; if an algorithm uses it otherwise, it becomes a row like any other variable. So it
-// does where a compression decides on values (`threshold`), for which issuing waits.
+// Gradients are lazy: `compute` only holds on to the parameters at which the gradient is to be
+// computed. If its next use is an optimizer step, both are fused into one task and the gradient
+// needs no row. For any other use, it is materialized as a row like any other variable. Gradients
+// are also materialized early when issuing has to wait for a value-dependent compressor
+// (`threshold`).
 //
-// Rows: issuing waits at `most_rows`, three for each variable of an algorithm and one for each of
-// the optimizer. On undirected graphs no more are needed, since a node and its neighbours wait for
-// each other. On a directed graph, and where graphs change from round to round, a sender may be as
-// many exchanges ahead of a receiver as the way back to it is long; the messages that wait there
-// are rows too, and the pool grows by them (messages under way are part of the state, as in a real
-// mailbox).
+// Memory: issuing blocks when `max_rows` rows are in use. Per node, that is three for each variable
+// of the algorithm and one for each optimizer state. Undirected graphs need no more, because
+// neighbors wait for each other. On directed or time-varying graphs, a sender can run ahead of a
+// receiver by as many exchanges as the path back to it has edges. The queued messages also occupy
+// rows, so the pool grows accordingly, like a real receive buffer.
 //
-// Requires: one thread issues; every variable of a shared version is given up exactly once: by the
-// combine or aggregate that names it without keeping it, by drop, average or measure_all.
+// Requires that a single thread issues all work, and that every variable of a shared version is
+// released exactly once: by a combine or aggregate term without Term::kept, or by drop, average or
+// measure_all.
 #pragma once
 
 #include <algorithm>
@@ -67,90 +71,96 @@ class Swarm {
     Threads threads = {};
     Optimizer optimizer = {};
     LearningRate learning_rate = {};
-    std::vector<OptimizerChange> changes = {};  ///< later settings of these two, by start
+    std::vector<OptimizerChange> changes = {};  ///< later values of the two above, sorted by start
     Plan plan = {};
-    std::vector<WatchedGradients> gradients = {};  ///< by start; before the first, kRecorded
-    Variables variables = {};                      ///< that the algorithms have declared
-    double clip_norm = 0;                ///< > 0: gradients are scaled down to at most this norm
-    bool decay_norms_and_biases = true;  ///< weight decay acts on parameters of one dimension too
-    std::uint64_t seed = 0;              ///< of random compression
-    std::vector<Stay> stays = {};        ///< of nodes that come late or leave
+    std::vector<WatchedGradients> gradients = {};  ///< sorted by start; the default is kRecorded
+    Variables variables = {};                      ///< declared by the algorithms
+    double clip_norm = 0;                          ///< if > 0, gradients are clipped to this norm
+    bool decay_norms_and_biases = true;      ///< whether weight decay applies to 1-D parameters
+    std::uint64_t seed = 0;                  ///< for random compression and attacks
+    std::vector<MembershipSpan> stays = {};  ///< nodes that join late or leave
     Attack attack = {};
-    std::vector<NodeId> attackers = {};  ///< ascending; they aren't measured
+    std::vector<NodeId> attackers = {};  ///< Byzantine nodes, ascending; excluded from metrics
   };
 
   Swarm(const Learner& learner, const Config& config);
   ~Swarm() { work_.stop(); }  // tasks write into measures_, which is destroyed first
 
-  // Operations, issued in simulated order. The intents of the same names (sim/kernel/outbox.h) give
-  // the formulas.
-  /// The gradient belongs to the logical step that the node is in when it is applied.
+  // Operations, issued in simulation order. For the formulas, see the intents of the same names
+  // (sim/kernel/outbox.h).
+  /// Starts a gradient. It counts toward the logical step that the node is in when it is applied.
   void compute(NodeId node, std::uint32_t batch);
   void apply(NodeId node, Variable direction);
   struct Out {
     Variable variable = kModel;
-    Slice slice = {};  ///< the rest stays as it is
+    Slice slice = {};  ///< elements outside the slice are unchanged
   };
   void combine(NodeId node, Out out, std::span<const Term> terms);
   void combine(NodeId node, Variable out, std::span<const Term> terms) {
     combine(node, Out{out}, terms);
   }
-  /// The first term is the node's own x.
+  /// Replaces x with a robust aggregate. The first term must be the node's own x.
   void aggregate(NodeId node, std::span<const Term> terms, const Aggregation& by);
-  /// Gives up a version that terms have kept.
+  /// Releases a version that was only read by terms with Term::kept.
   void drop(VersionId version);
-  /// Requires a variable that is declared with a compression. Waits for the value if that decides
-  /// whether it is sent.
+  /// Compresses a variable in place; it must have been declared with a compressor. Blocks if the
+  /// value determines whether it is sent.
   void compress(NodeId node, Variable variable, Variable factors);
-  /// `out` isn't kGradient.
+  /// Applies a nonlinear function. `out` must not be kGradient.
   void map(NodeId node, Variable out, const Mapped& from);
   /// Sets a variable to 0.
   void forget(NodeId node, Variable variable);
-  /// Nobody has written it since it was set to 0 as a whole. Doesn't wait.
+  /// Whether the variable has not been written since it was last reset to 0. Does not block.
   bool is_zero(NodeId node, Variable variable) { return row_of(node, variable) == kNoRow; }
-  /// Of an attacker, what it sends in place of them.
+  /// Returns a snapshot of the variables for a message. For a Byzantine node, it holds the forged
+  /// values.
   VersionId share(NodeId node, VariableSet variables);
-  /// The variables of a version that is shared, in their order; waits. One that is 0 has zeros.
+  /// Returns the values of a version's variables, in declaration order; unwritten ones are all
+  /// zeros. Blocks.
   std::vector<std::vector<double>> received(VersionId version);
   struct Mean {
-    std::span<const double> weights = {};  ///< one for each version; none: all count alike
-    std::int64_t receivers = 0;            ///< 0: as many as versions
+    std::span<const double> weights = {};  ///< one per version; empty for equal weights
+    std::int64_t receivers = 0;            ///< 0: the number of versions
   };
-  /// The mean of one shared version from each node that joins, in node order. Each receiver gives
-  /// up the result once.
+  /// Returns the mean of the versions, given as one per participating node in node order. Each
+  /// receiver must release the result once.
   VersionId average(std::span<const VersionId> versions, const Mean& mean);
   VersionId average(std::span<const VersionId> versions) { return average(versions, Mean()); }
-  /// Measures the nodes' x in this logical step: takes one shared version from each node and gives
-  /// it up; waits.
+  /// Measures the nodes' x in this logical step. Takes one shared version per node and releases
+  /// them. Blocks.
   Measurement measure_all(std::uint32_t step, std::span<const VersionId> versions);
-  /// The rule has left the gradient as it is, if nothing has used it. Its loss is measured all the
-  /// same.
+  /// Computes the pending gradient if the rule has not used it, so that its loss is still recorded.
   void leave_gradient(NodeId node);
-  /// The node hasn't come to compute it.
+  /// Discards the pending gradient of a node that did not finish computing it.
   void drop_gradient(NodeId node);
   void enter_mixing(NodeId node, std::uint32_t step);
   void end_step(NodeId node, std::uint32_t step);
 
-  /// Waits for logical step `step`, which all nodes have ended; call for every step, in order.
+  /// Returns the metrics of a logical step that all nodes have ended. Blocks. Call it for every
+  /// step, in order.
   StepMeasurement measure(std::uint32_t step);
-  /// Evaluates the averaged model of the step measured last, which the plan must evaluate, at first
-  /// of the initial points; waits. Nothing if the run is to end before that is done
-  /// (Threads::is_stopped): then a Swarm that loads this one's state can do it.
+  /// Evaluates the averaged model of the last measured step, which must be an evaluation step of
+  /// the plan. Before the first step, it evaluates the average of the initial models. Blocks.
+  /// Returns nullopt if a stop is requested first (Threads::is_stopped); the evaluation can then be
+  /// repeated after resuming.
   std::optional<Evaluation> evaluate();
-  /// Nodes and layers one by one in what was evaluated.
+  /// Returns the per-node and per-layer metrics of the last measured step, if it is an evaluation
+  /// step.
   const Spread& spread() const { return measures_.spread(); }
-  /// The averaged model of the step measured last (at first of the initial points).
+  /// Returns the averaged model of the last measured step, or initially the average of the initial
+  /// models.
   const std::vector<double>& averaged_model() const { return measures_.mean(); }
-  /// The buffers that the last evaluation used for it.
+  /// Returns the averaged model's buffers, as used by the last evaluation.
   const std::vector<double>& averaged_buffers() { return measures_.mean_buffers(); }
   /// Waits for all work.
   void drain();
-  /// A node's variable after all issued work; waits. Not for kGradient, which may not be computed
-  /// yet.
+  /// Waits for all issued work and returns a node's variable. Not for kGradient, which may not have
+  /// been computed yet.
   std::vector<double> values(NodeId node, Variable variable);
   std::vector<double> parameters(NodeId node) { return values(node, kModel); }
   std::vector<double> buffers(NodeId node);
-  /// A hash of the buffers and of all variables except kGradient; waits.
+  /// Waits for all issued work and returns a hash of the buffers and of all variables except
+  /// kGradient.
   base::Hash64 hash();
 
   void save(base::Saver& saver);
@@ -169,19 +179,19 @@ class Swarm {
     return change != nullptr && change->decays_parameters;
   }
 
-  /// Rows allocated: the most that were in use at a time.
+  /// Returns the number of allocated rows, which is the peak number in use.
   std::size_t pool_rows() const { return work_.store.pool.rows(); }
-  /// Logical steps that some node has begun and that haven't been measured.
+  /// Returns the number of logical steps that some node has started and that are not yet measured.
   std::size_t open_steps() const { return measures_.open_steps(); }
 
  private:
-  struct Node {                      // no padding, since it is saved as bytes
-    std::int64_t step = 0;           ///< logical step that it is in
-    std::int64_t batch = -1;         ///< mini-batch whose gradient was computed last
-    std::int64_t pending = 0;        ///< 1: it is still to be taken, at the row of kGradient
-    std::int64_t mixing_step = -1;   ///< whose Θ the next combination of x measures; -1: none
-    std::int64_t entered_step = -1;  ///< whose mixing x has entered; -1: none
-    std::int64_t updates = 0;        ///< by the optimizer
+  struct Node {                      // no padding, because it is saved as raw bytes
+    std::int64_t step = 0;           ///< current logical step
+    std::int64_t batch = -1;         ///< mini-batch of the most recent gradient
+    std::int64_t pending = 0;        ///< 1: gradient is still lazy; kGradient's row holds its x
+    std::int64_t mixing_step = -1;   ///< step whose Θ the next combine into x measures, or −1
+    std::int64_t entered_step = -1;  ///< last step whose mixing x has entered, or −1
+    std::int64_t updates = 0;        ///< number of optimizer updates
   };
 
   Swarm(const Learner& learner, const Config& config, Variables all);
@@ -192,7 +202,7 @@ class Swarm {
     return nodes_[static_cast<std::size_t>(node)];
   }
   RowId& row_of(NodeId node, Variable variable) { return versions_.row(node, variable); }
-  std::size_t most_rows() const;
+  std::size_t max_rows() const;
   RowId take(Lock& lock);
   RowId zeros(Lock& lock);
   void retire(Lock& lock, RowId row);
@@ -208,7 +218,7 @@ class Swarm {
   }
   TaskRef submit_mean(std::vector<RowId> rows, std::span<const double> weights, RowId out);
   RowId forged(Lock& lock, NodeId node, Variable variable);
-  std::vector<double> numbers_of(RowId row);
+  std::vector<double> values_of(RowId row);
   TaskRef fold_mixed(NodeId node);
   void combine(NodeId node, Out out, std::span<const Term> terms, const Aggregation* by);
   std::vector<WeightedVersion> sources(Lock& lock, NodeId node, std::span<const Term> terms);
@@ -216,13 +226,13 @@ class Swarm {
   void persist(Archive& archive);
 
   const Config config_;
-  const Members measured_;  ///< those that don't attack
+  const Members measured_;  ///< honest participating nodes
   TensorWork work_;
-  std::vector<Variable> states_;  ///< of the optimizer
+  std::vector<Variable> states_;  ///< optimizer state
   Versions versions_;
   Measures measures_;
   std::vector<Node> nodes_;
-  std::vector<TaskRef> after_;  ///< what the next task follows
+  std::vector<TaskRef> after_;  ///< dependencies of the next task
 };
 
 }  // namespace consim::sim

@@ -1,13 +1,14 @@
-// The units of tensor work: the Swarm issues them, threads carry them out later.
+// Tensor tasks: the units of work that the Swarm issues and that threads execute later.
 //
-// A row task works on all columns of one row and has a thread's workplace. A column task is
-// elementwise in the columns, so that many of them are run together, block of columns by block of
-// columns. Each task is a pure function of the rows that it reads; compression may change the
-// factors of low-rank parts in place.
+// A row is a flat vector of d values, such as one node's parameters, and a column is one
+// coordinate. A row task processes whole rows and can use its thread's Workspace. A column task is
+// elementwise, so many of them can be fused and run together on one block of columns at a time.
+// Each task is a pure function of the rows that it reads, except that low-rank compression updates
+// its factors in place.
 //
-//   run(store, workplace)    of a row task
-//   run(store, columns)      of a column task, for some of its columns
-//   finish(pool)             gives up the rows that the task has read; called once, under the lock
+//   run(store, workspace)    executes a row task
+//   run(store, columns)      executes a column task on a range of columns
+//   finish(pool)             releases the rows that the task has read; called once, under the lock
 #pragma once
 
 #include <array>
@@ -35,62 +36,63 @@ struct GramState;
 struct StageMoments;
 struct StepMoments;
 
-/// Names a submitted task; stays valid, and means "done" once the task is done.
+/// Handle of a submitted task. It stays valid after the task has finished.
 struct TaskRef {
   std::uint32_t index = 0;
   std::uint64_t sequence = 0;  ///< 0: no task
 };
 
-/// A thread's own workplace.
-struct Workplace {
+/// Per-thread worker and scratch memory.
+struct Workspace {
   std::shared_ptr<LearnerWorker> worker;
-  double half_batch_share = 0;           ///< of the learner
+  double half_batch_share = 0;           ///< cached Learner::half_batch_share()
   IsStopped is_stopped = never_stopped;  ///< ends evaluations early
   std::vector<std::byte> gradient = {};
-  std::vector<std::byte> other_point = {}, other_gradient = {}, other_buffers = {};  ///< of a probe
+  std::vector<std::byte> other_point = {}, other_gradient = {}, other_buffers = {};  ///< for probes
 };
+using Workplace = Workspace;  // former name
 
-/// The gradient of one mini-batch of a node, at `point`, and what is measured of it.
+/// Describes the gradient of one node's mini-batch at `point`, and what to measure about it.
 struct NodeGradient {
   NodeId node = 0;
   std::uint32_t batch = 0;
   RowId point = kNoRow;
-  RowId copy = kNoRow;             ///< receives the gradient too, if it is measured
-  bool probes = false;             ///< takes further gradients (measurement.h)
+  RowId copy = kNoRow;             ///< receives a copy of the gradient, if it is measured
+  bool probes = false;             ///< computes the extra gradients of a Probe (measurement.h)
   StepMoments* moments = nullptr;  ///< receives the loss and the norm
 };
 
-/// out <- x − η·u, u the optimizer's update along a direction. `out` may be `x`, and what the
-/// optimizer keeps may stay in its rows.
+/// Optimizer step out <- x − η·u, where u is the optimizer's update. `out` may be `x`, and the
+/// optimizer state may be updated in place.
 struct OptimizerStep {
   const Optimizer* optimizer = nullptr;
   StepSize size = {};
   RowId x = kNoRow, out = kNoRow;
   bool is_decayed = false;  ///< the direction already includes weight decay
-  bool holds_out = false;   ///< keeps a use of `out` until it is done
-  std::array<RowId, kMostStates> state = {kNoRow, kNoRow};       ///< kNoRow: still 0
-  std::array<RowId, kMostStates> next_state = {kNoRow, kNoRow};  ///< kNoRow: it keeps fewer
+  bool holds_out = false;   ///< holds a reference to `out` until the task has finished
+  std::array<RowId, kMaxStates> state = {kNoRow, kNoRow};       ///< kNoRow: the state is still 0
+  std::array<RowId, kMaxStates> next_state = {kNoRow, kNoRow};  ///< kNoRow: unused by the optimizer
 };
 
-/// Gradient and update in one pass, so that the gradient takes no row.
+/// Computes the gradient and the optimizer step in one task, so that the gradient needs no row.
 struct LocalStep {
   NodeGradient gradient;
   OptimizerStep update;
-  void run(Store& store, Workplace& workplace) const;
+  void run(Store& store, Workspace& workspace) const;
   void finish(RowPool& pool) const;
 };
 
-/// out <- ∇ + weight_decay·point: the gradient as the optimizer uses it.
+/// Computes out <- ∇ + weight_decay·point, the gradient as the optimizer uses it.
 struct TakeGradient {
   NodeGradient gradient;
   RowId out = kNoRow;
   double weight_decay = 0;
-  double learning_rate = 0;  ///< of a probe's other point
-  void run(Store& store, Workplace& workplace) const;
+  double learning_rate = 0;  ///< step size to a probe's second point
+  void run(Store& store, Workspace& workspace) const;
   void finish(RowPool& pool) const;
 };
 
-/// The optimizer's step along a variable.
+/// An optimizer step that uses the row `direction` as its gradient.
 struct StepAlong {
   OptimizerStep update;
   RowId direction = kNoRow;
@@ -98,34 +100,34 @@ struct StepAlong {
   void finish(RowPool& pool) const;
 };
 
-/// The same step on a whole row: for an optimizer that has to see whole matrices, and for a learner
-/// with effects (node_effects.h).
+/// StepAlong as a row task, for optimizers that update whole matrices and for learners with side
+/// effects (node_effects.h).
 struct StepAlongMatrices {
   StepAlong step;
   NodeId node = 0;
-  void run(Store& store, Workplace& workplace) const;
+  void run(Store& store, Workspace& workspace) const;
   void finish(RowPool& pool) const { step.finish(pool); }
 };
 
-/// out <- Q(from), tensor by tensor. Changes the factors in place.
+/// Computes out <- Q(from), tensor by tensor. Updates `factors` in place.
 struct CompressRow {
   const Compression* by = nullptr;
   const ParameterLayout* layout = nullptr;
   CompressionPlace place = {};
   RowId from = kNoRow, out = kNoRow;
-  RowId factors = kNoRow;  ///< of low-rank parts
-  void run(Store& store, Workplace& workplace) const;
+  RowId factors = kNoRow;  ///< for low-rank compression
+  void run(Store& store, Workspace& workspace) const;
   void finish(RowPool& pool) const { pool.release(from); }
 };
 
-/// What an attacker sends in place of its own row (sim/learning/attacks.h).
+/// Computes the row that a Byzantine node sends instead of its own (sim/learning/attacks.h).
 struct ForgeRow {
   const Attack* attack = nullptr;
   CompressionPlace place = {};
   RowId own = kNoRow, out = kNoRow;
-  std::vector<RowId> honest = {};    ///< the others' rows
-  const Learner* learner = nullptr;  ///< given: the initial point is sent
-  void run(Store& store, Workplace& workplace) const;
+  std::vector<RowId> honest = {};    ///< rows of the honest nodes
+  const Learner* learner = nullptr;  ///< if set, the initial parameters are sent
+  void run(Store& store, Workspace& workspace) const;
   void finish(RowPool& pool) const;
 };
 
@@ -134,42 +136,43 @@ struct MapRows {
   Function function = Function::kProduct;
   double least = 0;
   RowId a = kNoRow, b = kNoRow;
-  RowId replaced = kNoRow;  ///< what `out` stands in place of; kNoRow if there was nothing
+  RowId replaced = kNoRow;  ///< previous row of the output variable; kNoRow if it was 0
   RowId out = kNoRow;
-  void run(Store& store, Workplace& workplace) const;
+  void run(Store& store, Workspace& workspace) const;
   void finish(RowPool& pool) const;
   template <class T>
   void evaluate(std::span<const T> x, std::span<const T> y, std::span<T> result) const;
 };
 
-// Tasks of evaluations leave their work undone once the run is to end.
+// Evaluation tasks skip their work once a stop has been requested.
 
-/// One part of a split, for the averaged model.
+/// Evaluates the averaged model on one part of a split.
 struct Evaluate {
   EvaluationState* evaluation = nullptr;
   Split split = Split::kTest;
   std::int64_t part = 0;
-  void run(Store& store, Workplace& workplace) const;
+  void run(Store& store, Workspace& workspace) const;
   void finish(RowPool&) const {}
 };
 
-/// What one part of the training data makes of the averaged model's buffers.
+/// Recomputes the averaged model's buffers (batch-norm statistics) on one part of the training
+/// data.
 struct Statistics {
   EvaluationState* evaluation = nullptr;
   std::int64_t part = 0;
-  void run(Store& store, Workplace& workplace) const;
+  void run(Store& store, Workspace& workspace) const;
   void finish(RowPool&) const {}
 };
 
-/// A node's own model at one moment of a logical step.
+/// A node's local model at one point of a logical step.
 struct NodeModel {
   std::uint32_t step = 0;
   NodeId node = 0;
   RowId row = kNoRow;
-  bool before_mixing = false;  ///< else at the step's end
+  bool before_mixing = false;  ///< false: at the end of the step
 };
 
-/// One that is still to be evaluated. It keeps its row, and has a copy of the node's buffers.
+/// A local model whose evaluation was deferred. It holds its row and a copy of the node's buffers.
 struct UnscoredModel {
   NodeModel model;
   std::vector<std::byte> buffers;
@@ -179,33 +182,34 @@ struct UnscoredModel {
   }
 };
 
-/// A node's own model on all parts of Split::kLocalTest, of which there are some.
+/// Evaluates a node's local model on all parts of Split::kLocalTest. Requires at least one part.
 struct EvaluateNode {
   NodeModel model = {};
   ConstRow buffers = {};
   std::int64_t parts = 0;
-  Score* score = nullptr;                          ///< without samples until it is done
-  StepMoments* moments = nullptr;                  ///< that wait for it
-  std::vector<UnscoredModel>* unscored = nullptr;  ///< receives the model if the run is to end
-  void run(Store& store, Workplace& workplace) const;
+  Score* score = nullptr;          ///< has no samples until the evaluation is complete
+  StepMoments* moments = nullptr;  ///< counts this task as pending
+  std::vector<UnscoredModel>* unscored = nullptr;  ///< receives the model if the run is stopped
+  void run(Store& store, Workspace& workspace) const;
   void finish(RowPool& pool) const;
 };
 
-/// The gradient over one part of the learner's gradient sample, for the averaged model, or a
-/// product with the Hessian.
+/// Computes the averaged model's gradient, or a Hessian-vector product, on one part of the
+/// learner's gradient sample.
 struct SampleGradient {
   EvaluationState* evaluation = nullptr;
   std::int64_t part = 0;
-  std::size_t slot = 0;  ///< of the evaluation's gradients
-  void run(Store& store, Workplace& workplace) const;
+  std::size_t slot = 0;  ///< index into EvaluationState::gradients
+  void run(Store& store, Workspace& workspace) const;
   void finish(RowPool&) const {}
 };
 
-/// One part of the columns of the Gram matrix of the centred rows; run like a row task.
+/// Computes one column range's contribution to the Gram matrix of the centered rows. Scheduled as a
+/// row task.
 struct GramPart {
   GramState* state = nullptr;
   std::size_t part = 0;
-  void run(Store& store, Workplace& workplace) const;
+  void run(Store& store, Workspace& workspace) const;
   void finish(RowPool&) const {}
 };
 
@@ -214,14 +218,15 @@ struct WeightedVersion {
   double weight = 0;
 };
 
-/// out <- Σ weight·row in some columns, in order, and what it replaces in the others.
+/// Computes out <- Σ weight·row in `columns`, summed in order. Other columns are copied from
+/// `replaced`.
 struct WeightedSum {
   std::vector<WeightedVersion> terms = {};
   ColumnRange columns = {};
-  RowId replaced = kNoRow;  ///< what `out` stands in place of; kNoRow if there was nothing
+  RowId replaced = kNoRow;  ///< previous row of the output variable; kNoRow if it was 0
   RowId out = kNoRow;
-  double* displacement = nullptr;  ///< receives ‖out − replaced‖², one number a summation piece
-  StepMoments* moments = nullptr;  ///< whose displacement it is
+  double* displacement = nullptr;  ///< receives ‖out − replaced‖², one value per summation piece
+  StepMoments* moments = nullptr;  ///< owner of `displacement`
   void run(Store& store, ColumnRange block) const;
   void finish(RowPool& pool) const;
   template <class T>
@@ -232,11 +237,11 @@ struct WeightedSum {
   void measure_displacement(Store& store, ColumnRange block) const;
 };
 
-/// out <- a robust mean of the same rows, the first of which is the node's own.
+/// Computes a robust aggregate of the terms of `rows`. The first term is the node's own row.
 struct AggregateRows {
   WeightedSum rows;
   Aggregation by = {};
-  void run(Store& store, Workplace& workplace) const;
+  void run(Store& store, Workspace& workspace) const;
   void finish(RowPool& pool) const { rows.finish(pool); }
 };
 
@@ -248,23 +253,23 @@ struct Average {
   void finish(RowPool& pool) const;
 };
 
-/// Adds a row, as the k-th, to running moments over nodes.
+/// Adds a row, as the k-th sample, to the running moments over nodes.
 struct Fold {
   RowId row = kNoRow;
   StepMoments* moments = nullptr;
-  StageMoments* stage = nullptr;  ///< of these moments
+  StageMoments* stage = nullptr;  ///< a member of `moments`
   const LayerSegments* segments = nullptr;
   std::int64_t k = 1;
-  NodeId buffers_of = -1;  ///< >= 0: this node's buffers are added to the mean of buffers
+  NodeId buffers_of = -1;  ///< if >= 0, this node's buffers are added to the mean of the buffers
   void run(Store& store, ColumnRange columns) const;
   void finish(RowPool& pool) const;
 };
 
-/// Measures how far a row is from a step's final mean.
+/// Measures the squared distance of a row from a step's final mean.
 struct Deviation {
   RowId row = kNoRow;
-  StepMoments* moments = nullptr;  ///< whose `after.mean` it is
-  double* squares = nullptr;       ///< ‖row − mean‖², one number a summation piece
+  StepMoments* moments = nullptr;  ///< provides the mean, `after.mean`
+  double* squares = nullptr;       ///< receives ‖row − mean‖², one value per summation piece
   void run(Store& store, ColumnRange columns) const;
   void finish(RowPool& pool) const;
 };
@@ -272,7 +277,7 @@ struct Deviation {
 using RowTask =
     std::variant<LocalStep, TakeGradient, CompressRow, MapRows, Evaluate, Statistics, EvaluateNode,
                  SampleGradient, GramPart, AggregateRows, StepAlongMatrices, ForgeRow>;
-/// Whether the learner's worker does it.
+/// Whether the task needs a LearnerWorker.
 inline bool is_for_worker(const RowTask& task) {
   return !std::holds_alternative<CompressRow>(task) && !std::holds_alternative<MapRows>(task) &&
          !std::holds_alternative<GramPart>(task) && !std::holds_alternative<AggregateRows>(task) &&

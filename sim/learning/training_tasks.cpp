@@ -1,4 +1,4 @@
-// Tasks that train and mix: gradients, the optimizer's steps, linear combinations and averages.
+// Tasks for training and mixing: gradients, optimizer steps, linear combinations and averages.
 #include <algorithm>
 #include <array>
 #include <cmath>
@@ -19,7 +19,8 @@ std::span<T> span_of(Store& store, RowId row, ColumnRange columns) {
   return {store.block<T>(row, columns), columns.size()};
 }
 
-// What the optimizer keeps, in the row that the step will write: its old numbers, or 0 at first.
+// Returns the output row of the k-th optimizer state, initialized with its previous values or
+// zeros.
 template <class T>
 std::span<T> state_of_step(const OptimizerStep& step, std::size_t k, Store& store,
                            ColumnRange columns) {
@@ -34,11 +35,12 @@ std::span<T> state_of_step(const OptimizerStep& step, std::size_t k, Store& stor
 
 template <class T>
 struct Direction {
-  std::span<const T> point;  ///< where it was taken
+  std::span<const T> point;  ///< parameters at which it was computed
   std::span<const T> values;
 };
 
-// Calls use(decays, part, its place in `columns`) for each part on which weight decay acts or not.
+// Splits `columns` by whether weight decay applies, and calls use(decays, part, offset) on each
+// part.
 template <class Use>
 void for_each_part(const Store& store, ColumnRange columns, const Use& use) {
   for (const DecayRange& range : store.decay) {
@@ -62,7 +64,7 @@ void take_step(const OptimizerStep& step, Store& store, ColumnRange columns,
                      .gradient = along.values.subspan(place, part.size()),
                      .out = span_of<T>(store, step.out, part),
                      .height = height};
-    for (std::size_t k = 0; k < kMostStates; ++k)
+    for (std::size_t k = 0; k < kMaxStates; ++k)
       rows.state[k] = state_of_step<T>(step, k, store, part);
     std::visit([&](const auto& optimizer) { update(optimizer, step.size, rows); },
                decays ? decaying : without_decay(decaying));
@@ -79,21 +81,21 @@ void take_step(const OptimizerStep& step, Store& store, ColumnRange columns,
   }
 }
 
-// Null if the node's steps had none.
+// Returns the node's side effects, or null if its steps had none.
 NodeEffects* effects_of(Store& store, NodeId node) {
   if (store.effects.empty()) return nullptr;
   NodeEffects& effects = store.effects[static_cast<std::size_t>(node)];
   return effects.any() ? &effects : nullptr;
 }
 
-// values + change, where `change` may be empty.
+// Computes out = values + change. An empty `change` counts as 0.
 template <class T>
 void add_change(std::span<T> out, std::span<const T> values, const std::vector<float>& change) {
   for (std::size_t i = 0; i < out.size(); ++i)
     out[i] = change.empty() ? values[i] : values[i] + static_cast<T>(change[i]);
 }
 
-// The step on a whole row, by the formulas of node_effects.h.
+// Performs an optimizer step on a whole row, with the formulas of node_effects.h.
 template <class T>
 void take_whole_step(OptimizerStep step, Store& store, Direction<T> along, NodeId node) {
   if (effects_of(store, node) == nullptr)
@@ -114,7 +116,7 @@ void take_whole_step(OptimizerStep step, Store& store, Direction<T> along, NodeI
     if (effects.is_idle(b) && std::ranges::all_of(part.values, [](T v) { return v == 0; })) {
       effects.skipped.resize(store.blocks.size());
       ++effects.skipped[b];
-      for (std::size_t k = 0; k < kMostStates; ++k) state_of_step<T>(step, k, store, columns);
+      for (std::size_t k = 0; k < kMaxStates; ++k) state_of_step<T>(step, k, store, columns);
       continue;
     }
     OptimizerStep own = step;
@@ -123,7 +125,7 @@ void take_whole_step(OptimizerStep step, Store& store, Direction<T> along, NodeI
   }
 }
 
-// The gradient with weight decay is that of the changed parameters, and stays 0 in idle blocks.
+// Corrects the weight decay term: it uses the changed parameters, and is 0 in idle blocks.
 template <class T>
 void correct_decay(const TakeGradient& task, Store& store, const NodeEffects& effects) {
   const std::span<T> g = store.row(task.out).as<T>();
@@ -142,8 +144,8 @@ void keep_effects(NodeEffects& effects, StepEffects last) {
   if (!effects.last.change.empty())
     throw base::InputError(
         {.key = "model",
-         .what = "its forward pass changes trained parameters, but the algorithm takes a step "
-                 "without the optimizer's update, which would keep that change",
+         .what = "its forward pass modifies trainable parameters in place, but the algorithm takes "
+                 "a step without an optimizer update, so the change would be lost",
          .allowed = "express the constraint with torch.nn.utils.parametrize instead"});
   effects.last = std::move(last);
 }
@@ -151,7 +153,7 @@ void keep_effects(NodeEffects& effects, StepEffects last) {
 void finish_update(const OptimizerStep& step, RowPool& pool) {
   if (step.out != step.x) pool.release(step.x);
   if (step.holds_out) pool.release(step.out);
-  for (std::size_t k = 0; k < kMostStates; ++k)
+  for (std::size_t k = 0; k < kMaxStates; ++k)
     if (step.state[k] != kNoRow && step.state[k] != step.next_state[k]) pool.release(step.state[k]);
 }
 
@@ -165,24 +167,24 @@ Row scratch(std::vector<std::byte>& bytes, const Store& store) {
   return store.row_in(bytes);
 }
 
-// As torch.nn.utils.clip_grad_norm_ does.
+// Clips the gradient norm as torch.nn.utils.clip_grad_norm_ does.
 template <class T>
-void clip(Row gradient, double most) {
-  if (most == 0) return;
+void clip(Row gradient, double max_norm) {
+  if (max_norm == 0) return;
   const std::span<T> values = gradient.as<T>();
   const double norm = std::sqrt(squared_norm<T>(values));
-  const double factor = most / (norm + 1e-6);
+  const double factor = max_norm / (norm + 1e-6);
   if (factor >= 1) return;
   for (T& value : values) value *= static_cast<T>(factor);
 }
 
-// Writes the gradient, and notes its loss and norm. Gradients of one node follow one another.
+// Computes the gradient and records its loss and norm. A node's gradients never run concurrently.
 template <class T>
-void take_gradient(const NodeGradient& task, Store& store, Workplace& workplace, Row out) {
+void take_gradient(const NodeGradient& task, Store& store, Workspace& workspace, Row out) {
   const auto place = static_cast<std::size_t>(task.node);
-  task.moments->loss[place] += workplace.worker->loss_and_gradient(
+  task.moments->loss[place] += workspace.worker->loss_and_gradient(
       {task.node, task.batch}, store.row(task.point), store.buffers(task.node), out);
-  if (!store.effects.empty()) keep_effects(store.effects[place], workplace.worker->effects());
+  if (!store.effects.empty()) keep_effects(store.effects[place], workspace.worker->effects());
   if (!task.moments->gradient_square.empty())
     task.moments->gradient_square[place] += measured_square(ConstRow(out).as<T>());
   if (task.copy != kNoRow && store.row(task.copy).data() != out.data())
@@ -191,30 +193,31 @@ void take_gradient(const NodeGradient& task, Store& store, Workplace& workplace,
 
 struct ProbedGradient {
   ConstRow values;
-  ConstRow other_point;  ///< where the node goes
+  ConstRow other_point;  ///< parameters after the local step
 };
 
-// Both gradients are of the step's own mini-batch; what they make of its buffers is thrown away.
+// Computes a probe's two extra gradients on the step's mini-batch. Their buffer updates are
+// discarded.
 template <class T>
-void probe(const NodeGradient& task, Store& store, Workplace& workplace,
+void probe(const NodeGradient& task, Store& store, Workspace& workspace,
            const ProbedGradient& gradient) {
   const BatchPlace place{task.node, task.batch};
   const std::span<const T> g = gradient.values.as<T>();
-  const Row other = scratch(workplace.other_gradient, store);
+  const Row other = scratch(workspace.other_gradient, store);
   const auto scratch_buffers = [&] {
     const auto* from = static_cast<const std::byte*>(store.buffers(task.node).data());
-    workplace.other_buffers.assign(from, from + store.bytes_of_buffers());
-    return store.buffers_in(workplace.other_buffers);
+    workspace.other_buffers.assign(from, from + store.bytes_of_buffers());
+    return store.buffers_in(workspace.other_buffers);
   };
   const ConstRow point = store.row(task.point);
   Probe& result = task.moments->probe;
   result = {};
-  workplace.worker->loss_and_gradient(place, gradient.other_point, scratch_buffers(), other);
+  workspace.worker->loss_and_gradient(place, gradient.other_point, scratch_buffers(), other);
   result.secant = std::sqrt(squared_distance<T>(ConstRow(other).as<T>(), g) /
                             squared_distance<T>(gradient.other_point.as<T>(), point.as<T>()));
-  const double share = workplace.half_batch_share;
+  const double share = workspace.half_batch_share;
   if (share <= 0) return;
-  workplace.worker->half_gradient(place, point, scratch_buffers(), other);
+  workspace.worker->half_gradient(place, point, scratch_buffers(), other);
   result.noise = squared_distance<T>(ConstRow(other).as<T>(), g) * share / (1 - share);
 }
 
@@ -232,17 +235,17 @@ std::vector<DecayRange> decay_ranges(const ParameterLayout& layout, bool decay_n
   return ranges;
 }
 
-// What is measured of a gradient is measured before it is clipped: then it lies in `copy` alone.
-void LocalStep::run(Store& store, Workplace& workplace) const {
+// Metrics use the unclipped gradient. With clipping, only `copy` holds it.
+void LocalStep::run(Store& store, Workspace& workspace) const {
   const bool measures_used = gradient.copy != kNoRow && store.clip_norm == 0;
-  const Row g = measures_used ? store.row(gradient.copy) : scratch(workplace.gradient, store);
+  const Row g = measures_used ? store.row(gradient.copy) : scratch(workspace.gradient, store);
   with_type(store.scalar, [&]<class T>(T) {
-    take_gradient<T>(gradient, store, workplace, g);
+    take_gradient<T>(gradient, store, workspace, g);
     clip<T>(g, store.clip_norm);
     const ConstRow point = store.row(gradient.point);
     take_whole_step<T>(update, store, {point.as<T>(), ConstRow(g).as<T>()}, gradient.node);
     if (gradient.probes)
-      probe<T>(gradient, store, workplace, {store.row(gradient.copy), store.row(update.out)});
+      probe<T>(gradient, store, workspace, {store.row(gradient.copy), store.row(update.out)});
   });
 }
 
@@ -251,11 +254,11 @@ void LocalStep::finish(RowPool& pool) const {
   finish_update(update, pool);
 }
 
-// With weight decay the plain gradient lies elsewhere first.
-void TakeGradient::run(Store& store, Workplace& workplace) const {
+// With weight decay, the raw gradient goes to scratch memory first.
+void TakeGradient::run(Store& store, Workspace& workspace) const {
   with_type(store.scalar, [&]<class T>(T) {
-    const Row g = weight_decay == 0 ? store.row(out) : scratch(workplace.gradient, store);
-    take_gradient<T>(gradient, store, workplace, g);
+    const Row g = weight_decay == 0 ? store.row(out) : scratch(workspace.gradient, store);
+    take_gradient<T>(gradient, store, workspace, g);
     clip<T>(g, store.clip_norm);
     const std::span<const T> point = ConstRow(store.row(gradient.point)).as<T>();
     const T* values = ConstRow(g).as<T>().data();
@@ -274,17 +277,17 @@ void TakeGradient::run(Store& store, Workplace& workplace) const {
       correct_decay<T>(*this, store, *effects);
     if (!gradient.probes) return;
     const ConstRow plain = store.row(gradient.copy);
-    const Row other = scratch(workplace.other_point, store);
+    const Row other = scratch(workspace.other_point, store);
     combine<T>(other.as<T>(),
                std::array{WeightedRow<T>{T{1}, point.data()},
                           WeightedRow<T>{static_cast<T>(-learning_rate), plain.as<T>().data()}});
-    probe<T>(gradient, store, workplace, {plain, other});
+    probe<T>(gradient, store, workspace, {plain, other});
   });
 }
 
 void TakeGradient::finish(RowPool& pool) const { finish_gradient(gradient, pool); }
 
-void CompressRow::run(Store& store, Workplace&) const {
+void CompressRow::run(Store& store, Workspace&) const {
   with_type(store.scalar, [&]<class T>(T) {
     const std::span<T> values = store.row(out).as<T>();
     std::ranges::copy(ConstRow(store.row(from)).as<T>(), values.begin());
@@ -303,7 +306,7 @@ void CompressRow::run(Store& store, Workplace&) const {
   });
 }
 
-void ForgeRow::run(Store& store, Workplace&) const {
+void ForgeRow::run(Store& store, Workspace&) const {
   if (learner != nullptr) {
     std::vector<std::byte> buffers(store.bytes_of_buffers());
     learner->initial_point(place.node, store.row(out), store.buffers_in(buffers));
@@ -347,7 +350,7 @@ void MapRows::evaluate(std::span<const T> x, std::span<const T> y, std::span<T> 
   }
 }
 
-void MapRows::run(Store& store, Workplace&) const {
+void MapRows::run(Store& store, Workspace&) const {
   with_type(store.scalar, [&]<class T>(T) {
     evaluate<T>(ConstRow(store.row(a)).as<T>(), ConstRow(store.row(b)).as<T>(),
                 store.row(out).as<T>());
@@ -366,7 +369,7 @@ void StepAlong::run(Store& store, ColumnRange columns) const {
   });
 }
 
-void StepAlongMatrices::run(Store& store, Workplace&) const {
+void StepAlongMatrices::run(Store& store, Workspace&) const {
   with_type(store.scalar, [&]<class T>(T) {
     take_whole_step<T>(step.update, store,
                        {store.row(step.update.x).as<T>(), store.row(step.direction).as<T>()}, node);
@@ -378,7 +381,8 @@ void StepAlong::finish(RowPool& pool) const {
   pool.release(direction);
 }
 
-// A weight 0 takes no part: 0·x would carry over what isn't finite, and the sign of zeros.
+// Terms with weight 0 are skipped, since 0·x would propagate NaN and infinity and affect signed
+// zeros.
 template <class T>
 void WeightedSum::add_up(Store& store, ColumnRange some) const {
   std::vector<WeightedRow<T>> rows;
@@ -431,7 +435,7 @@ void WeightedSum::finish(RowPool& pool) const {
   if (moments != nullptr) --moments->pending;
 }
 
-void AggregateRows::run(Store& store, Workplace&) const {
+void AggregateRows::run(Store& store, Workspace&) const {
   const ColumnRange all{0, store.dimension};
   with_type(store.scalar, [&]<class T>(T) {
     std::vector<WeightedRow<T>> from;
@@ -456,12 +460,12 @@ void Average::finish(RowPool& pool) const {
   for (const RowId row : rows) pool.release(row);
 }
 
-// Tasks that measure: moments over nodes, distances to their mean, Gram matrices.
+// Tasks for metrics: moments over nodes, distances to the mean, and Gram matrices.
 
 namespace {
 
-// Where layers meet inside a piece, each layer's part is added up once more by itself, from the
-// mean as it was before: the piece's own sum keeps its order.
+// If a piece spans several layers, each layer's segment is summed again separately, starting from
+// the previous mean. This leaves the summation order of the piece's own total unchanged.
 template <class T>
 void fold_piece(const Fold& task, Store& store, ColumnRange piece) {
   StageMoments& stage = *task.stage;
@@ -540,7 +544,7 @@ void Deviation::finish(RowPool& pool) const {
   --moments->pending;
 }
 
-void GramPart::run(Store& store, Workplace&) const {
+void GramPart::run(Store& store, Workspace&) const {
   std::vector<double>& out = state->parts[part];
   with_type(store.scalar, [&]<class T>(T) {
     std::vector<const T*> rows;

@@ -1,14 +1,14 @@
-// Variables: the rows of d numbers that every node has.
+// Variables: the named vectors of d elements that every node holds.
 //
-// Each node has the parameters x (kModel) and the gradient that it computed last (kGradient).
-// Algorithms and optimizers declare further ones by name: a tracker, a momentum. A variable that
-// nobody has written yet is 0 and takes no memory. A variable may be declared as one that is
-// compressed before it is sent; that makes it lighter on the wire.
+// Each node has its parameters x (kModel) and its most recent gradient (kGradient). Algorithms and
+// optimizers declare further variables by name, such as a gradient tracker or a momentum buffer. A
+// variable is 0 and takes no memory until it is first written. A variable may be declared with a
+// compressor, which reduces its size on the wire.
 //
 //   Variables variables;
 //   const Variable tracker = variables.declare("tracker");
-//   variables.declare("tracker") == tracker;        // the same name is the same variable
-//   const VariableSet sent = {kModel, tracker};     // what a message carries
+//   variables.declare("tracker") == tracker;        // variables are identified by name
+//   const VariableSet sent = {kModel, tracker};     // the contents of a message
 //   const Variable change = variables.declare("change", TopK{.fraction = 0.01});
 #pragma once
 
@@ -33,7 +33,7 @@ inline constexpr Variable kGradient{1};
 
 constexpr std::size_t index_of(Variable variable) { return static_cast<std::size_t>(variable); }
 
-/// Some variables, in the order of their declaration.
+/// A set of variables, iterated in declaration order.
 class VariableSet {
  public:
   constexpr VariableSet() = default;
@@ -43,17 +43,17 @@ class VariableSet {
   }
   constexpr bool has(Variable one) const { return (bits_ & bit(one)) != 0; }
   constexpr int size() const {
-    int count = 0;  // one, mostly; and popcount is a call without -mpopcnt
+    int count = 0;  // usually one; popcount is a library call without -mpopcnt
     for (std::uint64_t left = bits_; left != 0; left &= left - 1) ++count;
     return count;
   }
-  /// How many of them were declared before this one.
+  /// Returns the number of variables in the set that were declared before this one.
   constexpr std::size_t place(Variable one) const {
-    std::size_t before = 0;  // none, mostly
+    std::size_t before = 0;  // usually zero
     for (std::uint64_t left = bits_ & (bit(one) - 1); left != 0; left &= left - 1) ++before;
     return before;
   }
-  /// Calls work(variable) for each.
+  /// Calls work(variable) for each variable in the set.
   template <class Work>
   constexpr void for_each(const Work& work) const {
     for (std::uint64_t left = bits_; left != 0; left &= left - 1)
@@ -78,8 +78,8 @@ class VariableSet {
   std::uint64_t bits_ = 0;
 };
 
-/// One of `count` equal parts of a row of d numbers: ⌊kd/count⌋, …, ⌊(k + 1)d/count⌋ − 1 for number
-/// k.
+/// One of `count` equal fragments of a row of d elements. Fragment k = `number` covers the indices
+/// ⌊kd/count⌋, …, ⌊(k + 1)d/count⌋ − 1.
 struct Slice {
   std::uint16_t number = 0;
   std::uint16_t count = 1;
@@ -89,28 +89,31 @@ struct Slice {
 
 class Variables {
  public:
-  static constexpr std::size_t kMost = 64;
+  static constexpr std::size_t kMaxVariables = 64;
+  static constexpr std::size_t kMost = kMaxVariables;  // former name
 
-  /// The same name with another compression is another variable. Throws InputError beyond kMost.
+  /// Returns the variable with this name and compressor, declaring it if it is new. The same name
+  /// with a different compressor is a different variable. Throws InputError beyond kMaxVariables.
   Variable declare(const std::string& name, const std::optional<Compression>& compression = {}) {
     const Declared one{name, compression};
     const auto found = std::ranges::find(declared_, one);
     if (found == declared_.end()) {
-      if (declared_.size() == kMost) refuse_another(name);
+      if (declared_.size() == kMaxVariables) throw_too_many(name);
       declared_.push_back(one);
       return static_cast<Variable>(declared_.size() - 1);
     }
     return static_cast<Variable>(found - declared_.begin());
   }
-  /// One that is never sent, and changed in place: it takes a single row.
+  /// Declares a variable that is never sent. It is updated in place, so it needs only one row per
+  /// node.
   Variable declare_private(const std::string& name) {
     const std::size_t before = declared_.size();
     const Variable variable = declare(name);
     private_ += declared_.size() - before;
     return variable;
   }
-  /// A variable that becomes available in parts during the backward pass. An exact average may
-  /// begin with the first part.
+  /// Declares a variable that becomes available bucket by bucket during the backward pass, so that
+  /// an all-reduce can overlap with that pass.
   Variable declare_early(const std::string& name) {
     const Variable variable = declare(name);
     early_ = early_ | variable;
@@ -119,12 +122,12 @@ class Variables {
   VariableSet early() const { return early_; }
   std::size_t size() const { return declared_.size(); }
   std::size_t count_private() const { return private_; }
-  /// Null if it is sent as it is.
+  /// Returns the variable's compressor, or null if it is sent uncompressed.
   const Compression* compression(Variable variable) const {
     const std::optional<Compression>& found = declared_[index_of(variable)].compression;
     return found ? &*found : nullptr;
   }
-  /// Those whose values decide whether they are sent.
+  /// Returns the variables that are sent only if their norm exceeds a threshold.
   VariableSet conditional() const {
     VariableSet result;
     for (std::size_t i = 0; i < declared_.size(); ++i)
@@ -134,10 +137,10 @@ class Variables {
   }
 
  private:
-  [[noreturn]] static void refuse_another(const std::string& name) {
+  [[noreturn]] static void throw_too_many(const std::string& name) {
     const std::string what = "\"" + name + "\" is one too many";
     const std::string allowed =
-        "a run has at most " + std::to_string(kMost) +
+        "a run has at most " + std::to_string(kMaxVariables) +
         " variables over all phases, including x, the gradient and the optimizer's state";
     throw base::InputError({.key = "variables", .what = what, .allowed = allowed});
   }
@@ -152,16 +155,15 @@ class Variables {
   VariableSet early_;
 };
 
-// One term of a linear combination of variables: weight · (a node's own variable, or one that came
-// with a message).
+// A Term is one summand of a linear combination: a weight times a local or a received variable.
 //
 //   Term{version, 0.25};              // a quarter of the received parameters
-//   Term{version, 0.25, tracker};     // of another variable in the same message
+//   Term{version, 0.25, tracker};     // a quarter of the tracker in the same message
 //   own(tracker, -1);                 // minus the node's own tracker
-//   kept(version, tracker);           // as received, and still there for later terms
+//   kept(version, tracker);           // the received tracker, kept for later terms
 
-/// Names what a message carries: some of the sender's variables as they were when it was sent.
-/// kNoVersion when nothing is learned.
+/// Identifies the contents of a message: a snapshot of some of the sender's variables at the time
+/// of sending. It is kNoVersion in timing-only runs.
 using VersionId = std::int32_t;
 inline constexpr VersionId kNoVersion = -1;
 
@@ -169,7 +171,7 @@ struct Term {
   VersionId version = kNoVersion;  ///< kNoVersion: the node's own variable
   double weight = 0;
   Variable variable = kModel;
-  bool kept = false;  ///< the version is only read: the receiver gives it up later
+  bool kept = false;  ///< only reads the version; the receiver releases it later
   bool operator==(const Term&) const = default;
 };
 
@@ -179,8 +181,8 @@ constexpr Term kept(VersionId version, Variable variable, double weight = 1) {
 
 constexpr Term own(Variable variable, double weight = 1) { return {kNoVersion, weight, variable}; }
 
-// Functions of rows that aren't linear, number by number, and a row's length. With them algorithms
-// adapt steps to gradients, as AMSGrad does.
+// Nonlinear functions of rows: elementwise operations and normalization. Adaptive algorithms such
+// as AMSGrad use them to scale their steps.
 //
 //   kProduct    a·b
 //   kGreatest   max(a, b, least)
@@ -192,14 +194,24 @@ constexpr Term own(Variable variable, double weight = 1) { return {kNoVersion, w
 //
 // Complexity: O(d).
 
-enum class Function : std::uint8_t { kProduct, kGreatest, kOverRoot, kSign, kUnit };
+enum class Function : std::uint8_t {
+  kMultiply,
+  kMaximum,
+  kDivSqrt,
+  kSign,
+  kNormalize,
+  kProduct = kMultiply,  // former name
+  kGreatest = kMaximum,  // former name
+  kOverRoot = kDivSqrt,  // former name
+  kUnit = kNormalize     // former name
+};
 
-/// f of a node's own variables.
+/// A function together with its arguments, which are the node's own variables.
 struct Mapped {
   Function function = Function::kProduct;
   Variable a = kModel;
-  Variable b = kModel;  ///< not of kSign and kUnit
-  double least = 0;
+  Variable b = kModel;  ///< unused by kSign and kUnit
+  double least = 0;     ///< lower bound in kGreatest and kOverRoot
   bool operator==(const Mapped&) const = default;
 };
 

@@ -1,8 +1,9 @@
-// Marks a function to be compiled for AVX2 and for any machine; the machine decides at start.
-// CONSIM_WIDE_VECTOR_CLONES adds a version for AVX-512. The loops of norms are faster with it.
+// CONSIM_VECTOR_CLONES compiles a function both for AVX2 and for any x86-64 CPU; the version is
+// selected at startup. CONSIM_WIDE_VECTOR_CLONES adds an AVX-512 version, which speeds up norms.
 //
-// Only the width differs: contraction of a·b + c is off for these sources, so all give the same
-// bits. The thread sanitizer can't start a program with such functions, and gets one version.
+// Only the vector width differs. Fused multiply-add contraction is disabled for these sources, so
+// all versions give bitwise identical results. ThreadSanitizer builds cannot start with cloned
+// functions, so they get a single version.
 #pragma once
 
 #if defined(__x86_64__) && !defined(__SANITIZE_THREAD__)

@@ -34,7 +34,7 @@ void Versions::index_loaded() {
   for (std::size_t i = versions_.size(); i-- > 0;) {
     const auto id = static_cast<VersionId>(i);
     const auto size = static_cast<std::size_t>(versions_[i].variables.size());
-    base::require_loaded(versions_[i].left >= 0, "what a message carries");
+    base::require_loaded(versions_[i].left >= 0, "invalid message contents");
     if (versions_[i].left == 0)
       free_.push_back(id);
     else if (size > kInline)
@@ -49,7 +49,7 @@ std::vector<RowId> Versions::rows_in_use() const {
     // x is the first variable, so its row comes first.
     base::require_loaded(version.variables.size() >= 1 &&
                              (!version.variables.has(kModel) || version.rows.front() != kNoRow),
-                         "what a message carries");
+                         "invalid message contents");
     rows.insert(rows.end(), version.rows.begin(), version.rows.end());
   }
   for (const auto& [id, more] : overflow_) rows.insert(rows.end(), more.begin(), more.end());

@@ -1,15 +1,16 @@
-// Which row of the pool holds which variable: of each node as it is now, and of each message that
-// is under way.
+// Maps variables to rows of the pool, both for each node's current state and for each message in
+// flight.
 //
-// A version that is shared names some variables of a node as they were; it keeps a use of each of
-// their rows until the receiver takes it over. A variable that is 0 has no row (kNoRow).
+// A shared version is a snapshot of some of a node's variables. It holds a reference to each of
+// their rows until the receiver takes that reference over. A variable that is 0 has no row
+// (kNoRow).
 //
 //   Versions versions(nodes, variables.size());
 //   versions.row(3, kModel) = x;
 //   VersionId sent = versions.add({.variables = kModel, .rows = {x}}, 1);   // after pool.use(x)
-//   RowId received = versions.take(sent, kModel);                           // with its use
+//   RowId received = versions.take(sent, kModel);     // transfers the reference
 //
-// It doesn't lock; its owner does.
+// Not thread-safe: the owner must lock.
 #pragma once
 
 #include <algorithm>
@@ -30,18 +31,18 @@
 
 namespace consim::sim {
 
-// A pool of equal rows, each 64-byte aligned, with counted uses: the storage of all parameter
-// versions.
+// RowPool stores all versions of all variables, in reference-counted rows of equal size that are
+// aligned to 64 bytes.
 //
-// A row is allocated when first needed and reused when its last use ends. The pool doesn't lock;
-// its owner does, for all but `data`, which any thread may call for a row in use while another
-// takes and releases rows.
+// A row is allocated on first use and recycled when its last reference is released. The owner must
+// lock around all calls except `data`, which any thread may call for a row in use while another
+// thread takes and releases rows.
 //
 //   RowPool pool(d * sizeof(float));
-//   RowId id = pool.take();        // one use
+//   RowId id = pool.take();        // reference count 1
 //   pool.use(id);  pool.release(id);  pool.release(id);   // free again
 
-/// Names a row of a pool.
+/// Index of a row in a pool.
 using RowId = std::int32_t;
 inline constexpr RowId kNoRow = -1;
 
@@ -68,11 +69,11 @@ class RowPool {
   }
   std::byte* data(RowId id) { return slot(id).data.get(); }
   std::size_t row_bytes() const { return row_bytes_; }
-  /// Rows in use or free.
+  /// Returns the number of rows, in use or free.
   std::size_t rows() const { return rows_; }
   std::size_t in_use() const { return rows_ - free_.size(); }
 
-  /// Rows in use, with their contents. Loading throws ArchiveError for rows of another size.
+  /// Saves or loads the rows in use. Loading throws ArchiveError if the row size differs.
   template <class Archive>
   void persist(Archive& archive) {
     std::uint64_t row_bytes = row_bytes_;
@@ -80,14 +81,14 @@ class RowPool {
     for (std::size_t i = 0; i < rows_; ++i) uses.push_back(slot(static_cast<RowId>(i)).uses);
     archive(row_bytes, uses);
     if (row_bytes != row_bytes_)
-      throw base::ArchiveError("the saved state has rows of another size");
+      throw base::ArchiveError("the saved state has a different model size");
     if constexpr (Archive::kLoading) {
       const auto free = std::ranges::count(uses, 0);
       base::require_loaded(std::ranges::all_of(uses, [](int n) { return n >= 0; }) &&
-                               uses.size() <= kMostRows &&
+                               uses.size() <= kMaxRows &&
                                uses.size() - static_cast<std::size_t>(free) <=
                                    archive.left() / std::max<std::size_t>(1, row_bytes_),
-                           "uses of rows");
+                           "invalid reference counts of tensors");
       set_uses(uses);
     }
     for (std::size_t i = 0; i < uses.size(); ++i)
@@ -105,7 +106,7 @@ class RowPool {
 
   // Slots live in segments of 64, 64, 128, 256, … that never move, so `data` needs no lock.
   static constexpr unsigned kFirst = 64;
-  static constexpr std::size_t kMostRows = std::size_t{kFirst} << 25;
+  static constexpr std::size_t kMaxRows = std::size_t{kFirst} << 25;
   Slot& slot(RowId id) {
     const auto place = static_cast<std::size_t>(id);
     if (place < kFirst) return segments_[0][place];
@@ -148,11 +149,13 @@ class RowPool {
 
 class Versions {
  public:
-  static constexpr std::size_t kMostShared = Variables::kMost;  ///< a message may carry them all
+  /// Maximum number of variables in a message.
+  static constexpr std::size_t kMaxShared = Variables::kMaxVariables;
+  static constexpr std::size_t kMostShared = kMaxShared;  // former name
 
   struct Shared {
     VariableSet variables;
-    std::array<RowId, kMostShared> rows = no_rows();  ///< in their order
+    std::array<RowId, kMaxShared> rows = no_rows();  ///< in declaration order
   };
 
   Versions(int nodes, std::size_t variables)
@@ -163,11 +166,12 @@ class Versions {
     return rows_[index_of(variable) * nodes_ + static_cast<std::size_t>(node)];
   }
 
-  /// `times`: how often each of the variables will be taken.
+  /// Registers a version, each of whose variables will be taken `times` times.
   VersionId add(const Shared& shared, std::int32_t times);
-  /// The row of a variable, whose use is now the caller's; kNoRow if it is 0.
+  /// Returns a variable's row and transfers one reference to the caller; kNoRow if the variable is
+  /// 0.
   RowId take(VersionId version, Variable variable);
-  /// The same row without giving up a use of the version.
+  /// Returns the same row as take(), without transferring a reference.
   RowId look(VersionId version, Variable variable) const {
     const Version& one = at(version);
     CONSIM_ASSERT(one.variables.has(variable), version, index_of(variable));
@@ -176,8 +180,8 @@ class Versions {
   }
   VariableSet shared_variables(VersionId version) const { return at(version).variables; }
 
-  /// A state may be loaded into a run with more variables or fewer, declared later by phases that
-  /// haven't begun.
+  /// A checkpoint may be loaded into a run with more or fewer variables, if the difference is in
+  /// phases that have not started.
   template <class Archive>
   void persist(Archive& archive) {
     const std::size_t own = rows_.size();
@@ -185,29 +189,30 @@ class Versions {
     if constexpr (Archive::kLoading) {
       const auto later = rows_.begin() + static_cast<std::ptrdiff_t>(std::min(own, rows_.size()));
       base::require_loaded(std::all_of(later, rows_.end(), [](RowId row) { return row == kNoRow; }),
-                           "a variable that this run doesn't have");
+                           "it has a variable that this run does not declare");
       rows_.resize(own, kNoRow);
       index_loaded();
     }
     for (auto& [version, rows] : overflow_) archive.in_place(rows);
   }
 
-  /// All rows that are named here. Throws ArchiveError for a loaded message without variables or x.
+  /// Returns all referenced rows. Throws ArchiveError if a loaded message has no variables or lacks
+  /// its row of x.
   std::vector<RowId> rows_in_use() const;
 
  private:
-  static constexpr std::size_t kInline = 4;  ///< rows that a Version holds itself
+  static constexpr std::size_t kInline = 4;  ///< rows stored directly in a Version
 
   struct Version {  // checkpoints store these bytes
     VariableSet variables;
     std::array<RowId, kInline> rows = {};
-    std::int32_t left = 0;  ///< rows that are still to be taken; 0: free
+    std::int32_t left = 0;  ///< remaining calls of take(); 0 if the slot is free
     std::int32_t padding = 0;
   };
   static_assert(sizeof(Version) == 32);
 
-  static constexpr std::array<RowId, kMostShared> no_rows() {
-    std::array<RowId, kMostShared> rows{};
+  static constexpr std::array<RowId, kMaxShared> no_rows() {
+    std::array<RowId, kMaxShared> rows{};
     rows.fill(kNoRow);
     return rows;
   }
@@ -216,7 +221,7 @@ class Versions {
     CONSIM_ASSERT(version >= 0 && place < versions_.size() && versions_[place].left > 0, version);
     return versions_[place];
   }
-  /// Finds the free versions, and sizes `overflow_` for the others.
+  /// Rebuilds the free list after loading, and sizes `overflow_` for the versions in use.
   void index_loaded();
 
   std::size_t nodes_;

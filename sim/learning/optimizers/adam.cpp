@@ -8,14 +8,14 @@
 namespace consim::sim {
 namespace {
 
-// What is the same for all numbers.
+// Scalar coefficients of one update.
 template <class T>
 struct Factors {
-  T beta1, one_less_beta1, beta2, one_less_beta2, epsilon;
-  T root_of_correction;  // √(1 − β₂ᵗ)
-  T step;                // η / (1 − β₁ᵗ)
-  T decay;               // through the gradient
-  T keep;                // of x
+  T beta1, one_minus_beta1, beta2, one_minus_beta2, epsilon;
+  T sqrt_bias_correction2;  // √(1 − β₂ᵗ)
+  T step;                   // η / (1 − β₁ᵗ)
+  T decay;                  // weight decay added to the gradient
+  T keep;                   // factor on x, for decoupled weight decay
 };
 
 template <class T, bool decoupled>
@@ -33,7 +33,7 @@ Factors<T> factors(const AdamWith<decoupled>& adam, StepSize size) {
           static_cast<T>(decoupled ? 1 - size.learning_rate * adam.weight_decay : 1)};
 }
 
-// Rows may be the same, but then element by element.
+// Rows may alias, but only at equal indices, so the loop can be vectorized.
 template <class T>
 [[gnu::always_inline]] inline void update_any(const Factors<T>& f, const StepRows<T>& rows) {
   const std::size_t d = rows.x.size();
@@ -46,13 +46,14 @@ template <class T>
 #pragma GCC ivdep
   for (std::size_t i = 0; i < d; ++i) {
     const T g = gradient[i] + f.decay * point[i];
-    m[i] = f.beta1 * m[i] + f.one_less_beta1 * g;
-    v[i] = f.beta2 * v[i] + f.one_less_beta2 * g * g;
-    out[i] = f.keep * x[i] - f.step * m[i] / (std::sqrt(v[i]) / f.root_of_correction + f.epsilon);
+    m[i] = f.beta1 * m[i] + f.one_minus_beta1 * g;
+    v[i] = f.beta2 * v[i] + f.one_minus_beta2 * g * g;
+    out[i] =
+        f.keep * x[i] - f.step * m[i] / (std::sqrt(v[i]) / f.sqrt_bias_correction2 + f.epsilon);
   }
 }
 
-// Only functions that aren't templates can be cloned.
+// Function templates cannot have target clones.
 CONSIM_VECTOR_CLONES void update_rows(const Factors<float>& f, const StepRows<float>& rows) {
   update_any(f, rows);
 }
@@ -72,16 +73,19 @@ description::Part<AdamWith<decoupled>> AdamWith<decoupled>::part() {
   const Format<double> beta = number({.least = 0, .below = 1});
   Fields<Settings> keys;
   keys.add(&Settings::beta1, beta,
-           {.name = "beta1", .doc = "decay rate of the running mean of the gradients"})
-      .add(&Settings::beta2, beta,
-           {.name = "beta2", .doc = "decay rate of the running mean of their squares"})
+           {.name = "beta1", .doc = "decay rate of the moving average of the gradient (β₁)"})
+      .add(
+          &Settings::beta2, beta,
+          {.name = "beta2", .doc = "decay rate of the moving average of the squared gradient (β₂)"})
       .add(&Settings::epsilon, number({.above = 0, .most = 1}),
-           {.name = "epsilon", .doc = "added to the denominator, against division by zero"})
+           {.name = "epsilon", .doc = "term added to the denominator to avoid division by zero"})
       .add(&Settings::weight_decay, number({.least = 0, .most = 1e6}),
            {.name = "weight_decay",
-            .doc = decoupled ? "this factor times the learning rate times the parameters is "
-                               "subtracted from the parameters"
-                             : "this factor times the parameters is added to the gradient"});
+            .doc =
+                decoupled
+                    ? "decoupled weight decay λ; each step multiplies the parameters by 1 − ηλ, "
+                      "for learning rate η"
+                    : "weight decay λ (L2 penalty); adds λ times the parameters to the gradient"});
   return {name_of(Settings()), decoupled ? "Adam with decoupled weight decay" : "Adam", keys};
 }
 

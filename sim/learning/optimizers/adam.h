@@ -9,7 +9,7 @@
 //
 //   update<float>(AdamW{.beta1 = 0.95}, {eta, t}, {point, x, gradient, {m, v}, out});
 //
-// Complexity: one pass over d numbers; element type float or double, all arithmetic in it.
+// Complexity: one pass over d elements. All arithmetic is in the element type, float or double.
 #pragma once
 
 #include <limits>
@@ -20,7 +20,8 @@
 
 namespace consim::sim {
 
-/// Decoupled, the weight decay acts on x and not through the gradient.
+/// With `decoupled` (AdamW), weight decay is applied directly to x instead of added to the
+/// gradient.
 template <bool decoupled>
 struct AdamWith {
   double beta1 = 0.9;

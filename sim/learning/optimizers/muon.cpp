@@ -12,15 +12,15 @@ namespace {
 
 constexpr int kIterations = 5;
 constexpr double kA = 3.4445, kB = -4.7750, kC = 2.0315;
-constexpr double kLeastNorm = 1e-7;
+constexpr double kMinNorm = 1e-7;
 
 template <class T>
 using Matrix = Eigen::Matrix<T, Eigen::Dynamic, Eigen::Dynamic, Eigen::RowMajor>;
 
-// The products of the shorter side with itself are the smaller ones.
+// Newton-Schulz iteration, using the smaller of XXᵀ and XᵀX.
 template <class T>
-void make_orthogonal(Matrix<T>& x) {
-  x /= std::max(x.norm(), static_cast<T>(kLeastNorm));
+void orthogonalize(Matrix<T>& x) {
+  x /= std::max(x.norm(), static_cast<T>(kMinNorm));
   const bool is_wide = x.rows() <= x.cols();
   Matrix<T> squares, factor, next;
   for (int k = 0; k < kIterations; ++k) {
@@ -49,7 +49,7 @@ void update_matrix(const Muon& muon, double learning_rate, const StepRows<T>& ro
       out(rows.out.data(), height, width);
   momentum = mu * momentum + (1 - mu) * gradient;
   Matrix<T> direction = muon.nesterov ? Matrix<T>((1 - mu) * gradient + mu * momentum) : momentum;
-  make_orthogonal(direction);
+  orthogonalize(direction);
   const double scale = 0.2 * std::sqrt(static_cast<double>(std::max(height, width)));
   out = static_cast<T>(1 - learning_rate * muon.weight_decay) * x -
         static_cast<T>(learning_rate * scale) * direction;
@@ -61,16 +61,17 @@ description::Part<Muon> Muon::part() {
   using namespace description;
   const Format<double> beta = number({.least = 0, .below = 1});
   Fields<Muon> keys;
-  keys.add(&Muon::momentum, beta, {.name = "momentum", .doc = "μ, of matrices"})
+  keys.add(&Muon::momentum, beta,
+           {.name = "momentum", .doc = "momentum factor μ for weight matrices"})
       .add(&Muon::nesterov, flag(), {.name = "nesterov", .doc = "use Nesterov momentum"})
-      .add(&Muon::beta1, beta, {.name = "beta1", .doc = "of other parameters: as with `adamw`"})
-      .add(&Muon::beta2, beta, {.name = "beta2", .doc = "of other parameters: as with `adamw`"})
+      .add(&Muon::beta1, beta, {.name = "beta1", .doc = "AdamW's β₁, for 1-D parameters"})
+      .add(&Muon::beta2, beta, {.name = "beta2", .doc = "AdamW's β₂, for 1-D parameters"})
       .add(&Muon::epsilon, number({.above = 0, .most = 1}),
-           {.name = "epsilon", .doc = "of other parameters: as with `adamw`"})
+           {.name = "epsilon", .doc = "AdamW's ε, for 1-D parameters"})
       .add(&Muon::weight_decay, number({.least = 0, .most = 1e6}),
            {.name = "weight_decay",
-            .doc = "this factor times the learning rate times the parameters is subtracted from "
-                   "the parameters"});
+            .doc = "decoupled weight decay λ; each step multiplies the parameters by 1 − ηλ, for "
+                   "learning rate η"});
   return {"muon", "Muon for matrices, with AdamW for all other parameters", keys};
 }
 

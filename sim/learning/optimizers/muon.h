@@ -1,18 +1,19 @@
-// Muon: the momentum of each matrix is made orthogonal, so that all of its directions are followed
-// equally far. Parameters of one dimension get AdamW's steps.
+// Muon orthogonalizes the momentum of each weight matrix, so that the update has about the same
+// size in all singular directions. 1-D parameters are updated with AdamW.
 //
 //   M <- μM + (1 − μ)g,   D = (1 − μ)g + μM,   or M without `nesterov`
-//   x <- (1 − η·weight_decay)·x − η·0.2·√(max(m, n))·O(D)      for a matrix of m × n
+//   x <- (1 − η·weight_decay)·x − η·0.2·√(max(m, n))·O(D)      for an m × n matrix
 //
-// O(D) is D/‖D‖ after 5 steps of the iteration X <- aX + bXXᵀX + cXXᵀXXᵀX, which brings singular
-// values near 1: those above 0.003·‖D‖ to 0.68 … 1.2. The factor √(max(m, n)) makes steps as long
-// as AdamW's, so that both take the same learning rate. Convolutions count as matrices with a row
-// for each of their outputs, and so do embeddings, which others often leave to AdamW. With
-// matrices, torch.optim.Muon has the same steps if adjust_lr_fn="match_rms_adamw".
+// O(D) is D/‖D‖ after 5 Newton-Schulz iterations X <- aX + bXXᵀX + cXXᵀXXᵀX, which map singular
+// values above 0.003·‖D‖ into 0.68 … 1.2. The factor 0.2·√(max(m, n)) matches the size of AdamW's
+// updates, so that both can use the same learning rate. Convolution weights are treated as matrices
+// with one row per output channel. Embeddings are treated as matrices too, although other
+// implementations often leave them to AdamW. On matrices, the update equals that of
+// torch.optim.Muon with adjust_lr_fn="match_rms_adamw".
 //
 //   update<float>(Muon{}, {eta, t}, {point, x, gradient, {m, v}, out, rows});
 //
-// Complexity: O(mn·min(m, n)) a matrix. Sources: jordan2024muon, liu2025muon.
+// Complexity: O(mn·min(m, n)) per matrix. Sources: jordan2024muon, liu2025muon.
 #pragma once
 
 #include <cstdint>
@@ -27,18 +28,18 @@ namespace consim::sim {
 struct Muon {
   double momentum = 0.95;  ///< μ
   bool nesterov = true;
-  double beta1 = 0.9, beta2 = 0.95, epsilon = 1e-8;  ///< AdamW's, for the other parameters
+  double beta1 = 0.9, beta2 = 0.95, epsilon = 1e-8;  ///< AdamW's, for 1-D parameters
   double weight_decay = 0.1;
   bool operator==(const Muon&) const = default;
 
   static constexpr bool kDecaysGradient = false;
   static constexpr bool kByMatrix = true;
   static description::Part<Muon> part();
-  /// The first is the momentum of matrices too.
+  /// The first state also serves as the momentum of matrices.
   std::vector<std::string> states() const { return {"first_moment", "second_moment"}; }
   std::vector<Elementwise> work() const;
-  /// Of a matrix, beside work(): the floating-point operations of O(D), and the numbers that it
-  /// reads and writes.
+  /// The work per matrix in addition to work(): the FLOPs of O(D), the values that it reads and
+  /// writes, and its number of matrix products.
   struct MatrixWork {
     double flops = 0, numbers = 0;
     std::int64_t products = 0;

@@ -6,8 +6,7 @@
 namespace consim::sim {
 namespace {
 
-// Rows may be the same, but then element by element, so loops may assume that stores don't disturb
-// later loads.
+// Rows may alias, but only at equal indices, so the loops can be vectorized.
 template <class T>
 [[gnu::always_inline]] inline void plain(const Sgd& sgd, StepSize size, const StepRows<T>& rows) {
   const std::size_t d = rows.x.size();
@@ -45,7 +44,7 @@ template <class T>
   }
 }
 
-// Only functions that aren't templates can be cloned.
+// Function templates cannot have target clones.
 CONSIM_VECTOR_CLONES void update_rows(const Sgd& sgd, StepSize size, const StepRows<float>& rows) {
   rows.state[0].empty() ? plain(sgd, size, rows) : with_momentum(sgd, size, rows);
 }
@@ -58,15 +57,17 @@ CONSIM_VECTOR_CLONES void update_rows(const Sgd& sgd, StepSize size, const StepR
 description::Part<Sgd> Sgd::part() {
   using namespace description;
   Fields<Sgd> keys;
-  keys.add(&Sgd::momentum, number({.least = 0, .below = 1}), {.name = "momentum", .doc = "μ"})
+  keys.add(&Sgd::momentum, number({.least = 0, .below = 1}),
+           {.name = "momentum", .doc = "momentum factor μ"})
       .add(&Sgd::dampening, number({.least = 0, .most = 1}),
-           {.name = "dampening", .doc = "how much of each gradient the momentum leaves out"})
+           {.name = "dampening",
+            .doc = "dampening for momentum; each gradient enters it with weight 1 − dampening"})
       .add(&Sgd::nesterov, flag(),
            {.name = "nesterov",
-            .doc = "use Nesterov momentum; needs momentum > 0 and dampening = 0"})
+            .doc = "use Nesterov momentum; requires momentum > 0 and dampening = 0"})
       .add(&Sgd::weight_decay, number({.least = 0, .most = 1e6}),
            {.name = "weight_decay",
-            .doc = "this factor times the parameters is added to the gradient"});
+            .doc = "weight decay λ (L2 penalty); adds λ times the parameters to the gradient"});
   return {"sgd", "stochastic gradient descent", keys};
 }
 

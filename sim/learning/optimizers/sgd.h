@@ -4,12 +4,12 @@
 //   u <- momentum·u + (1 − dampening)·g           (u = g at the first step)
 //   x_out <- x − η·(nesterov ? g + momentum·u : u)
 //
-// x_point is where the gradient was taken, x what it is applied to: the same row in adapt then
-// combine, the mixed row in combine then adapt. Source: sutskever2013importance.
+// The gradient is computed at x_point and applied to x. With adapt-then-combine they are equal;
+// with combine-then-adapt, x is the result of mixing. Source: sutskever2013importance.
 //
 //   update<float>(sgd, {eta, t}, {point, x, gradient, {u}, out});   // {}: no momentum
 //
-// Complexity: one pass over d numbers; element type float or double, all arithmetic in it.
+// Complexity: one pass over d elements. All arithmetic is in the element type, float or double.
 #pragma once
 
 #include <string>
@@ -19,7 +19,7 @@
 
 namespace consim::sim {
 
-/// Requires for Nesterov momentum > 0 and dampening = 0.
+/// Nesterov momentum requires momentum > 0 and dampening = 0.
 struct Sgd {
   double momentum = 0;
   bool nesterov = false;
