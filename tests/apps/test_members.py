@@ -60,7 +60,7 @@ class Members(program.ProgramTest):
                 (["cluster.members={kind='given',list=[{node=6,from=1}]}"], "there is no node 6"),
                 (["cluster.members={kind='given',list=[{node=1,from=5,until=5}]}"], "after `from`"),
                 ([LATE, "cluster.attackers={kind='noise',nodes=[1,2,3,4,5]}"], "no honest node is a member in step 12"),
-                (["cluster.members={kind='random',late=0.5,leaving=0.5}"], "no node is there in the whole run")):
+                (["cluster.members={kind='random',late=0.5,leaving=0.5}"], "no node takes part in the whole run")):
             with self.subTest(says):
                 words = [word for setting in settings for word in ("--set", setting)]
                 self.refused("run", scenario, "-o", self.folder / "no.h5", *words, says=[says])

@@ -37,7 +37,7 @@ sources = []
 NOTES = ["scenario.toml:11:1: algorithm.collective is now called cluster.network.collective",
          "old-device.toml:5:1: launch_overhead is now called kernel_time",
          "old-device.toml:6:1: operator_overhead is now called call_time; "
-         "host and device work at the same time, not in turn"]
+         "host and device time now overlap instead of adding up"]
 
 
 def documented(page):

@@ -333,7 +333,7 @@ class Messages(unittest.TestCase):
             def adapt(self, step, out):
                 out.combine(self.x, self.x, (self.gradient, -0.1))
 
-        self.assert_rejected(idioms.build("max_norm"), "its forward pass changes trained parameters", rule=Own)
+        self.assert_rejected(idioms.build("max_norm"), "its forward pass modifies trainable parameters", rule=Own)
 
 
 if __name__ == "__main__":

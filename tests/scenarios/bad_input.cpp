@@ -302,7 +302,7 @@ const WrongKeys kContradictions[] = {
      "\"v100-sxm2-16gb\"; expected "
      "\"float32\", or a device whose profile has a peak throughput for this precision"},
     {RING QUADRATIC "[cluster]\nstragglers = { kind = 'nodes', slow = { 4 = 2, x = 3 } }",
-     "f.toml:7:48: cluster.stragglers.slow.x: not the number of a node; expected 0, 1, …"},
+     "f.toml:7:48: cluster.stragglers.slow.x: not a node index; expected 0, 1, …"},
     {RING QUADRATIC
      "[cluster]\noutages = { kind = 'given', list = [{ node = 4, from = '1 s', to = '2 s' }] }",
      "f.toml:7:46: cluster.outages.list.0.node: there is no node 4; expected 0 to 3"},

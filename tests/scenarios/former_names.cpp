@@ -46,7 +46,7 @@ const Renamed kRenamed[] = {
     {"[cluster]\ndevice = { operator_overhead = '59 us', " + kFigures + " }\n",
      "[cluster]\ndevice = { call_time = '59 us', " + kFigures + " }\n",
      {"f.toml:7:12: cluster.device.operator_overhead is now called cluster.device.call_time; host "
-      "and device work at the same time, not in turn"}},
+      "and device time now overlap instead of adding up"}},
 };
 
 Texts notes_of(const std::string& text, const Texts& overrides = {}) {
