@@ -81,7 +81,7 @@ void require_no_lost_checkpoint(const std::filesystem::path& output, double host
 //
 // Guarantee: a branched run is bitwise identical to the same run started from step 0.
 
-/// `<output>.phase-<k>.checkpoint`
+/// Returns `<output>.phase-<k>.checkpoint`.
 std::filesystem::path branch_path(const std::filesystem::path& output, std::size_t phase);
 
 /// The result rows that a branch checkpoint includes.
@@ -139,7 +139,7 @@ void require_other_output(const RunOptions& options);
 std::optional<BranchStart> branch_start(const scenarios::Scenario& scenario, const Assembly& parts,
                                         const RunOptions& options);
 
-/// If the run also has to save a checkpoint before this phase, it copies the one it started from.
+/// Copies the checkpoint that the run started from, if the run has to save one for the same phase.
 void keep_branch_of(const BranchStart& start, const RunOptions& options);
 
 /// Saves the branch checkpoints of a run.

@@ -447,8 +447,7 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
     }
   }
 
-  // Replaces the seed with "{seed}", so that points with different seeds get the same reference
-  // key.
+  // Replaces the seed with "{seed}", so that the reference is the same for all seeds.
   static std::string name_for_any_seed(const Draft& draft) {
     const Value* seed = draft.value("seed");
     const std::string ending = seed == nullptr ? "" : "seed=" + value_label(*seed);
@@ -528,8 +527,7 @@ Trials load_trials(const fs::path& file, const fs::path& directory) {
 
 namespace {
 
-// Returns why some halving stage wouldn't end at a separate evaluation. Returns an empty string if
-// no such problem can be detected without reading the dataset.
+// Returns why a stage wouldn't end at its own evaluation, if that is known without the data.
 std::string problem_of_stages(const Halving& halving, const RunConfig& run) {
   if (run.timing_only || run.evaluate_every_epochs == 0)
     return "the trial runs are evaluated only at their end, if at all";
@@ -584,8 +582,7 @@ Trials load_trials(const SweepRequest& request) {
          .key = "tune",
          .what = held_out == "0" ? "trial runs would be compared on the test samples"
                                  : "a quadratic function has no " + tuning->value,
-         .allowed = held_out == "0" ? "set = { workload.validation_samples = 1000 } in [tune] "
-                                      "holds out a validation set"
+         .allowed = held_out == "0" ? "add set = { workload.validation_samples = 1000 } to [tune]"
                                     : "lowest = \"train_loss\""});
   }
   return trials;

@@ -278,8 +278,7 @@ Format<NetworkConfig> network() {
   fields
       .add(&NetworkConfig::link,
            optional(profile(sim::link_names(), "link"), "latency and bandwidth are given instead"),
-           {.name = "link",
-            .doc = "link profile, which sets the latency and bandwidth between two nodes"})
+           {.name = "link", .doc = "profile with the latency and bandwidth between two nodes"})
       .add(&NetworkConfig::latency, optional(duration(Zero::kAllowed), with_link),
            {.name = "latency", .doc = "latency α; overrides the link profile"})
       .add(&NetworkConfig::bandwidth, optional(bandwidth(), with_link),
@@ -311,9 +310,7 @@ Format<NetworkConfig> network() {
                    "25 MB in PyTorch DDP; 0: one all-reduce after the backward pass. Only for "
                    "algorithms with `average = \"gradients\"`"})
       .add(&NetworkConfig::loss, table(sim::Loss::keys()),
-           {.name = "loss",
-            .doc =
-                "message loss (packet loss) on unreliable links; collectives are always reliable"})
+           {.name = "loss", .doc = "message loss on unreliable links; collectives are reliable"})
       .add(&NetworkConfig::fabric,
            all_parts<sim::FabricConfig>("kind", "layout of the switches and links").format({}),
            {.name = "fabric",
