@@ -23,7 +23,7 @@
 // A Loader is given the format version, so that it can load state saved by older releases. A member
 // that was added in version 5 is serialized with
 //
-// left unchanged when loading an older version
+//   archive.since(5, d_);                 // left unchanged when loading an older version
 #pragma once
 
 #include <cstdint>

@@ -13,9 +13,9 @@ namespace consim::base {
 // A temporary file that atomically replaces its target. Until then, an existing target is
 // untouched.
 //
-// creates the empty file ring.h5.part-3f2a9c0d51b84756
-// or write to part.descriptor()
-// renames it to ring.h5; without this call it is deleted
+//   PartFile part("ring.h5");   // creates the empty file ring.h5.part-3f2a9c0d51b84756
+//   write_all(part.path());     // or write to part.descriptor()
+//   part.commit();              // renames it to ring.h5; without this call it is deleted
 //
 // The data is synced to disk before the rename, so a power failure leaves either the old or the new
 // file, intact.

@@ -1,8 +1,8 @@
 // Convergence measures of gossip: rounds to consensus and the effective number of neighbors.
 //
 // rounds_to(f) is the smallest k with ‖W_{k−1} ⋯ W_0 − J‖₂ <= f: after k rounds, the relative
-// distance to the initial average is at most f. rounds_to_agreement(f) is the smallest k with ‖(I −
-// J) W_{k−1} ⋯ W_0‖₂ <= f: after k rounds, the disagreement has shrunk by the factor f. They
+// distance to the initial average is at most f. rounds_to_agreement(f) is the smallest k with
+// ‖(I − J) W_{k−1} ⋯ W_0‖₂ <= f: after k rounds, the disagreement has shrunk by the factor f. They
 // coincide for doubly stochastic W. If W is only row-stochastic, nodes converge to Σ π_i x_i
 // instead of the average, where π is the stationary distribution, πᵀW = πᵀ.
 //
@@ -67,8 +67,8 @@ double period_contraction(std::span<const MixingMatrix> period);
 /// Returns ‖W_{k−1} ⋯ W_0 − J‖₂ for k = 1, 2, …, `rounds`. O(rounds n³).
 std::vector<double> contraction_by_round(std::span<const MixingMatrix> period, int rounds);
 
-/// Returns whether W Wᵀ = Wᵀ W within kStochasticTolerance, as on all circulant graphs. Then ‖W^k −
-/// J‖₂ = β^k even if W isn't symmetric. O(n³).
+/// Returns whether W Wᵀ = Wᵀ W within kStochasticTolerance, as on all circulant graphs. Then
+/// ‖W^k − J‖₂ = β^k even if W isn't symmetric. O(n³).
 bool is_normal(const MixingMatrix& w);
 
 /// An estimate with its standard error, which is 0 if the value is exact.
@@ -98,8 +98,8 @@ struct ProbeOptions {
 /// Estimates n_W(γ) of a large doubly stochastic W, with its standard error. Uses Hutchinson's
 /// trace estimator: the mean of diag(C) is the expectation of zᵀCz/n over random sign vectors z.
 /// The component along 1 is exact. The rest is computed by Lanczos quadrature for symmetric W, and
-/// otherwise as Σ_k γ^k ‖W^{k+1}ᵀ z‖². The result is bitwise reproducible. Each probe takes O((n +
-/// E) √(1/(1−γ))) for symmetric W, and otherwise O((n + E)/(1−γ)). Source: ubaru2017fast,
+/// otherwise as Σ_k γ^k ‖W^{k+1}ᵀ z‖². The result is bitwise reproducible. Each probe takes
+/// O((n + E) √(1/(1−γ))) for symmetric W, and otherwise O((n + E)/(1−γ)). Source: ubaru2017fast,
 /// hutchinson1989stochastic.
 Estimate estimate_effective_neighbours(const MixingMatrix& w, double gamma,
                                        const ProbeOptions& options);

@@ -28,8 +28,8 @@ MixingMatrix with_weights(const Graph& graph, const std::vector<Edge>& edges,
   return symmetric_weights(graph.nodes(), weighted);
 }
 
-// A cutting plane β >= constant − Σ_l gain_l w_l. For ± vvᵀ, constant = ±1 and gain_l = ± (v_i −
-// v_j)². Convex combinations of cuts are cuts too.
+// A cutting plane β >= constant − Σ_l gain_l w_l. For ± vvᵀ, constant = ±1 and
+// gain_l = ± (v_i − v_j)². Convex combinations of cuts are cuts too.
 struct Cut {
   double constant = 0;
   std::vector<double> gain;

@@ -1,9 +1,9 @@
 // Optimal mixing weights for a graph: a single weight for all edges, or one weight per edge.
 //
 // Best constant: W = I − w L with L = D − A and w = 2/(λ₁(L) + λ_{n−1}(L)), where λ₁ and λ_{n−1}
-// are the largest and smallest eigenvalues on the complement of the constant vector. Then β = (λ₁ −
-// λ_{n−1})/(λ₁ + λ_{n−1}). Self-weights may be negative, as on a star; warnings() reports this.
-// There is no size limit.
+// are the largest and smallest eigenvalues on the complement of the constant vector. Then
+// β = (λ₁ − λ_{n−1})/(λ₁ + λ_{n−1}). Self-weights may be negative, as on a star; warnings() reports
+// this. There is no size limit.
 //
 // Fastest mixing: the symmetric W >= 0 on the graph's edges that minimizes β = ‖W − J‖₂. This
 // semidefinite program is solved by cutting planes. Each unit vector v orthogonal to 1 gives a cut
@@ -12,8 +12,8 @@
 // weights so far.
 //
 // The returned bound is recomputed from the LP's dual variables y (cuts) and z (nodes). Any y >= 0
-// with Σ y = 1 and z >= 0 with z_i + z_j >= Σ_c ± y_c (v_ci − v_cj)² certify that β >= Σ_c ± y_c −
-// Σ_i z_i, regardless of solver errors, up to the rounding of these sums.
+// with Σ y = 1 and z >= 0 with z_i + z_j >= Σ_c ± y_c (v_ci − v_cj)² certify that
+// β >= Σ_c ± y_c − Σ_i z_i, regardless of solver errors, up to the rounding of these sums.
 //
 //   FastestMixing fastest = fastest_mixing(graph);
 //   fastest.beta - fastest.lower_bound;    // 1e-6 or less if converged

@@ -66,7 +66,7 @@ struct TopologyOption {
 };
 
 /// Parses `family:key=value,…`. Options in `overrides` (such as --mixing) replace those with the
-/// same key. Throws InputError, with `text` in place of a file name. Relative paths are resolved
+/// same key. Throws InputError, with `text` as the file name. Relative paths are resolved
 /// against `directory`.
 TopologySpec parse_topology_spec(std::string_view text,
                                  std::span<const TopologyOption> overrides = {},

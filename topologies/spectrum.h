@@ -115,8 +115,8 @@ Spectrum spectrum(const MixingMatrix& w, const MixingCheck& check, const Spectru
 //   σ = min ‖(I − W) x‖ over unit x orthogonal to 1
 //
 // Then ‖(I − W) X‖ >= σ ‖X − 1x̄ᵀ‖ for any X, so the change that nodes observe locally bounds their
-// consensus distance. σ is 1 − λ₂ for symmetric W, and otherwise the smallest singular value of I −
-// W on the complement of 1. It is 0 if W is disconnected.
+// consensus distance. σ is 1 − λ₂ for symmetric W, and otherwise the smallest singular value
+// of I − W on the complement of 1. It is 0 if W is disconnected.
 //
 //   std::optional<double> sigma = smallest_move(w);
 //   if (sigma && theta <= *sigma * target) …

@@ -24,8 +24,8 @@ namespace {
 // Breadth-first levels of W's sparsity pattern, starting from a pseudo-peripheral node.
 //
 //   LevelStructure levels = level_structure(w);
-// hops from the start node; -1 if i is unreachable
-// size of the largest level: small for lattices, n/3 for expanders
+//   levels.of[i];    // hops from the start node; -1 if i is unreachable
+//   levels.widest;   // size of the largest level: small for lattices, n/3 for expanders
 //
 // The start node is the one farthest from the node farthest from node 0 (gibbs1976algorithm).
 // Requires a symmetric pattern. O(n + nonzeros).

@@ -89,9 +89,10 @@ class SymmetricOperator {
   virtual double apply(const ScaledVector& v, double c, ScaledVector& y) = 0;
 };
 
-/// The operator L = I − W for a symmetric W whose rows sum to 1. It is applied as Σ_j w_ij (v_i −
-/// v_j), which preserves the relative accuracy of small eigenvalues. Memory: 4 bytes per neighbor
-/// if all off-diagonal weights are equal, otherwise 12. O(n + E) per application.
+/// The operator L = I − W for a symmetric W whose rows sum to 1. It is applied as
+/// Σ_j w_ij (v_i − v_j), which preserves the relative accuracy of small eigenvalues. Memory: 4
+/// bytes per neighbor if all off-diagonal weights are equal, otherwise 12. O(n + E) per
+/// application.
 class LaplacianOperator final : public SymmetricOperator {
  public:
   /// `loop` iterates over the rows of `w` and must outlive the operator.

@@ -1,8 +1,8 @@
 // Circulant graphs, in which node i is connected to i + s mod n for each offset s in a set. Shared
 // by rings and exponential graphs.
 //
-// The eigenvalues of the Laplacian D − A are Σ_s (1 − ω^{ks}) for k = 0, …, n − 1, with ω =
-// e^{2πi/n}. They are real, up to rounding, if the set is closed under negation. Source:
+// The eigenvalues of the Laplacian D − A are Σ_s (1 − ω^{ks}) for k = 0, …, n − 1, with
+// ω = e^{2πi/n}. They are real, up to rounding, if the set is closed under negation. Source:
 // gray2006toeplitz.
 //
 //   circulant_laplacian_eigenvalues(8, std::vector{1, 7});   // the ring of 8: 4 sin²(πk/8)

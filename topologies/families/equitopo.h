@@ -40,9 +40,10 @@ std::vector<std::complex<double>> native_eigenvalues(const EquiStatic& graph);
 
 // EquiDyn: one random cyclic shift per round, shared by all nodes.
 //
-// The directed version (OD-EquiDyn) has the native weights W = (1 − η) I + η A_a, with A_a = ((n −
-// 1)/n) P_a + I/n, η = ½, and the shift a drawn uniformly from 1 … n − 1. E WᵀW is isotropic on the
-// complement of 1, with 1 − p = c² + s² − 2cs/(n − 1), c = 1 − η + η/n, s = η (n − 1)/n.
+// The directed version (OD-EquiDyn) has the native weights W = (1 − η) I + η A_a, with
+// A_a = ((n − 1)/n) P_a + I/n, η = ½, and the shift a drawn uniformly from 1 … n − 1. E WᵀW is
+// isotropic on the complement of 1, with 1 − p = c² + s² − 2cs/(n − 1), c = 1 − η + η/n, s = η
+// (n − 1)/n.
 //
 // The undirected version (OU-EquiDyn) visits the nodes from a random start, and pairs i with i + a
 // if both are still unpaired. Partners give each other the weight η (n − 1)/n, and unpaired nodes

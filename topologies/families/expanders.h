@@ -30,10 +30,10 @@ Graph make_graph(const Margulis& graph);
 
 // The Paley graph: nodes are joined if their difference is a square modulo the prime n.
 //
-// Requires n ≡ 1 (mod 4), so that −1 is a square and the graph is undirected. It has degree (n −
-// 1)/2 and diameter 2. The adjacency matrix has the eigenvalue (n − 1)/2 once, and (−1 ± √n)/2 with
-// multiplicity (n − 1)/2 each, so this deterministic graph mixes as well as a random one. Source:
-// paley1933orthogonal, brouwer2012spectra.
+// Requires n ≡ 1 (mod 4), so that −1 is a square and the graph is undirected. It has degree
+// (n − 1)/2 and diameter 2. The adjacency matrix has the eigenvalue (n − 1)/2 once, and (−1 ± √n)/2
+// with multiplicity (n − 1)/2 each, so this deterministic graph mixes as well as a random one.
+// Source: paley1933orthogonal, brouwer2012spectra.
 //
 //   Graph graph = make_graph(Paley{.nodes = 13});
 

@@ -12,9 +12,9 @@ namespace consim::topologies {
 
 // The static exponential graph: neighbors at distances 1, 2, 4, … on a ring of n nodes, for any n.
 //
-// If undirected, i is connected to i ± 2^j mod n for 0 <= j < ⌈log₂ n⌉, with duplicates merged (n =
-// 4 has the offsets ±1 and 2, so three neighbors). If directed, i sends to i + 2^j mod n, so it
-// sends and receives τ = ⌈log₂ n⌉ messages, with weights 1/(τ + 1). The diameter is about (log₂
+// If undirected, i is connected to i ± 2^j mod n for 0 <= j < ⌈log₂ n⌉, with duplicates merged
+// (n = 4 has the offsets ±1 and 2, so three neighbors). If directed, i sends to i + 2^j mod n, so
+// it sends and receives τ = ⌈log₂ n⌉ messages, with weights 1/(τ + 1). The diameter is about (log₂
 // n)/2 if undirected, and at most τ if directed.
 //
 // Eigenvalues for k = 0, …, n − 1, where S is the set of offsets and ω = e^{2πi/n}:

@@ -1,6 +1,6 @@
 // The interface of a graph family. A family is a struct of its parameters, with
 //
-// name and keys, for scenarios and commands
+//   static description::Part<Ring> part();    // name and keys, for scenarios and commands
 //   FamilyFacts facts() const;
 //
 // and free functions that build it: make_graph, round_graph, native_weights or native_rounds

@@ -6,9 +6,10 @@
 //
 //   W_k = I − α Σ_j B_j(k) L_j,   B_j(k) 0 or 1, L_j the Laplacian of matching j.
 //
-// The p_j maximize the algebraic connectivity λ₂(L̄), L̄ = Σ p_j L_j, subject to Σ p_j <= budget · M,
-// so edges that are critical for connectivity are used more often. α minimizes the mean-square
-// contraction ρ in E‖WX − X̄‖² <= ρ ‖X − X̄‖², which is tight for some X. Since L_j² = 2 L_j,
+// The p_j maximize the algebraic connectivity λ₂(L̄), L̄ = Σ p_j L_j, subject to
+// Σ p_j <= budget · M, so edges that are critical for connectivity are used more often.
+// α minimizes the mean-square contraction ρ in E‖WX − X̄‖² <= ρ ‖X − X̄‖², which is tight for
+// some X. Since L_j² = 2 L_j,
 //
 //   ρ = ‖E WᵀW − J‖₂ = ‖(I − α L̄)² + 2α² Σ p_j (1 − p_j) L_j − J‖₂.
 //

@@ -39,8 +39,8 @@ void for_each_chosen(base::RandomStream& random, std::int64_t count, double prob
 //
 // The weights are ½. If n is odd, one random node stays unpaired. Rounds are independent, and each
 // is determined by the seed and the round index. Since all matchings are equally likely, E WᵀW is
-// isotropic on the complement of 1, and E‖WX − X̄‖² = (1 − p) ‖X − X̄‖² for every X. Here 1 − p =
-// (E‖W‖²_F − 1)/(n − 1), which is (n − 2)/(2(n − 1)) for even n and 1/2 for odd n. Source:
+// isotropic on the complement of 1, and E‖WX − X̄‖² = (1 − p) ‖X − X̄‖² for every X. Here
+// 1 − p = (E‖W‖²_F − 1)/(n − 1), which is (n − 2)/(2(n − 1)) for even n and 1/2 for odd n. Source:
 // boyd2006randomized.
 //
 //   Graph tenth = round_graph(RandomMatching{.nodes = 32, .seed = 7}, 10);

@@ -99,8 +99,8 @@ class Tokens {
     return std::string(word);
   }
 
-  // Reads a quoted string, with escaped quotes, line continuations and concatenation: "a \"b\"" +
-  // "c".
+  // Reads a quoted string, with escaped quotes, line continuations and concatenation:
+  // "a \"b\"" + "c".
   std::string quoted() {
     std::string text;
     while (true) {
