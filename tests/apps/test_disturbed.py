@@ -172,7 +172,7 @@ class Messages(program.ProgramTest):
         done = consim("run", self.scenario(program.QUADRATIC), "-o", self.folder / "a.h5",
                       "--set", "topology={family='star', nodes=8, mixing='uniform'}")
         self.assertEqual(done.returncode, 0)
-        self.assertIn("gossip doesn't keep the average", done.stderr)
+        self.assertIn("gossip doesn't preserve the average", done.stderr)
 
     def test_an_answer_that_is_lost_is_an_error(self):
         with open("/dev/full", "wb") as full:

@@ -339,13 +339,13 @@ class Command(unittest.TestCase):
     def test_wrong_input_is_told(self):
         for arguments, words in (
                 (["ring:n=4", "--method", "fast"], "unknown method"),
-                (["base:n=6", "--method", "dense"], "graphs that change"),
+                (["base:n=6", "--method", "dense"], "a time-varying topology has no spectrum"),
                 (["ring:n=4", "star:n=4", "--fiedler"], "can't be shown in a comparison table"),
                 (["ring:n=4", "--device", "v101"], "no profile"),
                 (["ring:n=4", "--model", "resnet"], "--model: found"),
                 (["ring:n=4", "--plot", "ring.gif"], ".pdf, .svg or .png"),
                 (["karate.csv"], 'did you mean "file:path=karate.csv"?'),
-                (["karate", "--method", "closed_form"], "isn't known"),
+                (["karate", "--method", "closed_form"], "isn't available"),
                 (["ring:n=4", "--gamma", "1"], "out of range"),
                 (["ring:n=4", "--fraction", "0"], "out of range"),
                 (["ring:n=4", "--tolerance", "2"], "out of range"),

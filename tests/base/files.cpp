@@ -87,7 +87,7 @@ BOOST_AUTO_TEST_CASE(the_old_file_stays_until_the_new_one_takes_its_name) {
   BOOST_TEST(files_in(folder) == 1);
   PartFile part(target);
   std::ofstream(part.path()) << "new";
-  part.take_name();
+  part.commit();
   BOOST_TEST(text_of(target) == "new");
   BOOST_TEST(files_in(folder) == 1);
 }

@@ -260,7 +260,7 @@ BOOST_AUTO_TEST_CASE(a_first_line_that_names_the_columns_is_no_edge) {
   const FileGraph strange = parse("first,second\na,b\nb,c\n", GraphFormat::kEdgeList);
   BOOST_TEST(strange.graph.nodes() == 5);
   BOOST_TEST(strange.remark ==
-             "the first line, first to second, is read as an edge, and neither is named again");
+             "the first line, first to second, is read as an edge, but neither node appears again");
 }
 
 BOOST_AUTO_TEST_CASE(a_list_of_edges_is_what_networkx_writes) {
@@ -361,7 +361,8 @@ BOOST_AUTO_TEST_CASE(files_that_name_other_nodes_are_told) {
   };
   BOOST_TEST(note("0,1\n2,3\n", "1,2\n0,3\n") == "");
   BOOST_TEST(note("0,1\n2,3\n", "a,b\nb,c\nc,d\n") == "");
-  BOOST_TEST(note("0,1\n2,3\n", "2,3\n4,5\n").find("has other nodes than") != std::string::npos);
+  BOOST_TEST(note("0,1\n2,3\n", "2,3\n4,5\n").find("has different nodes than") !=
+             std::string::npos);
 }
 
 BOOST_AUTO_TEST_CASE(what_may_be_meant_otherwise_is_told) {
@@ -369,16 +370,16 @@ BOOST_AUTO_TEST_CASE(what_may_be_meant_otherwise_is_told) {
     const char* text;
     const char* remark;
   } files[] = {
-      {"3\n0 1\n1 2\n", "the first line is read as a node; it may also say how many there are"},
+      {"3\n0 1\n1 2\n", "the first line is read as a node; it could also be a header with counts"},
       {"5 4\n1 2\n1 3\n1 4\n1 5\n",
-       "the first line is read as an edge; it may also say how many there are"},
+       "the first line is read as an edge; it could also be a header with counts"},
       {"0 1 2\n1 2 0\n2 0 1\n",
-       "the third fields are read as weights; they are nodes too, as in a list of neighbours"},
-      {"1 2 0.5\n2 3\n", "the weights are left out: line 2 has none"},
-      {"1,2,\n2,3,0.5\n", "the weights are left out: line 1 has none"},
-      {"1 2 0.5\n2 1 1\n",
-       "the weights are left out: weight 1, and 0.5 of the same edge in line 1"},
-      {"1-2\n2-3\n", "no line has two names apart by blanks, tabs, commas or semicolons: no edges"},
+       "the third fields are read as weights, but they also name nodes, as in an adjacency list"},
+      {"1 2 0.5\n2 3\n", "the weights are ignored: line 2 has none"},
+      {"1,2,\n2,3,0.5\n", "the weights are ignored: line 1 has none"},
+      {"1 2 0.5\n2 1 1\n", "the weights are ignored: weight 1, and 0.5 of the same edge in line 1"},
+      {"1-2\n2-3\n",
+       "no line has two names separated by spaces, tabs, commas or semicolons: no edges"},
   };
   for (const auto& [text, remark] : files)
     BOOST_TEST(parse(text, GraphFormat::kEdgeList).remark == remark);
@@ -400,7 +401,7 @@ BOOST_AUTO_TEST_CASE(weights_that_some_edges_lack_are_left_out_in_each_format) {
     const FileGraph read = parse(text, format);
     BOOST_TEST((read.graph == Graph::undirected(3, {{0, 1}, {1, 2}})), text);
     BOOST_TEST(read.weights.empty(), text);
-    BOOST_TEST(read.remark == "the weights are left out: line 3 has none", text);
+    BOOST_TEST(read.remark == "the weights are ignored: line 3 has none", text);
   }
 }
 
@@ -482,10 +483,10 @@ BOOST_AUTO_TEST_CASE(a_text_may_be_utf_16) {
 BOOST_AUTO_TEST_CASE(what_is_no_graph_in_a_known_format_is_named) {
   const base::TemporaryFolder folder;
   const std::pair<std::string, const char*> files[] = {
-      {"\x93NUMPY\x01", "is an array of NumPy; expected numpy.savetxt("},
-      {"PK\x03\x04", "is a spreadsheet or an archive; expected a table that is saved as CSV"},
+      {"\x93NUMPY\x01", "is a NumPy array; expected numpy.savetxt("},
+      {"PK\x03\x04", "is a spreadsheet or an archive; expected a table saved as CSV"},
       {"{\"nodes\": []}", "is JSON; expected GraphML, as networkx.write_graphml"},
-      {"DL n=3 format=edgelist1\n", "is a graph of UCINET; expected Pajek"}};
+      {"DL n=3 format=edgelist1\n", "is a UCINET graph; expected Pajek"}};
   for (const auto& [text, says] : files)
     for (const char* name : {"g.txt", "g.old"})
       BOOST_CHECK_EXCEPTION(read_graph_file(folder.write(name, text).string()), base::InputError,

@@ -136,9 +136,10 @@ BOOST_AUTO_TEST_CASE(the_worst_entries_are_named) {
   BOOST_TEST(!check.row_stochastic());
   BOOST_TEST(
       warnings(check) ==
-      "row sums differ from 1 by up to 0.5 (node 1): mixing moves nodes apart that already agree; "
-      "column sums differ from 1 by up to 0.5 (node 2): gossip doesn't keep the average; "
-      "W doesn't connect the nodes: they never agree");
+      "row sums differ from 1 by up to 0.5 (node 1): gossip changes the parameters of nodes that "
+      "already agree; "
+      "column sums differ from 1 by up to 0.5 (node 2): gossip doesn't preserve the average; "
+      "W is disconnected: the nodes never reach consensus");
 }
 
 BOOST_AUTO_TEST_CASE(what_keeps_directed_graphs_from_agreeing_is_told) {
@@ -155,11 +156,11 @@ BOOST_AUTO_TEST_CASE(what_keeps_directed_graphs_from_agreeing_is_told) {
   BOOST_TEST(!is_rooted(apart));
   BOOST_TEST(!is_rooted(Graph::undirected(3, {{0, 1}})));
   BOOST_TEST(ends(of(rooted),
-                  "; W isn't strongly connected: what some nodes start with never "
+                  "; W isn't strongly connected: information from some nodes never "
                   "reaches the others"));
-  BOOST_TEST(ends(of(apart), "; W doesn't connect the nodes: they never agree"));
+  BOOST_TEST(ends(of(apart), "; W is disconnected: the nodes never reach consensus"));
   const MixingMatrix negative({0, 2, 4}, {{0, 1.5}, {1, -0.5}, {0, -0.5}, {1, 1.5}});
-  BOOST_TEST(warnings(check_mixing(negative)) == "node 0 takes -0.5 of node 1");
+  BOOST_TEST(warnings(check_mixing(negative)) == "node 0 gives weight -0.5 to node 1");
 }
 
 BOOST_AUTO_TEST_CASE(weights_that_are_not_numbers_are_never_stochastic) {
@@ -234,8 +235,8 @@ const Wrong kWrong[] = {
     {"row,column,weight\n0,2,1\n", "w.csv:2:3: node 2 of a graph of 2; 0 to 1"},
     {"row,column,weight\n-1,0,1\n", "w.csv:2:1: node -1 of a graph of 2; 0 to 1"},
     {"row,column,weight\n99999999999999999999,0,1\n",
-     "w.csv:2:1: \"99999999999999999999\" isn't a node's number"},
-    {"row,column,weight\n0.5,0,1\n", "w.csv:2:1: \"0.5\" isn't a node's number"},
+     "w.csv:2:1: \"99999999999999999999\" isn't a node index"},
+    {"row,column,weight\n0.5,0,1\n", "w.csv:2:1: \"0.5\" isn't a node index"},
     {"row,column,weight\n0\n", "w.csv:2:1: 1 fields; row,column,weight"},
     {"row,column,weight\n0,0\n", "w.csv:2:1: 2 fields; row,column,weight"},
     {"row,column,weight\n0,0,1,2\n", "w.csv:2:1: 4 fields; row,column,weight"},
@@ -350,20 +351,18 @@ BOOST_AUTO_TEST_CASE(a_file_that_does_not_fit_is_wrong_input) {
   };
   BOOST_TEST(refusal("path:n=3,mixing=" + path) ==
              path +
-                 ": row 0, column 2: weight 1 of nodes that aren't neighbours; weights of a node's "
-                 "own and "
-                 "its neighbours'");
+                 ": row 0, column 2: weight 1 between nodes that aren't neighbors; expected "
+                 "nonzero weights only on the diagonal and on edges");
   BOOST_TEST(refusal("path:n=4,mixing=" + path) ==
              path +
                  ":1:5: 3 numbers, not 4; 4 lines of 4 numbers, or lines row,column,weight under "
                  "this header");
   BOOST_TEST(refusal("path:n=2,mixing=/nowhere/w.csv") ==
              "/nowhere/w.csv: can't be read: No such file or directory");
-  BOOST_TEST(
-      refusal("one_peer_exponential:n=8,mixing=" + path) ==
-      "one_peer_exponential:n=8,mixing=" + path +
-          ": mixing: one matrix for graphs that change from round to round; expected uniform, "
-          "column_stochastic, with or without the prefix lazy_");
+  BOOST_TEST(refusal("one_peer_exponential:n=8,mixing=" + path) ==
+             "one_peer_exponential:n=8,mixing=" + path +
+                 ": mixing: a time-varying topology can't use a single matrix; expected uniform, "
+                 "column_stochastic, with or without the prefix lazy_");
 }
 
 constexpr double kWeightRounding = 1e-14;
@@ -466,7 +465,7 @@ BOOST_AUTO_TEST_CASE(a_graph_that_is_too_large_is_refused) {
   BOOST_CHECK_EXCEPTION(
       fastest_mixing(make_graph(Ring{501})), base::InputError, [](const base::InputError& error) {
         return std::string(error.what()) ==
-               "mixing: fastest: 501 nodes and 501 edges take too long; up to 500 "
+               "mixing: fastest: 501 nodes and 501 edges would take too long; up to 500 "
                "nodes and 4000 edges; best_constant for any size";
       });
 }

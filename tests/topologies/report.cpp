@@ -148,8 +148,9 @@ BOOST_AUTO_TEST_CASE(weights_that_lose_the_average_are_noted) {
   // Leaves keep half of what sets them apart from each other; the centre's 1/8 − 1/2 is less.
   BOOST_TEST(std::abs(report.slem.value() - 0.5) <= 1e-12);
   BOOST_TEST(report.rounds_to_agreement[2].value.value() >= 7);  // 2⁻⁷ < 0.01
-  BOOST_TEST(report.note.value() ==
-             "column sums differ from 1 by up to 2.62 (node 0): gossip doesn't keep the average");
+  BOOST_TEST(
+      report.note.value() ==
+      "column sums differ from 1 by up to 2.62 (node 0): gossip doesn't preserve the average");
 }
 
 BOOST_AUTO_TEST_CASE(a_ring_of_a_million_nodes_is_known_by_formula) {

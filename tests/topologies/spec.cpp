@@ -143,28 +143,27 @@ std::ostream& operator<<(std::ostream& out, const Wrong& wrong) {
 
 // Stands for the names of all families.
 #define FAMILIES "expected {families}"
-#define SIDES "whole numbers with x between them, such as 4x4x4; product up to 16777216"
+#define SIDES "integers separated by x, such as 4x4x4; product up to 16777216"
 #define SYNTAX "family:key=value,…, such as torus:rows=4,cols=8"
 
 const Wrong kWrong[] = {
     {":", "no family; " SYNTAX},
     {"g.csv", "family: found \"g.csv\"; " FAMILIES "; did you mean \"file:path=g.csv\"?"},
     {":n=3", "no family; " SYNTAX},
-    {"ring", "nodes: missing; expected a whole number from 1 to 16777216"},
+    {"ring", "nodes: missing; expected an integer from 1 to 16777216"},
     {"ring:", "\"\" has no value; " SYNTAX},
     {"ring:n", "\"n\" has no value; " SYNTAX},
     {"ring:n=", "\"n=\" has no value; " SYNTAX},
     {"ring:=3", "\"=3\" has no key; " SYNTAX},
     {"ring:n=3,", "\"\" has no value; " SYNTAX},
-    {"ring:n=0", "nodes: found 0; expected a whole number from 1 to 16777216"},
-    {"ring:n=-5", "nodes: found -5; expected a whole number from 1 to 16777216"},
-    {"ring:n=16777217", "nodes: found 16777217; expected a whole number from 1 to 16777216"},
-    {"ring:n=99999999999999999999",
-     "nodes: found 1e+20; expected a whole number from 1 to 16777216"},
-    {"ring:n=1e6", "nodes: found 1000000.0; expected a whole number from 1 to 16777216"},
-    {"ring:n=4.0", "nodes: found 4.0; expected a whole number from 1 to 16777216"},
-    {"ring:n=4 5", "nodes: found \"4 5\"; expected a whole number from 1 to 16777216"},
-    {"ring:n=+4", "nodes: found \"+4\"; expected a whole number from 1 to 16777216"},
+    {"ring:n=0", "nodes: found 0; expected an integer from 1 to 16777216"},
+    {"ring:n=-5", "nodes: found -5; expected an integer from 1 to 16777216"},
+    {"ring:n=16777217", "nodes: found 16777217; expected an integer from 1 to 16777216"},
+    {"ring:n=99999999999999999999", "nodes: found 1e+20; expected an integer from 1 to 16777216"},
+    {"ring:n=1e6", "nodes: found 1000000.0; expected an integer from 1 to 16777216"},
+    {"ring:n=4.0", "nodes: found 4.0; expected an integer from 1 to 16777216"},
+    {"ring:n=4 5", "nodes: found \"4 5\"; expected an integer from 1 to 16777216"},
+    {"ring:n=+4", "nodes: found \"+4\"; expected an integer from 1 to 16777216"},
     {"ring:n=4,rows=2",
      "rows: unknown key with family = \"ring\"; expected one of family, nodes, neighbours, mixing; "
      "rows goes with family = \"torus\""},
@@ -181,7 +180,7 @@ const Wrong kWrong[] = {
     {"torus:rows=5,n=32", "rows: 5 doesn't divide nodes = 32; rows × cols must be nodes"},
     {"torus:cols=5,n=32", "cols: 5 doesn't divide nodes = 32; rows × cols must be nodes"},
     {"torus:rows=4", "nodes: missing; the number of nodes, such as nodes = 32"},
-    {"torus:rows=0,cols=4", "rows: found 0; expected a whole number from 1 to 16777216"},
+    {"torus:rows=0,cols=4", "rows: found 0; expected an integer from 1 to 16777216"},
     {"torus:rows=16000000,cols=16000000",
      "rows: 16000000 × 16000000 = 256000000000000 nodes are too many; up to 16777216"},
     {"torus:sides=4x4,rows=4", "rows: given together with sides"},
@@ -191,28 +190,28 @@ const Wrong kWrong[] = {
     {"torus:sides=4x", "sides: found \"4x\"; expected " SIDES},
     {"torus:sides=5000x5000", "sides: found \"5000x5000\"; expected " SIDES},
     {"torus:sides=3x3x3x3x3x3x3x3x3x3x3x3x3x3x3",
-     "sides: 14348907 nodes with 30 neighbours each are too many to store; nodes × neighbours up "
-     "to 134217728"},
+     "sides: 14348907 nodes with 30 neighbors each are too many to store; nodes × neighbors up to "
+     "134217728"},
     {"torus:n=4,periodic=no", "periodic: found \"no\"; expected true or false"},
     {"hypercube:n=3", "nodes: 3 isn't a power of two; the nearest are 2 and 4"},
     {"hypercube:n=8388608",
-     "nodes: 8388608 nodes with 23 neighbours each are too many to store; nodes × neighbours up to "
+     "nodes: 8388608 nodes with 23 neighbors each are too many to store; nodes × neighbors up to "
      "134217728"},
     {"complete:n=11587",
-     "nodes: 11587 nodes with 11586 neighbours each are too many to store; nodes × neighbours up "
-     "to 134217728"},
+     "nodes: 11587 nodes with 11586 neighbors each are too many to store; nodes × neighbors up to "
+     "134217728"},
     {"exponential:n=4,directed=yes", "directed: found \"yes\"; expected true or false"},
     {"exponential:n=4,directed=true,mixing=metropolis",
      "mixing: metropolis weights need an undirected graph; expected uniform, column_stochastic, "
      "with or without the prefix lazy_, or a CSV or .npy file"},
-    {"ring:n=9,neighbours=3", "neighbours: 3 is odd; as many on each side: an even number"},
-    {"ring:n=9,neighbours=0", "neighbours: found 0; expected a whole number from 2 to 16777216"},
-    {"balanced_tree:height=2", "branching: missing; expected a whole number from 1 to 16777216"},
+    {"ring:n=9,neighbours=3", "neighbours: 3 is odd; an even number, half on each side"},
+    {"ring:n=9,neighbours=0", "neighbours: found 0; expected an integer from 2 to 16777216"},
+    {"balanced_tree:height=2", "branching: missing; expected an integer from 1 to 16777216"},
     {"balanced_tree:branching=2,height=24", "height: more than 16777216 nodes"},
     {"random_regular:n=4,degree=4", "degree: 4 of 4 nodes; fewer than nodes"},
     {"random_regular:n=1,degree=1", "degree: 1 of 1 nodes; fewer than nodes"},
     {"random_regular:n=5,degree=3", "degree: 5 nodes of degree 3; nodes · degree must be even"},
-    {"random_regular:n=4,degree=2,seed=-1", "seed: found -1; expected a whole number >= 0"},
+    {"random_regular:n=4,degree=2,seed=-1", "seed: found -1; expected an integer >= 0"},
     {"erdos_renyi:n=4", "probability: missing; expected a number in [0, 1]"},
     {"erdos_renyi:n=4,probability=1.5", "probability: found 1.5; expected a number in [0, 1]"},
     {"erdos_renyi:n=4,probability=nan", "probability: found nan; expected a number in [0, 1]"},
@@ -221,18 +220,18 @@ const Wrong kWrong[] = {
     {"watts_strogatz:n=2,neighbours=2,rewire=0",
      "neighbours: 2 of 2 nodes; an even number below nodes"},
     {"watts_strogatz:n=9000,neighbours=1002,rewire=0",
-     "neighbours: found 1002; expected a whole number from 2 to 1000"},
+     "neighbours: found 1002; expected an integer from 2 to 1000"},
     {"barabasi_albert:n=1,attachments=1", "attachments: 1 of 1 nodes; fewer than nodes"},
     {"barabasi_albert:n=9,attachments=0",
-     "attachments: found 0; expected a whole number from 1 to 1000"},
+     "attachments: found 0; expected an integer from 1 to 1000"},
     {"random_geometric:n=4,radius=2", "radius: found 2; expected a number in [0, 1]"},
     {"stochastic_block:n=4,blocks=5,within=1,between=0", "blocks: 5 of 4 nodes; at most nodes"},
     {"ring_of_cliques:cliques=5000,size=5000",
      "cliques: 5000 × 5000 nodes are too many; up to 16777216"},
     {"ring_of_cliques:cliques=1,size=16000",
-     "size: 16000 nodes with 16001 neighbours each are too many to store; nodes × neighbours up to "
+     "size: 16000 nodes with 16001 neighbors each are too many to store; nodes × neighbors up to "
      "134217728"},
-    {"barbell:size=0", "size: found 0; expected a whole number from 1 to 8388608"},
+    {"barbell:size=0", "size: found 0; expected an integer from 1 to 8388608"},
     {"barbell:size=8388608,path=1", "size: more than 16777216 nodes"},
     {"ring:n=4,mixing=metroplis",
      "mixing: unknown mixing rule \"metroplis\"; expected uniform, metropolis, max_degree, "
@@ -240,7 +239,7 @@ const Wrong kWrong[] = {
      "CSV or .npy file; did you "
      "mean \"metropolis\"?"},
     {"ring:n=4,mixing=native",
-     "mixing: the graph has no weights of its own; expected uniform, metropolis, max_degree, "
+     "mixing: the graph has no native weights; expected uniform, metropolis, max_degree, "
      "best_constant, fastest, column_stochastic, with or without the prefix lazy_, or a CSV or "
      ".npy file"},
     {"alternating:n=4,graphs=ring:n=4",
@@ -251,14 +250,14 @@ const Wrong kWrong[] = {
     {"matcha:graph=ring:n=8", "budget: missing; expected a number in (0, 1]"},
     {"matcha:graph=ring:n=8,budget=0", "budget: found 0; expected a number in (0, 1]"},
     {"matcha:graph=ring:n=0,budget=1",
-     "graph: ring:n=0: nodes: found 0; expected a whole number from 1 to 16777216"},
+     "graph: ring:n=0: nodes: found 0; expected an integer from 1 to 16777216"},
     {"matcha:graph=exponential:n=8,directed=true,budget=1",
      "graph: \"exponential:nodes=8,directed=true\" is directed; an undirected graph"},
     {"matcha:graph=random_matching:n=8,budget=1",
      "graph: \"random_matching:nodes=8\" is a sequence of graphs; one graph"},
     {"matcha:graph=ring:n=8,mixing=uniform,budget=1",
-     "graph: \"ring:nodes=8,mixing=uniform\" has a mixing rule; a graph alone: its edges get "
-     "MATCHA's weights"},
+     "graph: \"ring:nodes=8,mixing=uniform\" has a mixing rule; a graph without one, because "
+     "MATCHA sets the weights"},
     {"matcha:graph=ring:n=257,budget=1",
      "graph: \"ring:nodes=257\" has 257 nodes: eigenvalues take too long; up to 256 nodes"},
     {"matcha:graph=complete:n=100,budget=1",

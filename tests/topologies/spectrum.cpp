@@ -135,8 +135,9 @@ BOOST_AUTO_TEST_CASE(weights_that_are_not_doubly_stochastic_have_no_gap) {
 BOOST_AUTO_TEST_CASE(eigenvalues_that_rounding_moves_come_with_a_note) {
   const Spectrum found = spectrum(
       mixing_matrix(parse_topology_spec("de_bruijn:symbols=2,length=4")), {.eigenvalues = true});
-  BOOST_TEST(found.note.starts_with("eigenvalues to about "));
-  const double stated = std::stod(found.note.substr(std::string("eigenvalues to about ").size()));
+  BOOST_TEST(found.note.starts_with("eigenvalues are only accurate to about "));
+  const double stated =
+      std::stod(found.note.substr(std::string("eigenvalues are only accurate to about ").size()));
   for (std::size_t k = 1; k < 16; ++k) BOOST_TEST(std::abs(found.eigenvalues->values[k]) <= stated);
   BOOST_TEST(spectrum(mixing_matrix(parse_topology_spec("exponential:n=12,directed=true")),
                       {.eigenvalues = true})
@@ -327,12 +328,12 @@ BOOST_AUTO_TEST_CASE(a_method_that_does_not_apply_is_wrong_input) {
     return std::string();
   };
   BOOST_TEST(refusal("karate", SpectrumMethod::kClosedForm) ==
-             "method: closed_form isn't known for this graph and these weights; allowed: auto, "
+             "method: closed_form isn't available for this graph and these weights; allowed: auto, "
              "dense, shift_invert, lanczos");
   BOOST_TEST(refusal("exponential:n=8,directed=true", SpectrumMethod::kShiftInvert) ==
              "method: shift_invert needs a symmetric W; allowed: auto, dense, lanczos");
   BOOST_TEST(refusal("ring:n=9000", SpectrumMethod::kDense) ==
-             "method: dense for 9000 nodes; allowed: up to 8192 nodes");
+             "method: dense isn't available for 9000 nodes; allowed: up to 8192 nodes");
 }
 
 // 16 vectors of random signs: the error is the estimate's own, from their spread.
