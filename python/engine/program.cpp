@@ -57,7 +57,7 @@ void write_script(const models::NetworkConfig& network, const models::DataShape&
   base::PartFile part(file);
   from_python<void>("write_script", to_python(models::network_format().write(network)), data.input,
                     data.outputs, arrays, part.path().string());
-  part.take_name();
+  part.commit();
 }
 
 const models::TorchModule kTorch = {

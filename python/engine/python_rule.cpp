@@ -71,7 +71,7 @@ sim::Exchange exchange_of(nb::handle one) {
 description::Fields<sim::LowRank> low_rank_fields() {
   using namespace description;
   return Fields<sim::LowRank>()
-      .add(&sim::LowRank::rank, whole<int>(1, 1000),
+      .add(&sim::LowRank::rank, integer<int>(1, 1000),
            {.name = "rank", .doc = "rank of the approximation"})
       .add(&sim::LowRank::side,
            choice<sim::Side>({{"right", sim::Side::kRight}, {"left", sim::Side::kLeft}}),

@@ -77,13 +77,13 @@ struct Text {
 
 template <class Test>
 Fields<Test> tests() {
-  return Fields<Test>().add(&Test::every, whole<std::uint32_t>(1, 1'000'000),
+  return Fields<Test>().add(&Test::every, integer<std::uint32_t>(1, 1'000'000),
                             {.name = "every", .doc = "number of gossip rounds between two tests"});
 }
 
 Format<Estimator> estimator_format() {
   Fields<Sketch> sketch = tests<Sketch>();
-  sketch.add(&Sketch::rows, whole<std::uint32_t>(1, 65536),
+  sketch.add(&Sketch::rows, integer<std::uint32_t>(1, 65536),
              {.name = "rows",
               .doc = "sketch size r; the relative standard deviation of the estimated distance is "
                      "at most sqrt(1/(2r))"});
@@ -205,7 +205,7 @@ Option<Control> target_kind(const std::string& name, const Fields<Rule>& keys,
   option.fields
       .add(&Control::estimator, estimator_format(),
            {.name = "estimator", .doc = "how the nodes test whether they have reached the target"})
-      .add(&Control::max_rounds, whole<std::uint32_t>(1, 1'000'000),
+      .add(&Control::max_rounds, integer<std::uint32_t>(1, 1'000'000),
            {.name = "max_rounds",
             .doc = "maximum number of gossip rounds per step; if the target needs more, the run "
                    "fails with the reason `target_unreachable`"});

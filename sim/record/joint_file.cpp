@@ -156,7 +156,7 @@ void write_joint_file(const fs::path& path, const JointRuns& runs) {
   } catch (const results::Hdf5Error& error) {
     base::refuse_file(path.string(), error.what());
   }
-  part.take_name();
+  part.commit();
 }
 
 }  // namespace consim::record

@@ -134,7 +134,7 @@ void ResultWriter::create(const ResultHeader& header, const results::ResultFile*
   // an old checkpoint.
   std::error_code absent;
   if (old == nullptr) std::filesystem::remove(checkpoint_path(path_), absent);
-  part.take_name();
+  part.commit();
   appeared_ = true;
 }
 

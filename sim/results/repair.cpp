@@ -181,7 +181,7 @@ RepairReport repair_locked(const std::filesystem::path& path) {
   copy_to(copy, path);
   mend(copy.path(), killed, report);
   require_in_order(copy.path());
-  copy.take_name();
+  copy.commit();
   return report;
 }
 

@@ -11,7 +11,7 @@ description::Part<DecoupledDiLoCo::Config> DecoupledDiLoCo::Config::part() {
       "Decoupled DiLoCo, asynchronous: nodes average one model fragment at a time, as soon as a "
       "quorum is ready",
       outer_steps_with_momentum<Config>()
-          .add(&Config::parts, whole<int>(1, 1000),
+          .add(&Config::parts, integer<int>(1, 1000),
                {.name = "fragments",
                 .doc = "number of model fragments P, which are averaged in turn",
                 .former = {spelled("parts")}})

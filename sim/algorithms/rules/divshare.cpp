@@ -9,11 +9,11 @@ description::Part<DivShare::Config> DivShare::Config::part() {
   return {"divshare",
           "DivShare, asynchronous: nodes send each fragment of their models to random neighbors",
           Fields<Config>()
-              .add(&Config::pieces, whole<int>(1, 1000),
+              .add(&Config::pieces, integer<int>(1, 1000),
                    {.name = "fragments",
                     .doc = "number of model fragments K",
                     .former = {spelled("pieces")}})
-              .add(&Config::copies, whole<int>(1, 1000),
+              .add(&Config::copies, integer<int>(1, 1000),
                    {.name = "copies",
                     .doc = "number of neighbors J that receive each fragment in a step; capped at "
                            "the degree"})};

@@ -49,7 +49,7 @@ description::Part<Dpa::Config> Dpa::Config::part() {
                     .doc = "weight b after the fraction `ahead_until` of the phase"})
               .add(&Config::ahead_until, part,
                    {.name = "ahead_until", .doc = "fraction of the phase in which b changes"})
-              .add(&Config::period, whole<std::uint32_t>(1, 1'000'000),
+              .add(&Config::period, integer<std::uint32_t>(1, 1'000'000),
                    {.name = "period",
                     .doc = "number of gradient steps between two mixings of the averages; above 1, "
                            "the mixing is an extra step without a gradient"})};

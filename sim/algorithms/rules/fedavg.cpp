@@ -9,7 +9,7 @@ description::Part<FedAvg::Config> FedAvg::Config::part() {
   return {"fedavg",
           "federated averaging: `period` local steps, then the mean over all nodes; "
           "`cluster.clients` enables client sampling",
-          Fields<Config>().add(&Config::period, whole<int>(1, 1'000'000),
+          Fields<Config>().add(&Config::period, integer<int>(1, 1'000'000),
                                {.name = "period", .doc = "number of local steps per round"})};
 }
 

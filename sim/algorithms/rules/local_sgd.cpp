@@ -8,7 +8,7 @@ description::Part<LocalSgd::Config> LocalSgd::Config::part() {
   using namespace description;
   return {"local_sgd", "local SGD: `period` local steps, then gossip with the neighbors",
           Fields<Config>()
-              .add(&Config::period, whole<int>(1, 1'000'000),
+              .add(&Config::period, integer<int>(1, 1'000'000),
                    {.name = "period", .doc = "number of local steps H between exchanges"})
               .add(&Config::exact, flag(),
                    {.name = "exact",

@@ -15,7 +15,7 @@ template <class Config>
 description::Fields<Config> outer_steps() {
   using namespace description;
   return Fields<Config>()
-      .add(&Config::period, whole<int>(1, 1'000'000),
+      .add(&Config::period, integer<int>(1, 1'000'000),
            {.name = "period", .doc = "number of local steps H between outer steps"})
       .add(&Config::outer_learning_rate, number({.above = 0, .most = 1e6}),
            {.name = "outer_learning_rate", .doc = "learning rate α of the outer optimizer"});

@@ -14,7 +14,7 @@ description::Part<PowerGossip::Config> PowerGossip::Config::part() {
           "needs a "
           "fixed symmetric W",
           Fields<Config>().add(
-              &Config::rank, whole<int>(1, 1000),
+              &Config::rank, integer<int>(1, 1000),
               {.name = "rank", .doc = "rank of the approximation of each weight matrix"})};
 }
 

@@ -9,7 +9,7 @@ description::Part<Shatter::Config> Shatter::Config::part() {
   return {"shatter",
           "Shatter: D-SGD that gossips each model fragment with different neighbors; meant for "
           "topologies that are resampled in each round",
-          Fields<Config>().add(&Config::pieces, whole<int>(1, 1000),
+          Fields<Config>().add(&Config::pieces, integer<int>(1, 1000),
                                {.name = "fragments",
                                 .doc = "number of model fragments K",
                                 .former = {spelled("pieces")}})};

@@ -14,7 +14,7 @@ description::Part<SlowMo::Config> SlowMo::Config::part() {
           .add(&Config::base, choice<Base>({{"dsgd", Base::kDsgd}, {"local_sgd", Base::kLocalSgd}}),
                {.name = "base",
                 .doc = "the base algorithm; `dsgd`: gossip in every step; `local_sgd`: no gossip"})
-          .add(&Config::period, whole<int>(1, 1'000'000),
+          .add(&Config::period, integer<int>(1, 1'000'000),
                {.name = "period", .doc = "number of steps H between global averages"})
           .add(&Config::slow_learning_rate, number({.above = 0, .most = 1e6}),
                {.name = "slow_learning_rate", .doc = "learning rate α of the outer steps"})

@@ -13,12 +13,12 @@ description::Part<StreamingDiLoCo::Config> StreamingDiLoCo::Config::part() {
       "Streaming DiLoCo: every `period` steps, the nodes average the next model fragment while "
       "they keep training",
       outer_steps_with_momentum<Config>()
-          .add(&Config::parts, whole<int>(1, 1000),
+          .add(&Config::parts, integer<int>(1, 1000),
                {.name = "fragments",
                 .doc =
                     "number of model fragments P; each has an outer step every P × `period` steps",
                 .former = {spelled("parts")}})
-          .add(&Config::delay, whole<int>(0, 1'000'000),
+          .add(&Config::delay, integer<int>(0, 1'000'000),
                {.name = "delay",
                 .doc = "number of steps τ that overlap with an average; 0: the nodes wait for it"})
           .add(&Config::kept, number({.least = 0, .below = 1}),

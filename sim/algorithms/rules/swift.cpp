@@ -8,7 +8,7 @@ description::Part<Swift::Config> Swift::Config::part() {
   using namespace description;
   return {"swift", "SWIFT, asynchronous: nodes mix with the latest models that they have received",
           Fields<Config>().add(
-              &Config::period, whole<std::uint32_t>(1, 1'000'000),
+              &Config::period, integer<std::uint32_t>(1, 1'000'000),
               {.name = "period", .doc = "number of a node's own steps between two mixings"})};
 }
 

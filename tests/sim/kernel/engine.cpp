@@ -192,7 +192,7 @@ BOOST_AUTO_TEST_CASE(
 BOOST_AUTO_TEST_CASE(a_link_whose_times_could_leave_64_bits_is_refused) {
   Scripted algorithm = computes_forever();
   tests::StepLog log;
-  const Duration longest = base::kLongestModelled;
+  const Duration longest = base::kMaxModeledDuration;
   for (const Duration wrong : {longest + Duration{1}, Duration{-1}}) {
     const Cluster slow{.link = {.latency = wrong}};
     const Cluster busy{.link = {.overhead = wrong}};
