@@ -150,9 +150,7 @@ def stacked(system: System) -> float:
     inputs, targets = system.data()
     inputs = inputs.flatten(1)
     widths = [inputs.shape[1], hidden, 10]
-    layers = [
-        (torch.randn(nodes, a, b) / a**0.5, torch.zeros(nodes, 1, b)) for a, b in zip(widths, widths[1:])
-    ]
+    layers = [(torch.randn(nodes, a, b) / a**0.5, torch.zeros(nodes, 1, b)) for a, b in zip(widths, widths[1:])]
     parameters = [part.requires_grad_() for layer in layers for part in layer]
     optimizer = torch.optim.SGD(parameters, lr=RATE, momentum=MOMENTUM)
     begin = 0.0

@@ -32,10 +32,18 @@ print(json.dumps([used.ru_utime + used.ru_stime, used.ru_maxrss / 1024]))
 """
 # Templates for each format: header, node, edge and footer. Nodes are numbered from 1.
 GRAPHS = {
-    "graphml": ('<graphml><graph edgedefault="undirected">\n', '<node id="{0}"/>\n',
-                '<edge source="{0}" target="{1}"/>\n', "</graph></graphml>\n"),
-    "gexf": ("<gexf><graph><nodes>\n", '<node id="{0}"/>\n',
-             '<edge source="{0}" target="{1}"/>\n', "</graph></gexf>\n"),
+    "graphml": (
+        '<graphml><graph edgedefault="undirected">\n',
+        '<node id="{0}"/>\n',
+        '<edge source="{0}" target="{1}"/>\n',
+        "</graph></graphml>\n",
+    ),
+    "gexf": (
+        "<gexf><graph><nodes>\n",
+        '<node id="{0}"/>\n',
+        '<edge source="{0}" target="{1}"/>\n',
+        "</graph></gexf>\n",
+    ),
     "gml": ("graph [\n", "node [ id {0} ]\n", "edge [ source {0} target {1} ]\n", "]\n"),
     "dot": ("graph {{\n", "", "{0} -- {1};\n", "}\n"),
     "net": ("*Vertices {n}\n", '{0} "{0}"\n', "{0} {1}\n", ""),
@@ -120,8 +128,13 @@ def result(n: int, *words: str) -> list[str]:
 
 READERS: dict[str, Callable[[int], list[str]]] = {
     **{kind: lambda n, kind=kind: graph(kind, n) for kind in GRAPHS},  # type: ignore[misc]
-    "metis": metis, "mixing": mixing, "npz": arrays, "text": text, "measured": measured,
-    "info": lambda n: result(n, "info"), "table": lambda n: result(n, "table"),
+    "metis": metis,
+    "mixing": mixing,
+    "npz": arrays,
+    "text": text,
+    "measured": measured,
+    "info": lambda n: result(n, "info"),
+    "table": lambda n: result(n, "table"),
     "export": lambda n: result(n, "export", "--csv", "tables", "--overwrite"),
 }
 
