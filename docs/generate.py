@@ -1,4 +1,4 @@
-"""Writes the generated parts of two pages: json.md from output.schema.json, formulas.md from the algorithms' headers.
+"""Generates json.md from output.schema.json, and formulas.md from the algorithms' headers, below their introductions.
 
     python3 docs/generate.py
 """
@@ -14,7 +14,7 @@ MARK = "<!-- docs/generate.py writes the rest of this page. -->"
 
 
 def rows(schema: dict[str, Any], prefix: str = "") -> Iterator[str]:
-    """A row for each key, followed by those of the objects in it."""
+    """Yield a table row for each key, followed by the rows of its nested keys."""
     for key, value in schema.get("properties", {}).items():
         types = value["type"] if isinstance(value["type"], list) else [value["type"]]
         yield f"| `{prefix}{key}` | {' or '.join(types)} | {value['description']} |"
@@ -30,7 +30,7 @@ def json_reference() -> Iterator[str]:
 
 
 def section(title: str, header: pathlib.Path) -> Iterator[str]:
-    """The comment at the top of a header, without its example in C++."""
+    """Yield the paragraphs of a header's top comment, without its C++ example."""
     yield f"## {title}"
     comment = header.read_text(encoding="utf-8").partition("\n#pragma once")[0]
     for paragraph in re.sub(r"(?m)^// ?", "", comment).split("\n\n"):
@@ -38,14 +38,14 @@ def section(title: str, header: pathlib.Path) -> Iterator[str]:
             yield paragraph
         elif not re.search(r"(?m)\);( +//.*)?$", paragraph):
             yield re.sub(r"(?m)^", "  ", paragraph)
-    yield f"From [`{header.name}`](../{header.relative_to(DOCS.parent)})."
+    yield f"Defined in [`{header.name}`](../{header.relative_to(DOCS.parent)})."
 
 
 def formulas() -> Iterator[str]:
     headers = {}
     for source in DOCS.parent.glob("sim/algorithms/rules/*.cpp"):
         kind = re.search(r'::part\(\) \{.*?return \{\s*"(\w+)"', source.read_text(encoding="utf-8"), re.DOTALL)
-        if kind and kind[1] not in ("library", "given"):  # these stand for the user's own
+        if kind and kind[1] not in ("library", "given"):  # placeholders for custom algorithms
             headers[kind[1]] = source.with_suffix(".h")
     for name, header in sorted(headers.items()):
         yield from section(f"`{name}`", header)
@@ -53,7 +53,7 @@ def formulas() -> Iterator[str]:
 
 
 def pages() -> Iterator[tuple[pathlib.Path, str]]:
-    """Each page, and the text that it should have."""
+    """Yield the path and the up-to-date text of each generated page."""
     for page, paragraphs in ((DOCS / "json.md", json_reference()), (DOCS / "formulas.md", formulas())):
         introduction = page.read_text(encoding="utf-8").partition(MARK)[0]
         yield page, introduction + "\n\n".join([MARK, *paragraphs]) + "\n"

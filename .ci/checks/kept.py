@@ -1,7 +1,7 @@
-"""What a machine keeps from one check to the next, in ${XDG_CACHE_HOME:-~/.cache}/consim.
+"""Caches that persist between runs of the checks, in ${XDG_CACHE_HOME:-~/.cache}/consim.
 
-* The tools of tools.txt. They come from Python's packages, at the same versions everywhere.
-* Which looks at the code found nothing, by what they looked at. They are only repeated where that has changed.
+* Pinned tools, installed with pip: tools.txt for the checks, and site-tools.txt for the documentation site.
+* Clean results of checks, keyed by their inputs, so that a check is repeated only where its input has changed.
 """
 
 import functools
@@ -15,8 +15,9 @@ import tempfile
 import time
 
 TOOLS = pathlib.Path(__file__).with_name("tools.txt")
+SITE_TOOLS = TOOLS.with_name("site-tools.txt")
 PLACES = {"clang-format": "clang_format/data/bin/clang-format", "clang-tidy": "clang_tidy/data/bin/clang-tidy"}
-DAYS = 60  # that a result is kept without being asked for
+DAYS = 60  # an unused result expires after this many days
 
 
 def folder(name: str) -> pathlib.Path:
@@ -28,22 +29,22 @@ def digest(*texts: str) -> str:
     return hashlib.sha256("\0".join(texts).encode()).hexdigest()
 
 
-def tools() -> pathlib.Path:
-    """Where the tools are, or will be once they are installed."""
-    return folder("tools") / digest(TOOLS.read_text(), *map(str, sys.version_info[:2]))[:16]
+def tools(pins: pathlib.Path = TOOLS) -> pathlib.Path:
+    """Return the folder for the tools that `pins` lists, whether or not they are installed."""
+    return folder("tools") / digest(pins.read_text(), *map(str, sys.version_info[:2]))[:16]
 
 
 @functools.cache
-def installed_tools() -> pathlib.Path:
-    """Installs them where that hasn't been done."""
-    place = tools()
+def installed_tools(pins: pathlib.Path = TOOLS) -> pathlib.Path:
+    """Install the tools that `pins` lists if they are missing, and return their folder."""
+    place = tools(pins)
     if not place.is_dir():
         place.parent.mkdir(parents=True, exist_ok=True)
-        print(f"installing {', '.join(TOOLS.read_text().split())} in {place}", file=sys.stderr, flush=True)
+        print(f"installing {', '.join(pins.read_text().split())} in {place}", file=sys.stderr, flush=True)
         with tempfile.TemporaryDirectory(dir=place.parent) as new:
             subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--no-compile",
                             "--root-user-action=ignore", "--disable-pip-version-check",
-                            "--target", f"{new}/tools", "--requirement", TOOLS],
+                            "--target", f"{new}/tools", "--requirement", pins],
                            check=True, stdout=sys.stderr)
             if not place.is_dir():  # another check may have been faster
                 shutil.move(f"{new}/tools", place)
@@ -55,7 +56,7 @@ def tool(name: str) -> str:
 
 
 class Clean:
-    """The looks of one rule that found nothing."""
+    """The set of inputs in which one rule found nothing."""
 
     def __init__(self, rule: str):
         self.folder = folder("checks") / rule
@@ -82,14 +83,14 @@ class Clean:
 
 @functools.cache
 def _libraries() -> str:
-    """The versions of the packages that have headers."""
+    """Return the versions of the installed Debian packages that provide headers."""
     try:
         return subprocess.run(["dpkg-query", "-W", "*-dev"], check=True, capture_output=True, text=True).stdout
-    except OSError:  # another system: no result is used again
+    except OSError:  # not a Debian system: never reuse a result
         return str(time.time())
 
 
-# kept.py: installs the tools; kept.py TOOL: also prints where it is; kept.py --installed: fails unless they are there
+# `kept.py` installs the tools, `kept.py TOOL` also prints its path, and `kept.py --installed` only tests for them.
 if __name__ == "__main__":
     if sys.argv[1:] == ["--installed"]:
         sys.exit(not tools().is_dir())

@@ -10,7 +10,8 @@ x: Variable
 gradient: Variable
 columns: dict[str, list[str]]
 
-class InputError(ValueError): ...
+class InputError(ValueError):
+    """Raised for an invalid argument, scenario key or input file, and for a model that consim can't simulate."""
 
 class Variable:
     """Handle of a per-node buffer of the model's size, such as `Rule.x` or one of `Rule.variables`."""
@@ -72,7 +73,8 @@ class Message:
     sender: int
     index: int
     weight: float
-    place: int  # former name of index
+    place: int
+    """Former name of `index`."""
     def term(self, variable: Variable, weight: float = 1) -> Term:
         """Returns the sender's `variable` times `weight`, as a term for `Outbox.combine`."""
 
@@ -113,8 +115,10 @@ class Outbox:
     forget = zero
     product = multiply
     unit = normalize
-    def greatest(self, out: Variable, a: Variable, b: Variable, least: float = 0) -> None: ...
-    def over_root(self, out: Variable, a: Variable, b: Variable, least: float = 0) -> None: ...
+    def greatest(self, out: Variable, a: Variable, b: Variable, least: float = 0) -> None:
+        """Former name of `maximum`."""
+    def over_root(self, out: Variable, a: Variable, b: Variable, least: float = 0) -> None:
+        """Former name of `div_sqrt`."""
 
 def analyze(topology: str | dict[str, Any], eigenvalues: bool) -> dict[str, Any]: ...
 def weights(topology: str | dict[str, Any], round: int) -> tuple[list[int], list[int], list[float]]: ...
