@@ -67,7 +67,7 @@ struct Device {
   static description::Fields<Device> keys();
 };
 
-/// What limits the speed of an operator on the device.
+/// The bottleneck of an operator on the device.
 enum class Limit : std::uint8_t { kKernels, kFlops, kMemory };
 
 struct OperatorTime {

@@ -184,13 +184,13 @@ constexpr Term own(Variable variable, double weight = 1) { return {kNoVersion, w
 // Nonlinear functions of rows: elementwise operations and normalization. Adaptive algorithms such
 // as AMSGrad use them to scale their steps.
 //
-//   kProduct    a·b
-//   kGreatest   max(a, b, least)
-//   kOverRoot   a / √max(b, least)
+//   kMultiply   a·b
+//   kMaximum    max(a, b, least)
+//   kDivSqrt    a / √max(b, least)
 //   kSign       sign(a)
-//   kUnit       a / ‖a‖₂; 0 stays 0
+//   kNormalize  a / ‖a‖₂; 0 stays 0
 //
-//   outbox.map(square, {Function::kProduct, kGradient, kGradient});      // g²
+//   outbox.map(square, {Function::kMultiply, kGradient, kGradient});      // g²
 //
 // Complexity: O(d).
 
@@ -210,8 +210,8 @@ enum class Function : std::uint8_t {
 struct Mapped {
   Function function = Function::kProduct;
   Variable a = kModel;
-  Variable b = kModel;  ///< unused by kSign and kUnit
-  double least = 0;     ///< lower bound in kGreatest and kOverRoot
+  Variable b = kModel;  ///< unused by kSign and kNormalize
+  double least = 0;     ///< lower bound in kMaximum and kDivSqrt
   bool operator==(const Mapped&) const = default;
 };
 
