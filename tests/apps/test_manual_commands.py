@@ -63,12 +63,17 @@ ELSEWHERE = {
 NOT_RUN = {
     "needs the internet": ("consim data fetch *", "wandb sync *"),
     "installs packages": (
-        "apt install *", "conda install *", "pip install sentencepiece", "pip install --no-deps",
+        "apt install *",
+        "conda install *",
+        "pip install sentencepiece",
+        "pip install --no-deps",
         "python3 -m venv build/pytorch && *",
     ),
     "compiles for many minutes": ("./dev quickstart", "./dev gpu", "./dev package", "./dev fuzz", "pip install ."),
     "needs what ./dev gpu or ./dev package builds": (
-        "build/gpu/apps/consim run quickstart -o result.h5", "tar -xf consim-*", "consim-*/bin/consim run quickstart",
+        "build/gpu/apps/consim run quickstart -o result.h5",
+        "tar -xf consim-*",
+        "consim-*/bin/consim run quickstart",
         "man consim",
     ),
     "measures speed, for minutes and on an idle machine": ("./dev bench", "build/pytorch/bin/python bench/peers.py *"),
@@ -86,7 +91,7 @@ SHRUNK = {
     r"^consim batch graphs.toml": r"\g<0> --only seed=1 --set run.epochs=1",
     r"^consim run cifar10": r"\g<0>" + DIGITS + SMALL,
     r"^consim run multi30k": r"\g<0> --set workload.data_dir=. --set workload.vocabulary=300 --set run.epochs=2"
-                             " --set workload.model.width=8 --set run.translations=2 --set workload.tokenised=false",
+    " --set workload.model.width=8 --set run.translations=2 --set workload.tokenised=false",
     r"^consim run cost.toml": r"\g<0> --set run.steps=10" + SMALL,
     r"--model resnet50( --pixels 224)?": "--model resnet8",
     r"batch scenarios/study/\S+": r"\g<0> --only seed=1" + DIGITS + SMALL + SHORT,
@@ -118,7 +123,7 @@ FILES = {
     "scenario.toml": program.TIMED,
     "sweep.toml": 'base = "scenario.toml"\naxes.seed = [1, 2]\n',
     "tuned.toml": 'base = "scenario.toml"\n[tune]\nseeds = [3]\nlowest = "train_loss"\n'
-                  "axes.optimizer.learning_rate = [0.01, 0.02]\n",
+    "axes.optimizer.learning_rate = [0.01, 0.02]\n",
 }
 # Files that a page shows: the language of the block, and its index among the blocks of that language.
 SHOWN = {
@@ -145,9 +150,15 @@ def to_run(name):
 class Pages(program.ProgramTest):
     def shell(self, command):
         path = f"{self.folder / 'bin'}:{pathlib.Path(sys.executable).parent}:{os.environ['PATH']}"
-        done = subprocess.run(["bash", "-e", "-o", "pipefail", "-c", command], cwd=self.folder, timeout=300,
-                              env={**os.environ, "PATH": path}, stdin=subprocess.DEVNULL, capture_output=True,
-                              text=True)
+        done = subprocess.run(
+            ["bash", "-e", "-o", "pipefail", "-c", command],
+            cwd=self.folder,
+            timeout=300,
+            env={**os.environ, "PATH": path},
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+        )
         self.assertEqual(done.returncode, 0, f"{command}\n{done.stdout}{done.stderr}")
         return done.stdout
 
@@ -205,8 +216,10 @@ class Lists(unittest.TestCase):
             self.assertIn(f"\n  {verb}) ", (TOP / "dev").read_text())
 
     def test_commands_are_told_from_other_code(self):
-        text = ("Use `consim list\nlinks` for `a = 1`.\n\n    unknown --flag \\\n      2  # why\n\n    key = 1\n\n"
-                "    X ← W X\n\n```sh\nA=1 b\n```\n\n```text\nno command\n```\n\n    $ ./c\n    its output\n")
+        text = (
+            "Use `consim list\nlinks` for `a = 1`.\n\n    unknown --flag \\\n      2  # why\n\n    key = 1\n\n"
+            "    X ← W X\n\n```sh\nA=1 b\n```\n\n```text\nno command\n```\n\n    $ ./c\n    its output\n"
+        )
         self.assertEqual(list(commands(text)), ["consim list links", "unknown --flag 2", "A=1 b", "./c"])
 
 
