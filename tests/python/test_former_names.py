@@ -108,9 +108,10 @@ class FormerNames(unittest.TestCase):
         self.assertEqual(sweep("ipm"), before)
 
     def test_a_renamed_key_keeps_its_column(self):
-        settings = [{"algorithm": {"kind": "shatter", "pieces": count}} for count in (2, 4)]
-        runs = [consim.run(SCENARIO, set=one, output=self.folder / f"{i}.h5") for i, one in enumerate(settings)]
-        table = consim.compare(runs, values=["train_loss"])
+        for count in (2, 4):
+            settings = {"algorithm": {"kind": "shatter", "pieces": count}}
+            consim.run(SCENARIO, set=settings, output=self.folder / f"{count}.h5")
+        table = consim.table(self.folder, "train_loss")
         self.assertEqual(list(table["algorithm.pieces"]), list(table["algorithm.fragments"]))
 
     def test_the_most_derived_hook_is_called(self):
@@ -143,15 +144,20 @@ class FormerNames(unittest.TestCase):
             skip_exchanges = 3
 
         class WithVariables(consim.Rule):
-            variables = ("skip_exchanges", "maximum")
+            def __init__(self, *names):
+                self.variables = names
 
             def adapt(self, step, out):
-                out.combine(self.skip_exchanges, self.gradient)
-                out.apply(self.skip_exchanges)
+                for name in self.variables:
+                    out.combine(getattr(self, name), self.gradient)
+                    out.apply(getattr(self, name))
+
+        self.assertEqual(hash_of(rule=WithVariables("skip_exchanges")), hash_of(rule=WithVariables("plain")))
+        self.assertEqual(hash_of(rule=WithVariables("maximum")), hash_of(rule=WithVariables("plain")))
 
         with_function = consim.Rule()
         with_function.skip_exchanges = lambda step: True
-        for rule in (WithMixin, WithAttribute, WithVariables, with_function):
+        for rule in (WithMixin, WithAttribute, with_function):
             with self.subTest(rule):
                 self.assertEqual(hash_of(rule=rule), hash_of())
 

@@ -55,7 +55,7 @@ SWITCHES = {"cluster.network.fabric.hosts_per_switch": 1, "cluster.network.fabri
 DEVICE = {"description": "slow", "sources": ["none"], "peak_fp32": "1 MFLOP/s", "memory_bandwidth": "100 Mbit/s"}
 SLOW_NODE = {"cluster.step_time": ["1 ms", "1 ms", "1 ms", "2 ms"]}
 COSINE = {"optimizer.learning_rate.schedule": "cosine"}
-ATTACKS = ("flipped_signs", "noise", "old", "copied", "a_little", "inner_product", "flipped_labels")
+ATTACKS = ("sign_flipping", "noise", "stale", "mimic", "alie", "ipm", "label_flipping")
 PERIODIC = (
     "local_sgd",
     "gossip_pga",
@@ -113,7 +113,7 @@ VALUES: dict[str, list[Any]] = {
     "algorithm.control[schedule].epochs": [[0, 2], [0, 1]],
     "algorithm.control[schedule].distances": [[0.1, 0.001], [0.001, 0.1]],
     "algorithm.control[budget].bytes": ["2 kB"],
-    "algorithm[demo].compression": [{"kept": 2}],
+    "algorithm[demo].compression": [{"k": 2}],
     "algorithm[given].name": ["one"],
     "algorithm.compression": [{"kind": "top_k", "fraction": 0.5}],
     "phase": [[{"until": 0.5}, {}]],
@@ -142,7 +142,7 @@ NEEDS: dict[str, dict[str, Any]] = {
     "optimizer.learning_rate.warmup_from": {"optimizer.learning_rate.warmup_epochs": 1},
     "optimizer.learning_rate.decay_factor": {"optimizer.learning_rate.decay_at": [0.5]},
     "optimizer.learning_rate.end": {"optimizer.learning_rate.schedule": "cosine"},
-    "algorithm.mixing_scale.least": {"algorithm.mixing_scale.from_epoch": 0, **COSINE},
+    "algorithm.mixing_scale.minimum": {"algorithm.mixing_scale.from_epoch": 0, **COSINE},
     "algorithm.mixing_scale.power": {"algorithm.mixing_scale.from_epoch": 0, **COSINE},
     "run.batch_norm_statistics": {"batch_norm": True},
     "run.evaluate_before_mixing": {"run.evaluate_local_models": "end"},
@@ -445,7 +445,7 @@ class Arguments(unittest.TestCase):
             again = functools.partial(Outcome, scenario, **arguments, output=first.result.path)
             with self.subTest(run):
                 self.assertEqual(first.result.path, first.folder / "result.h5")
-                self.assertIn("exists already", again().error)
+                self.assertIn("already exists", again().error)
                 self.assertEqual(
                     again(resume=True).result.summary["host_seconds"], first.result.summary["host_seconds"]
                 )

@@ -155,17 +155,17 @@ consim.run(ring, model=Wrong(6, 3), loss=F.cross_entropy, train=data, test=data,
         refused(consim.InputError, "loss: found the class CrossEntropyLoss", loss=nn.CrossEntropyLoss)
         refused(
             consim.InputError,
-            'algorithm.kind: found "d2" beside a rule',
+            'algorithm.kind: found "d2" although rule= is given',
             rule=consim.Rule,
             scenario={**RING, "algorithm": {"kind": "d2"}},
         )
-        refused(consim.InputError, "beside a rule", rule=consim.Rule, set={"algorithm.kind": "d2"})
+        refused(consim.InputError, "although rule= is given", rule=consim.Rule, set={"algorithm.kind": "d2"})
         with self.assertRaisesRegex(consim.InputError, "adpat: unknown method; did you mean 'adapt'"):
             type("Mine", (consim.Rule,), {"adpat": lambda self, step, out: None})
         swapped = type("Mine", (consim.Rule,), {"adapt": lambda self, step, out: out.combine(self.x, (0.5, self.x))})
-        refused(TypeError, "a pair of one and its weight", rule=swapped)
+        refused(TypeError, "must be a variable or a pair", rule=swapped)
         taken = type("Mine", (consim.Rule,), {"variables": ("period",)})
-        refused(consim.InputError, "period is taken already", rule=taken)
+        refused(consim.InputError, "period is already in use", rule=taken)
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@
 // θ is either constant or proportional to η. In the second case, the consensus distance shrinks
 // with the learning rate, while nodes keep sending at the same rate.
 //
-// X̂ holds the parameters that each node last sent. This is CHOCO-SGD (sim/algorithms/rules/choco.h)
+// X̂ holds the parameters that each node last sent. This is CHOCO-SGD (`choco`)
 // with an all-or-nothing compressor. Requires a fixed W.
 //
 //   Gossip run(EventTriggered::Config{.threshold = 0.5}.make(variables), w, {.steps = {0, 1000}});
