@@ -9,9 +9,9 @@ import sys
 from collections.abc import Iterator
 from xml.etree import ElementTree
 
-# Patterns of CTest's name of the test and of the reason. None of these tests has to be skipped.
+# Allowed skips, as patterns for the CTest name and for the reason. These tests may also run.
 EXPECTED = [
-    # Data sets aren't in the repository.
+    # Datasets aren't in the repository.
     ("models_real_cifar10", "$CONSIM_DATA has no *"),
     ("*study", "$CONSIM_DATA has no *"),
     ("*data", "needs Multi30k in $CONSIM_DATA"),
@@ -21,13 +21,13 @@ EXPECTED = [
     ("*small_disk", "*"),
     ("record_full_disk", "*"),
     ("*terminal", "needs a terminal: *"),
-    ("stress", "no run was interrupted"),  # it has only seconds
+    ("stress", "no run was interrupted"),  # it runs for only a few seconds
     # Each of the two versions of PyTorch runs what the other one can't.
     ("python_debian_*", "needs a current PyTorch"),
     ("python_built_in", "this PyTorch has no TorchScript"),
     ("python_counted_work", "this PyTorch has no TorchScript"),
     ("python_two_builds", "this PyTorch has no TorchScript"),
-    # The native build's own run of the same file has these.
+    # These run when the same file tests the native build.
     ("pip_*", "tests the native build"),
 ]
 

@@ -3,9 +3,9 @@
 A header is public when its module's HEADERS names it. A private header is one that only its own module includes; it is
 left out of HEADERS.
 
-Headers include each other, so most of what a compiler reads for one header it has read for another. It is therefore
-started once: after a header it forks for each of those that include that header (branches.c). Each process goes on with
-its own header. It has read nothing that this header doesn't include, so what it accepts also compiles alone.
+Headers share most of their includes, so the compiler is started only once. After parsing a header, it forks once for
+each header that includes it (branches.c), and each child continues with its own header. A child has parsed nothing that
+its header doesn't include, so a header that it accepts also compiles alone.
 """
 
 import collections
@@ -24,7 +24,7 @@ import tree
 RULE = "headers"
 PLACE = re.compile(r"^(?P<file>/[^:\n]+):(?P<line>\d+):\d+: error: (?P<what>.*?)(?: \[[\w,-]+\])?$", re.MULTILINE)
 
-Branch = str | tuple[str, ...]  # what the compiler reads next: a header, or the last of these headers of libraries
+Branch = str | tuple[str, ...]  # the next header to parse: one of ours, or the last of these library headers
 
 
 def check(root: pathlib.Path, build: pathlib.Path | None = None) -> Iterator[tree.Finding]:
@@ -47,7 +47,7 @@ def check(root: pathlib.Path, build: pathlib.Path | None = None) -> Iterator[tre
 
 
 def _options(build: pathlib.Path) -> dict[str, list[str]]:
-    """With which CMake compiles each public header alone: what the PUBLIC links of its module bring."""
+    """Return the flags with which CMake compiles each public header alone, from its module's PUBLIC dependencies."""
     found = {}
     for entry in json.loads((build / "compile_commands.json").read_text()):
         if name := re.search(r"_verify_interface_header_sets/(.+\.h)\.cxx$", entry["file"]):
@@ -79,7 +79,7 @@ class Branches:
             self.after[before].append(branch)
 
     def _before(self, branch: Branch) -> Branch:
-        """Of the public headers that this one includes, the one that includes most; else the headers of libraries."""
+        """Return the included public header that has the most includes itself, or else the library headers."""
         if isinstance(branch, tuple):
             return branch[:-1]
         included = self.includes.all(branch) - {branch}
@@ -87,7 +87,7 @@ class Branches:
         return max(included & self.sizes.keys(), key=lambda name: (self.sizes[name], name), default=tuple(libraries))
 
     def compile(self, names: list[str], words: tuple[str, ...]) -> tuple[list[tree.Finding], list[str]]:
-        """What the compiler finds, and those of the headers in which it found nothing."""
+        """Return the compiler's findings, and the headers that have none."""
         with tempfile.TemporaryDirectory() as place:
             folder = pathlib.Path(place)
             files = self._write(folder, names)
@@ -97,7 +97,7 @@ class Branches:
             os.mkfifo(folder / "free")
             free = os.open(folder / "free", os.O_RDWR)
             os.write(free, b"x" * ((os.cpu_count() or 1) - 1))
-            # clang-tidy is a compiler too, if it is asked for as little as it allows.
+            # With a minimal set of checks, clang-tidy serves as the compiler.
             result = subprocess.run([kept.tool("clang-tidy"), "--quiet", "--checks=-*,misc-definitions-in-headers",
                                      folder / "all.cpp", "--", *words], capture_output=True, text=True,
                                     env={**os.environ, "LD_PRELOAD": str(library), "BRANCHES": place})
@@ -112,7 +112,7 @@ class Branches:
         return sorted(findings), [name for name in names if ended.get(files[name]) == "0"]
 
     def _write(self, folder: pathlib.Path, names: list[str]) -> dict[Branch, str]:
-        """A file for each branch: what it includes, and the branches after it."""
+        """Write one file per branch, which includes its header and then the branches that follow it."""
         files: dict[Branch, str] = {branch: f"{number}.branch" for number, branch in enumerate(self.after)}
         files[()] = "all.cpp"
         for branch, after in self.after.items():

@@ -1,6 +1,6 @@
-"""ruff finds nothing in Python files, and mypy nothing in those that are no tests.
+"""Python files pass ruff, and all except tests pass mypy.
 
-pyproject.toml lists older files, which are left out.
+pyproject.toml lists older files, which are exempt.
 """
 
 import collections
@@ -26,7 +26,7 @@ def check(root: pathlib.Path) -> Iterator[tree.Finding]:
     if not names:
         return
     yield from _run(root, [kept.tool("ruff"), "check", "--quiet", "--no-cache", "--output-format=concise", *names])
-    # Programs of different folders may have the same names.
+    # Run mypy per folder, since scripts in different folders may have the same name.
     folders = collections.defaultdict(list)
     for name in names:
         if not name.startswith("tests/"):
@@ -37,7 +37,7 @@ def check(root: pathlib.Path) -> Iterator[tree.Finding]:
 
 
 def _is_python(path: pathlib.Path) -> bool:
-    """By its ending; programs may have none."""
+    """Recognize a Python file by its suffix or, if it has none, by its shebang line."""
     if path.suffix:
         return path.suffix == ".py"
     with path.open("rb") as file:

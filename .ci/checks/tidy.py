@@ -1,10 +1,10 @@
-"""clang-tidy with .clang-tidy on every source of the program, except those that include LibTorch.
+"""Runs clang-tidy with .clang-tidy on every source of consim, except those that include LibTorch.
 
 LibTorch 1.13's headers don't compile with clang in C++20; tests are left out because they would take most of the time.
-Sources are looked at in the units that the preset compiles, since most of the time goes to the headers that they share.
+Sources are checked in the preset's unity translation units, since parsing their shared headers dominates the time.
 
-HDF5's 64-bit integers are `unsigned long long` in some versions and `unsigned long` in others. The build tries those of
-the installed version, so the others are tried here.
+HDF5's 64-bit integers are `unsigned long long` in some versions and `unsigned long` in others. The build covers the
+installed version's type, so this check uses the other one.
 """
 
 import concurrent.futures
@@ -41,7 +41,7 @@ def check(root: pathlib.Path, build: pathlib.Path | None = None) -> Iterator[tre
 
 
 def sources(root: pathlib.Path, build: pathlib.Path) -> Iterator[tuple[str, str]]:
-    """Name and command of each source, or unit of sources, that clang can read."""
+    """List the name and compile command of each source or unity unit that clang can parse."""
     known = set(tree.tracked(root, ".cpp"))
     for entry in json.loads((build / "compile_commands.json").read_text()):
         is_unit = "/Unity/unity_" in entry["file"]
@@ -52,7 +52,7 @@ def sources(root: pathlib.Path, build: pathlib.Path) -> Iterator[tuple[str, str]
 
 
 def _parts(includes: tree.Includes, name: str) -> list[str]:
-    """What a source includes. A unit includes its sources, by their full paths."""
+    """Return the includes of a source. A unity unit includes its sources by absolute path."""
     return [os.path.relpath(file, includes.root) if file.startswith("/") else file for file in includes.of(name)]
 
 
@@ -62,7 +62,7 @@ def _size(includes: tree.Includes, name: str) -> int:
 
 
 def _key(includes: tree.Includes, name: str, command: str) -> str:
-    """Of all that the result depends on."""
+    """Return a digest of every input that the result depends on."""
     files = sorted(file for file in includes.all(name, *_parts(includes, name)) if not file.startswith(("<", "/")))
     texts = [tree.read(includes.root, file) for file in [".clang-tidy", *files] if (includes.root / file).is_file()]
     return kept.digest(*(text.replace(str(includes.root), "") for text in [name, command, *texts]))
@@ -83,7 +83,7 @@ def _tidy(root: pathlib.Path, build: pathlib.Path, name: str, command: str) -> l
 
 
 def _other_types(hdf5: pathlib.Path, build: pathlib.Path) -> pathlib.Path:
-    """HDF5's first header with 64-bit integers of the other type."""
+    """Provide a variant of HDF5's base header whose 64-bit integers have the other type."""
     def other(match: re.Match[str]) -> str:
         sign = "" if match[4] == "hssize_t" else "unsigned "
         return match[1] + sign + ("long" if "long long" in match[2] else "long long") + match[3]

@@ -1,4 +1,4 @@
-"""What every rule needs: the tracked files of a checkout, its modules, and the form of a finding."""
+"""Shared by all rules: the tracked files of a checkout, its modules, and the type of a finding."""
 
 import dataclasses
 import os
@@ -32,7 +32,7 @@ class Module:
 
 
 def tracked(root: pathlib.Path, *suffixes: str) -> list[str]:
-    """Files git knows, new ones that it doesn't ignore included, as paths relative to the checkout."""
+    """Return the files that git tracks or doesn't ignore, as paths relative to the checkout."""
     listed = subprocess.run(
         ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"],
         cwd=root, check=True, capture_output=True, text=True).stdout
@@ -46,7 +46,7 @@ def read(root: pathlib.Path, name: str) -> str:
 
 
 class Includes:
-    """What files include: those of the checkout by their paths, headers of libraries as "<vector>"."""
+    """The include graph. Files of the checkout are named by path, and library headers like "<vector>"."""
 
     def __init__(self, root: pathlib.Path):
         self.root = root
@@ -60,7 +60,7 @@ class Includes:
         return self._direct[name]
 
     def all(self, *names: str) -> set[str]:
-        """These files, and what they include directly and through others."""
+        """Return these files and their transitive includes."""
         found, open_ends = set(names), list(names)
         while open_ends:
             new = set(self.of(open_ends.pop())) - found
@@ -71,14 +71,14 @@ class Includes:
 
 @dataclasses.dataclass
 class Owners:
-    """Which module a file belongs to."""
+    """Maps each file to its module."""
 
     modules: list[Module]
 
     def of(self, name: str) -> str:
         """The module that lists the file or the source beside it, or the first module of the nearest folder above.
 
-        Without any module up to the top it is the folder's own name.
+        If no enclosing folder has a module, return the folder's name.
         """
         source = os.path.splitext(name)[0] + ".cpp"
         for module in self.modules:
@@ -119,7 +119,7 @@ def modules(root: pathlib.Path) -> list[Module]:
 
 
 def _listed_parts(root: pathlib.Path, folder: pathlib.PurePath, header: str, parts: str) -> list[str]:
-    """What consim_listed_parts of cmake/ConsimModule.cmake finds, without endings."""
+    """Return the files that consim_listed_parts in cmake/ConsimModule.cmake finds, without suffixes."""
     return re.findall(rf'#include "({parts}/\w+)\.h"', read(root, os.path.normpath(folder / header)))
 
 

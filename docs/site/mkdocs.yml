@@ -6,6 +6,7 @@ site_dir: ../../build/docs
 use_directory_urls: false  # links name index.html, as file:// requires
 exclude_docs: |
   /site/
+  /study/*/
   __pycache__/
 not_in_nav: /source/
 hooks: [hooks.py]
