@@ -198,7 +198,7 @@ const std::vector<std::pair<std::string, std::string>> kRespelled = {
 
 BOOST_AUTO_TEST_CASE(both_spellings_are_the_same_scenario_without_a_note) {
   const std::string digits =
-      "[topology]\nfamily = 'complete'\nnodes = 4\n[workload]\ndataset = 'digits'\nmodel = 'mlp'\n";
+      "[topology]\nfamily = 'complete'\nnodes = 8\n[workload]\ndataset = 'digits'\nmodel = 'mlp'\n";
   std::string tested;
   for (const auto& [former, now] : kRespelled) {
     Texts notes;
@@ -224,7 +224,7 @@ BOOST_AUTO_TEST_CASE(a_sweep_adopts_results_of_the_other_spelling) {
   const Files files(
       "[axes]\ncluster.attackers.kind = ['alie', 'inner_product', 'mimic']\n"
       "algorithm.mixing_scale.minimum = [0.5]\n",
-      kMinimal);
+      kMinimal + "[cluster.attackers]\nnodes = [1]\n");
   BOOST_TEST(files.points().at(0).name == "kind=alie,minimum=0.5");
   std::filesystem::create_directories(files.folder.path() / "out");
   files.folder.write("out/kind=a_little,least=0.5.h5", "");

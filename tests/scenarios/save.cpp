@@ -304,7 +304,7 @@ kind = "dsgd"
 order = "adapt_then_combine"
 gossip_rounds = 1
 control = { kind = "none" }
-mixing_scale = { value = 1.0, least = 0.1, power = 3.0 }
+mixing_scale = { value = 1.0, minimum = 0.1, power = 3.0 }
 
 [run]
 epochs = 1
