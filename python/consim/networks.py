@@ -400,8 +400,8 @@ def _scripted(shape: Sequence[int], outputs: int, file: str, shuffled: bool) -> 
         network = torch.jit.load(file, map_location="cpu").train()
     except RuntimeError as error:
         raise ValueError(
-            f"{file} can't be loaded: {str(error).splitlines()[0]}; expected what torch.jit.script(network).save(…) "
-            "writes, not torch.save"
+            f"{file} can't be loaded: {str(error).splitlines()[0]}; expected a file written by "
+            "torch.jit.script(model).save(…), not by torch.save"
         ) from None
     first: dict[Any, Tensor] = {}  # tied parameters are loaded as different tensors in the same memory
     for module in network.modules():

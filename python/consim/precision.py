@@ -27,7 +27,7 @@ class Precision:
         self._type = _TYPES.get(name, self._around)
         self.loss_scales = [1024.0 / 4**k for k in range(6)] if self._type == torch.float16 else [1.0]
         if name in ("tf32", "float16") and device.type == "cpu":
-            raise _engine.InputError(f'workload.precision: "{name}" is for GPUs; expected "float32" or "bfloat16"')
+            raise _engine.InputError(f'workload.precision: "{name}" needs a GPU; expected "float32" or "bfloat16"')
         if name == "tf32":
             torch_state.state.allow_tf32()
         if self._around not in (None, self._type):

@@ -103,7 +103,7 @@ def fetch(address: str, part: str, progress: Callable[[int], None]) -> None:
     except (OSError, http.client.HTTPException) as error:
         reason = getattr(error, "reason", error)
         raise _engine.InputError(
-            f"{address}: can't be downloaded: {reason}; the same command continues the download"
+            f"{address}: can't be downloaded: {reason}; run the command again to resume the download"
         ) from None
 
 

@@ -91,7 +91,7 @@ class NewCheckpoint::Output {
     flush();
     const std::uint64_t hash = hash_.value();
     put({reinterpret_cast<const char*>(&hash), sizeof hash});
-    part_.take_name();
+    part_.commit();
   }
 
  private:

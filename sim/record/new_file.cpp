@@ -57,8 +57,8 @@ void require_writable(const std::filesystem::path& path, bool overwrite) {
     base::refuse_file(path, "exists and is not a regular file");
   if (overwrite) return;
   base::refuse_file(path, resumable
-                              ? "exists already; --resume continues it, --overwrite replaces it"
-                              : "exists already; --overwrite replaces it");
+                              ? "already exists; --resume continues it, --overwrite replaces it"
+                              : "already exists; --overwrite replaces it");
 }
 
 results::LockFile lock_output(const std::filesystem::path& path, bool overwrite) {

@@ -41,7 +41,7 @@ class Attackers(program.ProgramTest):
     def test_a_table_says_which_columns_are_which_parameter(self):
         self.result("named")
         table = (self.folder / "named.messages/parameters.csv").read_text()
-        self.assertEqual(table, 'name,shape,begin,end\nx,4x1,0,4\n')
+        self.assertEqual(table, "name,shape,begin,end\nx,4x1,0,4\n")
 
     def test_the_example_of_the_documentation_reads_messages(self):
         self.result("ring", "run.steps=18", "output.messages=[{from=3,to=4}]")
@@ -54,8 +54,10 @@ class Attackers(program.ProgramTest):
 
     def test_it_is_said_if_nothing_will_be_recorded(self):
         scenario = self.scenario(PULL)
-        for setting, says in (("topology.family=ring", "node 3 sends node 0 no messages"),
-                              ("algorithm.kind=allreduce", "node 1 sends node 0 no messages")):
+        for setting, says in (
+            ("topology.family=ring", "node 3 sends node 0 no messages"),
+            ("algorithm.kind=allreduce", "node 1 sends node 0 no messages"),
+        ):
             self.assertIn(says, self.run_ok("validate", scenario, "--set", setting).stderr)
 
     def sent(self, name, node, step=0):
@@ -69,8 +71,12 @@ class Attackers(program.ProgramTest):
         self.result("plain")
         x = {i: self.sent("plain", i) for i in range(1, NODES)}
         plain, start = x[EVIL], self.result("start", "optimizer.learning_rate=0") and self.sent("start", EVIL)
-        others = numpy.array([self.models(self.result("still", "algorithm={kind='local_sgd',period=100}",
-                                                      "run.steps=1"))[0][i] for i in HONEST])
+        others = numpy.array(
+            [
+                self.models(self.result("still", "algorithm={kind='local_sgd',period=100}", "run.steps=1"))[0][i]
+                for i in HONEST
+            ]
+        )
         expected = {
             "flipped_signs',scale=2": -2 * plain,
             "old": start,
@@ -82,8 +88,11 @@ class Attackers(program.ProgramTest):
             with self.subTest(kind):
                 kind = kind if "'" in kind else kind + "'"
                 # Slower, so that the others have taken their steps when it sends.
-                self.result("attack", f"cluster.attackers={{kind='{kind},nodes=[{EVIL}]}}",
-                            f"cluster.stragglers={{kind='nodes',slow={{{EVIL}=2}}}}")
+                self.result(
+                    "attack",
+                    f"cluster.attackers={{kind='{kind},nodes=[{EVIL}]}}",
+                    f"cluster.stragglers={{kind='nodes',slow={{{EVIL}=2}}}}",
+                )
                 numpy.testing.assert_allclose(self.sent("attack", EVIL), wanted, rtol=0, atol=1e-14)  # roundings
                 numpy.testing.assert_array_equal(self.sent("attack", 1), x[1])
 
@@ -120,6 +129,7 @@ class Attackers(program.ProgramTest):
 
     def test_other_variables_than_the_parameters_are_attacked_too(self):
         """In step 1 the attacker still has what it would have without its attack. It sends x and a tracker."""
+
         def sent(name, *settings):
             self.result(name, "algorithm.kind=gradient_tracking", *settings)
             return numpy.load(self.folder / f"{name}.messages" / f"{EVIL}-0" / "000001-0.npy")
@@ -134,28 +144,42 @@ class Attackers(program.ProgramTest):
                 self.assertEqual((found[1] == plain[1]).all(), kind == "old")  # which is of x alone
 
     def test_without_attackers_it_is_the_plain_run(self):
-        hashes = [self.models(self.result("a", *more))[2]
-                  for more in ([], ["cluster.attackers={kind='noise',fraction=0}"])]
+        hashes = [
+            self.models(self.result("a", *more))[2] for more in ([], ["cluster.attackers={kind='noise',fraction=0}"])
+        ]
         self.assertEqual(*hashes)
 
     def test_flipped_labels_are_as_if_the_data_had_them(self):
         draw = numpy.random.default_rng(1)
         x, y = draw.normal(size=(64, 5)).astype("float32"), draw.integers(0, 3, 64)
         found = []
-        for name, labels, more in (("attacked", y, ["--set", "cluster.attackers={kind='flipped_labels',nodes=[1]}"]),
-                                   ("wrong", 2 - y, [])):
+        for name, labels, more in (
+            ("attacked", y, ["--set", "cluster.attackers={kind='flipped_labels',nodes=[1]}"]),
+            ("wrong", 2 - y, []),
+        ):
             numpy.savez(self.folder / f"{name}.npz", x_train=x, y_train=labels, x_test=x, y_test=y)
             output = self.folder / f"{name}.h5"
-            self.run_ok("run", self.scenario(f"""schema = 1
+            self.run_ok(
+                "run",
+                self.scenario(f"""schema = 1
 topology = {{ family = "complete", nodes = 2 }}
 algorithm = {{ kind = "local_sgd", period = 100 }}
 workload = {{ dataset = "arrays", file = "{self.folder}/{name}.npz", batch_size = 8, model = "mlp" }}
 run = {{ steps = 5 }}
 output = {{ models = "all" }}
-"""), "-o", output, *more)
+"""),
+                "-o",
+                output,
+                *more,
+            )
             with h5py.File(output) as file:
-                found.append({key: value[()] for key, value in file["node_models"].items()
-                              if value.shape[:1] == (2,) and value.dtype.kind == "f"})
+                found.append(
+                    {
+                        key: value[()]
+                        for key, value in file["node_models"].items()
+                        if value.shape[:1] == (2,) and value.dtype.kind == "f"
+                    }
+                )
         self.assertTrue(found[0])
         for key, values in found[0].items():
             numpy.testing.assert_array_equal(values[1], found[1][key][1])
@@ -164,11 +188,12 @@ output = {{ models = "all" }}
     def test_what_cannot_be_is_refused(self):
         scenario = self.scenario(PULL)
         for setting, says in (
-                ("cluster.attackers={kind='noise',nodes=[6]}", "there is no node 6"),
-                ("cluster.attackers={kind='noise',nodes=[0,1,2,3,4,5]}", "all nodes are Byzantine"),
-                ("cluster.attackers={kind='flipped_labels'}", "quadratic function"),
-                ("cluster.attackers={kind='noise',fraction=0.05}", "0.05 of 6 nodes rounds to no node"),
-                ("output.messages=[{from=1,to=9}]", "there is no node 9")):
+            ("cluster.attackers={kind='noise',nodes=[6]}", "there is no node 6"),
+            ("cluster.attackers={kind='noise',nodes=[0,1,2,3,4,5]}", "all nodes are Byzantine"),
+            ("cluster.attackers={kind='flipped_labels'}", "quadratic function"),
+            ("cluster.attackers={kind='noise',fraction=0.05}", "0.05 of 6 nodes rounds to no node"),
+            ("output.messages=[{from=1,to=9}]", "there is no node 9"),
+        ):
             with self.subTest(setting):
                 self.refused("validate", scenario, "--set", setting, says=[says])
 

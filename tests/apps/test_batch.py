@@ -62,13 +62,19 @@ class Points(BatchTest):
     def test_each_is_what_it_is_by_itself_and_isnt_run_twice(self):
         answer = self.batch(self.sweep())
         self.assertEqual((answer["complete"], answer["not_complete"]), (8, 0))
-        self.assertEqual([point["name"] for point in answer["points"]][:2],
-                         ["noise=0.5,gossip_rounds=1,seed=1", "noise=0.5,gossip_rounds=1,seed=2"])
+        self.assertEqual(
+            [point["name"] for point in answer["points"]][:2],
+            ["noise=0.5,gossip_rounds=1,seed=1", "noise=0.5,gossip_rounds=1,seed=2"],
+        )
         alone = self.folder / "alone.h5"
         for point in answer["points"][::3]:
-            words = [f"--set={key}={value}" for key, value in zip(
-                ("workload.noise", "algorithm.gossip_rounds", "seed"),
-                (part.split("=")[1] for part in point["name"].split(",")))]
+            words = [
+                f"--set={key}={value}"
+                for key, value in zip(
+                    ("workload.noise", "algorithm.gossip_rounds", "seed"),
+                    (part.split("=")[1] for part in point["name"].split(",")),
+                )
+            ]
             self.run_ok("run", self.folder / "scenario.toml", *words, "-o", alone, "--overwrite")
             self.assert_same_result(alone, point["result"])
         before = {path: path.read_bytes() for path in self.files()}
@@ -94,8 +100,10 @@ class Points(BatchTest):
         self.assertFalse((self.folder / "out").exists())
         self.batch(self.sweep(ARMS))
         for seed in (1, 2):
-            with h5py.File(self.folder / f"out/free,seed={seed}.h5") as free, \
-                    h5py.File(self.folder / f"out/kept,fraction=0.5,seed={seed}.h5") as kept:
+            with (
+                h5py.File(self.folder / f"out/free,seed={seed}.h5") as free,
+                h5py.File(self.folder / f"out/kept,fraction=0.5,seed={seed}.h5") as kept,
+            ):
                 target = 0.5 * free["phases/max_consensus_distance"][0]
                 # The same product of the same two numbers.
                 self.assertEqual(kept["steps/target_distance"][0], target)
@@ -114,11 +122,16 @@ class Points(BatchTest):
 
 class Failures(BatchTest):
     def test_a_diverged_point_stays_and_blocks_what_reads_it(self):
-        sweep = self.sweep(ARMS.replace("{ phase = [{ until = 0.5 }, {}] }",
-                                        "{ phase = [{ until = 0.5 }, { optimizer = { learning_rate = 1000.0 } }] }"))
+        sweep = self.sweep(
+            ARMS.replace(
+                "{ phase = [{ until = 0.5 }, {}] }",
+                "{ phase = [{ until = 0.5 }, { optimizer = { learning_rate = 1000.0 } }] }",
+            )
+        )
         answer = self.batch(sweep, code=3)
-        self.assertEqual([point["status"] for point in answer["points"]],
-                         ["blocked", "blocked", "diverged", "diverged"])
+        self.assertEqual(
+            [point["status"] for point in answer["points"]], ["blocked", "blocked", "diverged", "diverged"]
+        )
         self.assertIn("isn't finite", answer["points"][2]["reason"])
         self.assertIn("free,seed=1 is diverged", answer["points"][0]["reason"])
         before = [path.read_bytes() for path in self.files()]
@@ -126,11 +139,15 @@ class Failures(BatchTest):
         self.assertEqual([point["action"] for point in again["points"]], ["keep"] * 4)
         # What an earlier batch has left is foreseen.
         plan = self.batch(sweep, "--dry-run")
-        self.assertEqual([(point["status"], point["reason"]) for point in plan["points"]],
-                         [(point["status"], point["reason"]) for point in again["points"]])
+        self.assertEqual(
+            [(point["status"], point["reason"]) for point in plan["points"]],
+            [(point["status"], point["reason"]) for point in again["points"]],
+        )
         again_plan = self.batch(sweep, "--dry-run", "--retry-failed")
-        self.assertEqual([(point["status"], point["action"]) for point in again_plan["points"]],
-                         [("new", "start")] * 2 + [("diverged", "start over")] * 2)
+        self.assertEqual(
+            [(point["status"], point["action"]) for point in again_plan["points"]],
+            [("new", "start")] * 2 + [("diverged", "start over")] * 2,
+        )
         self.assertEqual(again["points"][2]["reason"], answer["points"][2]["reason"])
         self.assertEqual([path.read_bytes() for path in self.files()], before)
         retried = self.batch(sweep, "--retry-failed", code=3)
@@ -138,7 +155,12 @@ class Failures(BatchTest):
         self.assertGreater(retried["run_seconds"], 0)
 
     def test_a_run_that_cannot_begin_is_told_and_tried_again(self):
-        sweep = self.sweep(SWEEP.replace("workload.noise = [0.5, 1.0]", "phase = [[{ until = 0.5 }, {}], [{ until = 0.001 }, { until = 0.002 }, {}]]"))
+        sweep = self.sweep(
+            SWEEP.replace(
+                "workload.noise = [0.5, 1.0]",
+                "phase = [[{ until = 0.5 }, {}], [{ until = 0.001 }, { until = 0.002 }, {}]]",
+            )
+        )
         answer = self.batch(sweep, code=3)
         self.assertEqual(answer["complete"], 4)
         failed = [point for point in answer["points"] if point["status"] == "failed"]
@@ -150,15 +172,25 @@ class Failures(BatchTest):
         budget = "algorithm.control = [{ kind = 'none' }, { kind = 'budget', bytes = '1 B' }]"
         theta = "algorithm.control = { kind = 'target', distance = 1.0, estimator = 'theta' }"
         for words, says in (
-                (SWEEP.replace("workload.noise = [0.5, 1.0]", budget),
-                 "algorithm.control.bytes: enough for 0 rounds per step (in control=budget-1_B,gossip_rounds=1,seed=1 and 1 more); expected"),
-                (SWEEP.replace("workload.noise = [0.5, 1.0]", "topology.family = ['ring', 'one_peer_exponential']")
-                 + f"[set]\n{theta}\n", 'algorithm.control.estimator: "theta" with a topology that changes'),
-                (SWEEP.replace("workload.noise = [0.5, 1.0]", "cluster.network.loss.probability = [0.0, 0.1]")
-                 + "[set]\nalgorithm.kind = 'gradient_tracking'\ncluster.network.loss.kind = 'messages'\n",
-                 'algorithm.kind: "gradient_tracking" with lost messages')):
+            (
+                SWEEP.replace("workload.noise = [0.5, 1.0]", budget),
+                "algorithm.control.bytes: enough for 0 rounds per step (in control=budget-1_B,gossip_rounds=1,seed=1 and 1 more); expected",
+            ),
+            (
+                SWEEP.replace("workload.noise = [0.5, 1.0]", "topology.family = ['ring', 'one_peer_exponential']")
+                + f"[set]\n{theta}\n",
+                'algorithm.control.estimator: "theta" with a topology that changes',
+            ),
+            (
+                SWEEP.replace("workload.noise = [0.5, 1.0]", "cluster.network.loss.probability = [0.0, 0.1]")
+                + "[set]\nalgorithm.kind = 'gradient_tracking'\ncluster.network.loss.kind = 'messages'\n",
+                'algorithm.kind: "gradient_tracking" with lost messages',
+            ),
+        ):
             for option in ([], ["--dry-run"]):
-                text = self.refused("batch", self.sweep(words), "--output-dir", self.folder / "out", *option, says=[says])
+                text = self.refused(
+                    "batch", self.sweep(words), "--output-dir", self.folder / "out", *option, says=[says]
+                )
                 # A budget is told for each number of rounds that it isn't enough for.
                 self.assertEqual(len(text.splitlines()), 2 if "enough for" in says else 1, text)
             self.assertEqual(self.files(), [])
@@ -169,10 +201,14 @@ class Failures(BatchTest):
         phases = 'phase = [{ until = 0.5, topology = { family = "ring", nodes = 8, mixing = { file = "w.csv" } } }, {}]'
         of_base = QUICK.replace("nodes = 8", 'nodes = 8\nmixing = { file = "w.csv" }')
         for sweep, scenario, place in (
-                (SWEEP, of_base, f"{self.folder}/scenario.toml:7:10: {matrix}"),
-                (SWEEP + "topology.mixing = ['uniform', { file = 'w.csv' }]\n", QUICK,
-                 f"{self.folder}/sweep.toml:7:31: {matrix}"),
-                (SWEEP + f"[set]\n{phases}\n", QUICK, f"{self.folder}/sweep.toml:8:75: phase.0.{matrix}")):
+            (SWEEP, of_base, f"{self.folder}/scenario.toml:7:10: {matrix}"),
+            (
+                SWEEP + "topology.mixing = ['uniform', { file = 'w.csv' }]\n",
+                QUICK,
+                f"{self.folder}/sweep.toml:7:31: {matrix}",
+            ),
+            (SWEEP + f"[set]\n{phases}\n", QUICK, f"{self.folder}/sweep.toml:8:75: phase.0.{matrix}"),
+        ):
             text = self.refused("batch", self.sweep(sweep, scenario), *out)
             self.assertEqual(len(text.splitlines()), 1, text)
             self.assertTrue(text.startswith(place), text)
@@ -182,16 +218,25 @@ class Failures(BatchTest):
         before = {path: path.read_bytes() for path in self.files()}
         other = QUICK.replace("momentum = 0.5", "momentum = 0.25")
         errors = self.refused("batch", self.sweep(scenario=other), "--output-dir", self.folder / "out")
-        self.assertEqual(errors.splitlines(), [
-            f"{self.folder / 'out'}: optimizer.momentum: is 0.5 in 8 results, the first noise=0.5,gossip_rounds=1,"
-            "seed=1.h5, but 0.25 in the sweep; move the results away, or choose another --output-dir"])
+        self.assertEqual(
+            errors.splitlines(),
+            [
+                f"{self.folder / 'out'}: optimizer.momentum: is 0.5 in 8 results, the first noise=0.5,gossip_rounds=1,"
+                "seed=1.h5, but 0.25 in the sweep; move the results away, or choose another --output-dir"
+            ],
+        )
         # One result, and a key with many values: a line each.
         points = self.folder / "out" / "noise=0.5,gossip_rounds=2,seed=1.h5"
         for path in self.files():
             if path != points:
                 path.rename(path.with_suffix(".away"))
-        self.refused("batch", self.sweep(scenario=other), "--output-dir", self.folder / "out",
-                     says=[f"is 0.5 in {points.name}, but 0.25 in the sweep"])
+        self.refused(
+            "batch",
+            self.sweep(scenario=other),
+            "--output-dir",
+            self.folder / "out",
+            says=[f"is 0.5 in {points.name}, but 0.25 in the sweep"],
+        )
         for path in (self.folder / "out").glob("*.away"):
             path.rename(path.with_suffix(".h5"))
         several = SWEEP.replace("[0.5, 1.0]", "[0.5, 1.0, 2.0, 3.0]").replace("seed = [1, 2]", "seed = [1]")
@@ -201,8 +246,9 @@ class Failures(BatchTest):
             path.rename(path.with_name("_" + name))
         for path in (self.folder / "several").glob("_*.h5"):
             path.rename(path.with_name(path.name[1:]))
-        errors = self.refused("batch", self.sweep(several), "--output-dir", self.folder / "several",
-                              says=["workload.noise: is "])
+        errors = self.refused(
+            "batch", self.sweep(several), "--output-dir", self.folder / "several", says=["workload.noise: is "]
+        )
         lines = [line for line in errors.splitlines() if "workload.noise" in line]
         self.assertEqual(len(lines), 1)
         self.assertIn("in 8 results, such as ", lines[0])
@@ -212,10 +258,19 @@ class Failures(BatchTest):
 
     def test_bad_usage(self):
         sweep = self.sweep()
-        for words, says in ((["--jobs", 0], "not in range"), (["--output-dir", ""], "expected: folder"),
-                            (["--output-dir", sweep], "isn't a folder"), (["--retry"], "--retry-failed")):
-            self.refused("batch", sweep, *([] if "--output-dir" in words else ["--output-dir", self.folder / "x"]),
-                         *words, says=[says])
+        for words, says in (
+            (["--jobs", 0], "not in range"),
+            (["--output-dir", ""], "expected: folder"),
+            (["--output-dir", sweep], "isn't a folder"),
+            (["--retry"], "--retry-failed"),
+        ):
+            self.refused(
+                "batch",
+                sweep,
+                *([] if "--output-dir" in words else ["--output-dir", self.folder / "x"]),
+                *words,
+                says=[says],
+            )
         self.refused("batch", self.folder / "none.toml", "--output-dir", "x", says=["No such file"])
 
 
@@ -232,8 +287,7 @@ class Interruptions(BatchTest):
         sweep = self.sweep(scenario=LONG)
         for number in (signal.SIGINT, signal.SIGTERM):
             process = self.start(sweep)
-            self.assertTrue(program.wait_for(
-                lambda: self.began()() and len(self.runs_of(process)) == 2, process))
+            self.assertTrue(program.wait_for(lambda: self.began()() and len(self.runs_of(process)) == 2, process))
             process.send_signal(number)
             self.assertEqual(process.wait(120), 128 + number)
             self.assertEqual(len(self.files()), 2)
@@ -245,7 +299,16 @@ class Interruptions(BatchTest):
 
     def test_a_result_that_is_removed_under_it_is_told(self):
         sweep = self.sweep('base = "scenario.toml"\n[axes]\nrun.epochs = [6, 300]\n')
-        command = [program.PROGRAM, "batch", str(sweep), "--output-dir", str(self.folder / "out"), "--jobs", "1", "--json"]
+        command = [
+            program.PROGRAM,
+            "batch",
+            str(sweep),
+            "--output-dir",
+            str(self.folder / "out"),
+            "--jobs",
+            "1",
+            "--json",
+        ]
         process = program.subprocess.Popen(command, stdout=program.subprocess.PIPE, stderr=program.subprocess.DEVNULL)
         later = self.folder / "out" / "epochs=300.h5"
         self.assertTrue(program.wait_for(later.exists, process))
@@ -272,27 +335,41 @@ class Interruptions(BatchTest):
             self.assertIn(", but not part of this sweep, such as seed=2.h5\n", done.stderr)
 
     def test_data_are_missed_where_they_are_read(self):
-        timing = ('[topology]\nfamily = "ring"\nnodes = 4\n[cluster]\nstep_time = "1 ms"\nmessage_size = "1 kB"\n'
-                  '[workload]\ndataset = "cifar10"\ndata_dir = "/nowhere"\ntrain_samples = 400\nmodel = "mlp"\n'
-                  '[run]\nepochs = 1\ntiming_only = true\n')
+        timing = (
+            '[topology]\nfamily = "ring"\nnodes = 4\n[cluster]\nstep_time = "1 ms"\nmessage_size = "1 kB"\n'
+            '[workload]\ndataset = "cifar10"\ndata_dir = "/nowhere"\ntrain_samples = 400\nmodel = "mlp"\n'
+            "[run]\nepochs = 1\ntiming_only = true\n"
+        )
         sweep = self.sweep('base = "scenario.toml"\n[axes]\nrun.timing_only = [true, false]\n', timing)
         done = self.run_ok("batch", sweep, "--output-dir", self.folder / "out", "--dry-run")
         self.assertEqual(done.stderr.count("the data can't be read"), 1, done.stderr)
         self.assertIn("consim: timing_only=false: the data can't be read: /nowhere: no data_batch_1.bin", done.stderr)
         answer = self.batch(sweep, code=3)
         self.assertEqual([point["status"] for point in answer["points"]], ["complete", "failed"])
-        arrays = ('[topology]\nfamily = "ring"\nnodes = 4\n[workload]\ndataset = "arrays"\nfile = "/nowhere/a.npz"\nmodel = "mlp"\n'
-                  '[run]\nepochs = 1\n')
-        sweep = self.sweep('base = "scenario.toml"\n[axes]\nworkload.file = ["/nowhere/a.npz", "/nowhere/b.npz"]\nseed = [1, 2]\n', arrays)
+        arrays = (
+            '[topology]\nfamily = "ring"\nnodes = 4\n[workload]\ndataset = "arrays"\nfile = "/nowhere/a.npz"\nmodel = "mlp"\n'
+            "[run]\nepochs = 1\n"
+        )
+        sweep = self.sweep(
+            'base = "scenario.toml"\n[axes]\nworkload.file = ["/nowhere/a.npz", "/nowhere/b.npz"]\nseed = [1, 2]\n',
+            arrays,
+        )
         done = self.run_ok("batch", sweep, "--output-dir", self.folder / "arrays", "--dry-run")
-        self.assertEqual([done.stderr.count(f"/nowhere/{name}.npz: no such file") for name in "ab"], [1, 1], done.stderr)
+        self.assertEqual(
+            [done.stderr.count(f"/nowhere/{name}.npz: no such file") for name in "ab"], [1, 1], done.stderr
+        )
 
     def test_graphs_that_an_algorithm_does_not_use_are_told(self):
-        sweep = self.sweep('base = "scenario.toml"\n[axes]\ntopology.family = ["ring", "star"]\n'
-                           'algorithm.kind = ["dsgd", "diloco", "allreduce"]\n')
+        sweep = self.sweep(
+            'base = "scenario.toml"\n[axes]\ntopology.family = ["ring", "star"]\n'
+            'algorithm.kind = ["dsgd", "diloco", "allreduce"]\n'
+        )
         done = consim("batch", sweep, "--output-dir", self.folder / "out", "--dry-run")
         self.assertEqual(done.returncode, 0, done.stderr)
-        self.assertRegex(done.stderr, r"family=ring,kind=(\w+) and family=star,kind=\1 will have the same results.*; the same holds for 1 more set")
+        self.assertRegex(
+            done.stderr,
+            r"family=ring,kind=(\w+) and family=star,kind=\1 will have the same results.*; the same holds for 1 more set",
+        )
 
     def test_a_network_that_does_not_fit_the_data_is_told_before_anything_runs(self):
         sweep = self.folder / "sweep.toml"
@@ -336,8 +413,10 @@ class Interruptions(BatchTest):
                 self.assertEqual(file.attrs["status"], b"interrupted")
 
     def test_killed_again_and_again_it_ends_with_the_same_files(self):
-        sweep = self.sweep(ARMS.replace("seed = [1, 2]", "workload.noise = [0.5, 1.0]\nseed = [1, 2]"),
-                           QUICK.replace("epochs = 6", "epochs = 25"))
+        sweep = self.sweep(
+            ARMS.replace("seed = [1, 2]", "workload.noise = [0.5, 1.0]\nseed = [1, 2]"),
+            QUICK.replace("epochs = 6", "epochs = 25"),
+        )
         self.batch(sweep, folder="undisturbed")
         chance = random.Random(7)
         kills = 0

@@ -44,7 +44,7 @@ class ByHand(program.ProgramTest):
         path, first, second = self.scenario(QUICK), self.folder / "a.h5", self.folder / "b.h5"
         self.run_ok("run", path, self.PHASES, "-o", first, "--keep-phase", 1)
         self.run_ok("run", path, "-o", second)
-        for output, words, says in ((second, [], "exists already; --overwrite replaces it"),
+        for output, words, says in ((second, [], "already exists; --overwrite replaces it"),
                                     (first, ["--overwrite"], "is the run to branch from"),
                                     (first, [], "is the run to branch from")):
             before = output.read_bytes()

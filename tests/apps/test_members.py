@@ -15,8 +15,12 @@ class Members(program.ProgramTest):
         words = [word for setting in settings for word in ("--set", setting)]
         self.run_ok("run", self.scenario(program.TIMED), "-o", output, "--overwrite", *words)
         with h5py.File(output) as file:
-            return {"seconds": file.attrs["simulated_seconds"], "steps": file["nodes/steps"][:],
-                    "mean": file["model/x"][:, 0], "x": file["node_models/x"][:, :, 0]}
+            return {
+                "seconds": file.attrs["simulated_seconds"],
+                "steps": file["nodes/steps"][:],
+                "mean": file["model/x"][:, 0],
+                "x": file["node_models/x"][:, :, 0],
+            }
 
     def test_a_newcomer_begins_when_the_others_come_to_its_first_step(self):
         found = self.result(LATE, "cluster.network.sharing=none")
@@ -32,7 +36,7 @@ class Members(program.ProgramTest):
     def test_all_reduces_are_among_members(self):
         """A ring of n nodes takes 2 (n − 1)(α + c/B), c = ⌈m/n⌉."""
         found = self.result(LATE, "algorithm.kind=allreduce")
-        average = {n: 2 * (n - 1) * (0.002 + -(-10**6 // n) / 1e9) for n in (5, 6)}
+        average = {n: 2 * (n - 1) * (0.002 + -(-(10**6) // n) / 1e9) for n in (5, 6)}
         expected = STEPS * 0.01 + 16 * average[5] + 4 * average[6] + 0.003
         self.assertAlmostEqual(found["seconds"], expected, delta=2e-7)  # some 200 parts are rounded to nanoseconds
 
@@ -49,18 +53,22 @@ class Members(program.ProgramTest):
         self.assertTrue((steps >= STEPS // 2).all())
 
     def test_others_may_go_on_before_a_slow_node_has_left(self):
-        found = self.result("cluster.members={kind='given',list=[{node=2,until=8}]}",
-                            "cluster.stragglers={kind='nodes',slow={2=5}}", "algorithm={kind='local_sgd',period=10}")
+        found = self.result(
+            "cluster.members={kind='given',list=[{node=2,until=8}]}",
+            "cluster.stragglers={kind='nodes',slow={2=5}}",
+            "algorithm={kind='local_sgd',period=10}",
+        )
         self.assertEqual(list(found["steps"]), [STEPS, STEPS, 8, STEPS, STEPS, STEPS])
 
     def test_what_cannot_be_is_refused(self):
         scenario = self.scenario(program.TIMED)
         for settings, says in (
-                ([LATE, "algorithm.kind=ad_psgd"], "the algorithm is asynchronous"),
-                (["cluster.members={kind='given',list=[{node=6,from=1}]}"], "there is no node 6"),
-                (["cluster.members={kind='given',list=[{node=1,from=5,until=5}]}"], "after `from`"),
-                ([LATE, "cluster.attackers={kind='noise',nodes=[1,2,3,4,5]}"], "no honest node is a member in step 12"),
-                (["cluster.members={kind='random',late=0.5,leaving=0.5}"], "no node takes part in the whole run")):
+            ([LATE, "algorithm.kind=ad_psgd"], "the algorithm is asynchronous"),
+            (["cluster.members={kind='given',list=[{node=6,from=1}]}"], "there is no node 6"),
+            (["cluster.members={kind='given',list=[{node=1,from=5,until=5}]}"], "after `from`"),
+            ([LATE, "cluster.attackers={kind='noise',nodes=[1,2,3,4,5]}"], "no honest node is a member in step 12"),
+            (["cluster.members={kind='random',late=0.5,leaving=0.5}"], "no node takes part in the whole run"),
+        ):
             with self.subTest(says):
                 words = [word for setting in settings for word in ("--set", setting)]
                 self.refused("run", scenario, "-o", self.folder / "no.h5", *words, says=[says])

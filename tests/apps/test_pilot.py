@@ -112,7 +112,7 @@ class Pilots(PilotTest):
         self.run_ok("run", scenario, "-o", output)
         before = {phase: (self.folder / f"x.pilot-{phase}.h5").read_bytes() for phase in (0, 1)}
         words = ["--set=phase.1.algorithm.control.fraction=0.5", "--set=run.record_every_steps=1"]
-        self.refused("run", scenario, *words, "-o", output, says=["exists already"])
+        self.refused("run", scenario, *words, "-o", output, says=["already exists"])
         answer = json.loads(self.run_ok("run", scenario, *words, "-o", output, "--overwrite", "--json").stdout)
         self.assertEqual([one["reused"] for one in answer["pilots"]], [True, True])
         for phase, bytes_before in before.items():

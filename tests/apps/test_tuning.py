@@ -59,8 +59,20 @@ class Tuning(TuningTest):
         self.assertEqual((ring["name"], ring["best"]), ("ring", f"optimizer.learning_rate = {best}"))
         self.assertEqual(len(answer["points"]), 4)
         alone = self.folder / "alone.h5"
-        self.run_ok("run", self.folder / "scenario.toml", "--set", f"optimizer.learning_rate={best}", "--set", "run.epochs=4",
-                    "--set", "run.evaluate_every_epochs=4", "--set", "seed=2", "-o", alone)
+        self.run_ok(
+            "run",
+            self.folder / "scenario.toml",
+            "--set",
+            f"optimizer.learning_rate={best}",
+            "--set",
+            "run.epochs=4",
+            "--set",
+            "run.evaluate_every_epochs=4",
+            "--set",
+            "seed=2",
+            "-o",
+            alone,
+        )
         self.assert_same_result(alone, self.out / f"ring,learning_rate={best},seed=2.h5")
         # The rate of 1000 diverges, so 0.004 isn't the greatest that was tried.
         self.assertEqual((star["best"], star["at_border"]), ("optimizer.learning_rate = 0.004", []))
@@ -82,8 +94,10 @@ class Tuning(TuningTest):
         self.assertEqual(len(self.batch(sweep, "--dry-run")["points"]), 4)
 
     def test_a_tuned_key_can_not_be_set(self):
-        self.assertIn("optimizer.learning_rate: is tuned by the sweep",
-                      self.batch(SWEEP, "--set", "optimizer.learning_rate=0.3", code=2))
+        self.assertIn(
+            "optimizer.learning_rate: is tuned by the sweep",
+            self.batch(SWEEP, "--set", "optimizer.learning_rate=0.3", code=2),
+        )
 
     def test_more_values_are_added_to_those_that_are_there(self):
         self.batch(SWEEP.replace("[0.001, 0.02, 0.6]", "[0.001, 0.002]"))
@@ -104,7 +118,9 @@ class Tuning(TuningTest):
     def test_nothing_is_chosen_while_a_trial_has_failed(self):
         control = "algorithm.control = { kind = 'target', distance = 1e-9, max_rounds = 2 }"  # out of reach
         for options in ((), ("--retry-failed",)):
-            self.assertIn("no values are chosen yet", self.batch(SWEEP.replace("[set]", f"[set]\n{control}"), *options, code=3))
+            self.assertIn(
+                "no values are chosen yet", self.batch(SWEEP.replace("[set]", f"[set]\n{control}"), *options, code=3)
+            )
         self.assertFalse((self.out / "tuning.json").exists())
 
     def test_a_stopped_batch_goes_on_with_its_trials(self):
@@ -121,9 +137,20 @@ class Tuning(TuningTest):
         self.assertEqual(self.batch()["tuned"], whole)
 
     def test_the_benchmarks_are_valid(self):
-        sizes = {"algorithms": 52, "times": 24, "gut": 42, "gut-short": 14, "ring-64": 6, "networks": 48, "attackers": 96, "baselines": 228}
+        sizes = {
+            "algorithms": 52,
+            "times": 24,
+            "gut": 42,
+            "gut-short": 14,
+            "ring-64": 6,
+            "networks": 48,
+            "attackers": 96,
+            "baselines": 228,
+        }
         for name, points in sizes.items():
-            done = self.run_ok("batch", program.SCENARIOS / f"benchmarks/{name}.toml", "--output-dir", self.out, "--dry-run")
+            done = self.run_ok(
+                "batch", program.SCENARIOS / f"benchmarks/{name}.toml", "--output-dir", self.out, "--dry-run"
+            )
             self.assertIn(f"{points} points", done.stdout)
 
     def test_a_plan_doesnt_show_values_that_the_trials_still_choose(self):
@@ -137,7 +164,9 @@ class Tuning(TuningTest):
         self.batch()
         self.assertFalse(any("trials choose" in line for line in plan()))
         # One more arm: nothing else is left to do.
-        self.batch(SWEEP + '[[arms]]\nname = "torus"\nset = { topology = { family = "torus", nodes = 9 } }\n', "--dry-run")
+        self.batch(
+            SWEEP + '[[arms]]\nname = "torus"\nset = { topology = { family = "torus", nodes = 9 } }\n', "--dry-run"
+        )
         self.assertEqual([line.split()[1] for line in plan()], ["skip"] * 4 + ["start"] * 2)
         self.assertTrue(all(("trials choose" in line) == ("torus" in line) for line in plan()))
 
@@ -155,17 +184,21 @@ class Tuning(TuningTest):
 
     def test_bad_tuning_is_refused_before_anything_runs(self):
         for old, new, says in (
-                ("seeds = [11, 12]", "", "tune.seeds: missing"),
-                ("seeds = [11, 12]", "seeds = 11", "tune.seeds"),
-                ('lowest = "train_loss"', 'lowest = "loss"', "tune.lowest"),
-                ('lowest = "train_loss"', 'lowest = "train_loss"\nhighest = "epoch"', "together with"),
-                ("set = { run.epochs = 3 }", "sets = {}", "tune.sets"),
-                ("[0.001, 0.02, 0.6]", '["fast"]', "optimizer.learning_rate"),
-                ("seeds = [11, 12]", "seeds = [11, 11]", "appears twice"),
-                ('lowest = "train_loss"', 'lowest = "test_loss"', "a quadratic function has no test_loss"),
-                ("run.epochs = 4", 'run.epochs = 4\nalgorithm.control = { kind = "fraction_of_max", reference = "arm:ring" }',
-                 "in a sweep with [tune]"),
-                ("set = { topology", "set = { optimizer.learning_rate = 0.1, topology", "replaces")):
+            ("seeds = [11, 12]", "", "tune.seeds: missing"),
+            ("seeds = [11, 12]", "seeds = 11", "tune.seeds"),
+            ('lowest = "train_loss"', 'lowest = "loss"', "tune.lowest"),
+            ('lowest = "train_loss"', 'lowest = "train_loss"\nhighest = "epoch"', "together with"),
+            ("set = { run.epochs = 3 }", "sets = {}", "tune.sets"),
+            ("[0.001, 0.02, 0.6]", '["fast"]', "optimizer.learning_rate"),
+            ("seeds = [11, 12]", "seeds = [11, 11]", "appears twice"),
+            ('lowest = "train_loss"', 'lowest = "test_loss"', "a quadratic function has no test_loss"),
+            (
+                "run.epochs = 4",
+                'run.epochs = 4\nalgorithm.control = { kind = "fraction_of_max", reference = "arm:ring" }',
+                "in a sweep with [tune]",
+            ),
+            ("set = { topology", "set = { optimizer.learning_rate = 0.1, topology", "replaces"),
+        ):
             with self.subTest(new):
                 self.assertIn(says, self.batch(SWEEP.replace(old, new), code=2))
                 self.assertFalse(self.out.exists())
@@ -244,7 +277,9 @@ class Halving(TuningTest):
 
     def test_values_that_differ_only_later_go_on_together(self):
         phases = """phase = [{ until = 0.5 }, { optimizer.learning_rate_factor = 1.0 }]\n[tune]"""
-        text = HALVING.replace("[tune]", phases, 1).replace("optimizer.learning_rate =", "phase.1.optimizer.learning_rate_factor =")
+        text = HALVING.replace("[tune]", phases, 1).replace(
+            "optimizer.learning_rate =", "phase.1.optimizer.learning_rate_factor ="
+        )
         text = text.replace(str(RATES), "[0.01, 0.1, 0.2, 0.5]").replace("halving = 4", "halving = 3")
         halved = self.batch(text)["tuned"][0]
         self.out = self.folder / "full"
@@ -274,18 +309,25 @@ class Halving(TuningTest):
     def test_tables_and_plans_say_how_far_trials_go(self):
         self.batch()
         plan = self.run_ok("batch", self.folder / "sweep.toml", "--output-dir", self.out, "--dry-run")
-        self.assertIn("8 to 12.5 %, 4 to 25 %, 2 to 50 %, 1 to 100 %, which costs as much as 2.5 full runs", plan.stdout)
+        self.assertIn(
+            "8 to 12.5 %, 4 to 25 %, 2 to 50 %, 1 to 100 %, which costs as much as 2.5 full runs", plan.stdout
+        )
         table = self.run_ok("table", self.out / "trials").stdout
         self.assertIn("2 paused at step 50", table)
 
     def test_stages_without_an_evaluation_of_their_own_are_refused(self):
         for old, new, says in (
-                ("halving = 4", "halving = 1", "tune.halving"),
-                ("halving = 4", "halving = { factor = 3 }", "tune.halving.stages"),
-                ("evaluate_every_epochs = 1", "evaluate_every_epochs = 0", "only at their end"),
-                ("evaluate_every_epochs = 1", "evaluate_every_epochs = 4", "would both end with the evaluation after epoch 4"),
-                ('"train_loss"', '"simulated_seconds"', "isn't known before the end"),
-                ('"train_loss"', '"simulated_time@train_loss<=3"', "isn't known before the end")):
+            ("halving = 4", "halving = 1", "tune.halving"),
+            ("halving = 4", "halving = { factor = 3 }", "tune.halving.stages"),
+            ("evaluate_every_epochs = 1", "evaluate_every_epochs = 0", "only at their end"),
+            (
+                "evaluate_every_epochs = 1",
+                "evaluate_every_epochs = 4",
+                "would both end with the evaluation after epoch 4",
+            ),
+            ('"train_loss"', '"simulated_seconds"', "isn't known before the end"),
+            ('"train_loss"', '"simulated_time@train_loss<=3"', "isn't known before the end"),
+        ):
             with self.subTest(new):
                 self.assertIn(says, self.batch(HALVING.replace(old, new), code=2))
                 self.assertFalse(self.out.exists())

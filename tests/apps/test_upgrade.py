@@ -46,8 +46,9 @@ class Upgrade(program.ProgramTest):
         for is_another in (True, False, True):
             if is_another:
                 by_another_program(checkpoint)
-            done = program.consim("run", scenario, "-o", output, "--resume",
-                                  env=program.with_moment("rename after 2 TERM"))
+            done = program.consim(
+                "run", scenario, "-o", output, "--resume", env=program.with_moment("rename after 2 TERM")
+            )
             self.assertEqual(done.returncode, 128 + signal.SIGTERM, done.stderr)
             notes.append(done.stderr.count("may round differently. The result file records this"))
         self.assertEqual(notes, [1, 0, 1])
@@ -64,8 +65,9 @@ class Upgrade(program.ProgramTest):
     def test_another_type_of_processor_may_round_differently(self):
         scenario, output = self.scenario(program.INTERRUPTED), self.folder / "stopped.h5"
         self.stopped(scenario, "-o", output)
-        done = program.consim("run", scenario, "-o", output, "--resume",
-                              env=os.environ | {"OPENBLAS_CORETYPE": "Prescott"})
+        done = program.consim(
+            "run", scenario, "-o", output, "--resume", env=os.environ | {"OPENBLAS_CORETYPE": "Prescott"}
+        )
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn("may round differently", done.stderr)
 
@@ -77,7 +79,12 @@ class Upgrade(program.ProgramTest):
         self.stopped(*words)
         by_another_program(output.with_name("stopped.h5.checkpoint"))
         self.write_translations(WORDS | {"one": "uno"}, test_every=11)
-        self.refused("run", *words, "--resume", says=["a data, model, graph, weight or reference file", "has changed since the run began"])
+        self.refused(
+            "run",
+            *words,
+            "--resume",
+            says=["a data, model, graph, weight or reference file", "has changed since the run began"],
+        )
         self.write_translations(WORDS, test_every=11)
         self.run_ok("run", *words, "--resume")
 
@@ -89,8 +96,9 @@ class Upgrade(program.ProgramTest):
         # It stops when it has its result file, and writes a checkpoint later.
         environment = program.with_moment("rename after 1 STOP")
         environment["ASAN_OPTIONS"] += ":detect_leaks=0"  # the sanitizer would read the removed files
-        process = program.subprocess.Popen([files[0], "run", scenario, "-o", self.folder / "a.h5", "--quiet"],
-                                           env=environment)
+        process = program.subprocess.Popen(
+            [files[0], "run", scenario, "-o", self.folder / "a.h5", "--quiet"], env=environment
+        )
         os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
         for file in files:
             file.unlink()
@@ -105,16 +113,26 @@ class Upgrade(program.ProgramTest):
         self.assertEqual(self.run_ok("table", *files).stderr, "")
         # One program's results are comparable, though a later version changed only some of its algorithms.
         tracking = self.folder / "3.h5"
-        self.run_ok("run", scenario, "--set", "algorithm.kind=momentum_tracking",
-                    "--set", "optimizer.momentum=0", "-o", tracking)
+        self.run_ok(
+            "run",
+            scenario,
+            "--set",
+            "algorithm.kind=momentum_tracking",
+            "--set",
+            "optimizer.momentum=0",
+            "-o",
+            tracking,
+        )
         with h5py.File(tracking) as file:
             self.assertGreater(file.attrs["numerics_version"], 2)
         self.assertNotIn("different numerics versions", self.run_ok("table", files[1], tracking).stderr)
         with h5py.File(files[0], "r+") as file:
             file.attrs.modify("numerics_version", 1)
             del file.attrs["program_numerics"]
-        self.assertIn(f"different numerics versions: 1 of version 1, such as {files[0]}; 1 of version 2",
-                      self.run_ok("table", *files).stderr)
+        self.assertIn(
+            f"different numerics versions: 1 of version 1, such as {files[0]}; 1 of version 2",
+            self.run_ok("table", *files).stderr,
+        )
 
 
 class Batches(program.ProgramTest):
@@ -144,8 +162,9 @@ class Batches(program.ProgramTest):
         self.write_translations(WORDS, test_every=11)
         words = self.sweep(SENTENCES.replace("epochs = 2", "epochs = 1"))
         files = copied_program(self.folder)
-        process = program.subprocess.Popen([files[0], "batch", *words, "--jobs", "1"],
-                                           stdout=program.subprocess.PIPE, text=True)
+        process = program.subprocess.Popen(
+            [files[0], "batch", *words, "--jobs", "1"], stdout=program.subprocess.PIPE, text=True
+        )
         self.assertTrue(program.wait_for((self.folder / "out" / "seed=1.h5").exists, process))
         for file in files:
             new = file.with_suffix(".new")
@@ -169,15 +188,20 @@ class Batches(program.ProgramTest):
         words = self.sweep(program.QUADRATIC.replace("epochs = 40", "epochs = 1"))
         self.run_ok("batch", *words)
         tuning = self.folder / "out" / "tuning.json"
-        for text, what in (("[1]", "isn't from consim batch"), ('{"version": 2}', "isn't from consim batch"),
-                           ("no JSON", "isn't from consim batch"),
-                           ('[{"version": 3}]', "has version 3")):
+        for text, what in (
+            ("[1]", "isn't from consim batch"),
+            ('{"version": 2}', "isn't from consim batch"),
+            ("no JSON", "isn't from consim batch"),
+            ('[{"version": 3}]', "has version 3"),
+        ):
             with self.subTest(text):
                 tuning.write_text(text)
                 self.assertIn(f"consim: left out: {tuning}: {what}", self.run_ok("table", self.folder / "out").stderr)
         tuned = self.folder / "tuned.toml"
-        tuned.write_text(self.SWEEP + '[tune]\nseeds = [11]\nlowest = "train_loss"\n'
-                         "[tune.axes]\noptimizer.learning_rate = [0.01, 0.02]\n")
+        tuned.write_text(
+            self.SWEEP + '[tune]\nseeds = [11]\nlowest = "train_loss"\n'
+            "[tune.axes]\noptimizer.learning_rate = [0.01, 0.02]\n"
+        )
         self.refused("batch", tuned, *words[1:], says=["tuning.json: has version 3", "move it away"])
         self.assertIn('"version": 3', tuning.read_text())
 

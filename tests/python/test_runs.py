@@ -165,7 +165,7 @@ class Runs(unittest.TestCase):
             output = pathlib.Path(folder) / "ring.h5"
             train(output=output)
             with h5py.File(output) as file:
-                with self.assertRaisesRegex(consim.InputError, "exists already; overwrite=True replaces it"):
+                with self.assertRaisesRegex(consim.InputError, "already exists; overwrite=True replaces it"):
                     train(output=output)
                 replaced = train(output=output, overwrite=True, set={"seed": 2})
                 self.assertEqual((file.attrs["seed"], replaced.attributes["seed"]), (1, 2))
@@ -207,7 +207,7 @@ class Runs(unittest.TestCase):
 
         refused('set: topology.famly: unknown key with family = "ring"', set={"topology.famly": "star"})
         refused("workload.batch_size: 40 samples are more than a node's shard", set={"workload.batch_size": 40})
-        refused('workload.precision: "tf32" is for GPUs', set={"workload.precision": "tf32"})
+        refused('workload.precision: "tf32" needs a GPU', set={"workload.precision": "tf32"})
         refused("loss: missing", loss=None)
         refused("expected float32", model=network().double())
         refused("train: 64 inputs, but 3 targets", train=(samples()[0], [0, 1, 2]))

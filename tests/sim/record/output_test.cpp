@@ -78,7 +78,7 @@ BOOST_AUTO_TEST_CASE(an_existing_file_is_refused_and_left_as_it_is) {
   const base::TemporaryFolder folder;
   write_bytes(folder.file("a.h5"), "precious");
   BOOST_CHECK_EXCEPTION(ResultWriter{example_header(folder.file("a.h5"))}, InputError,
-                        says("a.h5: exists already"));
+                        says("a.h5: already exists"));
   BOOST_TEST(bytes_of(folder.file("a.h5")) == "precious");
   BOOST_TEST(names_in(folder.path()) == std::vector<std::string>{"a.h5"},
              boost::test_tools::per_element());
