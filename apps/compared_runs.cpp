@@ -223,6 +223,12 @@ std::vector<fs::path> result_paths(const std::vector<std::string>& given) {
   return result_files(given).paths;
 }
 
+scenarios::FormerValues former_values(const std::vector<ComparedRun>& runs) {
+  scenarios::FormerValues former;
+  for (const ComparedRun& run : runs) former.add(run.scenario, run.file.scenario);
+  return former;
+}
+
 bool is_config_key(const std::string& key) {
   return key != "seed" && key != "name" && !key.ends_with(".reference") &&
          !key.starts_with("output.");
@@ -246,6 +252,11 @@ std::vector<ComparedRun> read_runs(const std::vector<std::string>& given,
       std::vector<base::Problem>& all = files.in_folders.contains(file) ? left_out : problems;
       all.insert(all.end(), error.problems().begin(), error.problems().end());
     }
+  }
+  const scenarios::FormerValues former = former_values(runs);
+  for (ComparedRun& run : runs) {
+    run.row = former.respelled(keys.rows, run.row);
+    run.column = former.respelled(keys.columns, run.column);
   }
   if (runs.empty()) problems.insert(problems.end(), left_out.begin(), left_out.end());
   if (!problems.empty()) throw base::InputError(std::move(problems));
@@ -438,10 +449,12 @@ FeatureTable names_of(const std::vector<ComparedRun>& runs, ValueFormatter forma
 
 FeatureTable values_of(const std::vector<ComparedRun>& runs, const Texts& keys,
                        ValueFormatter format_value) {
+  const scenarios::FormerValues former = former_values(runs);
   FeatureTable table(runs.size());
   for (std::size_t i = 0; i < runs.size(); ++i)
     for (const std::string& key : keys)
-      table[i].push_back(format_value(key, scenarios::heading_of(runs[i].scenario, key)));
+      table[i].push_back(
+          format_value(key, former.respelled(key, scenarios::heading_of(runs[i].scenario, key))));
   return table;
 }
 
@@ -479,9 +492,10 @@ FeatureTable distinguishing_values(const std::vector<ComparedRun>& runs, const L
 // Returns whether some label omits the key's value. Keys that only some runs have are skipped,
 // since other keys imply them: only a torus has rows.
 bool is_unlabeled(const std::vector<ComparedRun>& runs, const std::string& key) {
+  const scenarios::FormerValues former = former_values(runs);
   bool unlabeled = false;
   for (const ComparedRun& run : runs) {
-    const std::string value = scenarios::heading_of(run.scenario, key);
+    const std::string value = former.respelled(key, scenarios::heading_of(run.scenario, key));
     if (value == scenarios::kNotGiven) return false;
     unlabeled |= run.row.find(value) == std::string::npos;
   }

@@ -13,6 +13,7 @@
 
 #include "analysis/quantity.h"
 #include "apps/command.h"
+#include "scenarios/former_values.h"
 #include "scenarios/scenario.h"
 #include "sim/results/reader.h"
 
@@ -37,6 +38,9 @@ struct ComparedRun {
 /// unreadable files in a folder are skipped with a note. Throws InputError with the problems of all
 /// named files, for a folder without results, and if two finished results of the same run differ.
 std::vector<ComparedRun> read_runs(const std::vector<std::string>& given, const ComparedKeys& keys);
+
+/// Returns the renamed values that tables of these runs show in their former spelling.
+scenarios::FormerValues former_values(const std::vector<ComparedRun>& runs);
 
 /// Returns whether the key distinguishes configurations. The seed, the name, references and output
 /// keys don't.

@@ -174,12 +174,13 @@ void export_hdf5(const ExportOptions& options) {
     if (fs::equivalent(run.file.summary.path, options.hdf5, none))
       base::refuse_file(options.hdf5, "is one of the results", "expected another file");
   record::JointRuns joint;
+  const scenarios::FormerValues former = former_values(runs);
   std::vector<std::string> keys = distinguishing_keys(runs);
   keys.insert(keys.begin(), {"name", "seed"});
   for (const std::string& key : keys) {
     record::JointKey& added = joint.keys.emplace_back(key);
     for (const ComparedRun& run : runs)
-      added.values.push_back(scenarios::value_of(run.scenario, key));
+      added.values.push_back(former.respelled(key, scenarios::value_of(run.scenario, key)));
   }
   record::JointKey& calculations = joint.keys.emplace_back("numerics_version");
   for (ComparedRun& run : runs) {

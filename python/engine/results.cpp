@@ -11,6 +11,7 @@
 #include "base/errors.h"
 #include "run/ending.h"
 #include "run/numerics.h"
+#include "scenarios/former_values.h"
 #include "scenarios/load.h"
 #include "sim/results/file_access.h"
 #include "sim/results/reader.h"
@@ -51,11 +52,13 @@ nb::list compare(const std::vector<std::string>& paths, const std::vector<std::s
   std::vector<scenarios::Scenario> all;
   std::vector<std::string> keys;
   std::set<std::string> known;
+  scenarios::FormerValues former;
   base::AllProblems problems;
   for (const std::string& path : paths)
     problems.of([&] {
       results::ResultFile file = results::read_result(path, results::Contents::kWithoutEvents);
       all.push_back(scenarios::parse_scenario(file.scenario, {.file = path}));
+      former.add(all.back(), file.scenario);
       files.push_back(std::move(file));
       for (const std::string& key : scenarios::keys_of(all.back()))
         if (is_setting(key) && known.insert(key).second) keys.push_back(key);
@@ -78,7 +81,8 @@ nb::list compare(const std::vector<std::string>& paths, const std::vector<std::s
   nb::list rows;
   for (std::size_t i = 0; i < files.size(); ++i) {
     nb::dict row;
-    for (const std::string& key : keys) row[nb::cast(key)] = scenarios::value_of(all[i], key);
+    for (const std::string& key : keys)
+      row[nb::cast(key)] = former.respelled(key, scenarios::value_of(all[i], key));
     for (std::size_t k = 0; k < quantities.size(); ++k)
       row[nb::cast(values[k])] =
           nb::cast(analysis::quantity_of(files[i], quantities[k]).value_or(results::kNone));

@@ -78,10 +78,13 @@ std::optional<Refusal> check_uniform_w(const topologies::Topology& topology) {
   return {};
 }
 
-std::string algorithms_version() { return CONSIM_VERSION; }
+// Raise the number when the layout of a type that rule libraries use changes between two releases.
+constexpr const char* kRuleInterface = CONSIM_VERSION " with rule interface 2";
+
+std::string algorithms_version() { return kRuleInterface; }
 
 std::shared_ptr<const AnyRule> rule_in(const std::string& file) {
-  const void* table = base::exported_table(file, {"consim_algorithm", CONSIM_VERSION});
+  const void* table = base::exported_table(file, {"consim_algorithm", kRuleInterface});
   return static_cast<const AlgorithmLibrary*>(table)->defaults();
 }
 

@@ -2,8 +2,10 @@
 
 import difflib
 import doctest
+import os
 import pathlib
 import signal
+import subprocess
 import tempfile
 import unittest
 
@@ -106,6 +108,15 @@ class FormerNames(unittest.TestCase):
         before = sweep("inner_product")
         self.assertEqual(list(before), ["kind=inner_product,seed=1.h5"])
         self.assertEqual(sweep("ipm"), before)
+
+    def test_tables_spell_values_as_the_sweep_did(self):
+        for kinds in (["inner_product", "flipped_signs"], ["ipm", "sign_flipping"]):
+            folder, key = self.folder / kinds[0], "cluster.attackers.kind"
+            done = consim.sweep(SCENARIO, axes={key: kinds}, set={"cluster.attackers.nodes": [1]}, output_dir=folder)
+            self.assertEqual(list(done.table("train_loss")[key]), kinds)
+            command = [os.environ["CONSIM_PROGRAM"], "table", folder, "--rows", key, "--value", "train_loss"]
+            rows = subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()
+            self.assertEqual({row.split()[0] for row in rows[1:3]}, set(kinds))
 
     def test_a_renamed_key_keeps_its_column(self):
         for count in (2, 4):
