@@ -6,7 +6,7 @@ option(CONSIM_TESTS "Build the tests" ON)
 option(CONSIM_BENCH "Build the benchmarks" OFF)
 option(CONSIM_FUZZ "Build the fuzzers (clang)" OFF)
 option(CONSIM_TORCH "Build the LibTorch models" ON)
-option(CONSIM_MODULES "Build what the program opens for PDF and PNG, downloads and subwords" ON)
+option(CONSIM_MODULES "Build the loadable modules for PDF and PNG figures, downloads and subwords" ON)
 option(CONSIM_PYTHON "Build the Python package; needs nanobind" OFF)
 set(CONSIM_LIBTORCH "" CACHE PATH "Another LibTorch than the system's: the folder with its include and lib, such as PyTorch's package")
 

@@ -1,5 +1,5 @@
-# Every third-party package, found once, as the target its users name. All that is missing is told together, with the names
-# of Debian's and conda's packages.
+# Finds every third-party package once. All missing ones are reported together, with their package names for Debian and
+# conda.
 macro(consim_note list what debian conda)
   list(APPEND ${list} "${what}")
   string(APPEND ${list}_commands_debian " ${debian}")
@@ -8,14 +8,14 @@ macro(consim_note list what debian conda)
                        "  conda:           conda install -c conda-forge${${list}_commands_conda}\n")
 endmacro()
 
-# consim_require(FOUND WHAT DEBIAN CONDA): there is no build where the variable FOUND is false.
+# consim_require(FOUND WHAT DEBIAN CONDA): configuration fails if the variable FOUND is false.
 macro(consim_require found what debian conda)
   if(NOT ${found})
     consim_note(consim_missing "${what}" "${debian}" "${conda}")
   endif()
 endmacro()
 
-# consim_part(FOUND PART DEBIAN CONDA): consim is built without this part. The tests need all parts.
+# consim_part(FOUND PART DEBIAN CONDA): omits this part if FOUND is false. The tests need all parts.
 macro(consim_part found part debian conda)
   if(NOT ${found} AND CONSIM_TESTS)
     consim_note(consim_missing "those for ${part}" "${debian}" "${conda}")

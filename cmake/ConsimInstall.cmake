@@ -6,7 +6,7 @@
 include(CMakePackageConfigHelpers)
 
 get_property(consim_modules GLOBAL PROPERTY CONSIM_MODULES)
-# LibTorch stays behind the loadable module: whoever links consim doesn't need it.
+# Only the loadable module links LibTorch, so projects that link consim don't need it.
 list(REMOVE_ITEM consim_modules bare_loop mpi torch_learner models_torch subwords svg)
 list(TRANSFORM consim_modules PREPEND consim_)
 

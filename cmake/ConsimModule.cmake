@@ -30,7 +30,7 @@ function(consim_compile_settings target)
     "$<$<AND:$<CXX_COMPILER_ID:GNU>,$<VERSION_GREATER_EQUAL:$<CXX_COMPILER_VERSION>,14>>:-Wno-array-bounds>")
 endfunction()
 
-# For code that takes no time when it runs: compiling it takes three quarters of the time.
+# Uses -O1 for code that isn't performance-critical, which saves a quarter of its compile time.
 function(consim_optimise_less target)
   target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)
 endfunction()
@@ -68,7 +68,7 @@ function(consim_embed source function header)
   set(${source} "${output}" PARENT_SCOPE)
 endfunction()
 
-# consim_former_headers(HEADER NAME...): programs that include HEADER's contents by the names of earlier versions find them.
+# consim_former_headers(HEADER NAME...): installs forwarding headers under the names that earlier versions used.
 function(consim_former_headers header)
   foreach(name IN LISTS ARGN)
     set(file "${PROJECT_BINARY_DIR}/former/${name}")

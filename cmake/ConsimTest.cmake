@@ -7,9 +7,9 @@
 # With CMAKE_UNITY_BUILD the sources of a program are compiled together. A source therefore opens its test suite first and
 # has its helpers inside: two sources may then use the same names.
 #
-# What is tested is optimised as ever; the tests themselves aren't, since they take most of the building.
+# The tests themselves aren't optimized, to save build time. The code under test is.
 set(CONSIM_TEST_TIMEOUT 600 CACHE STRING "Seconds that a test may take")
-# OpenBLAS's threads wait for work at full load; this is their shortest wait.
+# OpenBLAS's idle threads spin at full load; this is their shortest timeout.
 set(CONSIM_TEST_ENVIRONMENT "OPENBLAS_THREAD_TIMEOUT=4")
 
 add_library(consim_test_main OBJECT "${PROJECT_SOURCE_DIR}/tests/support/main.cpp")

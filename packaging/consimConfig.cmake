@@ -1,4 +1,4 @@
-# For algorithms of one's own, which the program opens: it has the functions that they call, so there is nothing to link.
+# For custom algorithms, which consim loads as plugins. The executable provides all symbols, so there is nothing to link.
 if(NOT TARGET consim::algorithms)
   add_library(consim::algorithms INTERFACE IMPORTED)
   target_include_directories(consim::algorithms INTERFACE "${CMAKE_CURRENT_LIST_DIR}/../../../include/consim")

@@ -1,9 +1,9 @@
-# The Python package consim: python/consim, with the engine as the module consim._engine. It has no LibTorch in it, and works
-# with the PyTorch that its users have.
+# The Python package: python/consim, with the engine as the extension module consim._engine. It doesn't link LibTorch, so it
+# works with the user's PyTorch.
 find_package(Python 3.9 REQUIRED COMPONENTS Interpreter Development.Module OPTIONAL_COMPONENTS Development.SABIModule)
 find_package(nanobind REQUIRED CONFIG HINTS "${PROJECT_SOURCE_DIR}/build/nanobind/nanobind/cmake")  # from ./dev
 
-# From Python 3.12 on one file suits all later versions, if CMake has Development.SABIModule: since 3.26.
+# From Python 3.12 on, one binary serves all later versions. That needs Development.SABIModule, from CMake 3.26.
 nanobind_add_module(consim_python STABLE_ABI NB_STATIC engine/caught_signals.cpp engine/data.cpp engine/results.cpp engine/given.cpp engine/module.cpp engine/program.cpp
                    engine/counted_work.cpp engine/python_learner.cpp
                    engine/python_rule.cpp engine/stop_request.cpp engine/sweep.cpp engine/topology.cpp engine/values.cpp)

@@ -101,7 +101,7 @@ void DatasetReader::read(std::vector<double>& values, Rows rows) const {
 }
 
 void DatasetReader::read(std::vector<std::int64_t>& values, Rows rows) const {
-  require_class(H5T_INTEGER, "whole numbers");
+  require_class(H5T_INTEGER, "integers");
   require_stored(rows.first + rows.count);
   values.resize(rows.count);
   read_rows(H5T_NATIVE_INT64, values.data(), rows);
@@ -195,7 +195,7 @@ std::vector<double> DatasetReader::numbers_of_row(std::uint64_t row) const {
 std::size_t DatasetReader::width() const { return H5Tget_size(type_.id()); }
 
 std::vector<std::int64_t> DatasetReader::integers() const {
-  require_class(H5T_INTEGER, "whole numbers");
+  require_class(H5T_INTEGER, "integers");
   const std::uint64_t rows = shape_.empty() ? 1 : shape_.front();
   require_stored(rows);
   std::vector<std::int64_t> values(elements(rows));

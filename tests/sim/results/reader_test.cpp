@@ -131,7 +131,7 @@ BOOST_AUTO_TEST_CASE(columns_of_another_type_or_shape_are_refused) {
     remove_link(file, "steps/step");
     H5Lcreate_hard(file, "steps/epoch", file, "steps/step", H5P_DEFAULT, H5P_DEFAULT);
   });
-  require_refusal(folder.file("a.h5"), "steps/step: doesn't hold whole numbers");
+  require_refusal(folder.file("a.h5"), "steps/step: doesn't hold integers");
 }
 
 BOOST_AUTO_TEST_CASE(files_of_earlier_programs_lack_what_was_added) {
