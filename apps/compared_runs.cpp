@@ -225,7 +225,7 @@ std::vector<fs::path> result_paths(const std::vector<std::string>& given) {
 
 scenarios::FormerValues former_values(const std::vector<ComparedRun>& runs) {
   scenarios::FormerValues former;
-  for (const ComparedRun& run : runs) former.add(run.scenario, run.file.scenario);
+  for (const ComparedRun& run : runs) former.add(run.scenario.former_values);
   return former;
 }
 

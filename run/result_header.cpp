@@ -140,7 +140,7 @@ record::ResultHeader result_header(const Scenario& scenario, const Assembly& par
     header.attributes.device = parts.machine.learner->device();
   header.attributes.threads = threads;
   header.attributes.seed = scenario.seed;
-  header.scenario = to_toml(scenario);
+  header.scenario = to_toml_as_spelled(scenario);
   header.topology = topology_record(*parts.phases[0].topology);
   header.work = work_record(parts);
   if (parts.machine.learner && !scenario.run.timing_only) {

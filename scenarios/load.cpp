@@ -62,6 +62,7 @@ Scenario read_scenario(const Value& root, const Origin& origin, Report& report) 
   find_contradictions(scenario, root, report);
   throw_if_any(report);
   resolve_profiles(scenario.cluster, report);
+  scenario.former_values = FormerValues::in(root);
   return scenario;
 }
 
@@ -200,6 +201,11 @@ std::string text_of(const Value& value) {
 }
 
 }  // namespace
+
+std::string to_toml_as_spelled(const Scenario& scenario) {
+  const Value root = scenario.former_values.respelled(scenario_format().write(scenario));
+  return print_document(*root.get<Table>());
+}
 
 std::string to_toml(const Scenario& scenario) {
   return print_document(*scenario_format().write(scenario).get<Table>());

@@ -81,6 +81,8 @@ FileKind file_kind(const std::filesystem::path& file);
 /// Returns the resolved scenario as TOML, with all defaults and in the key order of
 /// docs/scenario.md. Unset optional keys appear as comments. Equal scenarios give identical bytes.
 std::string to_toml(const Scenario& scenario);
+/// Like to_toml, but keeps the former spellings of values that the scenario was read with.
+std::string to_toml_as_spelled(const Scenario& scenario);
 
 inline constexpr const char* kNotGiven = "(not given)";
 

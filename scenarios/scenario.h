@@ -27,6 +27,7 @@
 #include "models/network_learner.h"
 #include "models/partition.h"
 #include "models/quadratic.h"
+#include "scenarios/former_values.h"
 #include "sim/algorithms/control.h"
 #include "sim/algorithms/list.h"
 #include "sim/cluster/collective.h"
@@ -286,6 +287,7 @@ struct Scenario {
   std::vector<Phase> phase;  ///< in order; empty: the run has a single phase
   RunConfig run;
   OutputConfig output;
+  FormerValues former_values = {};  ///< not a key: the former spellings that it was read with
   bool operator==(const Scenario&) const = default;
 };
 

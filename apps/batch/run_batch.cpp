@@ -109,7 +109,7 @@ std::filesystem::path scenario_file(const PlannedRun& run) {
 // Writes the scenario next to the result. The child reads it, and users can rerun it.
 void write_scenario(const PlannedRun& run) {
   const std::filesystem::path path = scenario_file(run);
-  const std::string text = to_toml(run.scenario);
+  const std::string text = to_toml_as_spelled(run.scenario);
   if (!std::filesystem::exists(path) ||
       base::read_text_file(path, description::kMaxDocumentBytes) != text)
     write_file(path.string(), text, true);

@@ -227,7 +227,7 @@ class _Walk:
 
     def _container(self, value: Any, place: _Place) -> str:
         if isinstance(value, Mapping):
-            entries = list(value.items())
+            entries = source.former_settings(list(value.items()))
             read = entries if place.name in self._passed_on else self._named(entries)
             return self._items(self._unwritten(read, place), place)
         if isinstance(value, (set, frozenset)):

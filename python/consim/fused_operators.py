@@ -10,6 +10,7 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import functools
+import itertools
 import threading
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -37,7 +38,9 @@ def signature(operator: Any, args: Any) -> Signature:
     """Describes a call of attention or of a recurrent operator."""
     if operator._schema.name == ATTENTION:
         query, key, value = args[:3]
-        rows = max(query.shape[:-2], key.shape[:-2], key=lambda sizes: sizes.numel())  # they may be broadcast
+        # Leading dimensions are broadcast, and grouped-query attention has fewer heads in key and value.
+        leading = itertools.zip_longest(*(reversed(one.shape[:-2]) for one in (query, key, value)), fillvalue=1)
+        rows = [max(sizes) for sizes in leading][::-1]
         gradients = [tensor.requires_grad for tensor in (query, key, value)]
         return Signature([*rows, query.shape[-2], value.shape[-1]], gradients, (1, 2) if query.dim() == 4 else None)
     given = dict(zip((argument.name for argument in operator._schema.arguments), args))

@@ -153,6 +153,14 @@ class Rule:
 
     def leaves_out(self, step: Step) -> bool:
         """Former name of `skip_exchanges`. Overrides of it are still called."""
+        owners = [kind for kind in type(self).__mro__ if issubclass(kind, Rule) and kind is not Rule]
+        former, current = ([name in vars(kind) for kind in owners] for name in ("leaves_out", "skip_exchanges"))
+        if any(former) and any(current) and former.index(True) < current.index(True):
+            if callable(vars(owners[current.index(True)])["skip_exchanges"]):
+                raise _engine.InputError(
+                    f"{owners[former.index(True)].__name__}.leaves_out: its call of super() doesn't reach "
+                    f"{owners[current.index(True)].__name__}.skip_exchanges; use skip_exchanges in both"
+                )
         return False
 
     def prepare(self, step: Step, out: Outbox) -> None:

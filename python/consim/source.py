@@ -24,11 +24,17 @@ _WITHOUT_EFFECT = ("annotation", "returns", "type_comment", "kind", "ctx")  # fi
 # Names in the interface of rules are hashed in their former spelling, so that either spelling resumes a run.
 FORMER_HOOKS = {"skip_exchanges": "leaves_out"}
 _FORMER_NAMES = {
-    **FORMER_HOOKS,
-    **{"maximum": "greatest", "div_sqrt": "over_root", "floor": "least", "multiply": "product", "normalize": "unit"},
+    **{"maximum": "greatest", "div_sqrt": "over_root", "multiply": "product", "normalize": "unit"},
     **{"zero": "forget", "div_lr": "per_rate", "div_last_lr": "per_last_rate", "lr_ratio": "change_of_rate"},
     **{"shared_random": "common_random", "index": "place"},
 }
+_DCT_TOP_K = ("cosine_top_k", {"k": "kept", "block_size": "side"})
+_FORMER_SETTINGS = {
+    "dct_top_k": _DCT_TOP_K,
+    "cosine_top_k": _DCT_TOP_K,
+    "threshold": ("threshold", {"threshold": "least"}),
+}
+_HOOKS = ("skip_exchanges", "leaves_out", "prepare", "adapt", "receive", "mixed")
 
 
 def short_hash(texts: Iterable[str]) -> str:
@@ -177,6 +183,8 @@ def _digests_in(text: str) -> dict[str, str]:
         if isinstance(node, ast.FunctionDef):
             line = min([node.lineno, *(one.lineno for one in node.decorator_list)])
             nodes.setdefault((node.name, line), []).append(node)
+            if node.name in _HOOKS:
+                _respell_hook(node)
         elif isinstance(node, ast.Lambda):
             nodes.setdefault(("<lambda>", node.lineno), []).append(node)
     found = ((code, nodes.get((code.co_name, code.co_firstlineno), [])) for code in _parts(module))
@@ -191,15 +199,28 @@ def _dump(node: Any) -> str:
         return f"[{','.join(map(_dump, kept))}]"
     if not isinstance(node, ast.AST):
         return repr(node)
-    fields = ((key, _respelled(node, value)) for key, value in ast.iter_fields(node) if key not in _WITHOUT_EFFECT)
+    fields = ((key, value) for key, value in ast.iter_fields(node) if key not in _WITHOUT_EFFECT)
     return type(node).__name__ + "(" + ",".join(f"{k}={_dump(v)}" for k, v in fields if v not in (None, [])) + ")"
 
 
-def _respelled(node: ast.AST, field: Any) -> Any:
-    """Returns the former spelling of a name in the interface of rules. A class's own attributes keep their names."""
-    if not isinstance(field, str) or not isinstance(node, (ast.FunctionDef, ast.Attribute, ast.keyword)):
-        return field
-    is_own = isinstance(node, ast.FunctionDef) or (
-        isinstance(node, ast.Attribute) and getattr(node.value, "id", "") == "self"
-    )
-    return (FORMER_HOOKS if is_own else _FORMER_NAMES).get(field, field)
+def _respell_hook(hook: ast.FunctionDef) -> None:
+    """Rewrites a rule's hook in the former spelling: its name, and the attributes that it uses of its arguments."""
+    hook.name = FORMER_HOOKS.get(hook.name, hook.name)
+    arguments = {one.arg for one in hook.args.args[1:]}
+    for node in ast.walk(hook):
+        if isinstance(node, ast.Attribute):
+            names = _FORMER_NAMES if getattr(node.value, "id", "") in arguments else FORMER_HOOKS
+            node.attr = names.get(node.attr, node.attr)
+    for node in ast.walk(hook):
+        if isinstance(node, ast.Call) and getattr(node.func, "attr", "") in ("greatest", "over_root"):
+            for keyword in node.keywords:
+                keyword.arg = "least" if keyword.arg == "floor" else keyword.arg
+
+
+def former_settings(entries: list[tuple[Any, Any]]) -> list[tuple[Any, Any]]:
+    """Returns the items of a dict, in the former spelling if it is a compressor of `Rule.variables`."""
+    kind = next((value for key, value in entries if isinstance(key, str) and key == "kind"), None)
+    if not isinstance(kind, str) or kind not in _FORMER_SETTINGS:
+        return entries
+    former_kind, keys = _FORMER_SETTINGS[kind]
+    return [(keys.get(key, key), former_kind if key == "kind" else value) for key, value in entries]

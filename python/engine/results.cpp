@@ -58,7 +58,7 @@ nb::list compare(const std::vector<std::string>& paths, const std::vector<std::s
     problems.of([&] {
       results::ResultFile file = results::read_result(path, results::Contents::kWithoutEvents);
       all.push_back(scenarios::parse_scenario(file.scenario, {.file = path}));
-      former.add(all.back(), file.scenario);
+      former.add(all.back().former_values);
       files.push_back(std::move(file));
       for (const std::string& key : scenarios::keys_of(all.back()))
         if (is_setting(key) && known.insert(key).second) keys.push_back(key);

@@ -156,7 +156,7 @@ class Sweep {
     for (const run::PlannedRun& one : batch.runs) {
       nb::dict entry;
       entry["name"] = one.is_pilot() ? one.output.stem().string() : batch.point_of(one).name;
-      entry["scenario"] = scenarios::to_toml(one.scenario);
+      entry["scenario"] = scenarios::to_toml_as_spelled(one.scenario);
       entry["output"] = one.output.string();
       entry["status"] = std::string(to_string(one.state.status));
       entry["is_pilot"] = one.is_pilot();

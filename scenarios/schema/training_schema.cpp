@@ -104,7 +104,8 @@ Fields<RunConfig> evaluation_keys() {
                    "of the nodes' running statistics, which is stale in the first epochs; "
                    "`recompute`: recomputed on the evaluated training samples, which costs an "
                    "extra forward pass. Algorithms that move x away from the point where gradients "
-                   "are computed (dpa, slowmo, diloco, gasloc) always recompute"})
+                   "are computed (dpa, slowmo, gasloc, and DiLoCo and its variants) also recompute "
+                   "with `average`, if at least two training samples are evaluated"})
       .add(&RunConfig::evaluate_local_models,
            choice<sim::LocalModels>({{"never", sim::LocalModels::kNever},
                                      {"end", sim::LocalModels::kEnd},

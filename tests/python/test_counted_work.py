@@ -162,6 +162,14 @@ class Attention(unittest.TestCase):
 
                 self.assertEqual(count(nn.Identity(), step).products, pytorch_flops(step))
 
+    def test_operands_are_broadcast_in_each_dimension(self):
+        operands = [torch.randn(one) for one in ((4, 1, 8, 4), (1, 4, 8, 4), (1, 4, 8, 4))]
+
+        def step():
+            functional.scaled_dot_product_attention(*operands)
+
+        self.assertEqual(count(nn.Identity(), step).products, pytorch_flops(step))
+
     def test_a_frozen_teacher_is_counted_in_any_mode(self):
         layer, x = nn.TransformerEncoderLayer(16, 2, 32, batch_first=True).eval(), torch.randn(2, 12, 16)
         expected = count(layer, lambda: layer(x)).products

@@ -95,7 +95,7 @@ class Devices(unittest.TestCase):
             self.assertEqual(convolutions.fp32_precision, callers)
 
     def test_without_a_gpu_auto_is_the_cpu(self):
-        self.assertEqual(run(idioms.build(), device="auto").status, "complete")
+        self.assertEqual(run(idioms.build(), device="auto").attributes["device"], "cpu")
         with self.assertRaisesRegex(consim.InputError, "device: found gpu, where PyTorch can't compute"):
             run(idioms.build(), device="gpu")
 

@@ -7,9 +7,11 @@ import pathlib
 import signal
 import subprocess
 import tempfile
+import tomllib
 import unittest
 
 import consim
+from consim import description
 from consim import rule as rule_module
 
 SCENARIO = {
@@ -117,6 +119,45 @@ class FormerNames(unittest.TestCase):
             command = [os.environ["CONSIM_PROGRAM"], "table", folder, "--rows", key, "--value", "train_loss"]
             rows = subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()
             self.assertEqual({row.split()[0] for row in rows[1:3]}, set(kinds))
+
+    def test_a_result_stores_a_value_as_it_was_spelled(self):
+        for kind in ("a_little", "alie"):
+            result = consim.run(SCENARIO, set={"cluster.attackers": {"kind": kind, "nodes": [1]}})
+            self.assertEqual(tomllib.loads(result.scenario_text())["cluster"]["attackers"]["kind"], kind)
+
+    def test_other_code_is_not_respelled(self):
+        def one(limits):
+            return limits.floor - limits.least
+
+        first = description.describe(one)
+
+        def one(limits):  # noqa: F811
+            return limits.least - limits.floor
+
+        self.assertNotEqual(description.describe(one).code, first.code)
+
+    def test_compressors_of_variables_are_the_same_in_both_spellings(self):
+        def described(**settings):
+            rule = consim.Rule()
+            rule.variables = {"change": settings}
+            return description.describe(rule)
+
+        former = described(kind="cosine_top_k", kept=2, side=4)
+        self.assertEqual(described(kind="dct_top_k", k=2, block_size=4), former)
+        self.assertNotEqual(described(kind="dct_top_k", k=4, block_size=2), former)
+        self.assertEqual(described(kind="threshold", threshold=1), described(kind="threshold", least=1))
+
+    def test_a_former_hook_that_would_miss_its_renamed_base_is_rejected(self):
+        class Renamed(consim.Rule):
+            def skip_exchanges(self, step):
+                return True
+
+        class NotRenamed(Renamed):
+            def leaves_out(self, step):
+                return super().leaves_out(step)
+
+        with self.assertRaisesRegex(consim.InputError, "use skip_exchanges in both"):
+            hash_of(rule=NotRenamed)
 
     def test_a_renamed_key_keeps_its_column(self):
         for count in (2, 4):

@@ -205,6 +205,7 @@ BOOST_AUTO_TEST_CASE(both_spellings_are_the_same_scenario_without_a_note) {
     const Scenario scenario = parse_scenario(digits, kOrigin, {former}, &notes);
     BOOST_TEST(to_toml(scenario) == to_toml(parse_scenario(digits, kOrigin, {now})), former);
     BOOST_TEST(to_toml(scenario) != to_toml(parse_scenario(digits, kOrigin)), former);
+    BOOST_TEST((parse_scenario(to_toml_as_spelled(scenario), kOrigin) == scenario), former);
     BOOST_TEST(notes.empty(), former);
     BOOST_TEST(spelled_alike(former, now, scenario_spellings()), former);
     tested += former;
