@@ -236,7 +236,7 @@ const Wrong kWrongReferences[] = {
     {"[axes]\nseed = [1, 2]\n" + kControlled,
      "s.toml:6:77: phase.0.algorithm.control.reference: there is no arm \"free\""},
     {kControlled + "[[arms]]\nname = 'free'\naxes = { seed = [1, 2] }",
-     "s.toml:4:77: phase.0.algorithm.control.reference: both free,seed=1 and free,seed=2 fit (in "
+     "s.toml:4:77: phase.0.algorithm.control.reference: both free,seed=1 and free,seed=2 match (in "
      "kept,fraction=0 and 1 more); the arms should share the axes in which these differ"},
 };
 
