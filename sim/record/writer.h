@@ -14,8 +14,8 @@
 // * The output is locked (results/file_access.h) for the writer's lifetime, also after close().
 //   Until close(), HDF5 rejects other writers, if the file system has locks.
 // * Rows are flushed at every evaluation, at the start of each chunk of a table, and at a row or a
-//   call of flush_if_due() once `flush_seconds` of wall-clock time have passed. Flushed rows survive
-//   the death of the process. A flush doesn't wait for the disk.
+//   call of flush_if_due() once `flush_seconds` of wall-clock time have passed. Flushed rows
+//   survive the death of the process. A flush doesn't wait for the disk.
 // * The file's bytes depend only on the header, the rows and the argument of close(). They don't
 //   depend on when rows were flushed, nor, without events, on whether the run was resumed.
 // * If the file is removed or replaced during the run, the next flush notices, and close() restores
