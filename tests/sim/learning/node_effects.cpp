@@ -87,6 +87,8 @@ void train_and_compare(int threads, bool stores_gradient) {
   config.optimizer = sim::Adam{.weight_decay = kDecay};
   config.learning_rate.peak = kRate;
   config.plan = {.steps = kSteps};
+  const sim::Variable direction =
+      stores_gradient ? config.variables.declare("copy") : sim::kGradient;
   std::optional<sim::Swarm> swarm(std::in_place, learner, config);
   std::array<std::vector<double>, kNodes> initial;
   for (sim::NodeId i = 0; i < kNodes; ++i) initial.at(i) = swarm->parameters(i);
@@ -94,8 +96,7 @@ void train_and_compare(int threads, bool stores_gradient) {
   for (std::uint32_t step = 0; step < kSteps; ++step) {
     for (sim::NodeId i = 0; i < kNodes; ++i) {
       swarm->compute(i, step);
-      if (stores_gradient)
-        swarm->combine(i, sim::kGradient, std::array{sim::own(sim::kGradient, 1)});
+      if (stores_gradient) swarm->combine(i, direction, std::array{sim::own(sim::kGradient, 1)});
     }
     if (step == 3) {  // resumes between a gradient and its update
       std::string bytes;
@@ -106,7 +107,7 @@ void train_and_compare(int threads, bool stores_gradient) {
       swarm->load(loader);
     }
     for (sim::NodeId i = 0; i < kNodes; ++i) {
-      swarm->apply(i, sim::kGradient);
+      swarm->apply(i, direction);
       swarm->enter_mixing(i, step);
       swarm->end_step(i, step);
     }
