@@ -120,7 +120,7 @@ class StoredNames {
 
   /// Returns the part "key=value" of a point's name, spelled as in the stored results if any.
   std::string name_part(const Axis& axis, const std::string& short_key, const Value& value) const {
-    const std::string own = short_key + "=" + value_label(value);
+    std::string own = short_key + "=" + value_label(value);
     if (parts_.empty() || parts_.contains(own)) return own;
     const std::vector<Spelling> known = spellings_below(axis.key);
     if (known.empty()) return own;

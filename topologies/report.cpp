@@ -325,7 +325,7 @@ std::string plural(std::int64_t count, std::string_view word) {
 
 std::string graph_line(const TopologyReport& report) {
   std::string line = plural(report.nodes, "node") + ", ";
-  line += plural(report.edges, report.directed ? "edge" : "edge");
+  line += plural(report.edges, "edge");
   line += report.directed ? ", directed" : ", undirected";
   line += report.connected  ? ", connected"
           : report.directed ? ", NOT strongly connected"
