@@ -2,6 +2,7 @@
 #include "models/torch/fast_convolution.h"
 
 #include <ATen/TensorOperators.h>
+#include <ATen/core/grad_mode.h>
 #include <ATen/ops/conv2d.h>
 #include <ATen/ops/convolution_native.h>
 #include <ATen/ops/randn.h>
