@@ -1,12 +1,16 @@
 consim_listed_parts(optimizers optimizer.h sim/learning/optimizers)
 consim_add_module(learning
-  HEADERS aggregation.h attacks.h column_kernels.h compression.h cosine_blocks.h evaluation.h executor.h gram.h learner.h low_rank.h measurement.h
-          measures.h members.h moments.h node_effects.h optimizer.h optimizer_part.h plan.h remote_worker.h store.h swarm.h
-          tensor_task.h variable.h vector_clones.h versions.h ${optimizers_headers}
-  SOURCES aggregation.cpp attacks.cpp column_kernels.cpp compression.cpp cosine_blocks.cpp measurement.cpp evaluation.cpp executor.cpp gram.cpp low_rank.cpp
-          measures.cpp members.cpp moments.cpp optimizer.cpp remote_worker.cpp plan.cpp swarm.cpp training_tasks.cpp versions.cpp ${optimizers_sources}
+  HEADERS adversary.h aggregation.h attacks.h backlog.h column_kernels.h common_rows.h compression.h cosine_blocks.h evaluation.h gram.h
+          learner.h low_rank.h measurement.h measures.h members.h metric_tasks.h moments.h node_effects.h node_variables.h
+          operation.h optimizer.h optimizer_part.h plan.h remote_worker.h row_memory.h row_pool.h store.h swarm.h task_executor.h
+          tensor_task.h tensor_work.h variable.h vector_clones.h versions.h ${optimizers_headers}
+  SOURCES adversary.cpp aggregation.cpp attacks.cpp backlog.cpp column_kernels.cpp compression.cpp cosine_blocks.cpp measurement.cpp
+          evaluation.cpp gram.cpp low_rank.cpp measures.cpp members.cpp metric_tasks.cpp moments.cpp node_variables.cpp optimizer.cpp
+          remote_worker.cpp plan.cpp row_memory.cpp swarm.cpp task_executor.cpp tensor_work.cpp training_tasks.cpp versions.cpp
+          ${optimizers_sources}
   PUBLIC consim::base consim::results Threads::Threads
   PRIVATE consim::description consim::topologies Eigen3::Eigen)
 # -ffp-contract=off: bitwise identical results on every machine; see vector_clones.h.
 set_source_files_properties(column_kernels.cpp cosine_blocks.cpp gram.cpp low_rank.cpp ${optimizers_sources} PROPERTIES COMPILE_OPTIONS "-O3;-ffp-contract=off")
 consim_inline_more(consim_learning)
+consim_former_headers(sim/learning/tensor_work.h sim/learning/executor.h)

@@ -86,9 +86,6 @@ Sharpness sharpness(const HessianProduct& multiply, std::int64_t dimension) {
 
 namespace {
 
-// Number of parts of the gradient sample whose gradients are in memory at once.
-constexpr std::int64_t kGradientsAtOnce = 16;
-
 std::vector<std::byte> narrow(Scalar scalar, const std::vector<double>& values) {
   return with_type(scalar, [&]<class T>(T) {
     std::vector<std::byte> bytes(values.size() * sizeof(T));
@@ -157,11 +154,13 @@ std::vector<double> mean_over_sample(TensorWork& work, TensorWork::Lock& lock,
   const std::int64_t parts = work.learner.gradient_parts();
   std::vector<double> sum(static_cast<std::size_t>(work.store.dimension));
   std::int64_t samples = 0;
-  const auto together = static_cast<std::size_t>(std::min(parts, kGradientsAtOnce));
-  state.gradients.assign(together, std::vector<std::byte>(work.store.pool.row_bytes()));
-  state.gradient_samples.assign(together, 0);
-  for (std::int64_t first = 0; first < parts && !work.is_stopped(); first += kGradientsAtOnce) {
-    const auto count = static_cast<std::size_t>(std::min(kGradientsAtOnce, parts - first));
+  const std::int64_t at_once =
+      std::min<std::int64_t>(parts, work.store.saves_memory ? work.threads() : 16);
+  state.gradients.resize(static_cast<std::size_t>(at_once));
+  for (std::vector<std::byte>& one : state.gradients) one.resize(work.store.pool.row_bytes());
+  state.gradient_samples.assign(state.gradients.size(), 0);
+  for (std::int64_t first = 0; first < parts && !work.is_stopped(); first += at_once) {
+    const auto count = static_cast<std::size_t>(std::min(at_once, parts - first));
     std::vector<TaskRef> tasks;
     for (std::size_t slot = 0; slot < count; ++slot)
       tasks.push_back(

@@ -1,12 +1,16 @@
 #include "sim/learning/measures.h"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <iterator>
+#include <numeric>
+#include <set>
 #include <utility>
 
 #include "base/check.h"
 #include "sim/learning/measurement.h"
+#include "sim/learning/metric_tasks.h"
 
 namespace consim::sim {
 namespace {
@@ -47,16 +51,18 @@ void Measures::begin(TensorWork::Lock& lock, std::span<const RowId> points) {
   StepMoments initial;
   initial.loss.resize(points.size());
   prepare_spread(initial);
-  initial.members = config_.members.count(0);
-  for (const NodeId node : config_.members.at(0)) {
+  initial.members = config_.nodes.count(0);
+  for (NodeId node = 0; node < work_.store.nodes; ++node) {
+    if (!config_.nodes.has(node, 0)) continue;
     const RowId point = points[static_cast<std::size_t>(node)];
-    fold(initial, initial.after, point, node);
+    fold(initial, initial.after, point);
+    fold_buffers(initial, node);
     keep_row(initial, node, point);
   }
-  work_.drain(lock);
+  mean_.resize(static_cast<std::size_t>(work_.store.dimension));
+  settle(lock, initial);
   spread_ = measure_spread(initial, segments_);
   mask_absent(0, spread_);
-  mean_ = std::move(initial.after.mean);
   mean_buffers_ = std::move(initial.after.buffers);
 }
 
@@ -80,7 +86,7 @@ StepMoments& Measures::at(std::uint32_t step) {
   const Plan& plan = config_.plan;
   const auto n = static_cast<std::size_t>(work_.store.nodes);
   result.loss.resize(n);
-  result.members = config_.members.count(step);
+  result.members = config_.nodes.count(step);
   result.recorded = plan.recorded(step);
   result.probed = probing_node(step) >= 0;
   if (result.recorded || watched(step).gradients != Gradients::kRecorded)
@@ -93,35 +99,75 @@ StepMoments& Measures::at(std::uint32_t step) {
   return result;
 }
 
-TaskRef Measures::fold(StepMoments& step, StageMoments& stage, RowId row, NodeId buffers_of) {
+// Parameters before and after a step's exchange are in memory until all nodes are there, unless a
+// node is a step ahead. Other rows wait while they are no larger than the running mean would be.
+bool Measures::can_wait(const StepMoments& step, const StageMoments& stage) const {
+  if (!work_.store.saves_memory || (&stage == &step.gradient && step.probed)) return false;
+  const auto first =
+      std::ranges::find_if(open_steps_, [](const auto& open) { return !open.second.is_settled; });
+  if (first != open_steps_.end() && &first->second != &step) return false;
+  if (&stage == &step.before_mixing || &stage == &step.after) return true;
+  const std::set<RowId> distinct(stage.waiting.begin(), stage.waiting.end());
+  const std::size_t rows =
+      &stage == &step.gradient ? static_cast<std::size_t>(step.members) : distinct.size();
+  return stage.mean.empty() && rows * size_of(work_.store.scalar) <= sizeof(double);
+}
+
+void Measures::fold(StepMoments& step, StageMoments& stage, RowId row) {
   Store& store = work_.store;
-  if (stage.mean.empty()) {
-    stage.mean.resize(static_cast<std::size_t>(store.dimension));
-    stage.squares.resize(static_cast<std::size_t>(pieces(store.dimension)));
-  }
-  const bool with_buffers = buffers_of >= 0;
-  if (with_buffers && stage.buffers.empty())
-    stage.buffers.resize(static_cast<std::size_t>(store.buffer_size));
+  stage.squares.resize(static_cast<std::size_t>(pieces(store.dimension)));
   store.pool.use(row);
+  stage.waiting.push_back(row);
+  ++stage.folded;
+  if (can_wait(step, stage)) return;
+  stage.mean.resize(static_cast<std::size_t>(store.dimension));
+  std::int64_t k = stage.folded - std::ssize(stage.waiting);
+  for (const RowId next : stage.waiting) {
+    ++step.pending;
+    stage.last =
+        work_.submit(Fold{next, &step, &stage, &segments_, ++k}, {stage.last, store.writer(next)});
+  }
+  stage.waiting.clear();
+}
+
+// The node's next gradient waits for this task, since it changes the buffers.
+void Measures::fold_buffers(StepMoments& step, NodeId node) {
+  Store& store = work_.store;
+  if (store.buffer_size == 0) return;
+  step.after.buffers.resize(static_cast<std::size_t>(store.buffer_size));
+  const auto add = [values = store.buffers(node), &mean = step.after.buffers,
+                    k = step.after.folded] { add_to_mean(values, mean, k); };
   ++step.pending;
-  stage.last = work_.submit(Fold{row, &step, &stage, &segments_, ++stage.folded, buffers_of},
-                            {stage.last, store.writer(row),
-                             with_buffers ? store.buffer_tasks(buffers_of).writer : TaskRef{}});
-  if (with_buffers) store.buffer_tasks(buffers_of).fold = stage.last;
-  return stage.last;
+  step.last_buffers = work_.submit(CallFunction{.work = add, .moments = &step},
+                                   {step.last_buffers, store.buffer_tasks(node).writer});
+  store.buffer_tasks(node).fold = step.last_buffers;
+}
+
+void Measures::add_displacement(StepMoments& step, NodeId node, RowId before, RowId after) {
+  Store& store = work_.store;
+  const auto add = [&store, before, after, squares = displacement(step, node)] {
+    sim::add_displacement(store, before, after, {0, store.dimension}, squares);
+  };
+  store.pool.use(before);
+  store.pool.use(after);
+  ++step.pending;
+  work_.submit(CallFunction{add, {before, after}, &step},
+               {store.writer(before), store.writer(after)});
 }
 
 void Measures::enter_mixing(NodeId node, std::uint32_t step, RowId x) {
-  if (!config_.members.has(node, step)) return;
+  if (!measures(node, step)) return;
   StepMoments& to = at(step);
   fold(to, to.before_mixing, x);
+  if (to.before_mixing.folded == to.members) fold_waiting(work_, segments_, to, to.before_mixing);
   if (!to.local_test_before_mixing.empty()) evaluate_node(to, {step, node, x, true});
 }
 
 void Measures::end_step(NodeId node, std::uint32_t step, RowId x) {
-  if (!config_.members.has(node, step)) return;
   StepMoments& to = at(step);
-  fold(to, to.after, x, config_.plan.evaluated(step) ? node : -1);
+  if (!measures(node, step)) return;
+  fold(to, to.after, x);
+  if (config_.plan.evaluated(step)) fold_buffers(to, node);
   if (!to.local_test.empty()) evaluate_node(to, {step, node, x, false});
   if (!to.kept.empty()) keep_row(to, node, x);
 }
@@ -152,9 +198,9 @@ void Measures::evaluate_node(StepMoments& step, const NodeModel& model) {
 
 // Zeroes the contributions of nodes that are not measured, such as Byzantine nodes.
 void Measures::exclude_unmeasured(std::uint32_t step, StepMoments& moments) const {
-  if (config_.members.is_static()) return;
+  if (config_.nodes.are_all()) return;
   for (std::size_t i = 0; i < moments.loss.size(); ++i) {
-    if (config_.members.has(static_cast<NodeId>(i), step)) continue;
+    if (config_.nodes.has(static_cast<NodeId>(i), step)) continue;
     for (std::vector<double>* values :
          {&moments.loss, &moments.gradient_square, &moments.displacement}) {
       const std::size_t each = values->size() / moments.loss.size();
@@ -164,9 +210,9 @@ void Measures::exclude_unmeasured(std::uint32_t step, StepMoments& moments) cons
 }
 
 void Measures::mask_absent(std::uint32_t step, Spread& spread) const {
-  if (config_.members.is_static() || spread.distance.empty()) return;
+  if (config_.nodes.are_all() || spread.distance.empty()) return;
   for (NodeId node = 0; node < work_.store.nodes; ++node)
-    if (!config_.members.has(node, step))
+    if (!config_.nodes.has(node, step))
       for (auto* values : {&spread.theta, &spread.distance, &spread.local_test_accuracy,
                            &spread.local_test_accuracy_before_mixing})
         (*values)[static_cast<std::size_t>(node)] = kNotMeasured;
@@ -218,26 +264,66 @@ std::size_t Measures::kept_rows() const {
 }
 
 void Measures::keep_row(StepMoments& step, NodeId node, RowId x) {
-  Store& store = work_.store;
-  store.pool.use(x);
+  work_.store.pool.use(x);
   step.kept[static_cast<std::size_t>(node)] = x;
-  if (step.after.folded < step.members) return;
-  for (std::size_t i = 0; i < step.kept.size(); ++i) {
-    const RowId row = step.kept[i];
-    if (row == kNoRow) continue;  // the node does not take part
-    ++step.pending;
-    double* squares =
-        step.deviation.data() + static_cast<std::int64_t>(i) * pieces(store.dimension);
-    work_.submit(Deviation{row, &step, squares}, {step.after.last, store.writer(row)});
+}
+
+void Measures::measure_deviations(StepMoments& step) {
+  double* squares = step.deviation.data();
+  for (const RowId row : std::exchange(step.kept, {})) {
+    if (row != kNoRow) {  // else the node isn't measured
+      ++step.pending;
+      work_.submit(Deviation{row, &step, mean_.data(), squares}, {work_.store.writer(row)});
+    }
+    squares += pieces(work_.store.dimension);
   }
-  step.kept.clear();
+}
+
+void Measures::settle(TensorWork::Lock& lock, std::uint32_t step) {
+  const auto found = open_steps_.find(step);
+  if (found != open_steps_.end()) settle(lock, found->second);
+}
+
+// The norms are summed over the columns in order, whether the mean arrives whole or in parts.
+void Measures::settle(TensorWork::Lock& lock, StepMoments& step) {
+  if (std::exchange(step.is_settled, true)) return;
+  const UseMean replace_mean = [this, &step](std::int64_t begin, std::span<const double> mean) {
+    double* previous = mean_.data() + begin;
+    double square = step.after.square_of_mean, moved = step.square_of_update;
+    for (std::size_t i = 0; i < mean.size(); ++i) {
+      square += mean[i] * mean[i];
+      moved += (mean[i] - previous[i]) * (mean[i] - previous[i]);
+      previous[i] = mean[i];
+    }
+    step.after.square_of_mean = square;
+    step.square_of_update = moved;
+  };
+  const UseMean add_square = [&sum = step.gradient.square_of_mean](std::int64_t,
+                                                                   std::span<const double> mean) {
+    sum = std::inner_product(mean.begin(), mean.end(), mean.begin(), sum);
+  };
+  fold_waiting(work_, segments_, step, step.before_mixing);
+  fold_waiting(work_, segments_, step, step.after_mixing);
+  const bool uses_after = fold_waiting(work_, segments_, step, step.after, replace_mean);
+  const bool uses_gradient = fold_waiting(work_, segments_, step, step.gradient, add_square);
+  work_.wait_for(lock, std::array{step.gradient.last});
+  if (!uses_gradient) add_square(0, step.gradient.mean);
+  work_.help_until(lock, [&] { return step.pending == 0; });
+  if (!uses_after) replace_mean(0, step.after.mean);
+  for (StageMoments* stage : {&step.before_mixing, &step.after_mixing, &step.after, &step.gradient})
+    if (stage != &step.gradient || !step.probed) stage->mean = std::vector<double>();
+  measure_deviations(step);
+  work_.help_until(lock, [&] { return step.pending == 0; });
 }
 
 std::vector<RowId> Measures::rows_in_use() const {
   std::vector<RowId> rows;
-  for (const auto& [step, moments] : open_steps_)
-    rows.insert(rows.end(), moments.kept.begin(), moments.kept.end());
-  std::erase(rows, kNoRow);
+  for (const auto& [step, moments] : open_steps_) {
+    std::ranges::remove_copy(moments.kept, std::back_inserter(rows), kNoRow);
+    for (const StageMoments* stage :
+         {&moments.before_mixing, &moments.after_mixing, &moments.after, &moments.gradient})
+      rows.insert(rows.end(), stage->waiting.begin(), stage->waiting.end());
+  }
   for (const UnscoredModel& one : unscored_) rows.push_back(one.model.row);
   return rows;
 }
@@ -256,8 +342,8 @@ void Measures::require_sizes() const {
   for (const auto& [step, moments] : open_steps_) {
     for (const StageMoments* stage :
          {&moments.before_mixing, &moments.after_mixing, &moments.after, &moments.gradient}) {
-      require(stage->mean, mean_.size(), stage->folded > 0);
-      require(stage->squares, numbers, stage->folded > 0);
+      require(stage->mean, mean_.size());
+      require(stage->squares, numbers, stage->folded > 0 || !stage->waiting.empty());
       require(stage->buffers, buffers);
     }
     require(moments.deviation, n * numbers, !moments.kept.empty());
@@ -301,6 +387,10 @@ Measurement Measures::measure_all(TensorWork::Lock& lock, std::uint32_t step,
   const bool spread = of_step.probed && of_step.gradient.folded == of_step.members;
   if (spread) tasks.push_back(of_step.gradient.last);
   work_.wait_for(lock, tasks);
+  if (std::cmp_less(n, store.nodes)) {  // the other nodes' gradients may still be running
+    work_.help_until(lock, [&] { return of_step.pending == 0; });
+    exclude_unmeasured(step, of_step);
+  }
   Measurement result;
   result.nodes = n;
   result.rounding = std::ldexp(1.0, store.scalar == Scalar::kFloat ? -24 : -53);
@@ -315,13 +405,15 @@ StepMeasurement Measures::measure(TensorWork::Lock& lock, std::uint32_t step) {
   const auto found = open_steps_.find(step);
   CONSIM_ASSERT(found == open_steps_.begin() && found != open_steps_.end(), step);
   StepMoments& moments = found->second;
-  CONSIM_ASSERT(moments.after.folded == moments.members, step, moments.after.folded);
-  work_.help_until(lock, [&] { return moments.pending == 0; });
+  CONSIM_ASSERT(moments.after.folded == moments.members || !config_.plan.measured(step), step,
+                moments.after.folded);
+  settle(lock, moments);
   exclude_unmeasured(step, moments);
-  const StepMeasurement result = sim::measure(moments, mean_);
+  StepMeasurement result = sim::measure(moments);
+  if (!config_.plan.measured(step)) result.parameter_norm = result.update_norm = kNotMeasured;
+  if (step > 0 && !config_.plan.measured(step - 1)) result.update_norm = kNotMeasured;
   spread_ = config_.plan.evaluated(step) ? measure_spread(moments, segments_) : Spread{};
   mask_absent(step, spread_);
-  mean_ = std::move(moments.after.mean);
   mean_buffers_ = std::move(moments.after.buffers);
   local_test_ = std::move(moments.local_test);
   local_test_before_mixing_ = std::move(moments.local_test_before_mixing);

@@ -1,12 +1,15 @@
 // Computes the metrics of each logical step: consensus distances, norms and, in evaluation steps,
 // per-node and per-layer values.
 //
-// When a node ends a step, a task adds its parameters to running moments (moments.h), so nothing
-// waits for the slowest node. Evaluation steps also have per-node metrics (`spread`). A node's
-// distance to the mean is known only when all nodes have ended the step, so their final rows are
-// retained until then. This takes n extra rows, or up to kKeptBytes if that is more. If nodes drift
-// so far apart that more evaluation steps are open at once, the distances of the later steps are
-// NaN.
+// When a node ends a step, a task adds its parameters to running moments (moments.h). When all have
+// ended it, the step is settled: its sums are completed, and its mean replaces the previous one. To
+// save memory (Storage::saves_memory), the parameters wait for that moment instead, so the only
+// model-sized buffers are the last averaged model and, in recorded steps, the mean gradient.
+//
+// Evaluation steps also have per-node metrics (`spread`). A node's distance to the mean is known
+// only when all nodes have ended the step, so their final rows are retained until then. This takes
+// n extra rows, or up to kKeptBytes if that is more. If more evaluation steps are open at once, the
+// distances of the later steps are NaN.
 //
 // Local models (Plan::local_models) are evaluated by tasks that `end_step` issues, using the node's
 // parameters and buffers at the end of the step, however far the node has advanced since. With
@@ -18,21 +21,21 @@
 //   StepMeasurement m = measures.measure(lock, step);       // steps in order
 //   measures.score_rest(lock);                              // before the step is evaluated
 //
-// Only honest nodes that take part in a step contribute to its metrics. Per-node values of the
-// other nodes are NaN.
+// Only Config::nodes contribute to the metrics. Per-node values of the other nodes are NaN.
 //
 // All functions require the lock of the TensorWork.
 #pragma once
 
 #include <map>
+#include <optional>
 #include <span>
 #include <vector>
 
 #include "sim/learning/compression.h"
-#include "sim/learning/executor.h"
 #include "sim/learning/members.h"
 #include "sim/learning/moments.h"
 #include "sim/learning/plan.h"
+#include "sim/learning/tensor_work.h"
 
 namespace consim::sim {
 
@@ -44,7 +47,7 @@ class Measures {
   struct Config {
     Plan plan = {};
     std::vector<WatchedGradients> gradients = {};  ///< sorted by start; the default is kRecorded
-    const Members& members;                        ///< the nodes to measure
+    MeasuredNodes nodes;
   };
 
   Measures(TensorWork& work, const Config& config);
@@ -63,9 +66,11 @@ class Measures {
   double* displacement(StepMoments& step, NodeId node) const {
     return step.displacement.data() + node * pieces(work_.store.dimension);
   }
-  /// Adds a node's row to one stage of the step, such as `step.after`. If `buffers_of` >= 0, that
-  /// node's buffers are added too.
-  TaskRef fold(StepMoments& step, StageMoments& stage, RowId row, NodeId buffers_of = -1);
+  const MeasuredNodes& nodes() const { return config_.nodes; }
+  /// Adds a node's row to one stage of the step, such as `step.gradient`.
+  void fold(StepMoments& step, StageMoments& stage, RowId row);
+  /// Measures how far mixing has moved a node from the row `before` to the row `after`.
+  void add_displacement(StepMoments& step, NodeId node, RowId before, RowId after);
   /// Records x, the node's input to the first exchange of the step.
   void enter_mixing(NodeId node, std::uint32_t step, RowId x);
   void end_step(NodeId node, std::uint32_t step, RowId x);
@@ -74,16 +79,25 @@ class Measures {
   std::size_t kept_rows() const;
   /// Measures one row per node in this logical step. Blocks.
   Measurement measure_all(TensorWork::Lock& lock, std::uint32_t step, std::span<const RowId> rows);
+  /// Settles a step that all nodes have ended, which releases its rows. Does nothing if the step
+  /// isn't open. Blocks. Requires that all earlier steps have been measured.
+  void settle(TensorWork::Lock& lock, std::uint32_t step);
+  /// Ignores all further steps.
+  void stop() { has_stopped_ = true; }
+  /// Whether the node's parameters and gradient are measured in this step.
+  bool measures(NodeId node, std::int64_t step) const {
+    return !has_stopped_ && config_.nodes.has(node, step) && config_.plan.measured(step);
+  }
   /// Returns the metrics of a logical step that all nodes have ended. Blocks. Call it for every
   /// step, in order.
   StepMeasurement measure(TensorWork::Lock& lock, std::uint32_t step);
   /// Evaluates the deferred local models of the last measured step. Blocks.
   void score_rest(TensorWork::Lock& lock);
 
-  /// Results of the last measured step, or initially of the initial models: the averaged model and
-  /// its buffers, the scores of local models and, in evaluation steps, per-node and per-layer
-  /// metrics.
+  /// Returns the averaged model of the last settled step, or the mean of the initial models.
   const std::vector<double>& mean() const { return mean_; }
+  /// Results of the last measured step, or initially of the initial models: the averaged model's
+  /// buffers, the scores of local models and, in evaluation steps, per-node and per-layer metrics.
   std::vector<double>& mean_buffers() { return mean_buffers_; }
   const std::vector<Score>& local_test() const { return local_test_; }
   const std::vector<Score>& local_test_before_mixing() const { return local_test_before_mixing_; }
@@ -93,6 +107,10 @@ class Measures {
   std::vector<RowId> rows_in_use() const;
   /// Returns the number of logical steps that some node has started and that are not yet measured.
   std::size_t open_steps() const { return open_steps_.size(); }
+  std::optional<std::int64_t> first_open_step() const {
+    if (open_steps_.empty()) return std::nullopt;
+    return open_steps_.begin()->first;
+  }
 
   /// Includes everything that an evaluation needs, since it may happen only after resuming.
   template <class Archive>
@@ -112,6 +130,10 @@ class Measures {
   WatchedGradients watched(std::int64_t step) const;
   void prepare_spread(StepMoments& step);
   void keep_row(StepMoments& step, NodeId node, RowId x);
+  bool can_wait(const StepMoments& step, const StageMoments& stage) const;
+  void fold_buffers(StepMoments& step, NodeId node);
+  void settle(TensorWork::Lock& lock, StepMoments& step);
+  void measure_deviations(StepMoments& step);
   void evaluate_node(StepMoments& step, const NodeModel& model);
   EvaluateNode evaluation_of(const NodeModel& model, StepMoments& moments, Score& score);
   void require_sizes() const;
@@ -127,6 +149,7 @@ class Measures {
   std::vector<Score> local_test_, local_test_before_mixing_;
   Spread spread_;
   std::vector<UnscoredModel> unscored_;  ///< in any order
+  bool has_stopped_ = false;
 };
 
 }  // namespace consim::sim

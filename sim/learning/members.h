@@ -9,9 +9,11 @@
 // Steps are logical steps. Complexity: O(1) for `has`, O(log changes) for `count`.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "base/node.h"
@@ -60,6 +62,29 @@ class Members {
 
   std::vector<MembershipSpan> stays_;  ///< by node
   std::vector<Count> counts_;
+};
+
+/// The nodes that contribute to the metrics of each step: the members, except Byzantine nodes.
+class MeasuredNodes {
+ public:
+  /// `excluded` must be ascending.
+  // NOLINTNEXTLINE(google-explicit-constructor): usually all members are measured
+  MeasuredNodes(Members members, std::vector<base::NodeId> excluded = {})
+      : members_(std::move(members)), excluded_(std::move(excluded)) {}
+
+  /// Whether all nodes are measured in all steps.
+  bool are_all() const { return members_.is_static() && excluded_.empty(); }
+  bool has(base::NodeId node, std::int64_t step) const {
+    return members_.has(node, step) && !std::ranges::binary_search(excluded_, node);
+  }
+  std::int64_t count(std::int64_t step) const {
+    const auto is_member = [&](base::NodeId node) { return members_.has(node, step); };
+    return members_.count(step) - std::ranges::count_if(excluded_, is_member);
+  }
+
+ private:
+  Members members_;
+  std::vector<base::NodeId> excluded_;
 };
 
 }  // namespace consim::sim

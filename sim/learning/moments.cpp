@@ -14,12 +14,6 @@ double norm(const std::vector<double>& values) {
   return std::sqrt(std::inner_product(values.begin(), values.end(), values.begin(), 0.0));
 }
 
-double distance_between(const std::vector<double>& a, const std::vector<double>& b) {
-  double squares = 0;
-  for (std::size_t i = 0; i < a.size(); ++i) squares += (a[i] - b[i]) * (a[i] - b[i]);
-  return std::sqrt(squares);
-}
-
 }  // namespace
 
 double StageMoments::distance() const {
@@ -40,7 +34,7 @@ GradientSpread gradient_spread(const StepMoments& moments) {
   return {sum(moments.gradient.squares) / (n - 1), length * length, moments.probe};
 }
 
-StepMeasurement measure(const StepMoments& moments, const std::vector<double>& previous_mean) {
+StepMeasurement measure(const StepMoments& moments) {
   const auto n = static_cast<double>(moments.members);
   const bool has_gradients = moments.recorded && moments.gradient.folded > 0;
   const bool has_mixed = moments.recorded && moments.before_mixing.folded > 0;
@@ -56,9 +50,9 @@ StepMeasurement measure(const StepMoments& moments, const std::vector<double>& p
     result.consensus_distance_after_mixing = result.consensus_distance;
   else  // a step without an exchange
     result.consensus_distance_after_mixing = kNotMeasured;
-  result.parameter_norm = norm(moments.after.mean);
-  result.update_norm = distance_between(moments.after.mean, previous_mean);
-  result.gradient_norm = has_gradients ? norm(moments.gradient.mean) : kNotMeasured;
+  result.parameter_norm = std::sqrt(moments.after.square_of_mean);
+  result.update_norm = std::sqrt(moments.square_of_update);
+  result.gradient_norm = has_gradients ? std::sqrt(moments.gradient.square_of_mean) : kNotMeasured;
   result.local_gradient_norm = local_gradient_norm(moments);
   result.theta = has_mixed ? std::sqrt(sum(moments.displacement) / n) : kNotMeasured;
   result.gradients = gradient_spread(moments);

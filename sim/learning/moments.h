@@ -3,8 +3,9 @@
 //   mean = (1/n) Σ_i x_i,   Ξ = sqrt((1/n) Σ_i ‖x_i − mean‖²)
 //
 // Rows are added ("folded in") one at a time with Welford's algorithm, in issue order as nodes end
-// a logical step, so none has to be retained. The state is d doubles, plus one partial sum per
-// summation piece (column_kernels.h).
+// a logical step. The state is d doubles, plus one partial sum per summation piece
+// (column_kernels.h). Rows that are in memory anyway can instead wait, and be folded in together,
+// one piece at a time. That needs no running mean, and gives bitwise the same result.
 //
 // Evaluation steps also measure each layer (block of the layout) and each node:
 //
@@ -27,12 +28,14 @@ namespace consim::sim {
 
 /// Mean and variance over nodes at one stage of a step, from one row per node.
 struct StageMoments {
-  std::vector<double> mean;
-  std::vector<double> squares;     ///< Σ_i ‖x_i − mean‖² by summation piece
-  std::vector<double> by_segment;  ///< like `squares`, by layer segment, if measured
-  std::vector<double> buffers;     ///< mean of the nodes' buffers, in evaluation steps
-  std::int64_t folded = 0;         ///< rows issued so far
-  TaskRef last;                    ///< the last fold that was issued
+  std::vector<double> mean;         ///< running mean of the rows before `waiting`; may be empty
+  std::vector<RowId> waiting = {};  ///< the last rows, which no task folds in yet
+  double square_of_mean = 0;        ///< ‖mean‖², once the step is settled
+  std::vector<double> squares;      ///< Σ_i ‖x_i − mean‖² by summation piece
+  std::vector<double> by_segment;   ///< like `squares`, by layer segment, if measured
+  std::vector<double> buffers;      ///< mean of the nodes' buffers, in evaluation steps
+  std::int64_t folded = 0;          ///< rows so far, including `waiting`
+  TaskRef last;                     ///< the last fold that was issued
 
   double distance() const;  ///< Ξ, NaN if nothing was folded; requires all folds to be done
 
@@ -40,6 +43,7 @@ struct StageMoments {
   void persist(Archive& archive) {
     archive.in_place(by_segment);
     archive(mean, squares, buffers, folded);
+    archive.since(10, waiting, square_of_mean);
   }
 };
 
@@ -62,13 +66,17 @@ struct StepMoments {
   std::vector<Score> local_test;                ///< scores of the local models, if evaluated
   std::vector<Score> local_test_before_mixing;  ///< their scores before mixing
   std::vector<double> deviation;                ///< ‖x_i − mean‖² by node and piece, if measured
-  std::vector<RowId> kept = {};  ///< each node's final row, until all have ended the step
+  std::vector<RowId> kept = {};  ///< each node's final row, until the step is settled
+  double square_of_update = 0;   ///< ‖mean − the previous step's mean‖², once the step is settled
+  bool is_settled = false;       ///< all sums are final, and no task writes to these moments
+  TaskRef last_buffers = {};     ///< the last task that adds to `after.buffers`
   std::int64_t pending = 0;      ///< unfinished tasks that write to these moments
 
   template <class Archive>
   void persist(Archive& archive) {
     archive.in_place(loss, gradient_square, displacement, local_test, local_test_before_mixing);
     archive(before_mixing, after_mixing, after, gradient, probe, gradients, deviation, kept);
+    archive.since(10, square_of_update, is_settled);
   }
 };
 
@@ -79,11 +87,10 @@ double local_gradient_norm(const StepMoments& moments);
 /// gradients of all nodes have been folded in.
 GradientSpread gradient_spread(const StepMoments& moments);
 
-/// Returns the metrics of a step whose tasks have all finished. `previous_mean` is the averaged
-/// model of the previous step.
-StepMeasurement measure(const StepMoments& moments, const std::vector<double>& previous_mean);
+/// Returns the metrics of a settled step.
+StepMeasurement measure(const StepMoments& moments);
 
-/// Returns the per-node and per-layer metrics of an evaluation step whose tasks have all finished.
+/// Returns the per-node and per-layer metrics of a settled evaluation step.
 Spread measure_spread(const StepMoments& moments, const LayerSegments& segments);
 
 }  // namespace consim::sim

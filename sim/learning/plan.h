@@ -115,9 +115,10 @@ struct Plan {
   std::int64_t record_every = 1;
   std::int64_t evaluate_every = 0;  ///< 0: only at the end
   LocalModels local_models = LocalModels::kNever;
-  bool before_mixing = false;  ///< also evaluate local models before mixing
-  bool sharpness = false;      ///< evaluations measure the Hessian
-  bool may_stop = false;       ///< early stopping is enabled
+  bool before_mixing = false;      ///< also evaluate local models before mixing
+  bool sharpness = false;          ///< evaluations measure the Hessian
+  bool may_stop = false;           ///< early stopping is enabled
+  bool measures_all_steps = true;  ///< false: only those that measured() names
 
   bool last(std::int64_t step) const { return step + 1 == steps; }
   bool recorded(std::int64_t step) const {
@@ -125,6 +126,11 @@ struct Plan {
   }
   bool evaluated(std::int64_t step) const {
     return (evaluate_every > 0 && (step + 1) % evaluate_every == 0) || last(step);
+  }
+  /// Whether the step's parameters are measured. A recorded step needs the mean of the step before
+  /// it for its update norm.
+  bool measured(std::int64_t step) const {
+    return measures_all_steps || recorded(step) || evaluated(step) || recorded(step + 1);
   }
   bool evaluated_locally(std::int64_t step) const {
     if (local_models == LocalModels::kNever) return false;

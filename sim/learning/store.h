@@ -9,6 +9,8 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
+#include <string>
 #include <vector>
 
 #include "sim/learning/column_kernels.h"
@@ -38,20 +40,37 @@ struct DecayRange {
 /// weights.
 std::vector<DecayRange> decay_ranges(const ParameterLayout& layout, bool decay_norms_and_biases);
 
+/// Where the rows are stored, and how. No result depends on it.
+struct Storage {
+  std::string scratch = {};  ///< folder for memory-mapped rows; empty: RAM
+  /// Whether to save memory at the cost of parallelism: tasks run in the order of issue, and a step
+  /// is measured before the next one starts. The default is is_large().
+  std::optional<bool> saves_memory = {};
+};
+
+/// Whether a model, or its copies on all nodes, take enough memory to save it.
+inline bool is_large(const ParameterLayout& layout, int nodes) {
+  const std::size_t bytes = static_cast<std::size_t>(layout.dimension) * size_of(layout.scalar);
+  return bytes >= (std::size_t{8} << 20) ||
+         bytes * static_cast<std::size_t>(nodes) >= (std::size_t{512} << 20);
+}
+
 class Store {
  public:
-  explicit Store(const Learner& learner)
+  explicit Store(const Learner& learner, const Storage& storage = {})
       : scalar(learner.layout().scalar),
         dimension(learner.layout().dimension),
         buffer_size(learner.layout().buffers),
         blocks(learner.layout().blocks),
         nodes(learner.nodes()),
-        pool(static_cast<std::size_t>(dimension) * size_of(scalar)),
+        saves_memory(storage.saves_memory.value_or(is_large(learner.layout(), nodes))),
+        pool(static_cast<std::size_t>(dimension) * size_of(scalar), storage.scratch),
         all_buffers(static_cast<std::size_t>(nodes) * bytes_of_buffers()),
         effects(learner.layout().has_effects ? static_cast<std::size_t>(nodes) : 0),
         buffer_tasks_(static_cast<std::size_t>(nodes)) {}
 
   Row row(RowId id) { return {scalar, pool.data(id), dimension}; }
+  Row row(TemporaryRow& temporary) const { return {scalar, temporary.data(), dimension}; }
   template <class T>
   T* block(RowId id, ColumnRange columns) {
     return reinterpret_cast<T*>(pool.data(id)) + columns.begin;
@@ -93,6 +112,7 @@ class Store {
   const std::int64_t buffer_size;            ///< buffer elements per node
   const std::vector<ParameterBlock> blocks;  ///< tensors of a parameter row
   const int nodes;
+  const bool saves_memory;  ///< see Storage
   RowPool pool;
   std::vector<std::byte> all_buffers;
   std::vector<NodeEffects> effects;  ///< by node, or empty; accessed in task order, like buffers

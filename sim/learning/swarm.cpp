@@ -1,11 +1,7 @@
 #include "sim/learning/swarm.h"
 
 #include <algorithm>
-#include <array>
-#include <cstring>
-#include <functional>
 #include <limits>
-#include <numeric>
 #include <utility>
 
 #include "base/check.h"
@@ -14,577 +10,314 @@
 namespace consim::sim {
 namespace {
 
-// Hashes rows as if they were contiguous in memory.
-class JoinedRows {
- public:
-  explicit JoinedRows(base::Hash64& hash) : hash_(hash) {}
-  ~JoinedRows() { hash_.add_bytes(&word_, filled_); }
-  JoinedRows(const JoinedRows&) = delete;
-  JoinedRows& operator=(const JoinedRows&) = delete;
+constexpr std::int64_t kMaxStep = std::numeric_limits<std::uint32_t>::max();
 
-  void add(const std::byte* data, std::size_t size) {
-    while (size > 0) {
-      const std::size_t part = std::min(size, sizeof word_ - filled_);
-      std::memcpy(reinterpret_cast<std::byte*>(&word_) + filled_, data, part);
-      data += part;
-      size -= part;
-      filled_ += part;
-      if (filled_ < sizeof word_) continue;
-      hash_.add(word_);
-      word_ = filled_ = 0;
-    }
-  }
-
- private:
-  base::Hash64& hash_;
-  std::uint64_t word_ = 0;
-  std::size_t filled_ = 0;  ///< bytes of word_ filled so far
-};
-
-std::vector<MembershipSpan> without_attackers(std::vector<MembershipSpan> stays,
-                                              std::span<const NodeId> attackers) {
-  constexpr std::int64_t kNever = std::numeric_limits<std::int64_t>::max();
-  for (const NodeId node : attackers) {
-    std::erase_if(stays, [&](const MembershipSpan& stay) { return stay.node == node; });
-    stays.push_back({.node = node, .from = kNever});
-  }
-  return stays;
+std::vector<OptimizerChange> optimizers_of(const Swarm::Config& config) {
+  std::vector<OptimizerChange> all = {{.start = std::numeric_limits<std::int64_t>::min(),
+                                       .optimizer = config.optimizer,
+                                       .learning_rate = config.learning_rate}};
+  all.insert(all.end(), config.changes.begin(), config.changes.end());
+  return all;
 }
 
 }  // namespace
 
-// A row has one reference for each node variable and each message variable that it holds, and one
-// for each task that reads it. A task holds no reference to its output row, so code that releases a
-// row must either run after the row's writer or know that another reference remains.
-
 Swarm::Swarm(const Learner& learner, const Config& config)
-    : Swarm(learner, config, config.variables) {}
-
-Swarm::Swarm(const Learner& learner, const Config& config, Variables all)
-    : config_(config),
-      measured_(learner.nodes(), without_attackers(config.stays, config.attackers)),
-      work_(learner, config.threads),
-      states_(declare_states(all, config.optimizer, config.changes)),
-      versions_(learner.nodes(), all.size()),
-      measures_(work_, {config.plan, config.gradients, measured_}),
-      nodes_(static_cast<std::size_t>(learner.nodes())) {
+    : plan_(config.plan),
+      has_scratch_(!config.storage.scratch.empty()),
+      members_(learner.nodes(), config.stays),
+      adversary_({config.attack, config.attackers, config.client, config.seed}, members_),
+      work_(learner, config.threads, config.storage),
+      measures_(work_, {config.plan, config.gradients, adversary_.measured()}),
+      nodes_(work_, measures_, adversary_, members_,
+             {config.variables, optimizers_of(config), config.seed}) {
   work_.store.decay = decay_ranges(learner.layout(), config.decay_norms_and_biases);
   work_.store.clip_norm = config.clip_norm;
-  auto guard = work_.lock();
-  std::vector<RowId> points;
-  const Members members(learner.nodes(), config.stays);
-  for (NodeId i = 0; i < learner.nodes(); ++i) {
-    points.push_back(row_of(i, kModel) = take(guard));
-    nodes_[static_cast<std::size_t>(i)].step = members.first_step(i);
-    learner.initial_point(i, work_.store.row(points.back()), work_.store.buffers(i));
-  }
-  measures_.begin(guard, points);
+  for (NodeId node = 0; node < learner.nodes(); ++node) steps_.push_back(nodes_.step(node));
 }
 
-std::size_t Swarm::max_rows() const {
-  const std::size_t kept = states_.size() + config_.variables.count_private();
-  const std::size_t exchanged = versions_.variables() - 1 - kept;  // all but the gradient
-  const std::size_t per_node = 3 * exchanged + kept;
-  return per_node * nodes_.size() + measures_.kept_rows();
+// The order of the work.
+
+std::int64_t Swarm::step_of(NodeId node) const {
+  CONSIM_ASSERT(node >= 0 && node < work_.store.nodes, node, work_.store.nodes);
+  return steps_[static_cast<std::size_t>(node)];
 }
 
-// Returns a fresh row. At the limit, it waits until tasks have freed a batch of rows, which also
-// bounds how far issuing runs ahead. If messages in flight hold more rows, the pool grows.
-RowId Swarm::take(Lock& guard) {
-  const RowPool& pool = work_.store.pool;
-  const std::size_t limit = max_rows();
-  const std::size_t enough = limit - (nodes_.size() + 1) / 2;
-  if (pool.in_use() >= limit) work_.help_until(guard, [&] { return pool.in_use() <= enough; });
-  return work_.store.take();
-}
-
-// Returns a new row of zeros, for a variable that has not been written yet.
-RowId Swarm::zeros(Lock& guard) {
-  const RowId row = take(guard);
-  WeightedSum nothing{.columns = {0, work_.store.dimension}};
-  nothing.out = row;
-  work_.store.writer(row) = work_.submit(std::move(nothing), {});
-  return row;
-}
-
-bool Swarm::can_release(RowId row) {
-  return row == kNoRow || work_.store.pool.uses(row) > 1 ||
-         !work_.is_pending(work_.store.writer(row));
-}
-
-// Releases a reference. If it is the last one, waits for the row's writer first.
-void Swarm::retire(Lock& guard, RowId row) {
-  if (row == kNoRow) return;
-  if (!can_release(row)) work_.wait_for(guard, std::array{work_.store.writer(row)});
-  work_.store.pool.release(row);
-}
-
-void Swarm::compute(NodeId id, std::uint32_t batch) {
-  auto guard = work_.lock();
-  Node& node = at(id);
-  CONSIM_ASSERT(node.pending == 0, id, batch);
-  RowId& gradient = row_of(id, kGradient);
-  retire(guard, gradient);
-  gradient = row_of(id, kModel);
-  work_.store.pool.use(gradient);
-  node.batch = batch;
-  node.pending = 1;
-}
-
-// Describes the pending gradient, and takes over the reference to its parameters.
-NodeGradient Swarm::pending_gradient(Lock& guard, NodeId id) {
-  Node& node = at(id);
-  CONSIM_ASSERT(node.pending == 1, id);
-  StepMoments& moments = measures_.at(static_cast<std::uint32_t>(node.step));
-  const bool is_measured = measured_.has(id, node.step);
-  NodeGradient gradient{.node = id,
-                        .batch = static_cast<std::uint32_t>(node.batch),
-                        .point = std::exchange(row_of(id, kGradient), kNoRow),
-                        .probes = is_measured && measures_.probing_node(node.step) == id,
-                        .moments = &moments};
-  if (is_measured && (moments.probed || moments.recorded)) gradient.copy = take(guard);
-  node.pending = 0;
-  if (is_measured) ++moments.gradients;
-  return gradient;
-}
-
-// A node's gradients run sequentially, because they update its buffers.
-TaskRef Swarm::submit_gradient(const NodeGradient& gradient, TensorTask&& task) {
-  Store& store = work_.store;
-  Store::BufferTasks& buffers = store.buffer_tasks(gradient.node);
-  after_.insert(after_.end(),
-                {store.writer(gradient.point), buffers.writer, buffers.fold, buffers.evaluation});
-  ++gradient.moments->pending;
-  const TaskRef ref = work_.submit(std::move(task), after_);
-  buffers.writer = ref;
-  if (gradient.copy == kNoRow) return ref;
-  store.writer(gradient.copy) = ref;
-  measures_.fold(*gradient.moments, gradient.moments->gradient, gradient.copy);
-  store.pool.release(gradient.copy);
-  return ref;
-}
-
-// Materializes the pending gradient as a row, if there is one.
-void Swarm::take_gradient(Lock& guard, NodeId id) {
-  if (at(id).pending == 0) return;
-  const std::int64_t step = at(id).step;
-  TakeGradient task{
-      .gradient = pending_gradient(guard, id),
-      .out = take(guard),
-      .weight_decay = decays_parameters(step) ? 0 : decay_in_gradient(optimizer(step)),
-      .learning_rate = learning_rate(step)};
-  row_of(id, kGradient) = task.out;
-  after_.clear();
-  work_.store.writer(task.out) = submit_gradient(task.gradient, task);
-}
-
-// With combine-then-adapt, the current x is the result of mixing, so it is measured here. The
-// update waits for this fold, so that it can still overwrite x in place.
-TaskRef Swarm::fold_mixed(NodeId id) {
-  const Node& node = at(id);
-  if (node.entered_step != node.step || !measured_.has(id, node.step)) return {};
-  StepMoments& moments = measures_.at(static_cast<std::uint32_t>(node.step));
-  return measures_.fold(moments, moments.after_mixing, row_of(id, kModel));
-}
-
-OptimizerStep Swarm::optimizer_step(Lock& guard, NodeId id, bool in_place) {
-  const std::int64_t at_step = at(id).step;
-  RowId& x = row_of(id, kModel);
-  OptimizerStep step{.optimizer = &optimizer(at_step),
-                     .size = {learning_rate(at_step), ++at(id).updates},
-                     .x = x,
-                     .out = x};
-  if (!in_place) x = step.out = take(guard);
-  for (std::size_t k = 0; k < states_.size(); ++k) {
-    RowId& row = row_of(id, states_[k]);
-    step.state[k] = row;
-    if (row == kNoRow || work_.store.pool.uses(row) > 1) row = take(guard);
-    step.next_state[k] = row;
-  }
-  return step;
-}
-
-void Swarm::apply(NodeId id, Variable direction) {
-  auto guard = work_.lock();
-  Store& store = work_.store;
-  const Node& node = at(id);
-  if (row_of(id, direction) == kNoRow) {
-    CONSIM_ASSERT(direction != kGradient, id);
-    row_of(id, direction) = zeros(guard);
-  }
-  const RowId x = row_of(id, kModel), v = row_of(id, direction);
-  const bool fused = direction == kGradient && node.pending == 1;
-  const bool probes =
-      fused && measured_.has(id, node.step) && measures_.probing_node(node.step) == id;
-  const bool in_place = store.pool.uses(x) == (fused && v == x ? 2 : 1) && !probes;
-  const TaskRef mixed = fold_mixed(id);
-  OptimizerStep update = optimizer_step(guard, id, in_place);
-  // The fold releases its reference before x is overwritten, so the update needs its own.
-  update.holds_out = in_place && mixed.sequence != 0;
-  if (update.holds_out) store.pool.use(x);
-  after_ = {mixed, store.writer(x)};
-  for (const RowId state : update.state)
-    if (state != kNoRow) after_.push_back(store.writer(state));
-  TaskRef ref;
-  if (fused) {
-    const NodeGradient gradient = pending_gradient(guard, id);
-    ref = submit_gradient(gradient, LocalStep{gradient, update});
-  } else {
-    update.is_decayed = !decays_parameters(node.step);
-    store.pool.use(v);
-    after_.push_back(store.writer(v));
-    const StepAlong step{update, v};
-    const bool has_effects = !store.effects.empty();
-    if (has_effects) after_.push_back(store.buffer_tasks(id).writer);
-    ref = has_effects || updates_matrices(*update.optimizer)
-              ? work_.submit(StepAlongMatrices{step, id}, after_)
-              : work_.submit(step, after_);
-    if (has_effects) store.buffer_tasks(id).writer = ref;
-  }
-  store.writer(update.out) = ref;
-  for (const RowId state : update.next_state)
-    if (state != kNoRow) store.writer(state) = ref;
-}
-
-std::vector<WeightedVersion> Swarm::sources(Lock& guard, NodeId id, std::span<const Term> terms) {
-  std::vector<WeightedVersion> rows;
-  rows.reserve(terms.size());
-  for (const auto& [version, weight, variable, is_kept] : terms) {
-    const bool is_own = version == kNoVersion;
-    if (is_own && variable == kGradient) take_gradient(guard, id);
-    const RowId row = is_own    ? row_of(id, variable)
-                      : is_kept ? versions_.look(version, variable)
-                                : versions_.take(version, variable);
-    CONSIM_ASSERT(!is_own || variable != kGradient || row != kNoRow,
-                  id);  // consumed by a fused step
-    if (row == kNoRow) continue;
-    if (is_own || is_kept) work_.store.pool.use(row);
-    rows.push_back({row, weight});
-  }
-  return rows;
-}
-
-void Swarm::drop(VersionId version) {
-  auto guard = work_.lock();
-  versions_.shared_variables(version).for_each(
-      [&](Variable variable) { retire(guard, versions_.take(version, variable)); });
-}
-
-void Swarm::combine(NodeId id, Out out, std::span<const Term> terms) {
-  combine(id, out, terms, nullptr);
-}
-
-void Swarm::aggregate(NodeId id, std::span<const Term> terms, const Aggregation& by) {
-  combine(id, {kModel}, terms, &by);
-}
-
-void Swarm::combine(NodeId id, Out to, std::span<const Term> terms, const Aggregation* by) {
-  const auto [out, slice] = to;
-  auto guard = work_.lock();
-  Node& node = at(id);
-  CONSIM_ASSERT(out != kGradient, id);
-  const std::int64_t measured = out == kModel ? node.mixing_step : -1;
-  if (out == kModel && slice.number + 1 == slice.count) node.mixing_step = -1;
-  if (terms.size() == 1 && terms.front() == own(out)) return;
-  const bool measures = measured >= 0 && measures_.measures_mixing(measured);
-  WeightedSum task{.terms = sources(guard, id, terms),
-                   .columns = columns_of(slice, work_.store.dimension),
-                   .replaced = row_of(id, out)};
-  const bool renames = task.terms.size() == 1 && task.terms.front().weight == 1;
-  if (slice.is_whole() &&
-      (task.terms.empty() || (renames && !measures && can_release(task.replaced)))) {
-    row_of(id, out) = task.terms.empty() ? kNoRow : task.terms.front().row;
-    retire(guard, task.replaced);
-    return;
-  }
-  task.out = take(guard);
-  if (measures) {
-    task.moments = &measures_.at(static_cast<std::uint32_t>(measured));
-    task.displacement = measures_.displacement(*task.moments, id);
-    ++task.moments->pending;
-  }
-  after_.clear();
-  if (task.replaced != kNoRow) after_.push_back(work_.store.writer(task.replaced));
-  for (const WeightedVersion& term : task.terms) after_.push_back(work_.store.writer(term.row));
-  const RowId row = row_of(id, out) = task.out;
-  if (by == nullptr)
-    work_.store.writer(row) = work_.submit(std::move(task), after_);
+void Swarm::issue(std::int64_t step, Operation operation) {
+  Lock lock = work_.lock();
+  if (step > current_) advance(lock);
+  if (step > current_)
+    backlog_.add(static_cast<std::uint32_t>(step), std::move(operation));
   else
-    work_.store.writer(row) = work_.submit(AggregateRows{std::move(task), *by}, after_);
+    nodes_.run(lock, operation);
 }
 
-// Waits for the value. The other nodes will be tested next, so their gradients are started now.
-bool Swarm::is_above(Lock& guard, NodeId id, Variable variable, double norm) {
-  for (NodeId other = 0; other < work_.store.nodes; ++other)
-    if (at(other).step == at(id).step) take_gradient(guard, other);
-  const RowId row = row_of(id, variable);
-  work_.wait_for(guard, std::array{work_.store.writer(row)});
-  const ConstRow values = work_.store.row(row);
-  if (guard.owns_lock()) guard.unlock();
-  const double square =
-      with_type(work_.store.scalar, [&]<class T>(T) { return squared_norm<T>(values.as<T>()); });
-  if (guard.mutex() != nullptr) guard.lock();
-  return !(square <= norm * norm);  // NaN counts as above
+// No built-in algorithm reads a message of a later step, but a custom state machine may.
+void Swarm::issue(Operation operation) {
+  const std::int64_t step = step_of(operation.node);
+  for (const Term& term : operation.terms)
+    if (term.version != kNoVersion && nodes_.versions().due(term.version) > step) run_backlog();
+  issue(step, std::move(operation));
 }
 
-void Swarm::compress(NodeId id, Variable variable, Variable factors) {
-  auto guard = work_.lock();
-  const Compression* by = config_.variables.compression(variable);
-  CONSIM_ASSERT(by != nullptr, id, index_of(variable));
-  RowId& row = row_of(id, variable);
-  if (row == kNoRow) return;
-  if (const auto* threshold = std::get_if<Threshold>(by)) {
-    if (!is_above(guard, id, variable, threshold->least)) retire(guard, std::exchange(row, kNoRow));
-    return;
-  }
-  const auto batch = static_cast<std::uint32_t>(at(id).batch);
-  CompressRow task{.by = by,
-                   .layout = &work_.learner.layout(),
-                   .place = {config_.seed, id, batch},
-                   .from = row,
-                   .out = take(guard)};
-  row = task.out;
-  after_ = {work_.store.writer(task.from)};
-  if (std::holds_alternative<LowRank>(*by)) {
-    if (row_of(id, factors) == kNoRow) row_of(id, factors) = zeros(guard);
-    task.factors = row_of(id, factors);
-    CONSIM_ASSERT(factors != kModel && work_.store.pool.uses(task.factors) == 1, id);
-    after_.push_back(work_.store.writer(task.factors));
-  }
-  const TaskRef ref = work_.store.writer(task.out) = work_.submit(task, after_);
-  if (task.factors != kNoRow) work_.store.writer(task.factors) = ref;
-}
-
-void Swarm::map(NodeId id, Variable out, const Mapped& from) {
-  auto guard = work_.lock();
-  CONSIM_ASSERT(out != kGradient, id);
-  const auto read = [&](Variable variable) {
-    if (variable == kGradient) take_gradient(guard, id);
-    RowId& row = row_of(id, variable);
-    CONSIM_ASSERT(variable != kGradient || row != kNoRow, id);  // consumed by a fused step
-    if (row == kNoRow) row = zeros(guard);
-    work_.store.pool.use(row);
-    return row;
+bool Swarm::all_have_ended_current() {
+  const auto has_ended = [&](NodeId node) {
+    return nodes_.step(node) > current_ || !members_.has(node, current_);
   };
-  MapRows task{from.function, from.least, read(from.a), read(from.b), row_of(id, out)};
-  row_of(id, out) = task.out = take(guard);
-  after_ = {work_.store.writer(task.a), work_.store.writer(task.b)};
-  if (task.replaced != kNoRow) after_.push_back(work_.store.writer(task.replaced));
-  work_.store.writer(task.out) = work_.submit(task, after_);
+  while (ended_ < work_.store.nodes && has_ended(ended_)) ++ended_;
+  return ended_ == work_.store.nodes;
 }
 
-void Swarm::forget(NodeId id, Variable variable) {
-  auto guard = work_.lock();
-  retire(guard, std::exchange(row_of(id, variable), kNoRow));
-}
+// With a scratch folder, steps that aren't measured wait for `measure`, which runs several at once.
+bool Swarm::goes_by_node(std::int64_t step) const { return has_scratch_ && !plan_.measured(step); }
 
-VersionId Swarm::share(NodeId id, VariableSet variables) {
-  auto guard = work_.lock();
-  if (variables.has(kGradient)) take_gradient(guard, id);
-  at(id);
-  Versions::Shared shared{variables};
-  const bool is_forged = is_attacker(id) && forges(config_.attack);
-  variables.for_each([&](Variable variable) {
-    const RowId row = is_forged ? forged(guard, id, variable) : row_of(id, variable);
-    shared.rows[variables.place(variable)] = row;
-    if (row != kNoRow && !is_forged) work_.store.pool.use(row);
-  });
-  return versions_.add(shared, 1);
-}
-
-// Returns the row that a Byzantine node sends. The caller owns the reference.
-RowId Swarm::forged(Lock& guard, NodeId id, Variable variable) {
-  Store& store = work_.store;
-  const RowId own = row_of(id, variable);
-  if (own == kNoRow) return kNoRow;
-  ForgeRow task{
-      .attack = &config_.attack,
-      .place = {config_.seed + index_of(variable), id, static_cast<std::uint32_t>(at(id).step)},
-      .own = own};
-  after_ = {store.writer(own)};
-  for (NodeId other = 0; other < store.nodes; ++other) {
-    const RowId row = row_of(other, variable);
-    if (row == kNoRow || !measured_.has(other, at(id).step)) continue;
-    task.honest.push_back(row);
-    after_.push_back(store.writer(row));
+// Starts the next steps. At most two steps are open, so that one is computed while the other is
+// measured.
+void Swarm::advance(Lock& lock) {
+  while (!goes_by_node(current_ + 1) && all_have_ended_current() &&
+         measures_.first_open_step().value_or(current_) >= current_) {
+    nodes_.close_step();
+    if (work_.store.saves_memory && current_ >= 0)
+      measures_.settle(lock, static_cast<std::uint32_t>(current_));
+    ++current_;
+    ended_ = 0;
+    for (const Operation& one : backlog_.take(static_cast<std::uint32_t>(current_)))
+      nodes_.run(lock, one);
   }
-  const bool is_old = std::holds_alternative<OldModels>(config_.attack);
-  const bool copies = std::holds_alternative<CopiedModels>(config_.attack);
-  const bool lacks_honest_rows = task.honest.empty() && needs_others(config_.attack);
-  if (copies || lacks_honest_rows || (is_old && variable != kModel)) {
-    const RowId row = copies && !lacks_honest_rows ? task.honest.front() : own;
-    store.pool.use(row);
-    return row;
+}
+
+// Runs the next steps that aren't measured and that all nodes have ended.
+void Swarm::run_by_node(Lock& lock) {
+  const auto has_ended = [&](std::int64_t step) {
+    return std::ranges::all_of(members_.at(step), [&](NodeId id) { return step_of(id) > step; });
+  };
+  nodes_.close_step();
+  while (goes_by_node(current_ + 1) && has_ended(current_ + 1)) ++current_;
+  ended_ = 0;
+  if (current_ < 0) return;
+  for (const Operation& one : backlog_.take_by_node(static_cast<std::uint32_t>(current_)))
+    nodes_.run(lock, one);
+}
+
+void Swarm::run_backlog() {
+  Lock lock = work_.lock();
+  while (const std::optional<std::uint32_t> step = backlog_.first()) {
+    for (const Operation& one : backlog_.take(*step)) nodes_.run(lock, one);
+    nodes_.close_step();
   }
-  for (const RowId row : task.honest) store.pool.use(row);
-  store.pool.use(own);
-  const RowId out = task.out = take(guard);
-  if (is_old) task.learner = &work_.learner;
-  store.writer(out) = work_.submit(std::move(task), after_);
-  return out;
-}
-
-// The weights are normalized to sum to 1.
-TaskRef Swarm::submit_mean(std::vector<RowId> rows, std::span<const double> weights, RowId out) {
-  if (std::ranges::adjacent_find(weights, std::not_equal_to()) == weights.end())
-    return work_.submit(Average{std::move(rows), out}, after_);
-  const double sum = std::accumulate(weights.begin(), weights.end(), 0.0);
-  WeightedSum task{.columns = {0, work_.store.dimension}};
-  task.out = out;
-  for (std::size_t i = 0; i < rows.size(); ++i) task.terms.push_back({rows[i], weights[i] / sum});
-  return work_.submit(std::move(task), after_);
-}
-
-VersionId Swarm::average(std::span<const VersionId> versions, const Mean& how) {
-  auto guard = work_.lock();
-  const auto receivers =
-      static_cast<std::int32_t>(how.receivers > 0 ? how.receivers : std::ssize(versions));
-  Versions::Shared means{versions_.shared_variables(versions.front())};
-  means.variables.for_each([&](Variable variable) {
-    std::vector<RowId> rows;
-    for (const VersionId version : versions) rows.push_back(versions_.take(version, variable));
-    if (std::ranges::count(rows, kNoRow) == std::ssize(rows)) return;
-    for (RowId& row : rows)
-      if (row == kNoRow) row = zeros(guard);
-    after_.clear();
-    for (const RowId row : rows) after_.push_back(work_.store.writer(row));
-    const RowId mean = take(guard);
-    if (receivers > 1) work_.store.pool.use(mean, receivers - 1);
-    work_.store.writer(mean) = submit_mean(std::move(rows), how.weights, mean);
-    means.rows[means.variables.place(variable)] = mean;
-  });
-  return versions_.add(means, receivers);
-}
-
-Measurement Swarm::measure_all(std::uint32_t step, std::span<const VersionId> versions) {
-  auto guard = work_.lock();
-  CONSIM_ASSERT(versions.size() == nodes_.size(), versions.size(), nodes_.size());
-  std::vector<RowId> rows;
-  for (const VersionId version : versions) rows.push_back(versions_.take(version, kModel));
-  Measurement result = measures_.measure_all(guard, step, rows);
-  result.setting = {reach(optimizer(step), learning_rate(step)), static_cast<int>(versions.size())};
-  for (const RowId row : rows) work_.store.pool.release(row);
-  return result;
-}
-
-void Swarm::leave_gradient(NodeId id) {
-  auto guard = work_.lock();
-  take_gradient(guard, id);
-}
-
-void Swarm::drop_gradient(NodeId id) {
-  auto guard = work_.lock();
-  if (std::exchange(at(id).pending, 0) == 1)
-    retire(guard, std::exchange(row_of(id, kGradient), kNoRow));
-}
-
-void Swarm::enter_mixing(NodeId id, std::uint32_t step) {
-  auto guard = work_.lock();
-  at(id).mixing_step = at(id).entered_step = step;
-  measures_.enter_mixing(id, step, row_of(id, kModel));
-}
-
-void Swarm::end_step(NodeId id, std::uint32_t step) {
-  auto guard = work_.lock();
-  at(id).mixing_step = -1;
-  at(id).step = std::int64_t{step} + 1;
-  measures_.end_step(id, step, row_of(id, kModel));
-}
-
-StepMeasurement Swarm::measure(std::uint32_t step) {
-  auto guard = work_.lock();
-  return measures_.measure(guard, step);
-}
-
-std::optional<Evaluation> Swarm::evaluate() {
-  auto guard = work_.lock();
-  measures_.score_rest(guard);
-  const AveragedModel model{measures_.mean(), measures_.local_test(),
-                            measures_.local_test_before_mixing(), config_.plan.sharpness};
-  return sim::evaluate(work_, guard, model, measures_.mean_buffers());
 }
 
 void Swarm::drain() {
-  auto guard = work_.lock();
-  work_.drain(guard);
+  run_backlog();
+  Lock lock = work_.lock();
+  work_.drain(lock);
 }
 
-std::vector<double> Swarm::values(NodeId id, Variable variable) {
+// Operations.
+
+void Swarm::compute(NodeId node, std::uint32_t batch) {
+  issue({.kind = Operation::kCompute, .node = node, .number = batch});
+}
+
+void Swarm::apply(NodeId node, Variable direction) {
+  issue({.kind = Operation::kApply, .node = node, .variable = direction});
+}
+
+void Swarm::combine(NodeId node, Out out, std::span<const Term> terms) {
+  issue({.kind = Operation::kCombine,
+         .node = node,
+         .variable = out.variable,
+         .slice = out.slice,
+         .terms = {terms.begin(), terms.end()}});
+}
+
+void Swarm::aggregate(NodeId node, std::span<const Term> terms, const Aggregation& by) {
+  issue(
+      {.kind = Operation::kCombine, .node = node, .terms = {terms.begin(), terms.end()}, .by = by});
+}
+
+void Swarm::compress(NodeId node, Variable variable, Variable factors) {
+  issue({.kind = Operation::kCompress, .node = node, .variable = variable, .from = {.a = factors}});
+}
+
+void Swarm::map(NodeId node, Variable out, const Mapped& from) {
+  issue({.kind = Operation::kMap, .node = node, .variable = out, .from = from});
+}
+
+void Swarm::forget(NodeId node, Variable variable) {
+  issue({.kind = Operation::kForget, .node = node, .variable = variable});
+}
+
+void Swarm::leave_gradient(NodeId node) {
+  issue({.kind = Operation::kLeaveGradient, .node = node});
+}
+
+void Swarm::drop_gradient(NodeId node) { issue({.kind = Operation::kDropGradient, .node = node}); }
+
+void Swarm::enter_mixing(NodeId node, std::uint32_t step) {
+  issue({.kind = Operation::kEnterMixing, .node = node, .number = step});
+}
+
+void Swarm::end_step(NodeId node, std::uint32_t step) {
+  issue({.kind = Operation::kEndStep, .node = node, .number = step});
+  steps_[static_cast<std::size_t>(node)] = std::int64_t{step} + 1;
+}
+
+VersionId Swarm::issue_share(Operation::Kind kind, NodeId node, VariableSet variables) {
+  const auto step = static_cast<std::uint32_t>(step_of(node));
+  const VersionId version = nodes_.versions().promise(variables, 1, step);
+  issue({.kind = kind, .node = node, .version = version});
+  return version;
+}
+
+VersionId Swarm::share(NodeId node, VariableSet variables) {
+  const bool sees_all = adversary_.is_omniscient() && adversary_.forges(node, step_of(node));
+  if (sees_all) run_backlog();
+  const VersionId version = issue_share(Operation::kShare, node, variables);
+  if (sees_all) run_backlog();
+  return version;
+}
+
+VersionId Swarm::snapshot(NodeId node) { return issue_share(Operation::kSnapshot, node, kModel); }
+
+void Swarm::drop(VersionId version) {
+  issue(nodes_.versions().due(version), {.kind = Operation::kDrop, .version = version});
+}
+
+VersionId Swarm::average(std::span<const VersionId> versions, const Mean& mean) {
+  Versions& all = nodes_.versions();
+  const auto receivers =
+      static_cast<std::int32_t>(mean.receivers > 0 ? mean.receivers : std::ssize(versions));
+  Operation operation{.kind = Operation::kAverage, .number = static_cast<std::uint32_t>(receivers)};
+  std::int64_t step = -1;
+  for (std::size_t i = 0; i < versions.size(); ++i) {
+    operation.terms.push_back({versions[i], mean.weights.empty() ? 1 : mean.weights[i]});
+    step = std::max(step, all.due(versions[i]));
+  }
+  const VersionId result = operation.version =
+      all.promise(all.shared_variables(versions.front()), receivers,
+                  static_cast<std::uint32_t>(std::max<std::int64_t>(step, 0)));
+  issue(step, std::move(operation));
+  return result;
+}
+
+// Values.
+
+bool Swarm::is_zero(NodeId node, Variable variable) {
+  if (step_of(node) > current_) run_backlog();
+  return nodes_.versions().row(node, variable) == kNoRow;
+}
+
+Measurement Swarm::measure_all(std::uint32_t step, std::span<const VersionId> versions) {
+  CONSIM_ASSERT(versions.size() == steps_.size(), versions.size(), steps_.size());
+  run_backlog();
+  Lock lock = work_.lock();
+  std::vector<RowId> rows;
+  for (NodeId node = 0; node < work_.store.nodes; ++node) {
+    const RowId row = nodes_.versions().take(versions[static_cast<std::size_t>(node)], kModel);
+    if (measures_.nodes().has(node, step))
+      rows.push_back(row);
+    else
+      work_.release(row);
+  }
+  Measurement result = measures_.measure_all(lock, step, rows);
+  result.setting = {reach(optimizer(step), learning_rate(step)), static_cast<int>(rows.size())};
+  for (const RowId row : rows) work_.release(row);
+  return result;
+}
+
+StepMeasurement Swarm::measure(std::uint32_t step) {
+  Lock lock = work_.lock();
+  advance(lock);
+  if (step > current_) run_by_node(lock);
+  return measures_.measure(lock, step);
+}
+
+std::optional<Evaluation> Swarm::evaluate() {
+  Lock lock = work_.lock();
+  measures_.score_rest(lock);
+  const AveragedModel model{measures_.mean(), measures_.local_test(),
+                            measures_.local_test_before_mixing(), plan_.sharpness};
+  return sim::evaluate(work_, lock, model, measures_.mean_buffers());
+}
+
+std::vector<double> Swarm::values_of(ConstRow row) const {
+  return with_type(work_.store.scalar, [&]<class T>(T) {
+    return std::vector<double>(row.as<T>().begin(), row.as<T>().end());
+  });
+}
+
+std::vector<double> Swarm::values_of(RowId row) {
+  if (row != kNoRow) return values_of(work_.store.row(row));
+  return std::vector<double>(static_cast<std::size_t>(work_.store.dimension));
+}
+
+std::vector<double> Swarm::values(NodeId node, Variable variable) {
   drain();
-  return values_of(row_of(id, variable));
+  return values_of(nodes_.versions().row(node, variable));
 }
 
 std::vector<std::vector<double>> Swarm::received(VersionId version) {
   drain();
   std::vector<std::vector<double>> rows;
-  versions_.shared_variables(version).for_each(
-      [&](Variable variable) { rows.push_back(values_of(versions_.look(version, variable))); });
+  nodes_.versions().shared_variables(version).for_each([&](Variable variable) {
+    rows.push_back(values_of(nodes_.versions().look(version, variable)));
+  });
   return rows;
 }
 
-std::vector<double> Swarm::values_of(RowId row) {
-  std::vector<double> result(static_cast<std::size_t>(work_.store.dimension));
-  if (row != kNoRow)
-    with_type(work_.store.scalar, [&]<class T>(T) {
-      std::ranges::copy(ConstRow(work_.store.row(row)).as<T>(), result.begin());
-    });
-  return result;
-}
-
-std::vector<double> Swarm::buffers(NodeId id) {
+std::vector<double> Swarm::buffers(NodeId node) {
   drain();
-  std::vector<double> result;
-  with_type(work_.store.scalar, [&]<class T>(T) {
-    const auto row = ConstRow(work_.store.buffers(id)).as<T>();
-    result.assign(row.begin(), row.end());
-  });
-  return result;
+  return values_of(work_.store.buffers(node));
 }
 
 base::Hash64 Swarm::hash() {
   drain();
-  base::Hash64 result;
-  const std::size_t size = work_.store.pool.row_bytes();
-  for (NodeId id = 0; id < work_.store.nodes; ++id)
-    result.add_bytes(work_.store.pool.data(row_of(id, kModel)), size);
-  {
-    JoinedRows others(result);
-    for (std::size_t place = index_of(kGradient) + 1; place < versions_.variables(); ++place)
-      for (NodeId id = 0; id < work_.store.nodes; ++id)
-        if (const RowId row = row_of(id, static_cast<Variable>(place)); row != kNoRow)
-          others.add(work_.store.pool.data(row), size);
-  }
-  result.add_bytes(work_.store.all_buffers.data(), work_.store.all_buffers.size());
-  return result;
+  return nodes_.hash();
 }
 
-template <class Archive>
-void Swarm::persist(Archive& archive) {
-  archive(work_.store.pool, versions_);
-  archive.in_place(nodes_, work_.store.all_buffers);
-  archive(measures_);
-  for (NodeEffects& effects : work_.store.effects) archive.since(9, effects);
-}
+// Checkpoints. All tasks finish before a state is saved, but the backlog is saved as it is.
 
 void Swarm::save(base::Saver& saver) {
-  drain();
-  persist(saver);
+  Lock lock = work_.lock();
+  work_.drain(lock);
+  saver(nodes_, backlog_);
 }
 
-// All tasks finish before a state is saved, so a checkpoint contains no tasks.
 void Swarm::load(base::Loader& loader) {
-  drain();
-  persist(loader);
-  for (NodeId i = 0; i < work_.store.nodes; ++i)
-    base::require_loaded(
-        row_of(i, kModel) != kNoRow && (at(i).pending == 0 || row_of(i, kGradient) != kNoRow),
-        "a node has no parameters");
-  for (const std::vector<RowId>& rows : {versions_.rows_in_use(), measures_.rows_in_use()})
-    for (const RowId row : rows)
-      base::require_loaded(work_.store.pool.has(row), "a referenced tensor is missing");
-  for (const NodeEffects& effects : work_.store.effects)
-    effects.require_fit(work_.learner.layout());
-  work_.store.forget_tasks();
+  discard_backlog();
+  Lock lock = work_.lock();
+  work_.drain(lock);
+  loader(nodes_);
+  loader.since(10, backlog_);
+  nodes_.resume();
+  std::int64_t first = backlog_.first().value_or(kMaxStep);
+  for (NodeId node = 0; node < work_.store.nodes; ++node) {
+    const std::int64_t step = steps_[static_cast<std::size_t>(node)] = nodes_.step(node);
+    base::require_loaded(step >= 0 && step <= kMaxStep, "invalid step of a node");
+    if (members_.has(node, step)) first = std::min(first, step);
+  }
+  current_ = std::min(first - 1, measures_.first_open_step().value_or(first));
+  ended_ = 0;
+  backlog_.for_each([&](const Operation& operation) {
+    require_valid(operation);
+    if (operation.kind == Operation::kEndStep)
+      steps_[static_cast<std::size_t>(operation.node)] = std::int64_t{operation.number} + 1;
+  });
+}
+
+void Swarm::require_valid(const Operation& one) {
+  const Versions& versions = nodes_.versions();
+  const auto exists = [&](Variable variable) { return index_of(variable) < versions.variables(); };
+  const auto is_term = [&](const Term& term) {
+    return exists(term.variable) && (term.version == kNoVersion || versions.has(term.version));
+  };
+  base::require_loaded(
+      one.kind <= Operation::kAverage && one.node >= 0 && one.node < work_.store.nodes &&
+          exists(one.variable) && exists(one.from.a) && exists(one.from.b) &&
+          one.slice.number < one.slice.count && std::ranges::all_of(one.terms, is_term) &&
+          (one.kind < Operation::kShare || versions.has(one.version)),
+      "invalid pending operation");
 }
 
 }  // namespace consim::sim

@@ -13,10 +13,10 @@
 //   measure_all(t, versions) statistics of all nodes' x, for an algorithm's decision
 //
 // Calls issue work in simulation order. The work runs asynchronously, but in order for each
-// variable. Each value is stored in a row, a flat vector of d elements. A shared version never
-// changes, because rows are copy-on-write. Calls that return or save values block until those are
-// ready, as does `compress` if the value determines what is sent. Other calls block only to wait
-// for free memory.
+// variable (node_variables.h), and one logical step after the other: the calls of a node that is
+// ahead of the others wait in a backlog (backlog.h), so memory doesn't grow with its lead. Calls
+// that return values carry out the backlog, and block until the values are ready. So does `share`
+// for an attack that reads the other nodes. Other calls block only to wait for free memory.
 //
 // This is the only interface to tensors for the engine and the algorithms. Sums over nodes are
 // accumulated in call order regardless of scheduling, so results are bitwise identical for any
@@ -28,24 +28,12 @@
 //   swarm.combine(0, kModel, std::array{own(kModel, 0.5), Term{x1, 0.5}});  swarm.end_step(0, 0);
 //   StepMeasurement m = swarm.measure(0);     // once all nodes have ended step 0, steps in order
 //
-// Gradients are lazy: `compute` only holds on to the parameters at which the gradient is to be
-// computed. If its next use is an optimizer step, both are fused into one task and the gradient
-// needs no row. For any other use, it is materialized as a row like any other variable. Gradients
-// are also materialized early when issuing has to wait for a value-dependent compressor
-// (`threshold`).
-//
-// Memory: issuing blocks when `max_rows` rows are in use. Per node, that is three for each variable
-// of the algorithm and one for each optimizer state. Undirected graphs need no more, because
-// neighbors wait for each other. On directed or time-varying graphs, a sender can run ahead of a
-// receiver by as many exchanges as the path back to it has edges. The queued messages also occupy
-// rows, so the pool grows accordingly, like a real receive buffer.
-//
 // Requires that a single thread issues all work, and that every variable of a shared version is
 // released exactly once: by a combine or aggregate term without Term::kept, or by drop, average or
 // measure_all.
 #pragma once
 
-#include <algorithm>
+#include <functional>
 #include <optional>
 #include <span>
 #include <vector>
@@ -53,13 +41,11 @@
 #include "base/archive.h"
 #include "base/hash.h"
 #include "base/node.h"
-#include "sim/learning/aggregation.h"
-#include "sim/learning/attacks.h"
+#include "sim/learning/adversary.h"
+#include "sim/learning/backlog.h"
 #include "sim/learning/measures.h"
-#include "sim/learning/optimizer.h"
+#include "sim/learning/node_variables.h"
 #include "sim/learning/plan.h"
-#include "sim/learning/variable.h"
-#include "sim/learning/versions.h"
 
 namespace consim::sim {
 
@@ -81,6 +67,10 @@ class Swarm {
     std::vector<MembershipSpan> stays = {};  ///< nodes that join late or leave
     Attack attack = {};
     std::vector<NodeId> attackers = {};  ///< Byzantine nodes, ascending; excluded from metrics
+    /// With client sampling, returns the client that a node runs in a step. `attackers` then lists
+    /// clients, and all nodes are measured.
+    std::function<NodeId(NodeId, std::int64_t)> client = {};
+    Storage storage = {};
   };
 
   Swarm(const Learner& learner, const Config& config);
@@ -103,18 +93,19 @@ class Swarm {
   void aggregate(NodeId node, std::span<const Term> terms, const Aggregation& by);
   /// Releases a version that was only read by terms with Term::kept.
   void drop(VersionId version);
-  /// Compresses a variable in place; it must have been declared with a compressor. Blocks if the
-  /// value determines whether it is sent.
+  /// Compresses a variable in place; it must have been declared with a compressor.
   void compress(NodeId node, Variable variable, Variable factors);
   /// Applies a nonlinear function. `out` must not be kGradient.
   void map(NodeId node, Variable out, const Mapped& from);
   /// Sets a variable to 0.
   void forget(NodeId node, Variable variable);
-  /// Whether the variable has not been written since it was last reset to 0. Does not block.
-  bool is_zero(NodeId node, Variable variable) { return row_of(node, variable) == kNoRow; }
+  /// Whether the variable has not been written since it was last reset to 0.
+  bool is_zero(NodeId node, Variable variable);
   /// Returns a snapshot of the variables for a message. For a Byzantine node, it holds the forged
   /// values.
   VersionId share(NodeId node, VariableSet variables);
+  /// Returns a snapshot of the node's true x, for measure_all.
+  VersionId snapshot(NodeId node);
   /// Returns the values of a version's variables, in declaration order; unwritten ones are all
   /// zeros. Blocks.
   std::vector<std::vector<double>> received(VersionId version);
@@ -126,7 +117,7 @@ class Swarm {
   /// receiver must release the result once.
   VersionId average(std::span<const VersionId> versions, const Mean& mean);
   VersionId average(std::span<const VersionId> versions) { return average(versions, Mean()); }
-  /// Measures the nodes' x in this logical step. Takes one shared version per node and releases
+  /// Measures the honest nodes' x in this logical step. Takes one version per node and releases
   /// them. Blocks.
   Measurement measure_all(std::uint32_t step, std::span<const VersionId> versions);
   /// Computes the pending gradient if the rule has not used it, so that its loss is still recorded.
@@ -148,10 +139,14 @@ class Swarm {
   /// step.
   const Spread& spread() const { return measures_.spread(); }
   /// Returns the averaged model of the last measured step, or initially the average of the initial
-  /// models.
+  /// models. It is valid until the next operation, and longer if the step is an evaluation step.
   const std::vector<double>& averaged_model() const { return measures_.mean(); }
   /// Returns the averaged model's buffers, as used by the last evaluation.
   const std::vector<double>& averaged_buffers() { return measures_.mean_buffers(); }
+  /// Ends measuring, so that carrying out the backlog takes no memory for metrics.
+  void stop_measuring() { measures_.stop(); }
+  /// Discards the backlog of a run that won't continue in this process.
+  void discard_backlog() { backlog_ = {}; }
   /// Waits for all work.
   void drain();
   /// Waits for all issued work and returns a node's variable. Not for kGradient, which may not have
@@ -166,73 +161,44 @@ class Swarm {
   void save(base::Saver& saver);
   void load(base::Loader& loader);
 
-  double learning_rate(std::int64_t step) const {
-    const OptimizerChange* change = in_force(config_.changes, step);
-    return change != nullptr ? change->rate(step) : config_.learning_rate.at(step);
-  }
-  const Optimizer& optimizer(std::int64_t step) const {
-    const OptimizerChange* change = in_force(config_.changes, step);
-    return change != nullptr ? change->optimizer : config_.optimizer;
-  }
+  double learning_rate(std::int64_t step) const { return nodes_.optimizer(step).rate(step); }
+  const Optimizer& optimizer(std::int64_t step) const { return nodes_.optimizer(step).optimizer; }
   bool decays_parameters(std::int64_t step) const {
-    const OptimizerChange* change = in_force(config_.changes, step);
-    return change != nullptr && change->decays_parameters;
+    return nodes_.optimizer(step).decays_parameters;
   }
 
   /// Returns the number of allocated rows, which is the peak number in use.
-  std::size_t pool_rows() const { return work_.store.pool.rows(); }
-  /// Returns the number of logical steps that some node has started and that are not yet measured.
+  std::size_t pool_rows() const { return work_.store.pool.allocated(); }
+  /// Returns the number of logical steps whose work has begun and that are not yet measured.
   std::size_t open_steps() const { return measures_.open_steps(); }
 
  private:
-  struct Node {                      // no padding, because it is saved as raw bytes
-    std::int64_t step = 0;           ///< current logical step
-    std::int64_t batch = -1;         ///< mini-batch of the most recent gradient
-    std::int64_t pending = 0;        ///< 1: gradient is still lazy; kGradient's row holds its x
-    std::int64_t mixing_step = -1;   ///< step whose Θ the next combine into x measures, or −1
-    std::int64_t entered_step = -1;  ///< last step whose mixing x has entered, or −1
-    std::int64_t updates = 0;        ///< number of optimizer updates
-  };
-
-  Swarm(const Learner& learner, const Config& config, Variables all);
-
   using Lock = TensorWork::Lock;
-  Node& at(NodeId node) {
-    CONSIM_ASSERT(node >= 0 && node < work_.store.nodes, node, work_.store.nodes);
-    return nodes_[static_cast<std::size_t>(node)];
-  }
-  RowId& row_of(NodeId node, Variable variable) { return versions_.row(node, variable); }
-  std::size_t max_rows() const;
-  RowId take(Lock& lock);
-  RowId zeros(Lock& lock);
-  void retire(Lock& lock, RowId row);
-  bool can_release(RowId row);
 
-  NodeGradient pending_gradient(Lock& lock, NodeId node);
-  TaskRef submit_gradient(const NodeGradient& gradient, TensorTask&& task);
-  void take_gradient(Lock& lock, NodeId node);
-  bool is_above(Lock& lock, NodeId node, Variable variable, double norm);
-  OptimizerStep optimizer_step(Lock& lock, NodeId node, bool in_place);
-  bool is_attacker(NodeId node) const {
-    return !config_.attackers.empty() && std::ranges::binary_search(config_.attackers, node);
-  }
-  TaskRef submit_mean(std::vector<RowId> rows, std::span<const double> weights, RowId out);
-  RowId forged(Lock& lock, NodeId node, Variable variable);
+  std::int64_t step_of(NodeId node) const;
+  void issue(std::int64_t step, Operation operation);
+  void issue(Operation operation);
+  VersionId issue_share(Operation::Kind kind, NodeId node, VariableSet variables);
+  bool all_have_ended_current();
+  bool goes_by_node(std::int64_t step) const;
+  void advance(Lock& lock);
+  void run_by_node(Lock& lock);
+  void run_backlog();
+  std::vector<double> values_of(ConstRow row) const;
   std::vector<double> values_of(RowId row);
-  TaskRef fold_mixed(NodeId node);
-  void combine(NodeId node, Out out, std::span<const Term> terms, const Aggregation* by);
-  std::vector<WeightedVersion> sources(Lock& lock, NodeId node, std::span<const Term> terms);
-  template <class Archive>
-  void persist(Archive& archive);
+  void require_valid(const Operation& operation);
 
-  const Config config_;
-  const Members measured_;  ///< honest participating nodes
+  const Plan plan_;
+  const bool has_scratch_;
+  const Members members_;
+  const Adversary adversary_;
   TensorWork work_;
-  std::vector<Variable> states_;  ///< optimizer state
-  Versions versions_;
   Measures measures_;
-  std::vector<Node> nodes_;
-  std::vector<TaskRef> after_;  ///< dependencies of the next task
+  NodeVariables nodes_;
+  Backlog backlog_;
+  std::vector<std::int64_t> steps_;  ///< by node: the logical step of its next call
+  std::int64_t current_ = -1;        ///< operations up to this step are carried out at once
+  NodeId ended_ = 0;                 ///< the nodes below this one have ended step `current_`
 };
 
 }  // namespace consim::sim

@@ -13,6 +13,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <span>
 #include <variant>
@@ -42,13 +43,11 @@ struct TaskRef {
   std::uint64_t sequence = 0;  ///< 0: no task
 };
 
-/// Per-thread worker and scratch memory.
+/// A thread's worker.
 struct Workspace {
   std::shared_ptr<LearnerWorker> worker;
   double half_batch_share = 0;           ///< cached Learner::half_batch_share()
   IsStopped is_stopped = never_stopped;  ///< ends evaluations early
-  std::vector<std::byte> gradient = {};
-  std::vector<std::byte> other_point = {}, other_gradient = {}, other_buffers = {};  ///< for probes
 };
 using Workplace = Workspace;  // former name
 
@@ -69,7 +68,6 @@ struct OptimizerStep {
   StepSize size = {};
   RowId x = kNoRow, out = kNoRow;
   bool is_decayed = false;  ///< the direction already includes weight decay
-  bool holds_out = false;   ///< holds a reference to `out` until the task has finished
   std::array<RowId, kMaxStates> state = {kNoRow, kNoRow};       ///< kNoRow: the state is still 0
   std::array<RowId, kMaxStates> next_state = {kNoRow, kNoRow};  ///< kNoRow: unused by the optimizer
 };
@@ -213,6 +211,17 @@ struct GramPart {
   void finish(RowPool&) const {}
 };
 
+/// Calls a function that needs no worker, and then releases the rows that it has read.
+struct CallFunction {
+  std::function<void()> work = {};  ///< may be empty
+  std::vector<RowId> reads = {};
+  StepMoments* moments = nullptr;  ///< if set, counts this task as pending
+  void run(Store&, Workspace&) const {
+    if (work) work();
+  }
+  void finish(RowPool& pool) const;
+};
+
 struct WeightedVersion {
   RowId row = kNoRow;
   double weight = 0;
@@ -233,8 +242,6 @@ struct WeightedSum {
   void add_up(Store& store, ColumnRange some) const;
   template <class T>
   void keep(Store& store, ColumnRange some) const;
-  template <class T>
-  void measure_displacement(Store& store, ColumnRange block) const;
 };
 
 /// Computes a robust aggregate of the terms of `rows`. The first term is the node's own row.
@@ -260,7 +267,6 @@ struct Fold {
   StageMoments* stage = nullptr;  ///< a member of `moments`
   const LayerSegments* segments = nullptr;
   std::int64_t k = 1;
-  NodeId buffers_of = -1;  ///< if >= 0, this node's buffers are added to the mean of the buffers
   void run(Store& store, ColumnRange columns) const;
   void finish(RowPool& pool) const;
 };
@@ -268,21 +274,21 @@ struct Fold {
 /// Measures the squared distance of a row from a step's final mean.
 struct Deviation {
   RowId row = kNoRow;
-  StepMoments* moments = nullptr;  ///< provides the mean, `after.mean`
-  double* squares = nullptr;       ///< receives ‖row − mean‖², one value per summation piece
+  StepMoments* moments = nullptr;  ///< counts this task as pending
+  const double* mean = nullptr;
+  double* squares = nullptr;  ///< receives ‖row − mean‖², one value per summation piece
   void run(Store& store, ColumnRange columns) const;
   void finish(RowPool& pool) const;
 };
 
-using RowTask =
-    std::variant<LocalStep, TakeGradient, CompressRow, MapRows, Evaluate, Statistics, EvaluateNode,
-                 SampleGradient, GramPart, AggregateRows, StepAlongMatrices, ForgeRow>;
+using RowTask = std::variant<LocalStep, TakeGradient, CompressRow, MapRows, Evaluate, Statistics,
+                             EvaluateNode, SampleGradient, GramPart, AggregateRows,
+                             StepAlongMatrices, ForgeRow, CallFunction>;
 /// Whether the task needs a LearnerWorker.
 inline bool is_for_worker(const RowTask& task) {
-  return !std::holds_alternative<CompressRow>(task) && !std::holds_alternative<MapRows>(task) &&
-         !std::holds_alternative<GramPart>(task) && !std::holds_alternative<AggregateRows>(task) &&
-         !std::holds_alternative<StepAlongMatrices>(task) &&
-         !std::holds_alternative<ForgeRow>(task);
+  return std::holds_alternative<LocalStep>(task) || std::holds_alternative<TakeGradient>(task) ||
+         std::holds_alternative<Evaluate>(task) || std::holds_alternative<Statistics>(task) ||
+         std::holds_alternative<EvaluateNode>(task) || std::holds_alternative<SampleGradient>(task);
 }
 using ColumnTask = std::variant<StepAlong, WeightedSum, Average, Fold, Deviation>;
 using TensorTask = std::variant<RowTask, ColumnTask>;

@@ -5,8 +5,8 @@
 
 #include "base/errors.h"
 #include "sim/learning/compression.h"
-#include "sim/learning/gram.h"
 #include "sim/learning/measurement.h"
+#include "sim/learning/metric_tasks.h"
 #include "sim/learning/moments.h"
 #include "sim/learning/store.h"
 
@@ -152,7 +152,6 @@ void keep_effects(NodeEffects& effects, StepEffects last) {
 
 void finish_update(const OptimizerStep& step, RowPool& pool) {
   if (step.out != step.x) pool.release(step.x);
-  if (step.holds_out) pool.release(step.out);
   for (std::size_t k = 0; k < kMaxStates; ++k)
     if (step.state[k] != kNoRow && step.state[k] != step.next_state[k]) pool.release(step.state[k]);
 }
@@ -160,11 +159,6 @@ void finish_update(const OptimizerStep& step, RowPool& pool) {
 void finish_gradient(const NodeGradient& gradient, RowPool& pool) {
   pool.release(gradient.point);
   --gradient.moments->pending;
-}
-
-Row scratch(std::vector<std::byte>& bytes, const Store& store) {
-  bytes.resize(store.pool.row_bytes());
-  return store.row_in(bytes);
 }
 
 // Clips the gradient norm as torch.nn.utils.clip_grad_norm_ does.
@@ -203,11 +197,13 @@ void probe(const NodeGradient& task, Store& store, Workspace& workspace,
            const ProbedGradient& gradient) {
   const BatchPlace place{task.node, task.batch};
   const std::span<const T> g = gradient.values.as<T>();
-  const Row other = scratch(workspace.other_gradient, store);
+  TemporaryRow memory = store.pool.temporary();
+  const Row other = store.row(memory);
+  std::vector<std::byte> buffers;
   const auto scratch_buffers = [&] {
     const auto* from = static_cast<const std::byte*>(store.buffers(task.node).data());
-    workspace.other_buffers.assign(from, from + store.bytes_of_buffers());
-    return store.buffers_in(workspace.other_buffers);
+    buffers.assign(from, from + store.bytes_of_buffers());
+    return store.buffers_in(buffers);
   };
   const ConstRow point = store.row(task.point);
   Probe& result = task.moments->probe;
@@ -238,7 +234,8 @@ std::vector<DecayRange> decay_ranges(const ParameterLayout& layout, bool decay_n
 // Metrics use the unclipped gradient. With clipping, only `copy` holds it.
 void LocalStep::run(Store& store, Workspace& workspace) const {
   const bool measures_used = gradient.copy != kNoRow && store.clip_norm == 0;
-  const Row g = measures_used ? store.row(gradient.copy) : scratch(workspace.gradient, store);
+  TemporaryRow scratch = store.pool.temporary();
+  const Row g = measures_used ? store.row(gradient.copy) : store.row(scratch);
   with_type(store.scalar, [&]<class T>(T) {
     take_gradient<T>(gradient, store, workspace, g);
     clip<T>(g, store.clip_norm);
@@ -257,7 +254,8 @@ void LocalStep::finish(RowPool& pool) const {
 // With weight decay, the raw gradient goes to scratch memory first.
 void TakeGradient::run(Store& store, Workspace& workspace) const {
   with_type(store.scalar, [&]<class T>(T) {
-    const Row g = weight_decay == 0 ? store.row(out) : scratch(workspace.gradient, store);
+    TemporaryRow scratch = store.pool.temporary(), other_point = store.pool.temporary();
+    const Row g = weight_decay == 0 ? store.row(out) : store.row(scratch);
     take_gradient<T>(gradient, store, workspace, g);
     clip<T>(g, store.clip_norm);
     const std::span<const T> point = ConstRow(store.row(gradient.point)).as<T>();
@@ -277,7 +275,7 @@ void TakeGradient::run(Store& store, Workspace& workspace) const {
       correct_decay<T>(*this, store, *effects);
     if (!gradient.probes) return;
     const ConstRow plain = store.row(gradient.copy);
-    const Row other = scratch(workspace.other_point, store);
+    const Row other = store.row(other_point);
     combine<T>(other.as<T>(),
                std::array{WeightedRow<T>{T{1}, point.data()},
                           WeightedRow<T>{static_cast<T>(-learning_rate), plain.as<T>().data()}});
@@ -413,20 +411,8 @@ void WeightedSum::run(Store& store, ColumnRange block) const {
       keep<T>(store, common(block, {0, columns.begin}));
       keep<T>(store, common(block, {columns.end, store.dimension}));
     }
-    measure_displacement<T>(store, block);
   });
-}
-
-template <class T>
-void WeightedSum::measure_displacement(Store& store, ColumnRange block) const {
-  if (displacement == nullptr) return;
-  const std::span<const T> before = span_of<T>(store, replaced, block);
-  const std::span<const T> result = span_of<T>(store, out, block);
-  for (std::size_t begin = 0; begin < result.size(); begin += kPiece) {
-    const std::size_t width = std::min<std::size_t>(kPiece, result.size() - begin);
-    displacement[(block.begin + static_cast<std::int64_t>(begin)) / kPiece] +=
-        squared_distance<T>(result.subspan(begin, width), before.subspan(begin, width));
-  }
+  if (displacement != nullptr) add_displacement(store, replaced, out, block, displacement);
 }
 
 void WeightedSum::finish(RowPool& pool) const {
@@ -443,8 +429,9 @@ void AggregateRows::run(Store& store, Workspace&) const {
     for (const auto& [row, weight] : rows.terms)
       from.push_back({static_cast<T>(weight), store.block<T>(row, all)});
     aggregate<T>(by, from, span_of<T>(store, rows.out, all));
-    rows.measure_displacement<T>(store, all);
   });
+  if (rows.displacement != nullptr)
+    add_displacement(store, rows.replaced, rows.out, all, rows.displacement);
 }
 
 void Average::run(Store& store, ColumnRange columns) const {
@@ -458,100 +445,6 @@ void Average::run(Store& store, ColumnRange columns) const {
 
 void Average::finish(RowPool& pool) const {
   for (const RowId row : rows) pool.release(row);
-}
-
-// Tasks for metrics: moments over nodes, distances to the mean, and Gram matrices.
-
-namespace {
-
-// If a piece spans several layers, each layer's segment is summed again separately, starting from
-// the previous mean. This leaves the summation order of the piece's own total unchanged.
-template <class T>
-void fold_piece(const Fold& task, Store& store, ColumnRange piece) {
-  StageMoments& stage = *task.stage;
-  const std::int64_t number = piece.begin / kPiece;
-  const double reciprocal = 1.0 / static_cast<double>(task.k);
-  const std::span<const T> x(store.block<T>(task.row, piece), piece.size());
-  const std::span<double> mean(stage.mean.data() + piece.begin, x.size());
-  const auto add = [&] {
-    const double square = fold<T>(x, mean, reciprocal);
-    stage.squares[static_cast<std::size_t>(number)] += square;
-    return square;
-  };
-  if (stage.by_segment.empty()) {
-    add();
-    return;
-  }
-  const auto segments = task.segments->of_piece(number);
-  if (segments.size() == 1) {
-    stage.by_segment[segments.front()] += add();
-    return;
-  }
-  std::array<double, kPiece> before;
-  std::ranges::copy(mean, before.begin());
-  add();
-  for (const std::size_t segment : segments) {
-    const ColumnRange part = task.segments->columns(segment);
-    const auto begin = static_cast<std::size_t>(part.begin - piece.begin);
-    stage.by_segment[segment] += fold<T>(x.subspan(begin, part.size()),
-                                         std::span(before).subspan(begin, part.size()), reciprocal);
-  }
-}
-
-template <class T>
-void fold_buffers(const Fold& task, Store& store) {
-  const std::span<const T> values = ConstRow(store.buffers(task.buffers_of)).as<T>();
-  std::vector<double>& mean = task.stage->buffers;
-  for (std::size_t i = 0; i < values.size(); ++i) {
-    const auto value = static_cast<double>(values[i]);
-    // An attention mask holds −∞, which the difference would turn into NaN.
-    mean[i] += std::isinf(mean[i]) ? value : (value - mean[i]) / static_cast<double>(task.k);
-  }
-}
-
-template <class Work>
-void for_each_piece(ColumnRange columns, const Work& work) {
-  for (std::int64_t begin = columns.begin; begin < columns.end; begin += kPiece)
-    work(ColumnRange{begin, std::min(columns.end, begin + kPiece)});
-}
-
-}  // namespace
-
-void Fold::run(Store& store, ColumnRange columns) const {
-  with_type(store.scalar, [&]<class T>(T) {
-    for_each_piece(columns, [&](ColumnRange piece) { fold_piece<T>(*this, store, piece); });
-    if (columns.begin == 0 && buffers_of >= 0) fold_buffers<T>(*this, store);
-  });
-}
-
-void Fold::finish(RowPool& pool) const {
-  pool.release(row);
-  --moments->pending;
-}
-
-void Deviation::run(Store& store, ColumnRange columns) const {
-  const std::vector<double>& mean = moments->after.mean;
-  with_type(store.scalar, [&]<class T>(T) {
-    for_each_piece(columns, [&](ColumnRange piece) {
-      squares[piece.begin / kPiece] = squared_distance_to_mean<T>(
-          {store.block<T>(row, piece), piece.size()}, {mean.data() + piece.begin, piece.size()});
-    });
-  });
-}
-
-void Deviation::finish(RowPool& pool) const {
-  pool.release(row);
-  --moments->pending;
-}
-
-void GramPart::run(Store& store, Workspace&) const {
-  std::vector<double>& out = state->parts[part];
-  with_type(store.scalar, [&]<class T>(T) {
-    std::vector<const T*> rows;
-    for (const std::byte* row : state->rows) rows.push_back(reinterpret_cast<const T*>(row));
-    out.back() =
-        add_gram<T>(rows, state->columns[part], std::span(out).first(rows.size() * rows.size()));
-  });
 }
 
 }  // namespace consim::sim

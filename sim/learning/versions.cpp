@@ -3,7 +3,13 @@
 namespace consim::sim {
 
 VersionId Versions::add(const Shared& shared, std::int32_t times) {
-  const int size = shared.variables.size();
+  const VersionId id = promise(shared.variables, times, 0);
+  fulfill(id, shared);
+  return id;
+}
+
+VersionId Versions::promise(VariableSet variables, std::int32_t times, std::uint32_t step) {
+  const int size = variables.size();
   CONSIM_ASSERT(size >= 1 && times >= 1, size, times);
   if (free_.empty()) {
     free_.push_back(static_cast<VersionId>(versions_.size()));
@@ -12,11 +18,20 @@ VersionId Versions::add(const Shared& shared, std::int32_t times) {
   const VersionId id = free_.back();
   free_.pop_back();
   Version& version = versions_[static_cast<std::size_t>(id)];
-  version = {.variables = shared.variables, .left = times * size};
-  std::copy_n(shared.rows.begin(), kInline, version.rows.begin());
+  version = {.variables = variables, .left = times * size, .promised = step + 1};
+  version.rows.fill(kNoRow);
   if (static_cast<std::size_t>(size) > kInline)
-    overflow_[id].assign(shared.rows.begin() + kInline, shared.rows.begin() + size);
+    overflow_[id].assign(static_cast<std::size_t>(size) - kInline, kNoRow);
   return id;
+}
+
+void Versions::fulfill(VersionId id, const Shared& shared) {
+  CONSIM_ASSERT(due(id) >= 0 && shared.variables == shared_variables(id), id);
+  Version& version = versions_[static_cast<std::size_t>(id)];
+  version.promised = 0;
+  std::copy_n(shared.rows.begin(), kInline, version.rows.begin());
+  if (static_cast<std::size_t>(shared.variables.size()) > kInline)
+    std::copy_n(shared.rows.begin() + kInline, overflow_[id].size(), overflow_[id].begin());
 }
 
 RowId Versions::take(VersionId id, Variable variable) {
@@ -45,7 +60,7 @@ void Versions::index_loaded() {
 std::vector<RowId> Versions::rows_in_use() const {
   std::vector<RowId> rows = rows_;
   for (const Version& version : versions_) {
-    if (version.left == 0) continue;
+    if (version.left == 0 || version.promised != 0) continue;
     // x is the first variable, so its row comes first.
     base::require_loaded(version.variables.size() >= 1 &&
                              (!version.variables.has(kModel) || version.rows.front() != kNoRow),

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <utility>
 
 #include "base/check.h"
 
@@ -25,15 +26,17 @@ std::size_t RunRecorder::phase_of(std::int64_t step) const {
 
 bool RunRecorder::on_step_end(const sim::StepEnd& end) {
   if (swarm_ && config_.plan.evaluated_locally(end.step)) sink_.flush();
-  for (const sim::StepEnd& earlier : pending_) settle(earlier);
-  pending_.clear();
   const std::int64_t done = std::int64_t{end.step} + 1;
   checkpoint_due_ = config_.checkpoint_every > 0 && done % config_.checkpoint_every == 0 &&
                     !config_.plan.last(end.step);
   branch_due_ = std::ranges::any_of(config_.branch_at, [&](std::int64_t step) {
     return done < step && step - done <= kBranchWindow;
   });
-  if (checkpoint_due_ || branch_due_ || config_.plan.evaluated(end.step))
+  const bool is_due = checkpoint_due_ || branch_due_ || config_.plan.evaluated(end.step);
+  if (is_due || config_.plan.measured(end.step) || std::ssize(pending_) >= kMaxUnmeasured ||
+      (!pending_.empty() && config_.plan.measured(pending_.back().step)))
+    for (const sim::StepEnd& earlier : std::exchange(pending_, {})) settle(earlier);
+  if (is_due)
     settle(end);
   else
     pending_.push_back(end);
@@ -53,8 +56,8 @@ bool RunRecorder::is_last(const sim::StepEnd& end) const {
 }
 
 void RunRecorder::finish() {
-  if (!state_.diverged)
-    for (const sim::StepEnd& end : pending_) settle(end);
+  for (const sim::StepEnd& end : pending_)
+    if (!state_.diverged && config_.plan.measured(end.step)) settle(end);
   pending_.clear();
 }
 
@@ -73,8 +76,9 @@ void RunRecorder::settle(const sim::StepEnd& end) {
     phase.max_distance = std::fmax(phase.max_distance, measured.consensus_distance);
     phase.max_distance_after_mixing =
         std::fmax(phase.max_distance_after_mixing, measured.consensus_distance_after_mixing);
-    state_.diverged |= (measured.has_loss && !std::isfinite(measured.train_loss)) ||
-                       !std::isfinite(measured.consensus_distance);
+    state_.diverged |=
+        (measured.has_loss && !std::isfinite(measured.train_loss)) ||
+        (config_.plan.measured(end.step) && !std::isfinite(measured.consensus_distance));
   }
   const Phase& described = config_.phases[phase_of(end.step)];
   if (described.estimates) {

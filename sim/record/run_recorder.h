@@ -4,11 +4,12 @@
 // them. So the simulation runs at most one step ahead of the measurements, for any number of
 // threads. If step t is evaluated, is the last one or ends with a checkpoint, the recorder waits
 // for it too. The sink is flushed before waiting for an evaluation, so that no row stays in memory
-// meanwhile. Divergence is decided on these values only: the run pauses when a step's loss or
-// consensus distance isn't finite.
+// meanwhile. Steps that aren't measured (Plan::measured) wait for the next one that is, but no more
+// than kMaxUnmeasured of them, so that the Swarm can run them node by node. Divergence is decided
+// on these values only: the run pauses when a step's loss or consensus distance isn't finite.
 //
-// A stop request interrupts an evaluation (sim/learning/executor.h). The run then pauses with the
-// evaluation still due, and `begin` performs it first when the run resumes.
+// A stop request interrupts an evaluation (sim/learning/tensor_work.h). The run then pauses with
+// the evaluation still due, and `begin` performs it first when the run resumes.
 //
 //   step = logical steps done, so the first row of record_every_steps = 1 is step 1; the initial
 //          point is evaluated as step 0
@@ -54,6 +55,7 @@ class RowSink {
 };
 
 inline constexpr std::int64_t kBranchWindow = 32;
+inline constexpr std::int64_t kMaxUnmeasured = 32;
 
 class RunRecorder final : public sim::Observer {
  public:
@@ -164,7 +166,7 @@ class RunRecorder final : public sim::Observer {
   sim::Swarm* swarm_;
   RowSink& sink_;
   State state_;
-  std::vector<sim::StepEnd> pending_;  ///< ended, not yet measured; at most one between events
+  std::vector<sim::StepEnd> pending_;  ///< ended, but not yet settled
   std::vector<sim::StepEnd> due_;      ///< measured, and still to be evaluated; at most one
   std::optional<results::StepRow> last_step_;
   std::optional<results::EvaluationRow> last_evaluation_;

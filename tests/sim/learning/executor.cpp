@@ -1,4 +1,4 @@
-#include "sim/learning/executor.h"
+#include "sim/learning/task_executor.h"
 
 #include <fmt/format.h>
 

@@ -201,6 +201,7 @@ BOOST_AUTO_TEST_CASE(nodes_own_models_of_many_open_steps_keep_no_rows) {
         local_step(swarm, i, step);
         swarm.end_step(i, step);
       }
+    swarm.drain();
     BOOST_TEST(swarm.open_steps() == 20u);
     BOOST_TEST(swarm.pool_rows() <= (3u + 20) * kNodes);
   }

@@ -204,7 +204,8 @@ BOOST_AUTO_TEST_CASE(a_step_that_isnt_evaluated_has_none) {
   BOOST_TEST((swarm.spread().layer_distance.empty() && swarm.spread().distance.empty()));
 }
 
-// Rows of 1 MiB, of which Measures::kKeptBytes takes those of two steps.
+// Rows of 1 MiB, of which Measures::kKeptBytes takes those of two steps. Asking for the leaders'
+// values makes the Swarm compute their steps ahead of the last node's.
 BOOST_AUTO_TEST_CASE(rows_that_wait_for_a_mean_are_bounded) {
   const ToyLearner large({.nodes = 3, .dimension = 131'072, .scalar = Scalar::kDouble});
   for (const int threads : {1, 2}) {
@@ -216,7 +217,10 @@ BOOST_AUTO_TEST_CASE(rows_that_wait_for_a_mean_are_bounded) {
         swarm.end_step(node, step);
       }
     };
-    for (NodeId node = 0; node < 3; ++node) run(node);
+    for (NodeId node = 0; node < 3; ++node) {
+      run(node);
+      swarm.drain();
+    }
     BOOST_TEST(swarm.pool_rows() <= 9u + 6u);
     for (std::uint32_t step = 0; step < 20; ++step) {
       const double whole = swarm.measure(step).consensus_distance;

@@ -1,4 +1,4 @@
-#include "sim/learning/executor.h"
+#include "sim/learning/task_executor.h"
 
 #include <algorithm>
 
@@ -16,8 +16,8 @@ constexpr std::size_t kCacheBytes = 2048 * 1024;
 }  // namespace
 
 Executor::Executor(int threads, TaskRunner& runner, std::int64_t columns,
-                   std::size_t bytes_per_column)
-    : runner_(runner), columns_(columns), bytes_per_column_(bytes_per_column) {
+                   std::size_t bytes_per_column, bool in_order)
+    : runner_(runner), columns_(columns), bytes_per_column_(bytes_per_column), in_order_(in_order) {
   CONSIM_ASSERT(threads >= 1 && columns >= 1, threads, columns);
   for (int thread = 1; thread < threads; ++thread)
     threads_.emplace_back(
@@ -114,6 +114,17 @@ bool Executor::make_group() {
   return true;
 }
 
+// Makes a group of the earliest ready column task, unless a ready row task is earlier.
+bool Executor::start_earliest_column_task() {
+  if (ready_columns_ == 0) return false;
+  const auto first = std::ranges::find(waiting_columns_, 0, &Task::blockers);
+  if (!ready_rows_.empty() && ready_rows_.front()->sequence < (*first)->sequence) return false;
+  groups_.push_back({.tasks = {*first}, .block_columns = block_width(1)});
+  waiting_columns_.erase(first);
+  --ready_columns_;
+  return true;
+}
+
 // Each task adds about one row to the working set, and a step's accumulators add about four.
 std::int64_t Executor::block_width(std::size_t tasks) const {
   const auto columns = static_cast<std::int64_t>(kCacheBytes / (bytes_per_column_ * (tasks + 4)));
@@ -186,8 +197,9 @@ bool Executor::run_one(Lock& lock, int thread) {
   if (runner_.is_elsewhere(thread))
     return !ready_rows_.empty() && is_for_worker(std::get<RowTask>(ready_rows_.front()->work)) &&
            run_ready_row(lock, thread);
-  if (run_block(lock) || run_ready_row(lock, thread)) return true;
-  return make_group() && run_block(lock);
+  if (run_block(lock)) return true;
+  if (in_order_ && start_earliest_column_task()) return run_block(lock);
+  return run_ready_row(lock, thread) || (make_group() && run_block(lock));
 }
 
 void Executor::thread_main(const std::stop_token& stop, int thread) {
@@ -206,56 +218,6 @@ void Executor::help_until(Lock& guard, const std::function<bool()>& done) {
     work_or_progress_.wait(guard);
   }
   if (error_) throw_error(guard);
-}
-
-namespace {
-
-// Local threads create their workers later, on first use.
-std::vector<Workspace> workspaces(const Learner& learner, const Threads& threads) {
-  CONSIM_ASSERT(threads.own >= 1, threads.own);
-  std::vector<Workspace> result(static_cast<std::size_t>(threads.own));
-  for (const auto& worker : threads.others) {
-    worker->end_early_if(threads.is_stopped);
-    result.push_back({.worker = worker, .half_batch_share = learner.half_batch_share()});
-  }
-  for (Workspace& workspace : result) workspace.is_stopped = threads.is_stopped;
-  return result;
-}
-
-}  // namespace
-
-TensorWork::TensorWork(const Learner& what, const Threads& threads)
-    : learner(what),
-      is_stopped(threads.is_stopped),
-      store(what),
-      own_threads_(threads.own),
-      workspaces_(workspaces(what, threads)),
-      executor_(static_cast<int>(workspaces_.size()), *this, store.dimension,
-                size_of(store.scalar)) {}
-
-void TensorWork::wait_for(Lock& lock, std::span<const TaskRef> tasks) {
-  help_until(lock, [&] {
-    return std::ranges::none_of(tasks, [&](TaskRef task) { return is_pending(task); });
-  });
-}
-
-void TensorWork::run_row(const RowTask& task, int thread) {
-  Workspace& workspace = workspaces_[static_cast<std::size_t>(thread)];
-  if (!workspace.worker) {  // created on the thread that uses it
-    workspace.worker = learner.make_worker();
-    workspace.worker->end_early_if(is_stopped);
-    workspace.half_batch_share = learner.half_batch_share();
-  }
-  std::visit([&](const auto& one) { one.run(store, workspace); }, task);
-}
-
-void TensorWork::run_columns(const ColumnTask& task, ColumnRange columns) {
-  std::visit([&](const auto& one) { one.run(store, columns); }, task);
-}
-
-void TensorWork::finished(const TensorTask& task) {
-  const auto finish = [&](const auto& one) { one.finish(store.pool); };
-  std::visit([&](const auto& kind) { std::visit(finish, kind); }, task);
 }
 
 }  // namespace consim::sim

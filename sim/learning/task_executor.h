@@ -6,6 +6,9 @@
 // only on tasks of that group, in issue order. A group runs on one block of columns at a time, so
 // the data stays in cache through several mixing rounds and the folds that follow them.
 //
+// Grouping saves time but costs memory, since a group's inputs and outputs all exist at once. With
+// `in_order`, an idle thread instead takes the earliest ready task of either kind.
+//
 // The submitting thread belongs to the pool and works while it waits (`help_until`), so `threads` =
 // 1 starts no thread. The execution order depends on the number of threads, but the results do not,
 // because every task is a pure function of its inputs.
@@ -25,35 +28,17 @@
 #include <deque>
 #include <exception>
 #include <functional>
-#include <initializer_list>
 #include <list>
-#include <memory>
 #include <mutex>
 #include <span>
 #include <stop_token>
 #include <thread>
-#include <utility>
 #include <vector>
 
 #include "sim/learning/column_kernels.h"
-#include "sim/learning/learner.h"
-#include "sim/learning/store.h"
 #include "sim/learning/tensor_task.h"
 
 namespace consim::sim {
-
-// The threads that compute for a Swarm, in this process and optionally in others, and the callback
-// that interrupts their evaluations.
-
-struct Threads {
-  // NOLINTNEXTLINE(google-explicit-constructor): usually only a count is given
-  Threads(int count = 1, std::vector<std::shared_ptr<LearnerWorker>> workers = {},
-          IsStopped stopped = never_stopped)
-      : own(count), others(std::move(workers)), is_stopped(std::move(stopped)) {}
-  int own;  ///< local threads, including the Swarm's caller; at least 1
-  std::vector<std::shared_ptr<LearnerWorker>> others;  ///< one per remote thread (remote_worker.h)
-  IsStopped is_stopped;                                ///< polled by Swarm::evaluate
-};
 
 /// Executes tasks for an Executor; implemented by TensorWork.
 class TaskRunner {
@@ -74,7 +59,8 @@ class TaskRunner {
 class Executor {
  public:
   /// `columns` is the length of a row, and `bytes_per_column` the size of one element.
-  Executor(int threads, TaskRunner& runner, std::int64_t columns, std::size_t bytes_per_column);
+  Executor(int threads, TaskRunner& runner, std::int64_t columns, std::size_t bytes_per_column,
+           bool in_order = false);
   ~Executor() { stop(); }
   Executor(const Executor&) = delete;
   Executor& operator=(const Executor&) = delete;
@@ -123,6 +109,7 @@ class Executor {
   bool run_block(Lock& lock);
   bool run_ready_row(Lock& lock, int thread);
   bool make_group();
+  bool start_earliest_column_task();
   Group collect_group();
   std::int64_t block_width(std::size_t tasks) const;
   void unblock(Task& task);
@@ -136,6 +123,7 @@ class Executor {
   TaskRunner& runner_;
   std::int64_t columns_;
   std::size_t bytes_per_column_;
+  bool in_order_;
 
   std::mutex mutex_;
   std::condition_variable work_or_progress_;
@@ -150,54 +138,6 @@ class Executor {
   int running_ = 0;  ///< threads inside a task
   std::exception_ptr error_;
   std::vector<std::jthread> threads_;  ///< last member, so that the threads are joined first
-};
-
-// TensorWork bundles an executor, its workers and the rows that the tasks operate on.
-//
-//   TensorWork work(learner, threads);
-//   auto lock = work.lock();                               // held by the issuing thread
-//   TaskRef step = work.submit(LocalStep{…}, {work.store.writer(x)});
-//   work.wait_for(lock, {step});
-
-class TensorWork final : private TaskRunner {
- public:
-  TensorWork(const Learner& learner, const Threads& threads);
-
-  using Lock = Executor::Lock;
-  Lock lock() { return executor_.lock(); }
-
-  /// The following functions require the lock.
-  TaskRef submit(TensorTask&& task, std::span<const TaskRef> after) {
-    return executor_.submit(std::move(task), after);
-  }
-  TaskRef submit(TensorTask&& task, std::initializer_list<TaskRef> after) {
-    return executor_.submit(std::move(task), std::span(after.begin(), after.size()));
-  }
-  bool is_pending(TaskRef task) const { return executor_.is_pending(task); }
-  /// Runs tasks until `done()` is true or no task is pending.
-  void help_until(Lock& lock, const std::function<bool()>& done) {
-    executor_.help_until(lock, done);
-  }
-  void wait_for(Lock& lock, std::span<const TaskRef> tasks);
-  void drain(Lock& lock) {
-    help_until(lock, [] { return false; });
-  }
-  /// Joins the threads, leaving pending tasks undone. Does not require the lock.
-  void stop() { executor_.stop(); }
-
-  const Learner& learner;
-  const IsStopped is_stopped;  ///< interrupts evaluations
-  Store store;
-
- private:
-  bool is_elsewhere(int thread) const override { return thread >= own_threads_; }
-  void run_row(const RowTask& task, int thread) override;
-  void run_columns(const ColumnTask& task, ColumnRange columns) override;
-  void finished(const TensorTask& task) override;
-
-  int own_threads_;
-  std::vector<Workspace> workspaces_;  ///< by thread; remote threads come last
-  Executor executor_;                  ///< last member, so that its threads are joined first
 };
 
 }  // namespace consim::sim

@@ -1,0 +1,465 @@
+#include "sim/learning/node_variables.h"
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+#include <functional>
+#include <utility>
+
+#include "base/check.h"
+
+namespace consim::sim {
+namespace {
+
+// Hashes rows as if they were contiguous in memory.
+class JoinedRows {
+ public:
+  explicit JoinedRows(base::Hash64& hash) : hash_(hash) {}
+  ~JoinedRows() { hash_.add_bytes(&word_, filled_); }
+  JoinedRows(const JoinedRows&) = delete;
+  JoinedRows& operator=(const JoinedRows&) = delete;
+
+  void add(const std::byte* data, std::size_t size) {
+    while (size > 0) {
+      const std::size_t part = std::min(size, sizeof word_ - filled_);
+      std::memcpy(reinterpret_cast<std::byte*>(&word_) + filled_, data, part);
+      data += part;
+      size -= part;
+      filled_ += part;
+      if (filled_ < sizeof word_) continue;
+      hash_.add(word_);
+      word_ = filled_ = 0;
+    }
+  }
+
+ private:
+  base::Hash64& hash_;
+  std::uint64_t word_ = 0;
+  std::size_t filled_ = 0;  ///< bytes of word_ filled so far
+};
+
+}  // namespace
+
+NodeVariables::NodeVariables(TensorWork& work, Measures& measures, const Adversary& adversary,
+                             const Members& members, Config config)
+    : work_(work),
+      measures_(measures),
+      adversary_(adversary),
+      config_(std::move(config)),
+      states_(declare_states(config_.variables, config_.optimizers.front().optimizer,
+                             config_.optimizers)),
+      versions_(work.store.nodes, config_.variables.size()),
+      common_(work),
+      nodes_(static_cast<std::size_t>(work.store.nodes)) {
+  Lock lock = work.lock();
+  initialize(lock, members);
+}
+
+// Nodes that start from the same parameters share them.
+void NodeVariables::initialize(Lock& lock, const Members& members) {
+  Store& store = work_.store;
+  std::vector<RowId> points;
+  for (NodeId id = 0; id < store.nodes; ++id) {
+    RowId row = store.take();
+    work_.learner.initial_point(id, store.row(row), store.buffers(id));
+    if (id > 0 && std::memcmp(store.pool.data(row), store.pool.data(points.back()),
+                              store.pool.row_bytes()) == 0) {
+      store.pool.release(std::exchange(row, points.back()));
+      store.pool.use(row);
+      common_.mark(row);
+    }
+    points.push_back(row_of(id, kModel) = row);
+    at(id).step = members.first_step(id);
+  }
+  measures_.begin(lock, points);
+}
+
+void NodeVariables::run(Lock& lock, const Operation& operation) {
+  const NodeId id = operation.node;
+  switch (operation.kind) {
+    case Operation::kCompute:
+      return compute(id, operation.number);
+    case Operation::kApply:
+      return apply(lock, id, operation.variable);
+    case Operation::kLeaveGradient:
+      return take_gradient(lock, id);
+    case Operation::kDropGradient:
+      if (std::exchange(at(id).pending, 0) == 1) forget(id, kGradient);
+      return;
+    case Operation::kMap:
+      return map(lock, id, operation.variable, operation.from);
+    case Operation::kForget:
+      return forget(id, operation.variable);
+    case Operation::kEnterMixing:
+      at(id).mixing_step = at(id).entered_step = operation.number;
+      return measures_.enter_mixing(id, operation.number, row_of(id, kModel));
+    case Operation::kEndStep:
+      at(id).mixing_step = -1;
+      at(id).step = std::int64_t{operation.number} + 1;
+      return measures_.end_step(id, operation.number, row_of(id, kModel));
+    case Operation::kCombine:
+      return combine(lock, operation);
+    case Operation::kCompress:
+      return compress(lock, id, operation.variable, operation.from.a);
+    case Operation::kShare:
+    case Operation::kSnapshot:
+      return share(lock, operation);
+    case Operation::kDrop:
+      return versions_.shared_variables(operation.version).for_each([&](Variable variable) {
+        work_.release(versions_.take(operation.version, variable));
+      });
+    case Operation::kAverage:
+      return average(lock, operation);
+  }
+}
+
+std::size_t NodeVariables::max_rows() const {
+  const std::size_t kept = states_.size() + config_.variables.count_private();
+  const std::size_t exchanged = versions_.variables() - 1 - kept;  // all but the gradient
+  const std::size_t per_node = 3 * exchanged + kept;
+  return per_node * nodes_.size() + measures_.kept_rows();
+}
+
+// Returns a fresh row. At the limit, it first waits until tasks have freed a batch of rows.
+RowId NodeVariables::take(Lock& lock) {
+  const RowPool& pool = work_.store.pool;
+  const std::size_t limit = max_rows();
+  const std::size_t enough = limit - (nodes_.size() + 1) / 2;
+  if (pool.in_use() >= limit) work_.help_until(lock, [&] { return pool.in_use() <= enough; });
+  return work_.store.take();
+}
+
+// Returns a new row of zeros, for a variable that has not been written yet.
+RowId NodeVariables::zeros(Lock& lock) {
+  const RowId row = take(lock);
+  WeightedSum nothing{.columns = {0, work_.store.dimension}};
+  nothing.out = row;
+  work_.store.writer(row) = work_.submit(std::move(nothing), {});
+  return row;
+}
+
+void NodeVariables::forget(NodeId id, Variable variable) {
+  work_.release(std::exchange(row_of(id, variable), kNoRow));
+}
+
+void NodeVariables::compute(NodeId id, std::uint32_t batch) {
+  Node& node = at(id);
+  CONSIM_ASSERT(node.pending == 0, id, batch);
+  forget(id, kGradient);
+  work_.store.pool.use(row_of(id, kGradient) = row_of(id, kModel));
+  node.batch = batch;
+  node.pending = 1;
+}
+
+// Describes the pending gradient, and takes over the reference to its parameters.
+NodeGradient NodeVariables::pending_gradient(Lock& lock, NodeId id) {
+  Node& node = at(id);
+  CONSIM_ASSERT(node.pending == 1, id);
+  StepMoments& moments = measures_.at(static_cast<std::uint32_t>(node.step));
+  const bool is_measured = measures_.measures(id, node.step);
+  NodeGradient gradient{.node = id,
+                        .batch = static_cast<std::uint32_t>(node.batch),
+                        .point = std::exchange(row_of(id, kGradient), kNoRow),
+                        .probes = is_measured && measures_.probing_node(node.step) == id,
+                        .moments = &moments};
+  if (is_measured && (moments.probed || moments.recorded)) gradient.copy = take(lock);
+  node.pending = 0;
+  if (measures_.nodes().has(id, node.step)) ++moments.gradients;
+  return gradient;
+}
+
+// A node's gradients run sequentially, because they update its buffers.
+TaskRef NodeVariables::submit_gradient(const NodeGradient& gradient, TensorTask&& task) {
+  Store& store = work_.store;
+  Store::BufferTasks& buffers = store.buffer_tasks(gradient.node);
+  after_.insert(after_.end(),
+                {store.writer(gradient.point), buffers.writer, buffers.fold, buffers.evaluation});
+  ++gradient.moments->pending;
+  const TaskRef ref = work_.submit(std::move(task), after_);
+  buffers.writer = ref;
+  if (gradient.copy == kNoRow) return ref;
+  store.writer(gradient.copy) = ref;
+  measures_.fold(*gradient.moments, gradient.moments->gradient, gradient.copy);
+  store.pool.release(gradient.copy);
+  return ref;
+}
+
+// Materializes the pending gradient as a row, if there is one.
+void NodeVariables::take_gradient(Lock& lock, NodeId id) {
+  if (at(id).pending == 0) return;
+  const OptimizerChange& now = optimizer(step(id));
+  TakeGradient task{.gradient = pending_gradient(lock, id),
+                    .out = take(lock),
+                    .weight_decay = now.decays_parameters ? 0 : decay_in_gradient(now.optimizer),
+                    .learning_rate = now.rate(step(id))};
+  row_of(id, kGradient) = task.out;
+  after_.clear();
+  work_.store.writer(task.out) = submit_gradient(task.gradient, task);
+}
+
+OptimizerStep NodeVariables::optimizer_step(Lock& lock, NodeId id, bool in_place) {
+  const OptimizerChange& now = optimizer(at(id).step);
+  RowId& x = row_of(id, kModel);
+  OptimizerStep step{.optimizer = &now.optimizer,
+                     .size = {now.rate(at(id).step), ++at(id).updates},
+                     .x = x,
+                     .out = x};
+  if (!in_place) x = step.out = take(lock);
+  for (std::size_t k = 0; k < states_.size(); ++k) {
+    RowId& row = row_of(id, states_[k]);
+    step.state[k] = row;
+    if (row == kNoRow || work_.store.pool.uses(row) > 1) row = take(lock);
+    step.next_state[k] = row;
+  }
+  return step;
+}
+
+void NodeVariables::apply(Lock& lock, NodeId id, Variable direction) {
+  Store& store = work_.store;
+  const Node& node = at(id);
+  if (row_of(id, direction) == kNoRow) {
+    CONSIM_ASSERT(direction != kGradient, id);
+    row_of(id, direction) = zeros(lock);
+  }
+  const RowId x = row_of(id, kModel), v = row_of(id, direction);
+  const bool fused = direction == kGradient && node.pending == 1;
+  const bool is_measured = measures_.measures(id, node.step);
+  if (is_measured && node.entered_step == node.step) {  // combine-then-adapt: x has been mixed
+    StepMoments& moments = measures_.at(static_cast<std::uint32_t>(node.step));
+    measures_.fold(moments, moments.after_mixing, x);
+  }
+  const bool probes = fused && is_measured && measures_.probing_node(node.step) == id;
+  const bool in_place = store.pool.uses(x) == (fused && v == x ? 2 : 1) && !probes;
+  OptimizerStep update = optimizer_step(lock, id, in_place);
+  after_ = {store.writer(x)};
+  for (const RowId state : update.state)
+    if (state != kNoRow) after_.push_back(store.writer(state));
+  TaskRef ref;
+  if (fused) {
+    const NodeGradient gradient = pending_gradient(lock, id);
+    ref = submit_gradient(gradient, LocalStep{gradient, update});
+  } else {
+    update.is_decayed = !optimizer(node.step).decays_parameters;
+    store.pool.use(v);
+    after_.push_back(store.writer(v));
+    const StepAlong step{update, v};
+    const bool has_effects = !store.effects.empty();
+    if (has_effects) after_.push_back(store.buffer_tasks(id).writer);
+    ref = has_effects || updates_matrices(*update.optimizer)
+              ? work_.submit(StepAlongMatrices{step, id}, after_)
+              : work_.submit(step, after_);
+    if (has_effects) store.buffer_tasks(id).writer = ref;
+  }
+  store.writer(update.out) = ref;
+  for (const RowId state : update.next_state)
+    if (state != kNoRow) store.writer(state) = ref;
+}
+
+std::vector<WeightedVersion> NodeVariables::sources(Lock& lock, NodeId id,
+                                                    std::span<const Term> terms) {
+  std::vector<WeightedVersion> rows;
+  rows.reserve(terms.size());
+  for (const auto& [version, weight, variable, is_kept] : terms) {
+    const bool is_own = version == kNoVersion;
+    if (is_own && variable == kGradient) take_gradient(lock, id);
+    const RowId row = is_own    ? row_of(id, variable)
+                      : is_kept ? versions_.look(version, variable)
+                                : versions_.take(version, variable);
+    CONSIM_ASSERT(!is_own || variable != kGradient || row != kNoRow,
+                  id);  // consumed by a fused step
+    if (row == kNoRow) continue;
+    if (is_own || is_kept) work_.store.pool.use(row);
+    rows.push_back({row, weight});
+  }
+  return rows;
+}
+
+void NodeVariables::combine(Lock& lock, const Operation& operation) {
+  const NodeId id = operation.node;
+  const Variable out = operation.variable;
+  const Slice slice = operation.slice;
+  CONSIM_ASSERT(out != kGradient, id);
+  const std::int64_t step = out == kModel ? at(id).mixing_step : -1;
+  if (out == kModel && slice.number + 1 == slice.count) at(id).mixing_step = -1;
+  if (operation.terms.size() == 1 && operation.terms.front() == own(out)) return;
+  WeightedSum sum{.terms = sources(lock, id, operation.terms),
+                  .columns = columns_of(slice, work_.store.dimension),
+                  .replaced = row_of(id, out)};
+  if (slice.is_whole() && sum.terms.empty()) return forget(id, out);
+  if (step >= 0 && measures_.measures(id, step) && measures_.measures_mixing(step))
+    sum.moments = &measures_.at(static_cast<std::uint32_t>(step));
+
+  // The result may exist already: as the only term, or because another node has computed it.
+  const bool is_copy = slice.is_whole() && sum.terms.size() == 1 && sum.terms.front().weight == 1;
+  const bool is_common =
+      !operation.by && (slice.is_whole() || !sum.moments) && common_.is_common(sum);
+  const RowId known = is_copy ? sum.terms.front().row : is_common ? common_.find(sum) : kNoRow;
+  if (known == kNoRow && is_common) {
+    WeightedSum formula = sum;
+    submit_sum(lock, operation, std::move(sum));
+    formula.out = row_of(id, out);
+    return common_.remember(formula);
+  }
+  if (known == kNoRow) return submit_sum(lock, operation, std::move(sum));
+  work_.store.pool.use(row_of(id, out) = known);
+  if (sum.moments) measures_.add_displacement(*sum.moments, id, sum.replaced, known);
+  for (const WeightedVersion& term : sum.terms) work_.release(term.row);
+  work_.release(sum.replaced);
+}
+
+void NodeVariables::submit_sum(Lock& lock, const Operation& operation, WeightedSum&& sum) {
+  Store& store = work_.store;
+  const RowId row = row_of(operation.node, operation.variable) = sum.out = take(lock);
+  if (sum.moments) {
+    sum.displacement = measures_.displacement(*sum.moments, operation.node);
+    ++sum.moments->pending;
+  }
+  after_.clear();
+  if (sum.replaced != kNoRow) after_.push_back(store.writer(sum.replaced));
+  for (const WeightedVersion& term : sum.terms) after_.push_back(store.writer(term.row));
+  store.writer(row) = operation.by
+                          ? work_.submit(AggregateRows{std::move(sum), *operation.by}, after_)
+                          : work_.submit(std::move(sum), after_);
+}
+
+// Waits for the value. The other nodes will be tested next, so their gradients are started now.
+bool NodeVariables::is_above(Lock& lock, NodeId id, Variable variable, double norm) {
+  for (NodeId other = 0; other < work_.store.nodes; ++other)
+    if (at(other).step == at(id).step) take_gradient(lock, other);
+  const RowId row = row_of(id, variable);
+  work_.wait_for(lock, std::array{work_.store.writer(row)});
+  const ConstRow values = work_.store.row(row);
+  if (lock.owns_lock()) lock.unlock();
+  const double square =
+      with_type(work_.store.scalar, [&]<class T>(T) { return squared_norm<T>(values.as<T>()); });
+  if (lock.mutex() != nullptr) lock.lock();
+  return !(square <= norm * norm);  // NaN counts as above
+}
+
+void NodeVariables::compress(Lock& lock, NodeId id, Variable variable, Variable factors) {
+  const Compression* by = config_.variables.compression(variable);
+  CONSIM_ASSERT(by != nullptr, id, index_of(variable));
+  RowId& row = row_of(id, variable);
+  if (row == kNoRow) return;
+  if (const auto* threshold = std::get_if<Threshold>(by)) {
+    if (!is_above(lock, id, variable, threshold->least)) forget(id, variable);
+    return;
+  }
+  const auto batch = static_cast<std::uint32_t>(at(id).batch);
+  CompressRow task{.by = by,
+                   .layout = &work_.learner.layout(),
+                   .place = {config_.seed, id, batch},
+                   .from = row,
+                   .out = take(lock)};
+  row = task.out;
+  after_ = {work_.store.writer(task.from)};
+  if (std::holds_alternative<LowRank>(*by)) {
+    if (row_of(id, factors) == kNoRow) row_of(id, factors) = zeros(lock);
+    task.factors = row_of(id, factors);
+    CONSIM_ASSERT(factors != kModel && work_.store.pool.uses(task.factors) == 1, id);
+    after_.push_back(work_.store.writer(task.factors));
+  }
+  const TaskRef ref = work_.store.writer(task.out) = work_.submit(task, after_);
+  if (task.factors != kNoRow) work_.store.writer(task.factors) = ref;
+}
+
+void NodeVariables::map(Lock& lock, NodeId id, Variable out, const Mapped& from) {
+  CONSIM_ASSERT(out != kGradient, id);
+  const auto read = [&](Variable variable) {
+    if (variable == kGradient) take_gradient(lock, id);
+    RowId& row = row_of(id, variable);
+    CONSIM_ASSERT(variable != kGradient || row != kNoRow, id);  // consumed by a fused step
+    if (row == kNoRow) row = zeros(lock);
+    work_.store.pool.use(row);
+    return row;
+  };
+  MapRows task{from.function, from.least, read(from.a), read(from.b), row_of(id, out)};
+  row_of(id, out) = task.out = take(lock);
+  after_ = {work_.store.writer(task.a), work_.store.writer(task.b)};
+  if (task.replaced != kNoRow) after_.push_back(work_.store.writer(task.replaced));
+  work_.store.writer(task.out) = work_.submit(task, after_);
+}
+
+void NodeVariables::share(Lock& lock, const Operation& operation) {
+  const NodeId id = operation.node;
+  Versions::Shared shared{versions_.shared_variables(operation.version)};
+  if (shared.variables.has(kGradient)) take_gradient(lock, id);
+  const bool is_forged = operation.kind == Operation::kShare && adversary_.forges(id, step(id));
+  shared.variables.for_each([&](Variable variable) {
+    const RowId row = is_forged ? adversary_.forge(work_, versions_, id, step(id), variable)
+                                : row_of(id, variable);
+    shared.rows[shared.variables.place(variable)] = row;
+    if (row != kNoRow && !is_forged) work_.store.pool.use(row);
+  });
+  versions_.fulfill(operation.version, shared);
+}
+
+// Returns the weighted mean of one variable of the versions, or kNoRow if it is 0 in all of them.
+RowId NodeVariables::mean_of(Lock& lock, std::span<const Term> terms, Variable variable) {
+  Store& store = work_.store;
+  std::vector<RowId> rows;
+  for (const Term& term : terms) rows.push_back(versions_.take(term.version, variable));
+  if (std::ranges::count(rows, kNoRow) == std::ssize(rows)) return kNoRow;
+  for (RowId& row : rows)
+    if (row == kNoRow) row = zeros(lock);
+  after_.clear();
+  for (const RowId row : rows) after_.push_back(store.writer(row));
+  const RowId mean = take(lock);
+  if (std::ranges::adjacent_find(terms, std::not_equal_to(), &Term::weight) == terms.end()) {
+    store.writer(mean) = work_.submit(Average{std::move(rows), mean}, after_);
+    return mean;
+  }
+  double total = 0;
+  for (const Term& term : terms) total += term.weight;
+  WeightedSum sum{.columns = {0, store.dimension}, .out = mean};
+  for (std::size_t i = 0; i < rows.size(); ++i)
+    sum.terms.push_back({rows[i], terms[i].weight / total});
+  store.writer(mean) = work_.submit(std::move(sum), after_);
+  return mean;
+}
+
+void NodeVariables::average(Lock& lock, const Operation& operation) {
+  Versions::Shared means{versions_.shared_variables(operation.version)};
+  means.variables.for_each([&](Variable variable) {
+    const RowId mean = mean_of(lock, operation.terms, variable);
+    if (mean == kNoRow) return;
+    work_.store.pool.use(mean, static_cast<std::int32_t>(operation.number) - 1);
+    common_.mark(mean);
+    means.rows[means.variables.place(variable)] = mean;
+  });
+  versions_.fulfill(operation.version, means);
+}
+
+base::Hash64 NodeVariables::hash() {
+  base::Hash64 result;
+  const std::size_t size = work_.store.pool.row_bytes();
+  for (NodeId id = 0; id < work_.store.nodes; ++id)
+    result.add_bytes(work_.store.pool.data(row_of(id, kModel)), size);
+  {
+    JoinedRows others(result);
+    for (std::size_t place = index_of(kGradient) + 1; place < versions_.variables(); ++place)
+      for (NodeId id = 0; id < work_.store.nodes; ++id)
+        if (const RowId row = row_of(id, static_cast<Variable>(place)); row != kNoRow)
+          others.add(work_.store.pool.data(row), size);
+  }
+  result.add_bytes(work_.store.all_buffers.data(), work_.store.all_buffers.size());
+  return result;
+}
+
+void NodeVariables::resume() {
+  for (NodeId i = 0; i < work_.store.nodes; ++i)
+    base::require_loaded(
+        row_of(i, kModel) != kNoRow && (at(i).pending == 0 || row_of(i, kGradient) != kNoRow),
+        "a node has no parameters");
+  for (const std::vector<RowId>& rows : {versions_.rows_in_use(), measures_.rows_in_use()})
+    for (const RowId row : rows)
+      base::require_loaded(work_.store.pool.has(row), "a referenced tensor is missing");
+  for (const NodeEffects& effects : work_.store.effects)
+    effects.require_fit(work_.learner.layout());
+  work_.store.forget_tasks();
+  common_.unmark_all();
+  for (const RowId row : versions_.rows_in_use())
+    if (work_.store.pool.uses(row) > 1) common_.mark(row);
+}
+
+}  // namespace consim::sim

@@ -1,0 +1,119 @@
+// The variables of all nodes. Turns each Operation into tensor tasks, and keeps track of the rows.
+//
+// A row has one reference for each node variable and each message variable that it holds, and one
+// for each task that reads it. Rows are copy-on-write: a task overwrites one only if nothing else
+// refers to it. Values that are equal on all nodes share a row (common_rows.h).
+//
+// Gradients are lazy: kCompute only holds on to the parameters at which the gradient is to be
+// computed. If its next use is an optimizer step, both are fused into one task and the gradient
+// needs no row. For any other use, it is materialized as a row like any other variable.
+//
+// Issuing waits when `max_rows` rows are in use or promised to tasks. Per node, that is three for
+// each variable of the algorithm and one for each optimizer state. If messages in flight hold more
+// rows, the pool grows, like a real receive buffer.
+//
+//   NodeVariables nodes(work, measures, adversary, config);
+//   nodes.run(lock, {.kind = Operation::kCompute, .node = 0, .number = 0});
+//
+// All functions require the lock of the TensorWork.
+#pragma once
+
+#include <span>
+#include <vector>
+
+#include "base/hash.h"
+#include "sim/learning/adversary.h"
+#include "sim/learning/common_rows.h"
+#include "sim/learning/measures.h"
+#include "sim/learning/operation.h"
+#include "sim/learning/optimizer.h"
+#include "sim/learning/versions.h"
+
+namespace consim::sim {
+
+class NodeVariables {
+ public:
+  struct Config {
+    Variables variables = {};  ///< declared by the algorithms
+    /// The optimizer and its learning rate from step 0 on, followed by their changes.
+    std::vector<OptimizerChange> optimizers = {};
+    std::uint64_t seed = 0;  ///< for random compression
+  };
+  using Lock = TensorWork::Lock;
+
+  /// Gives each node its initial parameters, and measures them. Takes the lock itself.
+  NodeVariables(TensorWork& work, Measures& measures, const Adversary& adversary,
+                const Members& members, Config config);
+
+  void run(Lock& lock, const Operation& operation);
+  /// Releases what the nodes shared in a step that all of them have ended.
+  void close_step() { common_.forget(); }
+
+  Versions& versions() { return versions_; }
+  /// Returns the logical step that the node's next operation belongs to.
+  std::int64_t step(NodeId node) const { return nodes_[static_cast<std::size_t>(node)].step; }
+  const OptimizerChange& optimizer(std::int64_t step) const {
+    return *in_force(config_.optimizers, step);
+  }
+
+  // The following functions require that all tasks have finished.
+  /// Returns a hash of the buffers and of all variables except kGradient.
+  base::Hash64 hash();
+  template <class Archive>
+  void persist(Archive& archive) {
+    common_.forget();
+    archive(work_.store.pool, versions_);
+    archive.in_place(nodes_, work_.store.all_buffers);
+    archive(measures_);
+    for (NodeEffects& effects : work_.store.effects) archive.since(9, effects);
+  }
+  /// Throws ArchiveError unless the loaded state is consistent, and prepares it for use.
+  void resume();
+
+ private:
+  struct Node {                      // no padding, because it is saved as raw bytes
+    std::int64_t step = 0;           ///< current logical step
+    std::int64_t batch = -1;         ///< mini-batch of the most recent gradient
+    std::int64_t pending = 0;        ///< 1: gradient is still lazy; kGradient's row holds its x
+    std::int64_t mixing_step = -1;   ///< step whose Θ the next combine into x measures, or −1
+    std::int64_t entered_step = -1;  ///< last step whose mixing x has entered, or −1
+    std::int64_t updates = 0;        ///< number of optimizer updates
+  };
+
+  Node& at(NodeId node) { return nodes_[static_cast<std::size_t>(node)]; }
+  RowId& row_of(NodeId node, Variable variable) { return versions_.row(node, variable); }
+  void initialize(Lock& lock, const Members& members);
+  std::size_t max_rows() const;
+  RowId take(Lock& lock);
+  RowId zeros(Lock& lock);
+  void forget(NodeId node, Variable variable);
+
+  void compute(NodeId node, std::uint32_t batch);
+  NodeGradient pending_gradient(Lock& lock, NodeId node);
+  TaskRef submit_gradient(const NodeGradient& gradient, TensorTask&& task);
+  void take_gradient(Lock& lock, NodeId node);
+  OptimizerStep optimizer_step(Lock& lock, NodeId node, bool in_place);
+  void apply(Lock& lock, NodeId node, Variable direction);
+
+  std::vector<WeightedVersion> sources(Lock& lock, NodeId node, std::span<const Term> terms);
+  void combine(Lock& lock, const Operation& operation);
+  void submit_sum(Lock& lock, const Operation& operation, WeightedSum&& sum);
+  bool is_above(Lock& lock, NodeId node, Variable variable, double norm);
+  void compress(Lock& lock, NodeId node, Variable variable, Variable factors);
+  void map(Lock& lock, NodeId node, Variable out, const Mapped& from);
+  void share(Lock& lock, const Operation& operation);
+  RowId mean_of(Lock& lock, std::span<const Term> terms, Variable variable);
+  void average(Lock& lock, const Operation& operation);
+
+  TensorWork& work_;
+  Measures& measures_;
+  const Adversary& adversary_;
+  Config config_;
+  std::vector<Variable> states_;  ///< optimizer state
+  Versions versions_;
+  CommonRows common_;
+  std::vector<Node> nodes_;
+  std::vector<TaskRef> after_;  ///< dependencies of the next task
+};
+
+}  // namespace consim::sim

@@ -1,0 +1,100 @@
+#include "sim/learning/row_memory.h"
+
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+#include <new>
+#include <utility>
+
+#include "base/errors.h"
+
+namespace consim::sim {
+namespace {
+
+constexpr std::align_val_t kRowAlignment{64};
+constexpr std::size_t kHugePage = std::size_t{2} << 20;
+
+std::size_t rounded_up(std::size_t bytes, std::size_t unit) {
+  return (std::max<std::size_t>(bytes, 1) + unit - 1) / unit * unit;
+}
+
+}  // namespace
+
+RowMemory::RowMemory(std::size_t row_bytes, std::string scratch)
+    : stride_(rounded_up(row_bytes, static_cast<std::size_t>(kRowAlignment))),
+      scratch_(std::move(scratch)) {
+  if (scratch_.empty()) return;
+  std::string name = scratch_ + "/consim-rows-XXXXXX";
+  file_ = mkostemp(name.data(), O_CLOEXEC);
+  if (file_ < 0)
+    base::refuse_file(scratch_, std::string("can't hold a scratch file: ") + std::strerror(errno));
+  unlink(name.c_str());
+}
+
+RowMemory::~RowMemory() {
+  if (file_ >= 0) close(file_);
+}
+
+std::byte* RowMemory::take() {
+  const std::lock_guard guard(mutex_);
+  if (free_.empty()) allocate();
+  std::byte* row = free_.back();
+  free_.pop_back();
+  return row;
+}
+
+void RowMemory::give_back(std::byte* row) {
+  const std::lock_guard guard(mutex_);
+  free_.push_back(row);
+}
+
+std::size_t RowMemory::rows() const {
+  const std::lock_guard guard(mutex_);
+  return rows_;
+}
+
+void RowMemory::allocate() {
+  if (file_ >= 0) return allocate_in_file();
+  if (stride_ < kHugePage)
+    allocations_.emplace_back(::operator new(stride_, kRowAlignment),
+                              [](void* row) { ::operator delete(row, kRowAlignment); });
+  else
+    madvise(map(stride_), stride_, MADV_HUGEPAGE);
+  free_.push_back(static_cast<std::byte*>(allocations_.back().get()));
+  ++rows_;
+}
+
+// Small rows share a mapping, since a process may have only about 65,000. The disk space is
+// reserved first, because writing to a mapping on a full disk would kill the process.
+void RowMemory::allocate_in_file() {
+  const std::size_t bytes = rounded_up(stride_, kHugePage);
+  const auto end = static_cast<off_t>(file_bytes_);
+  int error = EINTR;
+  while (error == EINTR) error = posix_fallocate(file_, end, static_cast<off_t>(bytes));
+  if (error != 0)
+    base::refuse_file(scratch_,
+                      std::string("can't hold the state of the nodes: ") + std::strerror(error));
+  std::byte* first = map(bytes);
+  file_bytes_ += bytes;
+  for (std::size_t offset = 0; offset + stride_ <= bytes; offset += stride_, ++rows_)
+    free_.push_back(first + offset);
+}
+
+// Forked worker processes don't inherit the mapping, or they would keep a copy of every page that
+// changes later.
+std::byte* RowMemory::map(std::size_t bytes) {
+  const int sharing = file_ >= 0 ? MAP_SHARED : MAP_PRIVATE | MAP_ANONYMOUS;
+  void* pages =
+      mmap(nullptr, bytes, PROT_READ | PROT_WRITE, sharing, file_, static_cast<off_t>(file_bytes_));
+  if (pages == MAP_FAILED) throw std::bad_alloc();
+  allocations_.emplace_back(pages, [bytes](void* begin) { munmap(begin, bytes); });
+  madvise(pages, bytes, MADV_DONTFORK);
+  return static_cast<std::byte*>(pages);
+}
+
+}  // namespace consim::sim

@@ -1,0 +1,67 @@
+#include "sim/learning/tensor_work.h"
+
+#include <algorithm>
+
+#include "base/check.h"
+
+namespace consim::sim {
+namespace {
+
+// Local threads create their workers later, on first use.
+std::vector<Workspace> workspaces(const Learner& learner, const Threads& threads) {
+  CONSIM_ASSERT(threads.own >= 1, threads.own);
+  std::vector<Workspace> result(static_cast<std::size_t>(threads.own));
+  for (const auto& worker : threads.others) {
+    worker->end_early_if(threads.is_stopped);
+    result.push_back({.worker = worker, .half_batch_share = learner.half_batch_share()});
+  }
+  for (Workspace& workspace : result) workspace.is_stopped = threads.is_stopped;
+  return result;
+}
+
+}  // namespace
+
+TensorWork::TensorWork(const Learner& what, const Threads& threads, const Storage& storage)
+    : learner(what),
+      is_stopped(threads.is_stopped),
+      store(what, storage),
+      own_threads_(threads.own),
+      workspaces_(workspaces(what, threads)),
+      executor_(static_cast<int>(workspaces_.size()), *this, store.dimension, size_of(store.scalar),
+                store.saves_memory) {}
+
+// A task holds no reference to its output. All other references outlive it.
+void TensorWork::release(RowId row) {
+  if (row == kNoRow) return;
+  if (store.pool.uses(row) == 1 && is_pending(store.writer(row)))
+    submit(CallFunction{.reads = {row}}, {store.writer(row)});
+  else
+    store.pool.release(row);
+}
+
+void TensorWork::wait_for(Lock& lock, std::span<const TaskRef> tasks) {
+  help_until(lock, [&] {
+    return std::ranges::none_of(tasks, [&](TaskRef task) { return is_pending(task); });
+  });
+}
+
+void TensorWork::run_row(const RowTask& task, int thread) {
+  Workspace& workspace = workspaces_[static_cast<std::size_t>(thread)];
+  if (!workspace.worker && is_for_worker(task)) {  // created on the thread that uses it
+    workspace.worker = learner.make_worker();
+    workspace.worker->end_early_if(is_stopped);
+    workspace.half_batch_share = learner.half_batch_share();
+  }
+  std::visit([&](const auto& one) { one.run(store, workspace); }, task);
+}
+
+void TensorWork::run_columns(const ColumnTask& task, ColumnRange columns) {
+  std::visit([&](const auto& one) { one.run(store, columns); }, task);
+}
+
+void TensorWork::finished(const TensorTask& task) {
+  const auto finish = [&](const auto& one) { one.finish(store.pool); };
+  std::visit([&](const auto& kind) { std::visit(finish, kind); }, task);
+}
+
+}  // namespace consim::sim
