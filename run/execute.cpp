@@ -414,6 +414,8 @@ class Run::Session final : public record::RowSink {
   RunSummary finish(Status status) {
     note_missing_accuracy();
     record::Closing end = closing(status);
+    if (swarm_ && !has_ended(status)) swarm_->discard_backlog();
+    if (swarm_) swarm_->stop_measuring();
     end.totals.trajectory_hash = trajectory_hash();
     writer_->set_totals(end.totals);
     if (status == Status::kComplete && swarm_)

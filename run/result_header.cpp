@@ -191,8 +191,11 @@ std::vector<results::Attribute> input_attributes(const sim::ModelInputs& inputs)
           {"text", inputs.text}};
 }
 
-std::vector<double> joined(std::vector<double> numbers, std::span<const double> buffers,
+std::vector<double> joined(std::span<const double> parameters, std::span<const double> buffers,
                            std::span<const double> optimum) {
+  std::vector<double> numbers;
+  numbers.reserve(parameters.size() + buffers.size() + optimum.size());
+  numbers.assign(parameters.begin(), parameters.end());
   numbers.insert(numbers.end(), buffers.begin(), buffers.end());
   numbers.insert(numbers.end(), optimum.begin(), optimum.end());
   return numbers;

@@ -23,7 +23,7 @@ from consim.precision import autocast_type
 from consim.replica import Findings, Replica, Rows
 from consim.replicas import Replicas, lock_of
 from consim.samples import Arrays, Items, Samples
-from consim.snapshot import Containers, Snapshot
+from consim.snapshot import Containers, Contents, Snapshot
 from consim.source import short_hash
 from consim.state_dicts import LOSS
 from consim.training import Task
@@ -157,7 +157,7 @@ def _at_fixed_point(task: Task) -> dict[str, Signal]:
 def _fixed_point(replica: Replica, shift: float) -> numpy.ndarray:
     """Matrices that keep the scale of their inputs, and positive vectors. `shift` is a relative perturbation."""
     noise, perturbation = numpy.random.RandomState(0).uniform(-1, 1, (2, 65521))  # a prime, so that rows differ
-    row = numpy.resize((noise * (1 + shift * perturbation)).astype(numpy.float32), len(replica.initial))
+    row = numpy.resize((noise * (1 + shift * perturbation)).astype(numpy.float32), len(replica.row))
     for part in replica.split(torch.from_numpy(row)):
         if part.dim() > 1:
             part.mul_(math.sqrt(3 / max(math.prod(part.shape[1:]), 1)))
@@ -174,7 +174,7 @@ def _evaluate(replicas: Replicas, batch: Any, parameters: numpy.ndarray) -> dict
     tensors = [one for part in shared for one in part.tensors if id(one[1]) not in own]
     generators = [one for part in [replica.inside, *shared] for one in part.generators]
     with torch_state.generators_kept(generators), torch_state.seeded(0, generators=generators), _eager():
-        snapshot = Snapshot([one for part in shared for one in part.containers], tensors, (), {})
+        snapshot = Snapshot([one for part in shared for one in part.containers], tensors, (), Contents())
         before = torch_state.generator_states()
         try:
             with replica.loaded(Rows(parameters, replica.state.initial, parameters)), torch.no_grad():

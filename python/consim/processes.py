@@ -73,7 +73,7 @@ class ProcessWorker:
     """A worker.Worker in another process, with the same methods."""
 
     def __init__(self, training: Training) -> None:
-        parameters, state = training.initial_parameters.size, training.initial_buffers.size
+        parameters, state = len(training.replicas.first.row), training.initial_buffers.size
         self._rows = Rows(_shared(parameters), _shared(state), _shared(parameters))
         self._findings = training.replicas.findings
         with _forking, warnings.catch_warnings():

@@ -16,7 +16,7 @@ from torch import Tensor, nn
 
 from consim import _engine, reach
 from consim.node_state import Form, NodeState
-from consim.snapshot import Change, Snapshot, position, same_bits
+from consim.snapshot import Change, Contents, Snapshot, position, same_bits
 from consim.state_dicts import LOSS
 
 
@@ -71,7 +71,7 @@ class Replica:
     """Binds a model and a loss to rows. It takes over their tensors, and requires them to be on `device`."""
 
     def __init__(
-        self, model: nn.Module, loss: Any, device: torch.device, findings: Findings, contents: dict[Any, Tensor]
+        self, model: nn.Module, loss: Any, device: torch.device, findings: Findings, contents: Contents
     ) -> None:
         self.model, self.loss, self.device, self.findings = model, loss, device, findings
         self.inside = reach.inside(model, loss)
@@ -79,7 +79,6 @@ class Replica:
         self._parameters = list(self.trained.values())
         self._trained_ids = set(map(id, self._parameters))
         self.row = torch.cat([one.detach().reshape(-1) for one in self._parameters])
-        self.initial = self.row.to("cpu", copy=True).numpy()
         self._views = dict(zip(self.trained, self.split(self.row)))
         for name, parameter in self.trained.items():
             parameter.data, parameter.grad = self._views[name], None

@@ -14,12 +14,14 @@ import weakref
 from collections.abc import Iterator
 from typing import Any
 
+import numpy
 import torch
 from torch import Tensor, nn
 
 from consim import _engine, reach
+from consim.frozen import FrozenWeights
 from consim.replica import Discovery, Findings, Replica, replacement_error
-from consim.snapshot import Containers, position
+from consim.snapshot import Containers, Contents, are_same, position
 from consim.state_dicts import LOSS
 
 _locks: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
@@ -38,7 +40,6 @@ class Replicas:
     def __init__(self, model: nn.Module, loss: Any, device: torch.device, findings: Findings) -> None:
         self.findings = findings
         self._model, self._loss, self._device = model, loss, device
-        self._contents: dict[Any, Tensor] = {}
         self._borrowing = contextlib.ExitStack()
         self._turn = threading.Lock()
         with lock_of(model):
@@ -48,7 +49,13 @@ class Replicas:
             self._versions = [(slot, one, one._version) for slot, one in self.outside.tensors if not one.is_inference()]
             self._iterators = [(slot, one, position(one)) for slot, one in self.outside.iterators]
             findings.needs_original |= self._is_entangled()
+            given = {slot.name: one for slot, one in self._inside.tensors} | dict(model.named_parameters())
+            given = {name: one.detach() for name, one in given.items() if one.requires_grad}
+            is_shared = device.type == "cpu" and not findings.needs_original
+            self._frozen = FrozenWeights(model.named_parameters() if is_shared else ())
+            self._contents = Contents(self._frozen.copies())
             self.first = self._first()
+            self._initial = [_initial_value(given.get(name), one) for name, one in self.first.trained.items()]
         self._spare = [self.first]
         _note_modes(self.first.model, findings)
 
@@ -61,6 +68,10 @@ class Replicas:
         if self.is_borrowed:
             return self.first
         return self._spare.pop() if self._spare else self._replica(*self._copies())
+
+    def write_initial(self, row: numpy.ndarray) -> None:
+        """Writes the initial values of the trained parameters to a row."""
+        numpy.concatenate([one.numpy().reshape(-1) for one in self._initial], out=row)
 
     def turn(self) -> contextlib.AbstractContextManager[Any]:
         return self._turn if self.is_borrowed else contextlib.nullcontext()
@@ -96,6 +107,8 @@ class Replicas:
         # deepcopy clones a tensor's storage, which backends outside PyTorch may be unable to allocate.
         plain = (one for _, one in self._inside.tensors if type(one) is Tensor and not one.requires_grad)
         cloned = {id(one): one.clone() for one in plain if one.device.type not in ("cpu", "cuda")}
+        for name, weight in self._frozen.copies().items():
+            cloned[id(self._frozen.given[name])] = nn.Parameter(weight, requires_grad=False)
         model, loss = copy.deepcopy((self._model, self._loss if is_module else None), cloned)
         for own, given in zip(model.parameters(), self._model.parameters()):
             own.detach_().requires_grad_(given.requires_grad)  # in TorchScript, copies are results of an operation
@@ -176,6 +189,13 @@ _FOREIGN = (
     "loss: the gradient reaches {}, which belongs to neither the model nor the loss module; to train it, make it an "
     "attribute of one of them, and otherwise call requires_grad_(False) on it"
 )
+
+
+def _initial_value(given: Tensor | None, parameter: Tensor) -> Tensor:
+    """The caller's own tensor costs no memory, but `train()` may have changed the replica's."""
+    if given is not None and given.device.type == "cpu" and are_same(given, parameter):
+        return given
+    return parameter.detach().to("cpu", copy=True)
 
 
 def _move(module: nn.Module, device: torch.device) -> None:

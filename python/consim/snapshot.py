@@ -11,7 +11,7 @@ import gc
 import itertools
 import numbers
 import operator
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any
 
 import torch
@@ -130,6 +130,24 @@ class SavedTensor:
         self._version = _version(self.tensor)
 
 
+class Contents:
+    """Copies of the tensors that steps shouldn't change, which the snapshots of equal models share.
+
+    Args:
+        known: Copies that exist already, by the name of their slot. One is used if it equals its tensor.
+    """
+
+    def __init__(self, known: Mapping[str, Tensor] | None = None) -> None:
+        self._known = known or {}
+        self._copies: dict[tuple[str, int], Tensor] = {}
+
+    def of(self, name: str, place: int, tensor: Tensor) -> Tensor:
+        if (name, place) not in self._copies:
+            known = self._known.get(name)
+            self._copies[name, place] = known if known is not None and are_same(known, tensor) else tensor.detach().clone()
+        return self._copies[name, place]
+
+
 class Snapshot:
     """Containers and tensors at one moment.
 
@@ -137,7 +155,7 @@ class Snapshot:
         containers: The containers to watch.
         tensors: The tensors to watch, with their slots.
         tracked: The `id` of each tensor whose content the caller takes care of.
-        contents: Copies of the other tensors. Snapshots of equal models share them.
+        contents: Provides copies of the other tensors.
     """
 
     def __init__(
@@ -145,17 +163,15 @@ class Snapshot:
         containers: Iterable[Container],
         tensors: Iterable[tuple[Slot, Tensor]],
         tracked: Collection[int],
-        contents: dict[tuple[str, int], Tensor],
+        contents: Contents,
     ) -> None:
         self._containers = Containers(containers)
         self._tensors = []
         for place, (slot, tensor) in enumerate(tensors):
             if tensor.grad_fn is not None or tensor.is_meta:
                 continue  # the result of an earlier step, such as weight_norm's `weight`
-            key = (slot.name, place)
-            if id(tensor) not in tracked and key not in contents:
-                contents[key] = tensor.detach().clone()
-            self._tensors.append(SavedTensor(slot, tensor, None if id(tensor) in tracked else contents[key]))
+            content = None if id(tensor) in tracked else contents.of(slot.name, place, tensor)
+            self._tensors.append(SavedTensor(slot, tensor, content))
 
     @property
     def has_large_tensors(self) -> bool:
@@ -212,6 +228,14 @@ def same_bits(one: Tensor, other: Tensor, window: slice = slice(None)) -> bool:
         return True
     first, second = (tensor.resolve_conj().contiguous().view(-1).view(torch.uint8)[window] for tensor in (one, other))
     return torch.equal(first, second.to(first.device))
+
+
+def are_same(one: Tensor, other: Tensor) -> bool:
+    """Whether two tensors are dense, and have the same device, shape, type and bits."""
+    if not (is_dense(one) and is_dense(other)) or one.is_meta:
+        return False
+    is_alike = (one.device, one.shape, one.dtype) == (other.device, other.shape, other.dtype)
+    return is_alike and same_bits(one.detach(), other.detach())
 
 
 def _version(tensor: Tensor) -> int:

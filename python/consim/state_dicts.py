@@ -6,6 +6,7 @@ those of `named_parameters()` and `named_buffers()`, with the markers below for 
 from __future__ import annotations
 
 import warnings
+import weakref
 from collections.abc import Mapping
 from typing import Any
 
@@ -14,6 +15,8 @@ import numpy
 LOSS = "(loss)"  # the first component of names that belong to the loss module
 ATTRIBUTE = "@"  # precedes the name of a plain attribute, which no state dict has
 WIDE = "+"  # ends the name of an array whose values are the sums along its last axis
+
+_copies: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()  # by the `id` of the original
 
 
 class Template:
@@ -24,7 +27,7 @@ class Template:
         state = model.state_dict(keep_vars=True)
         self.stored_as = {key: names.get(id(value), key) for key, value in state.items()}  # tied weights: once
         self.dtypes = {key: getattr(value, "dtype", None) for key, value in state.items()}
-        self.constants = {key: _copy(value) for key, value in state.items() if not _is_trained(value)}
+        self.constants = {key: _shared_copy(value) for key, value in state.items() if not _is_trained(value)}
 
 
 def of_model(arrays: Mapping[str, Any], template: Template | None) -> dict[str, Any]:
@@ -64,6 +67,20 @@ def _as_type(tensor: Any, dtype: Any) -> Any:
 
 def _is_trained(value: Any) -> bool:
     return bool(getattr(value, "requires_grad", False))
+
+
+def _shared_copy(value: Any) -> Any:
+    """The results of one model share a copy of each frozen weight, as long as the weight doesn't change."""
+    import torch
+
+    from consim.snapshot import are_same
+
+    if not isinstance(value, torch.Tensor):
+        return _copy(value)
+    known = _copies.get(id(value))
+    if known is None or not are_same(known, value):
+        known = _copies[id(value)] = _copy(value)
+    return known
 
 
 def _copy(value: Any) -> Any:

@@ -126,7 +126,7 @@ class Training:
         replica = self.replicas.first
         self.parameters = [(name, list(one.shape)) for name, one in replica.trained.items()]
         self.buffers = replica.state.blocks
-        self.initial_parameters, self.initial_buffers = replica.initial, replica.state.initial
+        self.initial_buffers = replica.state.initial
         self.train_samples, self.test_samples = len(self.batches.train), len(self.batches.test)
         self.labels, self.inputs = self.batches.train.labels, self.batches.inputs
         self.classes = self.inputs.outputs if len(self.labels) else 0
@@ -155,7 +155,9 @@ class Training:
         return [call for call in counter.calls if call.name not in self._task.uncounted]
 
     def _initial_rows(self) -> Rows:
-        return Rows(self.initial_parameters, self.initial_buffers, numpy.empty_like(self.initial_parameters))
+        parameters, out = (numpy.empty(len(self.replicas.first.row), numpy.float32) for _ in range(2))
+        self.replicas.write_initial(parameters)
+        return Rows(parameters, self.initial_buffers, out)
 
     def _try_steps(self, size: int) -> None:
         """Runs trial steps to discover per-node state, random draws and anything that isn't reproducible."""
@@ -169,7 +171,8 @@ class Training:
         if not findings.draws:  # within torch.random.fork_rng, draws leave no trace
             findings.draws = not _is_same(first, worker.trial_step(rows, 2, batch, size)[0])
         # An EMA teacher starts as a copy of the student, so it changes only once the parameters have moved.
-        worker.trial_step(rows._replace(parameters=rows.parameters * 1.01 + 1e-3), 1, batch, size)
+        numpy.add(numpy.multiply(rows.parameters, 1.01, out=rows.parameters), 1e-3, out=rows.parameters)
+        worker.trial_step(rows, 1, batch, size)
         findings.is_layout_stored = False
         values, grown = self.replicas.shared_changes()
         if not is_repeatable and values + grown:

@@ -258,14 +258,26 @@ PythonLearner::~PythonLearner() {
 
 PythonLearner::InitialModel PythonLearner::initial_model() const {
   InitialModel model;
-  model.parameters = numbers<float>(training_.attr("initial_parameters"));
   model.buffers = numbers<float>(training_.attr("initial_buffers"));
-  model.layout.dimension = std::ssize(model.parameters);
   model.layout.buffers = std::ssize(model.buffers);
   model.layout.blocks = blocks_of(training_.attr("parameters"));
   model.layout.buffer_blocks = blocks_of(training_.attr("buffers"));
+  for (const sim::ParameterBlock& block : model.layout.blocks) model.layout.dimension += block.size;
   model.layout.has_effects = is_custom(config());
+  if (config().start.tensors.empty()) return model;  // the caller's model has the parameters
+  model.parameters.resize(static_cast<std::size_t>(model.layout.dimension));
+  write_initial({sim::Scalar::kFloat, model.parameters.data(), model.layout.dimension});
   return model;
+}
+
+void PythonLearner::write_initial(sim::Row parameters) const {
+  const nb::gil_scoped_acquire lock;
+  call(training_.attr("replicas").attr("write_initial"), view_of(parameters));
+}
+
+void PythonLearner::initial_point(sim::NodeId node, sim::Row parameters, sim::Row buffers) const {
+  ModelLearner::initial_point(node, parameters, buffers);
+  if (initial_.parameters.empty()) write_initial(parameters);
 }
 
 // Adopts an older checkpoint's layout. Later checkpoints keep that layout and its fingerprint.

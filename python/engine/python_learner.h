@@ -35,6 +35,7 @@ class PythonLearner final : public models::ModelLearner {
   PythonLearner(const PythonLearner&) = delete;
   PythonLearner& operator=(const PythonLearner&) = delete;
 
+  void initial_point(sim::NodeId node, sim::Row parameters, sim::Row buffers) const override;
   sim::StepWork work() const override;
   bool had_fingerprint(std::uint64_t fingerprint) const override {
     return fingerprint == counting_fingerprint_ || ModelLearner::had_fingerprint(fingerprint);
@@ -46,6 +47,7 @@ class PythonLearner final : public models::ModelLearner {
 
  private:
   InitialModel initial_model() const;
+  void write_initial(sim::Row parameters) const;
 
   nb::object task_, training_;
   std::vector<std::int32_t> labels_;

@@ -1,0 +1,143 @@
+"""Peak memory and speed of runs with a large custom model, each in a process of its own.
+
+    PYTHONPATH=build/release/python python3 bench/memory.py [copies] [peer]
+
+copies  Peak memory, in copies of an MLP with 10 million parameters, for three runs with two threads and default keys.
+peer    DiLoCo with a GPT-2 of 16 million parameters on four nodes, beside a plain PyTorch loop with fused AdamW. Both use
+        two threads within each gradient, and look at the nodes' models only at the outer steps. Needs transformers.
+
+Memory is the peak resident size above that after the imports, so it includes the caller's own model.
+"""
+
+from __future__ import annotations
+
+import argparse
+import concurrent.futures
+import copy
+import multiprocessing
+import pathlib
+import time
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+import torch
+import torch.nn.functional as F
+from torch import Tensor, nn
+
+import consim
+
+PERIOD, NODES, STEPS = 5, 4, 30
+ADAMW = {"kind": "adamw", "learning_rate": 1e-3}
+DILOCO = {"kind": "diloco", "period": PERIOD}
+
+
+class Measured(NamedTuple):
+    copies: float
+    seconds_per_step: float
+
+
+def status(field: str) -> int:
+    lines = pathlib.Path("/proc/self/status").read_text().splitlines()
+    return next(1024 * int(line.split()[1]) for line in lines if line.startswith(field))
+
+
+def copies_of(model: nn.Module, before: int) -> float:
+    return (status("VmHWM") - before) / (4 * sum(one.numel() for one in model.parameters()))
+
+
+def load_libraries() -> None:
+    """Trains a tiny model both ways, since PyTorch and consim import much on first use."""
+    data = (torch.randn(64, 4), torch.randint(2, (64,)))
+    scenario = {"topology": {"family": "ring", "nodes": 1}, "run": {"steps": 1}}
+    consim.run(scenario, model=nn.Linear(4, 2), loss=F.cross_entropy, train=data, test=data, threads=1)
+    torch.optim.AdamW(nn.Linear(4, 2).parameters())
+
+
+def mlp(nodes: int, keys: dict[str, Any]) -> float:
+    load_libraries()
+    before = status("VmRSS")
+    model = nn.Sequential(*(layer for _ in range(10) for layer in (nn.Linear(1000, 1000), nn.ReLU())))
+    data = (torch.randn(256, 1000), torch.randint(1000, (256,)))
+    scenario = {"topology": {"family": "ring", "nodes": nodes}, "workload": {"batch_size": 4}, "run": {"steps": 12}}
+    consim.run(scenario | keys, model=model, loss=F.cross_entropy, train=data, test=data, threads=2)
+    return copies_of(model, before)
+
+
+def gpt2() -> tuple[nn.Module, Tensor, int]:
+    """Returns the model, its tokens, and the memory in use before both."""
+    from transformers import GPT2Config, GPT2LMHeadModel
+
+    load_libraries()
+    before = status("VmRSS")
+    model = GPT2LMHeadModel(GPT2Config(n_layer=4, n_embd=256, n_head=4, use_cache=False))
+    return model, torch.randint(50257, (NODES * STEPS * 2, 65)), before
+
+
+def next_token_loss(outputs: Any, targets: Tensor) -> Tensor:
+    return F.cross_entropy(outputs.logits.flatten(0, 1), targets.flatten())
+
+
+def with_consim() -> Measured:
+    model, tokens, before = gpt2()
+    scenario = {
+        "topology": {"family": "complete", "nodes": NODES},
+        "workload": {"batch_size": 2, "threads_per_gradient": 2},
+        "algorithm": DILOCO,
+        "optimizer": ADAMW,
+        "run": {"steps": STEPS, "record_every_steps": PERIOD, "measure": "recorded", "train_samples_evaluated": 0},
+    }
+    train, test = (tokens[:, :-1], tokens[:, 1:]), (tokens[:2, :-1], tokens[:2, 1:])
+    begin = time.perf_counter()
+    consim.run(scenario, model=model, loss=next_token_loss, train=train, test=test, threads=2)
+    return Measured(copies_of(model, before), (time.perf_counter() - begin) / STEPS)
+
+
+def with_plain_loop() -> Measured:
+    model, tokens, before = gpt2()
+    torch.set_num_threads(2)
+    begin = time.perf_counter()
+    nodes = [copy.deepcopy(model) for _ in range(NODES)]
+    inner = [torch.optim.AdamW(one.parameters(), 1e-3, weight_decay=0, fused=True) for one in nodes]
+    outer = torch.optim.SGD(model.parameters(), 0.7, momentum=0.9, nesterov=True)
+    for batches in tokens.view(-1, NODES, PERIOD, 2, 65):
+        for node, optimizer, own in zip(nodes, inner, batches):
+            for batch in own:
+                next_token_loss(node(batch[:, :-1]), batch[:, 1:]).backward()
+                optimizer.step()
+                optimizer.zero_grad()
+        for parameter, *local in zip(model.parameters(), *(one.parameters() for one in nodes)):
+            parameter.grad = parameter.detach() - sum(one.detach() for one in local) / NODES
+        outer.step()
+        outer.zero_grad()
+        for node in nodes:
+            node.load_state_dict(model.state_dict())
+    return Measured(copies_of(model, before), (time.perf_counter() - begin) / STEPS)
+
+
+def alone(function: Callable[..., Any], *arguments: Any) -> Any:
+    with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:
+        return pool.submit(function, *arguments).result()
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("parts", nargs="*", default=["copies", "peer"])
+    parts = parser.parse_args().parts
+    if "copies" in parts:
+        print(f"{'run':<24}{'state':>6}{'peak':>7}")
+        for name, state, nodes, keys in [
+            ("1 node, SGD", 1, 1, {}),
+            ("8 nodes, D-SGD, AdamW", 24, 8, {"optimizer": ADAMW}),
+            ("8 nodes, DiLoCo, AdamW", 26, 8, {"optimizer": ADAMW, "algorithm": DILOCO}),
+        ]:
+            print(f"{name:<24}{state:>6}{alone(mlp, nodes, keys):>7.1f}", flush=True)
+    if "peer" in parts:
+        plain, ours = alone(with_plain_loop), alone(with_consim)
+        for name, one in (("plain loop", plain), ("consim", ours)):
+            print(f"{name:<12}{one.copies:>6.1f} copies{one.seconds_per_step:>7.2f} s per step")
+        speed = plain.seconds_per_step / ours.seconds_per_step
+        print(f"consim has {speed:.2f} times the speed, and {ours.copies / plain.copies:.2f} times the memory")
+
+
+if __name__ == "__main__":
+    main()
