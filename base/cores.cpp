@@ -8,7 +8,8 @@
 #include <cstdlib>
 #include <fstream>
 #include <limits>
-#include <string>
+
+#include "base/cgroups.h"
 
 namespace consim::base {
 namespace {
@@ -35,28 +36,12 @@ int quota_of(const std::filesystem::path& group) {
   return static_cast<int>(std::min<std::int64_t>((quota - 1) / period + 1, kUnlimitedCores));
 }
 
-// A container may see its own group at the mount point, but the host's path in /proc.
-int smallest_quota(std::filesystem::path mount, const std::filesystem::path& group) {
-  int cores = quota_of(mount);
-  for (const std::filesystem::path& name : group.relative_path())
-    cores = std::min(cores, quota_of(mount /= name));
-  return cores;
-}
-
 }  // namespace
 
 std::optional<int> cgroup_cores(const std::filesystem::path& root) {
-  const std::filesystem::path mounts = root / "sys/fs/cgroup";
   int cores = kUnlimitedCores;
-  std::ifstream lines(root / "proc/self/cgroup");  // "4:cpu,cpuacct:/job" in v1, "0::/job" in v2
-  for (std::string id, controllers, group; std::getline(lines, id, ':') &&
-                                           std::getline(lines, controllers, ':') &&
-                                           std::getline(lines, group);) {
-    if (controllers.empty())
-      cores = std::min(cores, smallest_quota(mounts, group));
-    else if (("," + controllers + ",").find(",cpu,") != std::string::npos)
-      cores = std::min(cores, smallest_quota(mounts / "cpu", group));
-  }
+  for (const std::filesystem::path& group : cgroup_folders("cpu", root))
+    cores = std::min(cores, quota_of(group));
   if (cores == kUnlimitedCores) return std::nullopt;
   return cores;
 }

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "base/files.h"
+#include "base/memory.h"
 
 using namespace consim::base;
 
@@ -12,7 +13,9 @@ BOOST_AUTO_TEST_SUITE(cgroup_limits)
 namespace {
 
 // The files' formats are those of the kernel's cgroup-v2.rst and sched-bwc.rst. 0: no limit.
-int cores_with(const std::string& membership, const std::map<std::string, std::string>& files) {
+template <class Read>
+auto limit_with(const Read& read, const std::string& membership,
+                const std::map<std::string, std::string>& files) {
   const TemporaryFolder root;
   std::filesystem::create_directories(root.file("proc/self"));
   root.write("proc/self/cgroup", membership);
@@ -20,10 +23,25 @@ int cores_with(const std::string& membership, const std::map<std::string, std::s
     std::filesystem::create_directories(root.file("sys/fs/cgroup/" + name).parent_path());
     root.write("sys/fs/cgroup/" + name, text);
   }
-  return cgroup_cores(root.path()).value_or(0);
+  return read(root.path()).value_or(0);
+}
+
+int cores_with(const std::string& membership, const std::map<std::string, std::string>& files) {
+  return limit_with(cgroup_cores, membership, files);
 }
 
 }  // namespace
+
+BOOST_AUTO_TEST_CASE(the_memory_limit_is_the_smallest_of_a_group_and_its_ancestors) {
+  BOOST_TEST(limit_with(cgroup_memory, "0::/job/step\n",
+                        {{"memory.max", "max\n"},
+                         {"job/memory.max", "4000\n"},
+                         {"job/step/memory.max", "8000\n"}}) == 4000);
+  BOOST_TEST(limit_with(cgroup_memory, "5:memory:/docker/a1\n",
+                        {{"memory/memory.limit_in_bytes", "6000000000\n"}}) == 6'000'000'000);
+  BOOST_TEST(limit_with(cgroup_memory, "5:memory:/\n",
+                        {{"memory/memory.limit_in_bytes", "9223372036854771712\n"}}) == 0);
+}
 
 BOOST_AUTO_TEST_CASE(a_quota_is_rounded_up_to_whole_cores) {
   BOOST_TEST(cores_with("0::/\n", {{"cpu.max", "200000 100000\n"}}) == 2);

@@ -1,11 +1,13 @@
-// Gossip training on undirected graphs keeps at most 3·n rows of parameters, recorded steps'
-// gradients included, however unequal the nodes are; and what it keeps of logical steps is a few
-// numbers a column.
+// The rows that a run keeps: at most three per node for gossip on undirected graphs, and little
+// more than the state of the algorithm when memory is saved, however unequal the nodes are.
 #include <boost/test/unit_test.hpp>
 #include <numeric>
 #include <string>
 
+#include "base/files.h"
 #include "base/random.h"
+#include "sim/algorithms/gossip.h"
+#include "sim/algorithms/rules/diloco.h"
 #include "tests/support/dsgd_run.h"
 #include "tests/support/mixing_builders.h"
 #include "tests/support/toy_learner.h"
@@ -51,7 +53,15 @@ topologies::MixingSequence mixing(const std::string& topology) {
   return make_topology(topologies::parse_topology_spec(topology)).mixing;
 }
 
-TrainingRun train(const Setting& setting, int threads) {
+sim::Cluster cluster_of(int nodes, int slowdown) {
+  sim::Cluster cluster{.nodes = nodes, .seed = 9};
+  cluster.jitter = sim::LogNormal{0.3};
+  cluster.step_time.assign(static_cast<std::size_t>(nodes), base::Duration{10'000});
+  cluster.step_time[0] *= slowdown;
+  return cluster;
+}
+
+TrainingRun train(const Setting& setting, int threads, const sim::Storage& storage = {}) {
   const topologies::MixingSequence w = mixing(setting.topology);
   const tests::ToyLearner learner({.nodes = w.nodes(), .dimension = 6});
   Training training{.learner = learner};
@@ -61,12 +71,25 @@ TrainingRun train(const Setting& setting, int threads) {
   };
   training.swarm.threads = threads;
   training.swarm.plan = {.steps = kSteps, .record_every = 1};
-  training.cluster = {.nodes = w.nodes(), .seed = 9};
-  training.cluster.jitter = sim::LogNormal{0.3};
-  training.cluster.step_time.assign(static_cast<std::size_t>(w.nodes()), base::Duration{10'000});
-  training.cluster.step_time[0] *= setting.slowdown;
+  training.swarm.storage = storage;
+  training.cluster = cluster_of(w.nodes(), setting.slowdown);
   training.cluster.link.latency = base::Duration{setting.latency};
   return tests::train(training);
+}
+
+// DiLoCo with AdamW for two periods.
+Training diloco(const sim::Learner& learner, int period, const topologies::MixingSequence& w) {
+  const auto steps = static_cast<std::uint32_t>(2 * period);
+  Training training{.learner = learner, .cluster = cluster_of(learner.nodes(), 2)};
+  training.swarm.optimizer = sim::AdamW{};
+  training.swarm.plan = {.steps = steps, .evaluate_every = 7};
+  const sim::DiLoCo declared({}, training.swarm.variables);
+  training.algorithm = [=, &w] {
+    sim::Variables variables;
+    return std::make_unique<sim::Gossip>(sim::DiLoCo::Config{.period = period}.make(variables), w,
+                                         sim::Gossip::Config{.steps = {0, steps}});
+  };
+  return training;
 }
 
 int nodes(const Setting& setting) { return mixing(setting.topology).nodes(); }
@@ -116,13 +139,58 @@ BOOST_AUTO_TEST_CASE(on_a_directed_graph_rows_are_bounded_by_the_way_back) {
     }
 }
 
-// Logical steps are open while the slowest node is behind the fastest: on a ring, neighbours differ
-// by at most one step, so at most 1 + ⌊n/2⌋ are, however slow a node is.
-BOOST_AUTO_TEST_CASE(open_steps_are_bounded_by_the_distance_to_a_straggler) {
-  for (const int slowdown : {1, 6, 100}) {
-    const auto run = train({"ring:n=32", sim::Order::kAdaptThenCombine, 1, slowdown, 0}, 1);
-    BOOST_TEST(run.open_steps <= 17u + 1);  // the next one has begun when a step is measured
-    if (slowdown == 100) BOOST_TEST(run.open_steps >= 16u);
+BOOST_AUTO_TEST_CASE(a_straggler_opens_no_further_steps) {
+  for (const int slowdown : {1, 6, 100})
+    BOOST_TEST(train({"ring:n=32", sim::Order::kAdaptThenCombine, 1, slowdown, 0}, 1).open_steps <=
+               2u);
+}
+
+// The state is x and two moments per node, and one anchor and one outer momentum for all. An outer
+// step holds the mean and the new x and momentum beside it. Each thread holds a gradient.
+BOOST_AUTO_TEST_CASE(diloco_holds_little_more_than_its_state_with_a_lead_of_250_steps) {
+  const topologies::MixingSequence w = mixing("ring:n=8");
+  const tests::ToyLearner learner({.nodes = 8, .dimension = 6});
+  Training training = diloco(learner, 500, w);
+  training.swarm.storage.saves_memory = true;
+  const TrainingRun run = tests::train(training);
+  BOOST_TEST(run.pool_rows <= 3u * 8 + 2 + 3);
+  BOOST_TEST(run.open_steps <= 2u);
+}
+
+// The model has several layers, and more columns than one task of fold_waiting takes.
+BOOST_AUTO_TEST_CASE(saving_memory_and_a_scratch_folder_change_no_bit) {
+  const base::TemporaryFolder folder;
+  const std::vector<sim::Storage> ways = {
+      {.saves_memory = true}, {.scratch = folder.path().string(), .saves_memory = true}};
+  for (const int n : {2, 3}) {
+    const topologies::MixingSequence w = mixing("complete:n=" + std::to_string(n));
+    const tests::ToyLearner learner(
+        {.nodes = n, .dimension = 140'000, .buffers = 3, .layers = {5, 139'000, 995}});
+    Training training = diloco(learner, 4, w);
+    const auto expected = bits(tests::train(training));
+    training.swarm.threads = 3;
+    for (const sim::Storage& storage : ways) {
+      training.swarm.storage = storage;
+      BOOST_TEST((bits(tests::train(training)) == expected));
+    }
+  }
+  for (const auto order : {sim::Order::kAdaptThenCombine, sim::Order::kCombineThenAdapt}) {
+    const Setting setting{"exponential:n=8,directed=true", order, 2, 6, 25'000};
+    for (const sim::Storage& storage : ways)
+      BOOST_TEST((bits(train(setting, 2, storage)) == bits(train(setting, 1))));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_backlog_and_waiting_rows_survive_an_interruption_after_any_event) {
+  const topologies::MixingSequence w = mixing("ring:n=3");
+  const tests::ToyLearner learner({.nodes = 3, .dimension = 6, .buffers = 2});
+  Training training = diloco(learner, 8, w);
+  const TrainingRun whole = tests::train(training);
+  for (const bool saves_memory : {false, true}) {
+    training.swarm.storage.saves_memory = saves_memory;
+    for (std::uint64_t event = 1; event < whole.events; ++event)
+      BOOST_TEST((bits(tests::train_interrupted(training, event)) == bits(whole)),
+                 "event " << event);
   }
 }
 

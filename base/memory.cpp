@@ -1,0 +1,60 @@
+#include "base/memory.h"
+
+#include <malloc.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <fstream>
+#include <string>
+
+#include "base/cgroups.h"
+
+namespace consim::base {
+namespace {
+
+// Without a limit, cgroup v2 has "max", and v1 has nearly 2^63.
+constexpr std::int64_t kUnlimitedBytes = std::int64_t{1} << 62;
+
+std::int64_t status_bytes(const std::string& field) {
+  std::ifstream status("/proc/self/status");
+  for (std::string line; std::getline(status, line);)
+    if (line.starts_with(field)) return 1024 * std::atoll(line.c_str() + field.size());
+  return 0;
+}
+
+}  // namespace
+
+std::optional<std::int64_t> cgroup_memory(const std::filesystem::path& root) {
+  std::int64_t smallest = kUnlimitedBytes;
+  for (const std::filesystem::path& group : cgroup_folders("memory", root))
+    for (const char* name : {"memory.max", "memory.limit_in_bytes"})
+      if (std::int64_t limit = 0; std::ifstream(group / name) >> limit && limit > 0)
+        smallest = std::min(smallest, limit);
+  if (smallest == kUnlimitedBytes) return std::nullopt;
+  return smallest;
+}
+
+std::int64_t usable_memory() {
+  const std::int64_t ram = std::int64_t{sysconf(_SC_PHYS_PAGES)} * sysconf(_SC_PAGESIZE);
+  rlimit addresses{RLIM_INFINITY, RLIM_INFINITY};
+  getrlimit(RLIMIT_AS, &addresses);
+  const auto limit =
+      static_cast<std::int64_t>(std::min<rlim_t>(addresses.rlim_cur, kUnlimitedBytes));
+  return std::min({ram, cgroup_memory().value_or(ram), limit});
+}
+
+std::int64_t resident_memory() {
+  malloc_trim(0);
+  return status_bytes("VmRSS:");
+}
+
+std::int64_t peak_memory() { return status_bytes("VmHWM:"); }
+
+void reset_peak_memory() {
+  malloc_trim(0);
+  std::ofstream("/proc/self/clear_refs") << 5;
+}
+
+}  // namespace consim::base

@@ -1,0 +1,189 @@
+#include "run/memory.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <memory>
+#include <system_error>
+
+#include "base/errors.h"
+#include "base/memory.h"
+#include "sim/algorithms/async_gossip.h"
+#include "sim/algorithms/gossip.h"
+#include "sim/kernel/engine.h"
+
+namespace consim::run {
+namespace {
+
+constexpr double kWarnedShare = 0.8, kRejectedShare = 1.25;
+constexpr std::int64_t kMaxRehearsedSteps = 200'000;  // over all nodes; about a second
+
+// A model with one small matrix, and a gradient that differs between nodes.
+class StandIn final : public sim::Learner {
+ public:
+  explicit StandIn(int nodes) : nodes_(nodes) {}
+  const sim::ParameterLayout& layout() const override { return layout_; }
+  int nodes() const override { return nodes_; }
+  std::int64_t steps_per_epoch() const override { return 1; }
+  std::int64_t batch_size() const override { return 1; }
+  void initial_point(sim::NodeId, sim::Row x, sim::Row) const override {
+    std::ranges::fill(x.as<float>(), 1.0F);
+  }
+  std::int64_t evaluation_parts(sim::Split) const override { return 0; }
+  sim::StepWork work() const override { return {}; }
+  std::unique_ptr<sim::LearnerWorker> make_worker() const override {
+    return std::make_unique<Worker>();
+  }
+
+ private:
+  struct Worker final : sim::LearnerWorker {
+    double loss_and_gradient(sim::BatchPlace place, sim::ConstRow, sim::Row, sim::Row g) override {
+      std::ranges::fill(g.as<float>(), static_cast<float>(place.node + 1));
+      return 0;
+    }
+    sim::Score evaluate(sim::Split, std::int64_t, sim::ConstRow, sim::ConstRow) override {
+      return {};
+    }
+  };
+
+  int nodes_;
+  sim::ParameterLayout layout_{.dimension = 64, .blocks = {{"weight", {8, 8}, 0, 64}}};
+};
+
+struct MeasureEachStep final : sim::Observer {
+  explicit MeasureEachStep(sim::Swarm& measured) : swarm(measured) {}
+  bool on_step_end(const sim::StepEnd& end) override {
+    swarm.measure(end.step);
+    return false;
+  }
+  sim::Swarm& swarm;
+};
+
+// Returns the peak number of rows in the first steps of a phase, with one worker.
+std::int64_t rows_of_phase(const Assembly& parts, std::size_t index, bool saves_memory) {
+  const PhaseParts& phase = parts.phases[index];
+  sim::Cluster cluster = parts.machine.cluster;
+  cluster.stays.clear();
+  sim::Swarm::Config config{.optimizer = parts.optimizer,
+                            .storage = {.saves_memory = saves_memory}};
+  auto rule = sim::make_rule(phase.algorithm.rule, config.variables);
+  config.plan.steps =
+      std::min({parts.end_of(index) - phase.start, 2 * std::int64_t{rule->period()} + 1,
+                std::max<std::int64_t>(2, kMaxRehearsedSteps / cluster.nodes)});
+  const auto steps = static_cast<std::uint32_t>(config.plan.steps);
+  sim::Agreement rounds = agreement(phase, parts.learning_rate, cluster.seed);
+  if (std::holds_alternative<sim::ConsensusControl>(rounds.by)) rounds.by = sim::FixedRounds{2};
+  std::unique_ptr<sim::Algorithm> algorithm;
+  if (sim::is_asynchronous(rule->mixing()))
+    algorithm = std::make_unique<sim::AsyncGossip>(std::move(rule), phase.topology->mixing,
+                                                   sim::AsyncGossip::Config{.steps = steps});
+  else
+    algorithm = std::make_unique<sim::Gossip>(
+        std::move(rule), phase.topology->mixing,
+        sim::Gossip::Config{.steps = {0, steps}, .agreement = rounds});
+  const StandIn learner(cluster.nodes);
+  sim::Swarm swarm(learner, config);
+  MeasureEachStep observer(swarm);
+  sim::Engine engine(cluster, {.algorithm = *algorithm,
+                               .swarm = &swarm,
+                               .observer = observer,
+                               .sizes = message_sizes(parts, config.variables)});
+  engine.start();
+  engine.run();
+  return static_cast<std::int64_t>(swarm.pool_rows());
+}
+
+// Each activation is written and read about eight times in a step, and each parameter three times.
+std::int64_t activation_bytes(const scenarios::Scenario& scenario, const sim::StepWork& work,
+                              std::int64_t row) {
+  const auto* network = std::get_if<scenarios::NetworkWorkload>(&scenario.workload);
+  if (network == nullptr) return 0;
+  double bytes = 0;
+  for (const sim::OperatorWork& one : work.operators)
+    if (one.layer != sim::kOptimizerLayer) bytes += one.bytes;
+  const std::int64_t micro =
+      std::min(network->micro_batch_size.value_or(network->batch_size), network->batch_size);
+  const std::int64_t passes = (network->batch_size + micro - 1) / micro;
+  return std::max<std::int64_t>(0, static_cast<std::int64_t>(bytes) / passes - 3 * row) / 8;
+}
+
+std::int64_t row_bytes(const sim::ParameterLayout& layout) {
+  return layout.dimension * static_cast<std::int64_t>(sim::size_of(layout.scalar));
+}
+
+MemoryNeed need_with(const scenarios::Scenario& scenario, const Assembly& parts, int threads,
+                     bool counts_rows) {
+  MemoryNeed need{.resident = base::resident_memory()};
+  if (scenario.run.timing_only) return need;
+  const sim::Learner& learner = *parts.machine.learner;
+  const sim::ParameterLayout& layout = learner.layout();
+  const std::int64_t row = row_bytes(layout), mean = 8 * layout.dimension, n = learner.nodes();
+  const std::int64_t workers = learner.workers_for(threads), busy = std::min(workers, n);
+  const bool saves_memory = scenario.run.scratch || sim::is_large(layout, learner.nodes());
+  std::int64_t rows = counts_rows ? 0 : 3 * n * std::int64_t{sim::Variables::kMaxVariables};
+  for (std::size_t phase = 0; counts_rows && phase < parts.phases.size(); ++phase)
+    rows = std::max(rows, rows_of_phase(parts, phase, saves_memory) + busy - 1);
+  need.scratch = scenario.run.scratch ? rows * row : 0;
+  need.nodes = (scenario.run.scratch ? std::min(rows, 4 * busy) : rows) * row +
+               n * layout.buffers * static_cast<std::int64_t>(sim::size_of(layout.scalar));
+  need.workers = learner.worker_rows(static_cast<int>(busy)) * row +
+                 busy * activation_bytes(scenario, parts.machine.work, row);
+  const std::int64_t gradient_sample = learner.gradient_parts() > 0 ? (workers + 1) * row : 0;
+  need.metrics = (saves_memory ? 2 : 7) * mean + gradient_sample;
+  return need;
+}
+
+std::string gigabytes(std::int64_t bytes) {
+  return fmt::format("{:.{}f} GB", static_cast<double>(bytes) / 1e9, bytes < 1'000'000'000 ? 3 : 1);
+}
+
+void require_scratch(const std::string& folder, std::int64_t bytes) {
+  std::error_code error;
+  std::filesystem::create_directories(folder, error);
+  const auto room =
+      static_cast<std::int64_t>(error ? 0 : std::filesystem::space(folder, error).available);
+  if (!error && room >= bytes) return;
+  throw base::InputError(
+      {.key = "run.scratch",
+       .what = fmt::format(
+           "{} {}", folder,
+           error ? "can't be used: " + error.message() : "has " + gigabytes(room) + " free"),
+       .allowed = fmt::format("expected a folder with room for {}", gigabytes(bytes))});
+}
+
+}  // namespace
+
+MemoryNeed memory_need(const scenarios::Scenario& scenario, const Assembly& parts, int threads) {
+  return need_with(scenario, parts, threads, true);
+}
+
+std::int64_t memory_budget(const scenarios::Scenario& scenario) {
+  return scenario.run.memory ? scenario.run.memory->count : base::usable_memory();
+}
+
+// Most runs fit whatever their algorithm is, so their rows aren't counted.
+std::string check_memory(const scenarios::Scenario& scenario, const Assembly& parts, int threads) {
+  const std::int64_t budget = memory_budget(scenario);
+  const auto exceeds = [&](const MemoryNeed& need, double share) {
+    return static_cast<double>(need.in_ram()) > share * static_cast<double>(budget);
+  };
+  if (!scenario.run.scratch && !exceeds(need_with(scenario, parts, threads, false), kWarnedShare))
+    return "";
+  const MemoryNeed need = memory_need(scenario, parts, threads);
+  if (scenario.run.scratch) require_scratch(*scenario.run.scratch, need.scratch);
+  if (!exceeds(need, kWarnedShare)) return "";
+  const std::string what = fmt::format(
+      "the run needs about {} ({} for the nodes, {} for the workers), and {} {}",
+      gigabytes(need.in_ram()), gigabytes(need.nodes), gigabytes(need.workers),
+      scenario.run.memory ? "the budget is" : "this process may use", gigabytes(budget));
+  if (!exceeds(need, kRejectedShare)) return "run.memory: " + what;
+  throw base::InputError(
+      {.key = "run.memory",
+       .what = what,
+       .allowed =
+           fmt::format("use fewer nodes or threads, {}or set a larger run.memory to try anyway",
+                       scenario.run.scratch ? "" : "keep the nodes on disk with run.scratch, ")});
+}
+
+}  // namespace consim::run

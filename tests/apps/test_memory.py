@@ -1,0 +1,81 @@
+"""The memory that runs take, and the budget that they are held to."""
+
+import json
+import os
+import resource
+import unittest
+
+import program
+
+DIMENSION = 1_100_000
+ROW = 8 * DIMENSION
+LARGE = f"""
+topology = {{ family = "ring", nodes = 4 }}
+cluster = {{ step_time = "100 ms" }}
+workload = {{ dataset = "quadratic", dimension = {DIMENSION}, noise = 0.0 }}
+algorithm = {{ kind = "diloco", period = 500 }}
+optimizer = {{ learning_rate = 0.01 }}
+run = {{ steps = 60 }}
+"""
+STRAGGLER = 'cluster.stragglers={kind = "slowdown", fraction = 0.25, factor = 4}'
+# 4096 nodes with 2 million parameters each
+TOO_LARGE = """
+topology = { family = "ring", nodes = 4096 }
+run = { steps = 2 }
+[workload]
+dataset = "synthetic_images"
+train_samples = 8192
+test_samples = 10
+batch_size = 2
+height = 8
+width = 8
+model = { name = "mlp", hidden = [1400, 1400] }
+"""
+
+
+def limit_addresses():
+    resource.setrlimit(resource.RLIMIT_AS, (10**10, 10**10))
+
+
+class Memory(program.ProgramTest):
+    def peak(self, *words):
+        process = program.start("run", *words, "-o", self.folder / "out.h5", "--overwrite", "--threads", "2")
+        _, process.returncode, usage = os.wait4(process.pid, 0)
+        self.assertEqual(process.returncode, 0)
+        return 1024 * usage.ru_maxrss
+
+    def test_a_straggler_costs_no_memory(self):
+        # The others get 45 steps ahead. Threads may hold a gradient or two more in one run than in another.
+        scenario = self.scenario(LARGE)
+        self.assertLess(self.peak(scenario, "--set", STRAGGLER), self.peak(scenario) + 3 * ROW)
+
+    def test_the_need_that_a_rejection_states_is_within_a_fifth_of_the_peak(self):
+        scenario = self.scenario(LARGE)
+        for keys in (["algorithm.period=2", "optimizer.kind=adamw"], ["algorithm={kind='gradient_tracking'}"]):
+            with self.subTest(keys):
+                words = [scenario, *(word for key in [*keys, "topology.nodes=12", "run.steps=5"] for word in ("--set", key))]
+                message = self.refused("run", *words, "--set", "run.memory=1 MB", "-o", self.folder / "no.h5")
+                need = 1e9 * float(message.split("needs about ")[1].split()[0])
+                self.assertAlmostEqual(need / self.peak(*words), 1, delta=0.2)
+                self.assertFalse((self.folder / "no.h5").exists())
+
+    def test_a_run_near_its_budget_gets_a_warning(self):
+        words = [self.scenario(LARGE), "--set", "run.steps=2"]
+        budget = f"run.memory={self.peak(*words)} B"
+        done = self.run_ok("run", *words, "--set", budget, "--threads", 2, "-o", self.folder / "near.h5")
+        self.assertIn("run.memory: the run needs about", done.stderr)
+
+    @unittest.skipUnless("CONSIM_WITH_TORCH" in os.environ, "built without LibTorch")
+    def test_a_run_that_is_too_large_is_rejected_and_can_be_estimated(self):
+        scenario = self.scenario(TOO_LARGE)
+        done = program.consim("run", scenario, "--threads", 2, cwd=self.folder, preexec_fn=limit_addresses)
+        self.assertEqual(done.returncode, 2, done.stderr)
+        self.assertRegex(done.stderr, r"run.memory: the run needs about \d\d\.\d GB .* may use (10|\d)\.\d GB.*run.scratch")
+        done = program.consim("estimate", scenario, "--json", "--threads", 2, preexec_fn=limit_addresses)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        parameters = 4096 * 4 * 1400 * 1400  # of the largest layer
+        self.assertTrue(parameters < json.loads(done.stdout)["kinds"][0]["memory"] < 2.5 * parameters)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,96 @@
+"""Frozen weights exist once, and consim.estimate predicts what a run needs."""
+
+import copy
+import pathlib
+import unittest
+
+import torch
+import torch.nn.functional as F
+from torch import nn
+
+import consim
+from consim.frozen import FrozenWeights
+
+SCENARIO = {"topology": {"family": "ring", "nodes": 4}, "workload": {"batch_size": 8}, "run": {"steps": 4}}
+
+
+def task(model):
+    data = (torch.randn(64, 512), torch.randint(4, (64,)))
+    return {"model": model, "loss": F.cross_entropy, "train": data, "test": data}
+
+
+def proportional_bytes():
+    """The resident memory, in which a shared page counts only once."""
+    lines = pathlib.Path("/proc/self/smaps_rollup").read_text().splitlines()
+    return next(1024 * int(line.split()[1]) for line in lines if line.startswith("Pss:"))
+
+
+class Merging(nn.Module):
+    """Adds its adapter to the frozen weight in evaluation mode, in place, as loralib does."""
+
+    def __init__(self):
+        super().__init__()
+        self.base, self.adapter = nn.Linear(512, 512).requires_grad_(False), nn.Parameter(torch.zeros(512, 512))
+
+    def train(self, mode=True):
+        if mode != self.training:
+            self.base.weight.data.add_(self.adapter.data, alpha=-1 if mode else 1)
+        return super().train(mode)
+
+    def forward(self, x):
+        return self.base(x) + (F.linear(x, self.adapter) if self.training else 0)
+
+
+class Frozen(unittest.TestCase):
+    def test_copies_share_their_memory_until_one_is_changed(self):
+        weight = nn.Parameter(torch.ones(1 << 23), requires_grad=False)
+        frozen, before = FrozenWeights([("w", weight)]), proportional_bytes()
+        copies = [frozen.copies()["w"] for _ in range(6)]
+        self.assertTrue(all(torch.equal(one, weight) for one in copies))
+        self.assertLess(proportional_bytes() - before, 2 * 4 * weight.numel())
+        copies[0][5] = 7
+        self.assertEqual([float(one[5]) for one in (weight, *copies)], [1, 7, 1, 1, 1, 1, 1])
+
+    def test_workers_do_not_see_each_others_changes_to_a_frozen_weight(self):
+        arguments = task(Merging())
+        result = consim.run(SCENARIO, **arguments, threads=3, set={"run.evaluation_batch_size": 4})
+        trained = copy.deepcopy(arguments["model"])
+        trained.load_state_dict(result.state_dict())
+        inputs, targets = arguments["test"]
+        expected = F.cross_entropy(trained(inputs), targets).item()
+        self.assertAlmostEqual(result.evaluations.test_loss.iloc[-1], expected, delta=1e-4)  # float32
+
+    def test_results_share_frozen_weights_but_each_has_those_of_its_run(self):
+        arguments = task(nn.Sequential(nn.Linear(512, 64).requires_grad_(False), nn.Linear(64, 4)))
+        weight = arguments["model"][0].weight
+        initial = weight.clone()
+        first, second = (consim.run(SCENARIO, **arguments) for _ in range(2))
+        weight.data.zero_()
+        third = consim.run(SCENARIO, **arguments)
+        self.assertIs(first._template.constants["0.weight"], second._template.constants["0.weight"])
+        self.assertTrue(torch.equal(first.state_dict()["0.weight"], initial))
+        self.assertFalse(third.state_dict()["0.weight"].any())
+
+
+class Estimate(unittest.TestCase):
+    def test_a_run_beyond_the_machine_is_estimated_and_rejected(self):
+        arguments = task(nn.Sequential(nn.Linear(512, 8192), nn.Linear(8192, 4)))
+        data = torch.utils.data.ConcatDataset([torch.utils.data.TensorDataset(*arguments["train"])] * 128)
+        arguments.update(train=data, set={"topology.nodes": 1024, "optimizer.kind": "adamw", "run.memory": "8 GB"})
+        state = 1024 * 3 * 4 * sum(one.numel() for one in arguments["model"].parameters())
+        needs = consim.estimate(SCENARIO, **arguments, threads=2)
+        self.assertTrue(state < needs.memory < 1.1 * state, needs)
+        self.assertGreater(needs.disk, state)  # the checkpoint
+        self.assertEqual((needs.budget, needs.steps), (8 * 10**9, 4))
+        self.assertGreater(needs.seconds, 0)
+        with self.assertRaisesRegex(consim.InputError, r"run.memory: the run needs about 5\d.\d GB .* is 8.0 GB"):
+            consim.run(SCENARIO, **arguments, threads=2)
+
+    def test_a_small_run_is_tried(self):
+        needs = consim.estimate(SCENARIO, **task(nn.Linear(512, 4)))
+        self.assertEqual(needs.steps, 4)
+        self.assertTrue(0 < needs.memory < needs.budget)
+
+
+if __name__ == "__main__":
+    unittest.main()
