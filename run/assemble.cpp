@@ -13,7 +13,7 @@
 #include "run/unused_keys.h"
 #include "scenarios/scenario.h"
 #include "sim/algorithms/async_gossip.h"
-#include "sim/algorithms/gossip.h"
+#include "sim/algorithms/model_transfers.h"
 #include "sim/kernel/phases.h"
 
 namespace consim::run {
@@ -234,7 +234,6 @@ sim::Gossip::Config gossip_config(const Assembly& parts, const Stretch& phases) 
                                      : sim::OptimizerChange{.optimizer = parts.optimizer,
                                                             .learning_rate = parts.learning_rate},
       .seed = parts.machine.cluster.seed,
-      .clients_take_turns = parts.clients_take_turns,
       .quorum = {phase.algorithm.quorum, phase.algorithm.grace}};
   std::ranges::copy_if(
       parts.optimizer_changes, std::back_inserter(config.changes),
@@ -257,7 +256,11 @@ void add_algorithms(const Assembly& parts, const Stretch& phases, sim::Variables
   }
   const sim::Members members(parts.machine.cluster.nodes, parts.machine.cluster.stays);
   if (members.is_static()) {
-    all.push_back(std::make_unique<sim::Gossip>(std::move(rule), mixing, config));
+    auto gossip = std::make_unique<sim::Gossip>(std::move(rule), mixing, config);
+    if (parts.clients_take_turns)
+      all.push_back(std::make_unique<sim::ClientRounds>(std::move(gossip), mixing.nodes()));
+    else
+      all.push_back(std::move(gossip));
     return;
   }
   for (const Interval& one : intervals(parts, phases, members)) {
@@ -265,12 +268,15 @@ void add_algorithms(const Assembly& parts, const Stretch& phases, sim::Variables
     own.steps = one.steps;
     own.schedule = config.steps;
     own.members = members.at(one.steps.begin);
-    own.begins_with_others = one.begins_with_others;
-    if (one.begins_with_others) own.newcomers = newcomers(members, one.steps.begin);
     const topologies::Topology some = topology_among(*phase.topology, own.members);
-    all.push_back(std::make_unique<sim::Gossip>(sim::make_rule(phase.algorithm.rule, variables),
-                                                on_places(some.mixing, own.members, mixing.nodes()),
-                                                own));
+    auto gossip =
+        std::make_unique<sim::Gossip>(sim::make_rule(phase.algorithm.rule, variables),
+                                      on_places(some.mixing, own.members, mixing.nodes()), own);
+    if (one.begins_with_others)
+      all.push_back(std::make_unique<sim::MembershipChange>(std::move(gossip),
+                                                            newcomers(members, one.steps.begin)));
+    else
+      all.push_back(std::move(gossip));
   }
 }
 

@@ -234,9 +234,6 @@ std::optional<sim::Refusal> refused_members(const Scenario& scenario, const sim:
   if (control.target()) return sim::Refusal{"cluster.members and control", "no cluster.members"};
   if (scenario.cluster.clients)
     return sim::Refusal{"cluster.members and client sampling", "no cluster.clients"};
-  if (scenario.cluster.network.loss.is_final())
-    return sim::Refusal{"cluster.members and lost messages",
-                        "cluster.network.loss.kind = \"resent\""};
   return {};
 }
 

@@ -29,11 +29,14 @@ void PairExchanges::offer(NodeId node, std::uint32_t step, Outbox& outbox) {
 
 void PairExchanges::receive(NodeId node, const MessageReceived& message, Outbox& outbox) {
   const auto& [offered, difference] = variables_;
-  const bool answers = message.tag.round == kAnswer;
+  const bool answers = message.kind == EventKind::kReply;
   if (!answers && partner(node) != message.from) {
     outbox.combine(difference, {{message.version, 0.5}, own(kModel, -0.5)});
     outbox.combine(kModel, {own(kModel), own(difference)});
-    outbox.send(message.from, {message.tag.step, kAnswer}, difference);
+    outbox.send({.to = message.from,
+                 .tag = message.tag,
+                 .variables = difference,
+                 .kind = EventKind::kReply});
     outbox.zero(difference);
     return;
   }
@@ -147,33 +150,28 @@ void PieceExchanges::mix(NodeId node, Outbox& outbox) {
 // if it still awaits the previous average of this fragment.
 void MeanExchanges::offer(NodeId node, std::uint32_t step, Outbox& outbox) {
   Joined& last = joined_[static_cast<std::size_t>(node)];
-  if (step == 0 || step % period_ != 0 || last.round > round_) return;
-  if (last.taken + means_.parts <= round_) return;
-  const Slice slice{static_cast<std::uint16_t>(round_ % means_.parts),
+  const std::uint32_t round = rounds_.next;
+  if (step == 0 || step % period_ != 0 || last.round > round) return;
+  if (last.taken + means_.parts <= round) return;
+  const Slice slice{static_cast<std::uint16_t>(round % means_.parts),
                     static_cast<std::uint16_t>(means_.parts)};
   const auto steps = static_cast<double>(step - last.step);
   outbox.combine(means_.moved, {own(means_.anchor), own(kModel, -1)}, slice);
-  outbox.join({.tag = {round_, 0},
-               .variables = means_.moved,
-               .parts = means_.parts,
-               .quorum = quorum_,
-               .grace = means_.grace,
-               .weight = steps});
+  rounds_.join(
+      {.tag = {round, 0}, .variables = means_.moved, .parts = means_.parts, .weight = steps},
+      outbox);
   outbox.zero(means_.moved);
   last.step = step;
-  last.round = round_ + 1;
+  last.round = round + 1;
 }
 
 std::size_t MeanExchanges::take(NodeId node, const CollectiveDone& done, Outbox& outbox) {
   ++joined_[static_cast<std::size_t>(node)].taken;
-  outbox.combine(means_.moved, {{done.version, 1.0, means_.moved}});
+  adopt(done.version, means_.moved, outbox);
   return done.tag.step % means_.parts;
 }
 
 namespace {
-
-/// The round in the tag of the initial exact average.
-constexpr std::uint32_t kTogether = 1;
 
 std::variant<PairExchanges, LatestExchanges, AgedExchanges, PieceExchanges, MeanExchanges>
 exchanges_of(const Rule& rule, const Neighbours& graph, std::uint64_t seed) {
@@ -212,14 +210,14 @@ RuleStep AsyncGossip::rule_step(NodeId node, std::uint32_t step) const {
 
 void AsyncGossip::begin_step(NodeId node, std::uint32_t step, Outbox& outbox) {
   if (step == 0 && std::holds_alternative<MeanExchanges>(exchanges_))
-    outbox.join({.tag = {0, kTogether}});
+    outbox.join({.tag = {0, 0}});
   else
     compute(node, step, outbox);
 }
 
 void AsyncGossip::take_mean(NodeId node, const CollectiveDone& done, Outbox& outbox) {
-  if (done.tag.round == kTogether) {
-    outbox.combine(kModel, {{done.version, 1}});
+  if (done.kind != EventKind::kQuorum) {  // the initial average
+    adopt(done.version, kModel, outbox);
     return compute(node, 0, outbox);
   }
   const std::size_t part = std::get<MeanExchanges>(exchanges_).take(node, done, outbox);

@@ -29,13 +29,12 @@
 // Complexity: O(degree) per step; 16 bytes per edge and node.
 #pragma once
 
-#include <algorithm>
-#include <cmath>
 #include <cstdint>
 #include <memory>
 #include <variant>
 #include <vector>
 
+#include "sim/algorithms/exact_averages.h"
 #include "sim/algorithms/mixing_rounds.h"
 #include "sim/algorithms/rule.h"
 #include "sim/kernel/algorithm.h"
@@ -63,7 +62,6 @@ class PairExchanges {
   }
 
  private:
-  static constexpr std::uint32_t kAnswer = 1;  ///< the round in the tag of a reply
   static constexpr NodeId kNobody = -1;
 
   NodeId& partner(NodeId node) { return partners_[static_cast<std::size_t>(node)]; }
@@ -166,7 +164,7 @@ class MeanExchanges {
   MeanExchanges(int nodes, const QuorumMeans& means, std::uint32_t period)
       : means_(means),
         period_(period),
-        quorum_(nodes_of(means.quorum, static_cast<std::size_t>(nodes))),
+        rounds_{nodes_of(means.quorum, static_cast<std::size_t>(nodes)), means.grace},
         joined_(static_cast<std::size_t>(nodes)) {}
 
   void offer(NodeId node, std::uint32_t step, Outbox& outbox);
@@ -174,11 +172,11 @@ class MeanExchanges {
   void end_step(NodeId, const StepKind&, Outbox&) {}
   /// Applies a finished average, and returns the index of its fragment.
   std::size_t take(NodeId node, const CollectiveDone& done, Outbox& outbox);
-  void has_begun(Tag tag) { round_ = tag.step + 1; }
+  void has_begun(Tag tag) { rounds_.has_begun(tag); }
 
   template <class Archive>
   void persist(Archive& archive) {
-    archive(round_);
+    archive(rounds_.next);
     archive.in_place(joined_);
   }
 
@@ -190,8 +188,8 @@ class MeanExchanges {
   };
 
   QuorumMeans means_;
-  std::uint32_t period_, quorum_;
-  std::uint32_t round_ = 0;  ///< the round that nodes can currently join
+  std::uint32_t period_;
+  QuorumSequence rounds_;
   std::vector<Joined> joined_;
 };
 
@@ -212,6 +210,7 @@ class AsyncGossip final : public Algorithm {
   void begin_step(NodeId node, std::uint32_t step, Outbox& outbox) override;
   void on(NodeId node, const Payload& event, Outbox& outbox) override;
   void has_begun(Tag tag) override { std::get<MeanExchanges>(exchanges_).has_begun(tag); }
+  bool sends_replies() const override { return std::holds_alternative<PairExchanges>(exchanges_); }
   void save(base::Saver& saver) override { persist(saver); }
   void load(base::Loader& loader) override { persist(loader); }
 

@@ -165,6 +165,7 @@ class ExchangePlan {
     while (exchange < step.size() && tag.round >= step.first[exchange + 1]) ++exchange;
     return {exchange, tag.round - step.first[exchange]};
   }
+  const Exchange& exchange(Tag tag) const { return of(tag.step).exchanges[place(tag).exchange]; }
   /// Returns whether any variables are mixed with the previous step's matrices.
   bool is_late() const { return is_late_; }
   /// Returns the number of fragments, each of which is mixed with its own matrix.

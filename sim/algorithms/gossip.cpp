@@ -7,11 +7,6 @@
 namespace consim::sim {
 namespace {
 
-// The round in the tag of a message that transfers the model to a newly sampled client.
-constexpr std::uint32_t kClientTransfer = 0xffffffff;
-// The round in the tag of a message that initializes a node that joins the run.
-constexpr std::uint32_t kWelcome = kClientTransfer - 1;
-
 std::uint32_t first_gossip(const Rule& rule, StepRange steps, const std::vector<bool>& left_out) {
   const auto gossips = [](const Exchange& exchange) { return !exchange.exact; };
   const std::uint32_t period = rule.period();
@@ -40,14 +35,10 @@ Gossip::Gossip(const std::vector<bool>& left_out, std::unique_ptr<const Rule> ru
       fixed_(rounds_.fixed()),
       plan_(*rule_, config.steps, policy_, {fixed_ != nullptr, left_out}),
       nodes_(static_cast<std::size_t>(mixing.nodes())),
-      quorum_(config.quorum.fraction == 1
-                  ? 0
-                  : nodes_of(config.quorum.fraction,
-                             config.members.empty() ? nodes_.size() : config.members.size())) {
-  CONSIM_ASSERT(quorum_ == 0 || plan_.gossips_before(config.steps.end) == 0, quorum_);
+      averages_(plan_,
+                {config.steps, rule_->period(), nodes_.size(),
+                 config.members.empty() ? nodes_.size() : config.members.size(), config.quorum}) {
   for (NodeState& node : nodes_) node.now = {config.steps.begin, 0};
-  if (config.clients_take_turns) awaits_model_.resize(nodes_.size());
-  if (plan_.has_delays()) averages_.resize(nodes_.size());
   counted_.fill({first_gossip(*rule_, config.steps, left_out), 0});
   if (const auto* sums = std::get_if<RelaySums>(&mixing_)) {
     CONSIM_ASSERT(fixed_ != nullptr, mixing.period());
@@ -99,14 +90,9 @@ std::int64_t Gossip::place_in_sequence(Tag tag) const {
   return before - (is_late ? policy_.least() : 0) + what.slice.number + round;
 }
 
-void Gossip::load(base::Loader& loader) {
-  knows_late_ = false;
-  persist(loader);
+// Validates the loaded state, and rebuilds what checkpoints don't store.
+void Gossip::resume() {
   if (!knows_late_) plan_ = ExchangePlan(*rule_, config_.steps, policy_);
-  base::require_loaded(awaits_model_.size() == (config_.clients_take_turns ? nodes_.size() : 0),
-                       "the pending client transfers");
-  base::require_loaded(averages_.size() == (plan_.has_delays() ? nodes_.size() : 0),
-                       "the pending averages");
   std::vector<std::int64_t> rounds;
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
     const auto& members = config_.members;
@@ -147,47 +133,7 @@ void Gossip::begin_step(NodeId node, std::uint32_t step, Outbox& outbox) {
   NodeState& state = at(node);
   CONSIM_ASSERT(state.now == Tag(step, 0) && config_.steps.contains(step), node, state.now.step,
                 step);
-  if (step == config_.steps.begin) welcome(node, outbox);
-  if (has_new_clients(step))
-    send_to_next_client(node, outbox);
-  else
-    enter_step(node, outbox);
-}
-
-bool Gossip::has_new_clients(std::uint32_t step) const {
-  if (!config_.clients_take_turns || step == 0) return false;
-  return step == config_.steps.begin || plan_.kind(step - 1).periodic;
-}
-
-// The model may have arrived before the node was ready for it.
-void Gossip::send_to_next_client(NodeId node, Outbox& outbox) {
-  outbox.send((node + 1) % static_cast<NodeId>(std::ssize(nodes_)),
-              {at(node).now.step, kClientTransfer});
-  if (++awaits_model_[static_cast<std::size_t>(node)] <= 0) enter_step(node, outbox);
-}
-
-void Gossip::receive_as_client(NodeId node, const MessageReceived& message, Outbox& outbox) {
-  if (message.version != kNoVersion) outbox.drop(message.version);
-  const bool has_arrived = --awaits_model_[static_cast<std::size_t>(node)] == 0;
-  if (has_arrived && config_.steps.contains(at(node).now.step)) enter_step(node, outbox);
-}
-
-void Gossip::welcome(NodeId sponsor, Outbox& outbox) {
-  for (const Newcomer& one : config_.newcomers)
-    if (one.sponsor == sponsor)
-      outbox.send(one.node, {config_.steps.begin, kWelcome},
-                  VariableSet(kModel) | rule_->common_variables());
-}
-
-void Gossip::enter_run(NodeId node, const MessageReceived& message, Outbox& outbox) {
-  (VariableSet(kModel) | rule_->common_variables()).for_each([&](Variable variable) {
-    outbox.combine(variable, {{message.version, 1.0, variable}});
-  });
-  enter_step(node, outbox);
-}
-
-void Gossip::enter_step(NodeId node, Outbox& outbox) {
-  const ExchangePlan::Step& plan = plan_.of(at(node).now.step);
+  const ExchangePlan::Step& plan = plan_.of(step);
   if (plan.size() > 0 && plan.exchanges.front().order == Order::kCombineThenCompute)
     begin_exchange(node, outbox);
   else
@@ -197,8 +143,6 @@ void Gossip::enter_step(NodeId node, Outbox& outbox) {
 
 void Gossip::on(NodeId node, const Payload& event, Outbox& outbox) {
   if (const auto* message = std::get_if<MessageReceived>(&event)) {
-    if (message->tag.round == kClientTransfer) return receive_as_client(node, *message, outbox);
-    if (message->tag.round == kWelcome) return enter_run(node, *message, outbox);
     receive(node, {message->tag, message->from, message->version});
   } else if (const auto* done = std::get_if<CollectiveDone>(&event)) {
     collective_done(node, *done, outbox);
@@ -252,7 +196,7 @@ void Gossip::begin_exchange(NodeId node, Outbox& outbox) {
   if (policy_.is_decided() && !what.exact) count_rounds_before(state.now.step);
   state.joined = what.exact || (policy_.decides_first() && place == plan.controlled);
   if (what.exact)
-    join_average(node, what, outbox);
+    averages_.join(node, state.now, plan_, outbox);
   else if (state.joined)
     outbox.join(policy_.test(state.now, 0));
   else if (place == 0 || !sends_next(plan, place - 1))
@@ -260,35 +204,7 @@ void Gossip::begin_exchange(NodeId node, Outbox& outbox) {
       send_to_all(node, plan_.first(state.now.step, next), outbox);
   if (what.delay == 0) return;
   state.joined = false;
-  averages_[static_cast<std::size_t>(node)].pending.push_back({state.now});
   end_exchange(node, outbox);
-}
-
-// The first average of a phase ignores the quorum unless the phase began with an average: a node
-// may still be in the previous phase, or be waiting for its initial parameters. A node that misses
-// a quorum waits for the mean of the others.
-void Gossip::join_average(NodeId node, const Exchange& what, Outbox& outbox) {
-  const Tag now = at(node).now;
-  if (now.step < averaged_) return;
-  const std::uint32_t begin = config_.steps.begin;
-  const std::vector<Exchange>& first = plan_.of(begin).exchanges;
-  const bool are_together = begin == 0 || now.step >= begin + rule_->period() ||
-                            (!first.empty() && first.front().order == Order::kCombineThenCompute);
-  const bool awaits_all = what.order != Order::kAdaptThenCombine || !are_together;
-  outbox.join({.tag = now,
-               .variables = what.variables,
-               .parts = what.slice.count,
-               .quorum = awaits_all ? 0 : quorum_,
-               .grace = config_.quorum.grace});
-}
-
-// Advances a straggler to an average that the others have completed without it.
-void Gossip::catch_up(NodeId node, Tag average, Outbox& outbox) {
-  NodeState& state = at(node);
-  CONSIM_ASSERT(state.now <= average, node, state.now.step, average.step);
-  while (state.now.step < average.step) end_step(node, outbox);
-  state.computing = false;
-  begin_exchange(node, outbox);
 }
 
 // The parts of an exchange are independent, so their messages are sent at the same time.
@@ -307,15 +223,21 @@ Decision Gossip::decide(Tag tag, const Measurement& measured) {
 }
 
 void Gossip::collective_done(NodeId node, const CollectiveDone& done, Outbox& outbox) {
-  if (exchange(done.tag).delay > 0) return on_delayed_average(node, done, outbox);
+  const Exchange& what = plan_.exchange(done.tag);
+  if (what.delay > 0) {
+    if (averages_.store(node, done)) end_step(node, outbox);
+    return;
+  }
   NodeState& state = at(node);
-  if (!state.joined) catch_up(node, done.tag, outbox);
+  if (!state.joined) {  // a straggler, without which the quorum was met
+    while (state.now.step < done.tag.step) end_step(node, outbox);
+    state.computing = false;
+    begin_exchange(node, outbox);
+  }
   CONSIM_ASSERT(state.joined && state.now == done.tag, node, done.tag.step);
   state.joined = false;
-  const Exchange& what = exchange(state.now);
   if (what.exact) {
-    what.variables.for_each(
-        [&](Variable variable) { outbox.combine(variable, {{done.version, 1.0, variable}}); });
+    adopt(done.version, what.variables, outbox);
     end_exchange(node, outbox);
   } else if (policy_.decides_first()) {
     send_to_all(node, state.now, outbox);
@@ -324,35 +246,10 @@ void Gossip::collective_done(NodeId node, const CollectiveDone& done, Outbox& ou
   }
 }
 
-void Gossip::on_delayed_average(NodeId node, const CollectiveDone& done, Outbox& outbox) {
-  auto& [pending, is_blocking] = averages_[static_cast<std::size_t>(node)];
-  const auto found = std::ranges::find(pending, done.tag, &Average::tag);
-  CONSIM_ASSERT(found != pending.end(), node, done.tag.step);
-  found->version = done.version;
-  found->has_arrived = 1;
-  if (std::exchange(is_blocking, false)) end_step(node, outbox);
-}
-
-// Applies the delayed averages that are due at the end of this step. Returns false if one is
-// pending.
-bool Gossip::take_averages(NodeId node, Outbox& outbox) {
-  auto& [pending, is_blocking] = averages_[static_cast<std::size_t>(node)];
-  const std::uint32_t step = at(node).now.step;
-  const bool ends_phase = step + 1 == config_.steps.end;
-  while (!pending.empty()) {
-    const auto [tag, version, has_arrived] = pending.front();
-    const Exchange& what = exchange(tag);
-    if (!ends_phase && step < tag.step + what.delay) break;
-    is_blocking = has_arrived == 0;
-    if (is_blocking) return false;
-    what.variables.for_each(
-        [&, version = version](Variable one) { outbox.combine(one, {{version, 1.0, one}}); });
-    if (outbox.learning())
-      rule_->mixed(rule_step(node, tag.step), plan_.of(tag.step).of_rule[plan_.place(tag).exchange],
-                   outbox);
-    pending.erase(pending.begin());
-  }
-  return true;
+// Notifies the rule if the exchange completes one of its own.
+void Gossip::mixed(NodeId node, Tag exchange, Outbox& outbox) {
+  const std::size_t of_rule = plan_.of(exchange.step).of_rule[plan_.place(exchange).exchange];
+  if (of_rule != ExchangePlan::kNone) rule_->mixed(rule_step(node, exchange.step), of_rule, outbox);
 }
 
 void Gossip::send_to_all(NodeId node, Tag round, Outbox& outbox) {
@@ -360,7 +257,7 @@ void Gossip::send_to_all(NodeId node, Tag round, Outbox& outbox) {
     relay_->send(node, round, outbox);
     return;
   }
-  const Exchange& what = exchange(round);
+  const Exchange& what = plan_.exchange(round);
   const std::uint32_t numbers = extra_numbers(mixing_);
   for (const NodeId to : neighbours(round).receivers(node))
     outbox.send({to, round, what.variables, numbers, what.slice.count});
@@ -417,10 +314,7 @@ void Gossip::end_exchange(NodeId node, Outbox& outbox) {
   const ExchangePlan::Step& plan = plan_.of(step);
   const std::size_t ended = plan_.place(state.now).exchange, next = ended + 1;
   const Order order = plan.exchanges[ended].order;
-  const bool is_mixed =
-      plan.of_rule[ended] != ExchangePlan::kNone && plan.exchanges[ended].delay == 0;
-  if (outbox.learning() && is_mixed)
-    rule_->mixed(rule_step(node, step), plan.of_rule[ended], outbox);
+  if (outbox.learning() && plan.exchanges[ended].delay == 0) mixed(node, state.now, outbox);
   state.exchanging = false;
   next_round(node, plan_.first(step, next));
   if (next < plan.size() && plan.exchanges[next].order == order)
@@ -466,7 +360,7 @@ void Gossip::mix_by_weights(NodeId node, std::span<const Message> received, Outb
   const double self =
       scale == 1 ? graph.self_weight(node) : 1 - scale + scale * graph.self_weight(node);
   const auto* robust = std::get_if<Aggregation>(&mixing_);
-  const Exchange& what = exchange(now);
+  const Exchange& what = plan_.exchange(now);
   what.variables.for_each([&](Variable variable) {
     terms_.clear();
     if (self != 0 || robust != nullptr) terms_.push_back(own(variable, self));
@@ -495,8 +389,11 @@ void Gossip::next_round(NodeId node, Tag tag) {
 }
 
 void Gossip::end_step(NodeId node, Outbox& outbox) {
-  if (!averages_.empty() && !take_averages(node, outbox)) return;
   const std::uint32_t step = at(node).now.step;
+  const auto applied = [&](Tag average) {
+    if (outbox.learning()) mixed(node, average, outbox);
+  };
+  if (plan_.has_delays() && !averages_.apply_due(node, step, plan_, outbox, applied)) return;
   const bool gossips = plan_.of(step).gossips();
   outbox.end_step(step, gossips ? policy_.rounds() : 0, gossips ? policy_.tests() : 0);
   next_round(node, {step + 1, 0});

@@ -17,22 +17,11 @@
 // variables are summed in the order of W's columns, not of arrival, so the trajectory doesn't
 // depend on timing.
 //
-// Delays: an exact average may overlap with later steps (Exchange::delay). The node keeps training,
-// and applies the result at the end of a later step.
-//
-// Quorums: an exact average after the gradient may start once a quorum has joined. The stragglers
-// then abandon their current step and all steps up to the average, and adopt its result.
+// Exact averages may be delayed or have a quorum (sim/algorithms/exact_averages.h). A straggler
+// that receives an average abandons its current step and all steps up to that average.
 //
 // Message loss (sim/cluster/disturbances.h): a node substitutes its own variables for a lost
-// message.
-//
-// Churn (sim/learning/members.h): when nodes join or leave, a new phase begins, with a graph on the
-// current members. Each new node first receives x and the rule's common variables from another
-// node.
-//
-// Client sampling (models/clients.h): a sampled client starts when it has received the model. To
-// charge for this transfer, node i sends a message of the model's size to node i + 1; the variables
-// themselves don't move. The clients of a round take all steps up to the next periodic one.
+// message. For churn and client sampling, see sim/algorithms/model_transfers.h.
 //
 // On any graph, every node goes through every round, and there is no deadlock: round r waits for
 // messages that were sent on entering round r, and thus only for earlier rounds. A node without
@@ -54,6 +43,7 @@
 #include <optional>
 #include <vector>
 
+#include "sim/algorithms/exact_averages.h"
 #include "sim/algorithms/exchange_plan.h"
 #include "sim/algorithms/mixing_rounds.h"
 #include "sim/algorithms/rule.h"
@@ -62,29 +52,15 @@
 
 namespace consim::sim {
 
-/// The share of the nodes that an exact average waits for.
-struct Quorum {
-  double fraction = 1;
-  base::Duration grace = {};  ///< extra wait for the others once the quorum is met
-};
-
 class Gossip final : public Algorithm {
  public:
-  /// A node that joins at the first step, and the node that sends it the parameters.
-  struct Newcomer {
-    NodeId node = 0, sponsor = 0;
-  };
-
   struct Config {
     StepRange steps;
     Agreement agreement = {};
     OptimizerChange optimizer = {};             ///< in effect at the first step; rules see its rate
     std::vector<OptimizerChange> changes = {};  ///< later changes within these steps
     std::uint64_t seed = 0;                     ///< seed of the rule's random numbers
-    bool clients_take_turns = false;            ///< whether clients are sampled for each round
     std::vector<NodeId> members = {};           ///< participating nodes; empty: all
-    std::vector<Newcomer> newcomers = {};
-    bool begins_with_others = false;  ///< whether the members differ from the last phase's
     /// The steps that the rule's schedules span; by default `steps`.
     std::optional<StepRange> schedule = {};
     Quorum quorum = {};  ///< a fraction below 1 requires a rule that never gossips
@@ -95,18 +71,33 @@ class Gossip final : public Algorithm {
 
   StepRange steps() const override { return config_.steps; }
   VariableSet variables() const override { return rule_->variables(); }
-  VariableSet taken_over() const override {
-    return config_.begins_with_others ? rule_->common_variables() : variables();
-  }
   void begin_step(NodeId node, std::uint32_t step, Outbox& outbox) override;
   void on(NodeId node, const Payload& event, Outbox& outbox) override;
   Decision decide(Tag tag, const Measurement& measured) override;
-  void has_begun(Tag tag) override { averaged_ = tag.step + 1; }
+  void has_begun(Tag tag) override { averages_.has_begun(tag); }
   void save(base::Saver& saver) override { persist(saver); }
-  void load(base::Loader& loader) override;
+  void load(base::Loader& loader) override { persist(loader); }
   void prefetch(NodeId node) const override {
     __builtin_prefetch(&nodes_[static_cast<std::size_t>(node)]);
     if (fixed_ != nullptr) fixed_->prefetch(node);
+  }
+
+  const Rule& rule() const { return *rule_; }
+  /// Returns the step that the node is in or begins next.
+  std::uint32_t current_step(NodeId node) const {
+    return nodes_[static_cast<std::size_t>(node)].now.step;
+  }
+  /// The checkpoint format has the per-node state of a wrapping algorithm amid Gossip's own.
+  template <class Archive, class... State>
+  void persist(Archive& archive, std::vector<State>&... wrapper) {
+    archive.in_place(nodes_);
+    archive(policy_, counted_, rounds_);
+    if (relay_) archive(*relay_);
+    if constexpr (Archive::kLoading) knows_late_ = false;
+    archive.since(6, knows_late_);
+    archive.in_place(wrapper...);
+    archive(averages_);
+    if constexpr (Archive::kLoading) resume();
   }
 
  private:
@@ -123,20 +114,6 @@ class Gossip final : public Algorithm {
       archive(now, received, exchanging, joined, computing, kept);
     }
   };
-  /// A delayed average that a node hasn't applied yet.
-  struct Average {
-    Tag tag;
-    VersionId version = kNoVersion;
-    std::int32_t has_arrived = 0;
-  };
-  struct Averages {
-    std::vector<Average> pending;  ///< in step order
-    bool is_blocking = false;      ///< the first one blocks the end of the node's step
-    template <class Archive>
-    void persist(Archive& archive) {
-      archive(pending, is_blocking);
-    }
-  };
   /// The number of gossip rounds that precede a step with gossip.
   struct RoundCount {  // no padding, since it is saved as bytes
     std::int64_t step = 0;
@@ -150,21 +127,7 @@ class Gossip final : public Algorithm {
                           std::uint32_t step);
   static std::vector<bool> left_out(const Rule& rule, const Config& config);
 
-  template <class Archive>
-  void persist(Archive& archive) {
-    archive.in_place(nodes_);
-    archive(policy_, counted_, rounds_);
-    if (relay_) archive(*relay_);
-    archive.since(6, knows_late_);
-    if (config_.clients_take_turns) archive(awaits_model_);
-    if (plan_.has_delays()) archive(averages_);
-    if (quorum_ > 0) archive(averaged_);
-  }
-
   NodeState& at(NodeId node) { return nodes_[static_cast<std::size_t>(node)]; }
-  const Exchange& exchange(Tag tag) const {
-    return plan_.of(tag.step).exchanges[plan_.place(tag).exchange];
-  }
   bool is_controlled(Tag tag) const {
     return plan_.place(tag).exchange == plan_.of(tag.step).controlled;
   }
@@ -187,17 +150,9 @@ class Gossip final : public Algorithm {
     return rounds_.at(place_in_sequence(tag));
   }
 
-  bool has_new_clients(std::uint32_t step) const;
-  void send_to_next_client(NodeId node, Outbox& outbox);
-  void receive_as_client(NodeId node, const MessageReceived& message, Outbox& outbox);
-  void welcome(NodeId sponsor, Outbox& outbox);
-  void enter_run(NodeId node, const MessageReceived& message, Outbox& outbox);
-  void enter_step(NodeId node, Outbox& outbox);
   void compute(NodeId node, Outbox& outbox);
   void adapt(NodeId node, Outbox& outbox);
   void begin_exchange(NodeId node, Outbox& outbox);
-  void join_average(NodeId node, const Exchange& what, Outbox& outbox);
-  void catch_up(NodeId node, Tag average, Outbox& outbox);
   void count_rounds_before(std::uint32_t step);
   void send_to_all(NodeId node, Tag round, Outbox& outbox);
   bool sends_next(const ExchangePlan::Step& plan, std::size_t place) const;
@@ -209,12 +164,12 @@ class Gossip final : public Algorithm {
   void mix_by_weights(NodeId node, std::span<const Message> received, Outbox& outbox);
   void test(NodeId node, Outbox& outbox);
   void collective_done(NodeId node, const CollectiveDone& done, Outbox& outbox);
-  void on_delayed_average(NodeId node, const CollectiveDone& done, Outbox& outbox);
-  bool take_averages(NodeId node, Outbox& outbox);
+  void mixed(NodeId node, Tag exchange, Outbox& outbox);
   void leave_round(NodeId node, Outbox& outbox);
   void end_exchange(NodeId node, Outbox& outbox);
   void end_step(NodeId node, Outbox& outbox);
 
+  void resume();
   std::int64_t rounds_behind(const NodeState& node) const;
 
   std::unique_ptr<const Rule> rule_;
@@ -230,11 +185,7 @@ class Gossip final : public Algorithm {
   std::optional<RelaySum> relay_;  ///< set if the rule mixes by RelaySums
 
   std::vector<NodeState> nodes_;
-  /// With client sampling, per node: models it has yet to receive; −1 if one arrived early.
-  std::vector<std::int32_t> awaits_model_;
-  std::vector<Averages> averages_;  ///< per node, if any exchange has a delay
-  std::uint32_t quorum_;            ///< number of nodes; 0: all
-  std::uint32_t averaged_ = 0;      ///< one past the step of the last started quorum average
+  ExactAverages averages_;
   /// The last two steps in which any node has gossiped, the later one first. Under consensus
   /// control, no node is farther behind.
   std::array<RoundCount, 2> counted_;

@@ -19,14 +19,14 @@ namespace consim::sim {
 
 std::int64_t failures(const Loss& loss, std::uint64_t seed, const MessagePlace& message) {
   if (loss.probability == 0) return 0;
-  auto [from, to, step, round] = message;
+  auto [from, to, step, round, is_reliable] = message;
   if (loss.kind == Loss::Kind::kLinks && from > to) std::swap(from, to);
   base::Hash64 place(seed);
   place.add(static_cast<std::uint64_t>(from) << 32 | static_cast<std::uint32_t>(to));
   place.add(std::uint64_t{step} << 32 | round);
   const double u = 1 - base::RandomStream(place.value(), base::Purpose::kLoss).uniform();
   const auto k = static_cast<std::int64_t>(std::log(u) / std::log(loss.probability));  // u <= p^k
-  return loss.kind == Loss::Kind::kResent ? k : std::min<std::int64_t>(k, 1);
+  return loss.kind == Loss::Kind::kResent || is_reliable ? k : std::min<std::int64_t>(k, 1);
 }
 
 description::Fields<Loss> Loss::keys() {

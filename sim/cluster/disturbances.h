@@ -25,7 +25,7 @@ namespace consim::sim {
 //   kLinks     like kMessages, but the opposite message of the same exchange is lost too. A
 //              symmetric W then stays doubly stochastic, which preserves the mean over nodes
 //
-// Collectives are not subject to loss.
+// Collectives are not subject to loss, and a reliable message is retransmitted under every kind.
 //
 //   Loss loss{.kind = Loss::Kind::kLinks, .probability = 0.01, .timeout = Duration{5'000'000}};
 //   is_lost(loss, seed, {.from = 3, .to = 4, .step = 17});
@@ -49,21 +49,22 @@ struct Loss {
 struct MessagePlace {
   base::NodeId from = 0, to = 0;
   std::uint32_t step = 0, round = 0;
+  bool is_reliable = false;
 };
 
-/// Returns the number of failed transmissions of a message; at most 1 unless the kind is kResent.
+/// Returns the number of failed transmissions of a message; at most 1 unless it is retransmitted.
 std::int64_t failures(const Loss& loss, std::uint64_t seed, const MessagePlace& message);
 
 /// Returns the total number of transmissions. A permanently lost message also loads the network
 /// once.
 inline std::int64_t copies(const Loss& loss, std::uint64_t seed, const MessagePlace& message) {
-  if (loss.probability == 0 || loss.is_final()) return 1;
+  if (loss.probability == 0 || (loss.is_final() && !message.is_reliable)) return 1;
   return 1 + failures(loss, seed, message);
 }
 
 /// Whether the message is lost permanently.
 inline bool is_lost(const Loss& loss, std::uint64_t seed, const MessagePlace& message) {
-  return loss.is_final() && failures(loss, seed, message) > 0;
+  return loss.is_final() && !message.is_reliable && failures(loss, seed, message) > 0;
 }
 
 // Outages: periods in which a node is offline, because it has crashed, was preempted or is asleep.

@@ -92,6 +92,8 @@ class Algorithm {
   }
   /// Called when an average with a quorum starts. No more nodes can join it.
   virtual void has_begun(Tag) {}
+  /// Whether it sends EventKind::kReply, which checkpoints before format 10 store as round 1.
+  virtual bool sends_replies() const { return false; }
   virtual void save(base::Saver& saver) = 0;
   virtual void load(base::Loader& loader) = 0;
   /// Hints that an event for the node is imminent, so its state may be prefetched into the CPU

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/check.h"
-#include "sim/cluster/network_cost.h"
 #include "sim/learning/swarm.h"
 
 namespace consim::sim {
@@ -41,6 +40,7 @@ Engine::Engine(const Cluster& cluster, Parts parts)
       network_(cluster.link, cluster.nodes),
       outages_(cluster.outages, cluster.nodes, cluster.seed),
       nodes_(static_cast<std::size_t>(cluster.nodes)),
+      collectives_(cluster, members_, sizes_, outages_),
       outbox_(parts.swarm ? Outbox::For::kLearning : Outbox::For::kTimingOnly) {
   CONSIM_ASSERT(cluster.nodes >= 1 && !cluster.step_time.empty(), cluster.nodes);
   sizes_.plain = cluster.message_size;
@@ -90,13 +90,14 @@ void Engine::prefetch(const Event& event) const {
   algorithm_.prefetch(event.target);
 }
 
-// Packets still reach an offline node's port, but the node handles no events until it is back.
+// Packets still reach an offline node's port, but the node handles no events until it is back. The
+// result of a quorum average is delivered at once, since the node would get the same mean later.
 void Engine::handle(const Event& event) {
   if (event.event_class == EventClass::kComputeDone && is_discarded(event)) return;
   if (event.event_class == EventClass::kGraceOver) return end_grace(event);
   now_ = event.time;
   if (outages_.any() && event.event_class != EventClass::kPacketArrived &&
-      !is_quorum_average(event))
+      event.kind != EventKind::kQuorum)
     if (const base::Time back = outages_.back(event.target, now_); back > now_)
       return postpone(event, back);
   ++events_;
@@ -139,12 +140,6 @@ void Engine::postpone(const Event& event, base::Time time) {
   queue_.push(later);
 }
 
-// Whether the event completes an average with a quorum. It is delivered to offline nodes at once,
-// since they would get the same mean when they are back.
-bool Engine::is_quorum_average(const Event& event) {
-  return event.event_class == EventClass::kCollectiveDone && event.size_bytes == kWithQuorum;
-}
-
 // Whether the gradient was discarded, because the node has already ended its step.
 bool Engine::is_discarded(const Event& event) const {
   return event.tag.step < steps_behind(event.target);
@@ -158,14 +153,10 @@ void Engine::packet_arrived(const Event& event) {
   if (flows_) return flows_->begin(event);
   const base::Time time = network_.arrive(event.target, now_, event.size());
   if (!reaches(time)) return;
-  queue_.push({.time = time,
-               .target = event.target,
-               .source = event.source,
-               .sequence = event.sequence,
-               .version = event.version,
-               .tag = event.tag,
-               .size_bytes = event.size_bytes,
-               .event_class = EventClass::kMessageReceived});
+  Event received = event;
+  received.time = time;
+  received.event_class = EventClass::kMessageReceived;
+  queue_.push(received);
 }
 
 void Engine::message_received(const Event& event) {
@@ -217,6 +208,30 @@ void Engine::execute_intents(NodeId node) {
     begin_step(node, static_cast<std::uint32_t>(ended_step_ + 1));
 }
 
+// Checkpoints before format 10 mark a quorum by a size of 1, and store a message's number_in_step
+// as its round.
+void Engine::restore_kinds() {
+  const auto restore = [&](Event& event) {
+    using enum EventKind;
+    if (event.event_class == EventClass::kCollectiveDone && event.size_bytes == 1) {
+      event.kind = kQuorum;
+      event.size_bytes = 0;
+    }
+    if (event.event_class > EventClass::kMessageReceived) return;
+    for (const EventKind kind : {kWelcome, kClientModel, kReply})
+      if (event.tag.round == number_in_step(kind, 0) &&
+          (kind != kReply || algorithm_.sends_replies())) {
+        event.kind = kind;
+        event.tag.round = 0;
+      }
+  };
+  for (Event event : std::exchange(queue_, {}).sorted()) {
+    restore(event);
+    queue_.push(event);
+  }
+  if (flows_) flows_->change_all(restore);
+}
+
 void Engine::check_loaded() const {
   const auto is_node = [&](NodeId id) { return id >= 0 && id < cluster_.nodes; };
   const bool has_packets = cluster_.link.sharing != Sharing::kNone;
@@ -226,9 +241,6 @@ void Engine::check_loaded() const {
     base::require_loaded(has_packets || event.event_class != EventClass::kPacketArrived,
                          "invalid event class");
   }
-  for (const Collective& collective : collectives_)
-    base::require_loaded(collective.versions.size() == nodes_.size(),
-                         "a collective has the wrong number of nodes");
 }
 
 NodeTotals Engine::totals(NodeId node) const {
@@ -248,12 +260,12 @@ void Engine::compute(NodeId id, Compute intent) {
   if (!reaches(time)) return;
   node.begin_compute(now_, time - now_ - work);
   if (activities_ != nullptr) activities_->computes(id, intent.step, {now_, time});
-  queue_.push({.time = time,
-               .target = id,
-               .source = id,
-               .sequence = node.sequence++,
-               .tag = {intent.step, 0},
-               .event_class = EventClass::kComputeDone});
+  queue_.push(Event{.time = time,
+                    .target = id,
+                    .source = id,
+                    .sequence = node.sequence++,
+                    .tag = {intent.step, 0},
+                    .event_class = EventClass::kComputeDone});
   if (swarm_) swarm_->compute(id, intent.step);
 }
 
@@ -290,7 +302,8 @@ void Engine::send(NodeId id, const Send& intent) {
                 .size_bytes = size_bytes,
                 .event_class = cluster_.link.sharing == Sharing::kNone
                                    ? EventClass::kMessageReceived
-                                   : EventClass::kPacketArrived};
+                                   : EventClass::kPacketArrived,
+                .kind = intent.kind};
   const Loss& loss = cluster_.loss;
   const std::int64_t copies = sim::copies(loss, cluster_.seed, place_of(message));
   message.time = arrival(message, copies);
@@ -310,116 +323,63 @@ void Engine::send(NodeId id, const Send& intent) {
 }
 
 void Engine::join(NodeId id, const Join& intent) {
-  auto found = std::find_if(collectives_.begin(), collectives_.end(), [&](const Collective& c) {
-    return c.what.tag == intent.tag && c.what.operand == intent.operand;
-  });
-  if (found == collectives_.end()) {
-    const auto n = static_cast<std::size_t>(cluster_.nodes);
-    collectives_.push_back({intent, 0, std::vector<VersionId>(n, kAbsent)});
-    found = std::prev(collectives_.end());
-  }
-  const bool shares = swarm_ && intent.operand != Operand::kScalars;
-  found->versions[static_cast<std::size_t>(id)] =
-      shares ? swarm_->share(id, intent.variables) : kNoVersion;
-  if (intent.quorum > 0) {
-    found->weights.resize(nodes_.size());
-    found->weights[static_cast<std::size_t>(id)] = intent.weight;
-  }
-  const bool is_free = intent.quorum == 0 || collectives_end_ <= now_;
-  if (++found->joined == members_.count(intent.tag.step) && is_free) return begin_collective(found);
-  if (found->joined != intent.quorum) return;
-  const base::Time end = std::max(now_ + intent.grace, collectives_end_);
-  if (reaches(end))
-    queue_.push({.time = end,
-                 .target = id,
-                 .source = id,
-                 .sequence = at(id).sequence++,
-                 .tag = intent.tag,
-                 .event_class = EventClass::kGraceOver});
+  VersionId version = kNoVersion;
+  if (swarm_ && intent.operand != Operand::kScalars) version = swarm_->share(id, intent.variables);
+  const auto [started, grace_end] =
+      collectives_.join({id, version, outbox_.group(intent)}, intent, now_);
+  if (started) begin(*started);
+  if (grace_end && reaches(*grace_end))
+    queue_.push(Event{.time = *grace_end,
+                      .target = id,
+                      .source = id,
+                      .sequence = at(id).sequence++,
+                      .tag = intent.tag,
+                      .event_class = EventClass::kGraceOver});
 }
 
-void Engine::begin_collective(std::vector<Collective>::iterator found) {
-  if (found->what.quorum > 0) algorithm_.has_begun(found->what.tag);
-  finish_collective(*found);
-  collectives_.erase(found);
-}
-
-// Ends the grace period. The collective may already have started, if all nodes joined in time.
 void Engine::end_grace(const Event& event) {
-  const auto found = std::ranges::find_if(
-      collectives_, [&](const Collective& one) { return one.what.tag == event.tag; });
-  if (found == collectives_.end()) return;
+  const auto started = collectives_.end_grace(event.tag, event.time);
+  if (!started) return;
   now_ = event.time;
-  begin_collective(found);
+  begin(*started);
 }
 
-// Asks the algorithm for a decision. Returns false, and ends the run, if the target is unreachable.
-bool Engine::decide(const Collective& collective) {
-  const Tag tag = collective.what.tag;
-  CONSIM_ASSERT(swarm_ != nullptr, tag.step);
-  const Measurement measured = swarm_->measure_all(tag.step, collective.versions);
-  decided_ = {true, tag.step, algorithm_.decide(tag, measured)};
-  pause_ |= !decided_.decision.reached;
-  return decided_.decision.reached;
-}
-
-CollectiveCost Engine::cost_of(const Join& what) {
-  const bool averages = what.operand == Operand::kAverage;
-  if (!averages && what.size.count == 0) return {};
-  const AllReduce kind = averages ? cluster_.all_reduce : AllReduce::kRecursiveDoubling;
-  const base::Bytes size = averages ? sizes_.of(what.variables, what.parts) : what.size;
-  const bool is_early = averages && (what.variables & sizes_.early) == what.variables;
-  const std::int64_t since = members_.last_change(what.tag.step);
-  const auto [known, is_new] = collective_costs_.try_emplace({kind, is_early, size, since});
-  if (is_new) {
-    const Cluster members = subcluster(cluster_, members_.at(what.tag.step));
-    known->second =
-        is_early ? gradient_cost(members, kind, size) : all_reduce_cost(members, kind, size);
-  }
-  return known->second;
-}
-
-// Charges the collective to all nodes, from the time at which the last node joined. The transfer
-// starts when all nodes are online and the previous collective has finished.
-void Engine::finish_collective(Collective& collective) {
-  const CollectiveCost cost = cost_of(collective.what);
-  CONSIM_ASSERT(is_modelled(cost.duration), cost.duration.count());
-  const std::vector<NodeId> nodes = members_.at(collective.what.tag.step);
-  base::Time begin = std::max(now_, collectives_end_);
-  if (outages_.any() && collective.what.quorum == 0)
-    for (const NodeId id : nodes) begin = std::max(begin, outages_.back(id, now_));
-  const base::Time end = begin + cost.duration;
-  if (!reaches(end)) return;
-  collectives_end_ = end;
-  if (collective.what.operand == Operand::kMeasure && !decide(collective)) return;
-  const bool averages = swarm_ && collective.what.operand == Operand::kAverage;
-  if (!collective.weights.empty())
-    for (std::size_t i = collective.weights.size(); i-- > 0;)
-      if (collective.versions[i] == kAbsent)
-        collective.weights.erase(collective.weights.begin() + static_cast<std::ptrdiff_t>(i));
-  std::erase(collective.versions, kAbsent);
-  const VersionId mean =
-      averages ? swarm_->average(collective.versions, {collective.weights, std::ssize(nodes)})
-               : kNoVersion;
+// Issues the collective's tensor work, and charges it to its nodes from now on.
+void Engine::begin(const Collectives::Started& collective) {
+  const auto& [what, nodes, versions, weights, cost, end] = collective;
+  if (what.quorum > 0) algorithm_.has_begun(what.tag);
+  if (!reaches(end) || (what.operand == Operand::kMeasure && !decide(collective))) return;
+  const VersionId mean = swarm_ && what.operand == Operand::kAverage
+                             ? swarm_->average(versions, {weights, std::ssize(nodes)})
+                             : kNoVersion;
   for (std::size_t place = 0; place < nodes.size(); ++place) {
-    const NodeId id = nodes[place];
-    NodeAccount& node = at(id);
+    NodeAccount& node = at(nodes[place]);
     node.begin_traffic(now_);
     const std::int64_t bytes = cost.bytes_of(static_cast<NodeId>(place)).count;
     node.bytes_sent += bytes;
     node.bytes_received += bytes;
     bytes_sent_ += bytes;
     const Event done{.time = end,
-                     .target = id,
-                     .source = id,
+                     .target = nodes[place],
+                     .source = nodes[place],
                      .sequence = node.sequence++,
                      .version = mean,
-                     .tag = collective.what.tag,
-                     .size_bytes = collective.what.quorum > 0 ? kWithQuorum : 0,
-                     .event_class = EventClass::kCollectiveDone};
+                     .tag = what.tag,
+                     .event_class = EventClass::kCollectiveDone,
+                     .kind = what.quorum > 0 ? EventKind::kQuorum : EventKind::kPlain};
     if (activities_ != nullptr) activities_->joins(done, {now_, end}, {bytes});
     queue_.push(done);
   }
+}
+
+// Asks the algorithm for a decision. Returns false, and ends the run, if the target is unreachable.
+bool Engine::decide(const Collectives::Started& collective) {
+  const Tag tag = collective.what.tag;
+  CONSIM_ASSERT(swarm_ != nullptr, tag.step);
+  const Measurement measured = swarm_->measure_all(tag.step, collective.versions);
+  decided_ = {true, tag.step, algorithm_.decide(tag, measured)};
+  pause_ |= !decided_.decision.reached;
+  return decided_.decision.reached;
 }
 
 // Whether all participating nodes have ended the first open step.

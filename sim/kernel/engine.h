@@ -45,20 +45,19 @@
 // sends fewer than 2^63 bytes.
 //
 // Complexity: amortized O(1) per event, except for messages that flow through a fabric (flows.h).
-// Memory: about 64 bytes per node, plus the pending events.
+// Memory: about 72 bytes per node, plus the pending events.
 #pragma once
 
 #include <atomic>
 #include <cstdint>
 #include <limits>
-#include <map>
 #include <optional>
-#include <tuple>
 #include <vector>
 
 #include "base/hash.h"
 #include "sim/cluster/cluster.h"
 #include "sim/kernel/algorithm.h"
+#include "sim/kernel/collectives.h"
 #include "sim/kernel/event_queue.h"
 #include "sim/kernel/message_flows.h"
 #include "sim/kernel/node_account.h"
@@ -101,6 +100,7 @@ class Engine {
   };
 
   Engine(const Cluster& cluster, Parts parts);
+  Engine(const Engine&) = delete;  // its parts refer to each other
 
   /// Begins the first step on every node. Call it once, unless resuming from a checkpoint.
   void start();
@@ -127,23 +127,16 @@ class Engine {
     archive.in_place(nodes_);
     archive(queue_, network_, now_, events_, messages_, bytes_sent_, event_hash_, open_steps_,
             first_open_step_, collectives_, decided_, time_exhausted_);
-    archive.since(8, collectives_end_, last_end_);
+    collectives_.persist_occupancy(archive);
+    archive.since(8, last_end_);
+    bool has_kinds = !Archive::kLoading;
+    archive.since(10, has_kinds);
     if (flows_) archive(*flows_);
+    if (!has_kinds) restore_kinds();
     if constexpr (Archive::kLoading) check_loaded();
   }
 
  private:
-  struct Collective {
-    Join what;
-    std::int64_t joined = 0;
-    std::vector<VersionId> versions;   ///< by node: kNoVersion if none is needed, or kAbsent
-    std::vector<double> weights = {};  ///< by node, with a quorum
-    template <class Archive>
-    void persist(Archive& archive) {
-      archive(what.tag, what.operand, what.variables, what.size, joined, versions);
-      archive.since(8, what.parts, what.quorum, weights);
-    }
-  };
   struct Decided {
     bool any = false;
     std::uint32_t step = 0;
@@ -155,8 +148,6 @@ class Engine {
     }
   };
 
-  static constexpr VersionId kAbsent = kNoVersion - 1;  ///< marks a node that has not joined
-
   struct IntentVisitor;  // visitor that executes one intent of a node
   void prefetch(const Event& event) const;
   void handle(const Event& event);
@@ -167,18 +158,16 @@ class Engine {
   base::Time arrival(const Event& message, std::int64_t copies);
   void send(NodeId node, const Send& intent);
   void join(NodeId node, const Join& intent);
-  CollectiveCost cost_of(const Join& what);
-  void begin_collective(std::vector<Collective>::iterator found);
-  void finish_collective(Collective& collective);
   void end_grace(const Event& event);
-  bool decide(const Collective& collective);
+  void begin(const Collectives::Started& collective);
+  bool decide(const Collectives::Started& collective);
   void end_step(NodeId node, EndStep intent);
+  void restore_kinds();
   void check_loaded() const;
   void packet_arrived(const Event& event);
   void message_received(const Event& event);
   bool reaches(base::Time time);
   bool is_lost(const Event& message) const;
-  static bool is_quorum_average(const Event& event);
   bool is_discarded(const Event& event) const;
   void discard_gradient(NodeId node, std::uint32_t step);
   void postpone(const Event& event, base::Time time);
@@ -206,8 +195,7 @@ class Engine {
   Outages outages_;
   std::optional<MessageFlows> flows_;  ///< with Sharing::kFlows
   std::vector<NodeAccount> nodes_;
-  std::vector<Collective> collectives_;        ///< joined by some node, but not yet started
-  base::Time collectives_end_ = base::kStart;  ///< end time of the last started collective
+  Collectives collectives_;
   /// For each step from first_open_step_ on, the number of nodes that have ended it. In an
   /// asynchronous run, the number of local steps completed in the first open logical step.
   std::vector<std::int64_t> open_steps_;
@@ -220,9 +208,6 @@ class Engine {
   base::Hash64 event_hash_;
 
   Outbox outbox_;
-  /// Cache for cost_of.
-  std::map<std::tuple<AllReduce, bool, base::Bytes, std::int64_t>, CollectiveCost>
-      collective_costs_;
   Decided decided_;
   std::int64_t ended_step_ = -1;  ///< step that the current node's intents ended; -1 if none
   bool time_exhausted_ = false;

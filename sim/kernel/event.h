@@ -44,10 +44,16 @@ struct Tag {
 /// Number of bits in which an Event stores the size of its message.
 inline constexpr int kSizeBits = 56;
 
-/// Value of Event::size_bytes that marks a collective with a quorum.
-inline constexpr std::uint64_t kWithQuorum = 1;
+/// The purpose of a message or collective.
+enum class EventKind : std::uint8_t {
+  kPlain,
+  kReply,        ///< a message that answers the one with the same tag
+  kWelcome,      ///< a message with the parameters for a node that joins the run; never dropped
+  kClientModel,  ///< a message with the model for a newly sampled client
+  kQuorum        ///< an average with a quorum
+};
 
-/// The kind of an event. Simultaneous events are handled in this order.
+/// What has happened. Simultaneous events are handled in this order.
 enum class EventClass : std::uint8_t {
   kPacketArrived,    ///< internal to the cluster: a message's first byte arrives
   kMessageReceived,  ///< this and the next two: see the payloads of the same names
@@ -63,6 +69,7 @@ struct MessageReceived {
   base::Bytes size;
   VersionId version = kNoVersion;
   NodeId from = 0;
+  EventKind kind = EventKind::kPlain;
   bool operator==(const MessageReceived&) const = default;
 };
 /// The collective that the nodes joined under this tag has finished. For an average, `version`
@@ -70,6 +77,7 @@ struct MessageReceived {
 struct CollectiveDone {
   Tag tag;
   VersionId version = kNoVersion;
+  EventKind kind = EventKind::kPlain;
   bool operator==(const CollectiveDone&) const = default;
 };
 /// The node has finished computing the gradient of this local step.
@@ -88,13 +96,15 @@ struct Event {
   std::uint32_t sequence = 0;                ///< modulo 2^32
   VersionId version = kNoVersion;            ///< contents of a message or result of a collective
   Tag tag = {};                              ///< compute events use only the step
-  std::uint64_t size_bytes : kSizeBits = 0;  ///< message size; for a collective, 0 or kWithQuorum
-  EventClass event_class : 8 = EventClass::kComputeDone;
+  std::uint64_t size_bytes : kSizeBits = 0;  ///< message size
+  EventClass event_class : 4 = EventClass::kComputeDone;
+  EventKind kind : 4 = EventKind::kPlain;
 
   base::Bytes size() const { return {static_cast<std::int64_t>(size_bytes)}; }
   void check_loaded() const {
     base::require_loaded(time >= base::kStart && time < base::kEndOfTime, "invalid event time");
     base::require_loaded(event_class <= EventClass::kGraceOver, "invalid event class");
+    base::require_loaded(kind <= EventKind::kQuorum, "invalid event kind");
   }
   bool operator==(const Event&) const = default;
 };
@@ -111,17 +121,26 @@ inline bool earlier(const Event& a, const Event& b) {
 
 std::string to_string(const Event& event);
 
+/// Returns the number that tells apart the messages of one step between two nodes. It selects the
+/// random draws for their loss, so results depend on its values.
+inline std::uint32_t number_in_step(EventKind kind, std::uint32_t round) {
+  if (kind == EventKind::kWelcome) return 0xfffffffe;
+  if (kind == EventKind::kClientModel) return 0xffffffff;
+  return kind == EventKind::kReply ? round + 1 : round;
+}
+
 inline MessagePlace place_of(const Event& message) {
-  return {message.source, message.target, message.tag.step, message.tag.round};
+  return {message.source, message.target, message.tag.step,
+          number_in_step(message.kind, message.tag.round), message.kind == EventKind::kWelcome};
 }
 
 /// Converts an event for the algorithm. Requires an event class that is not internal.
 inline Payload payload(const Event& event) {
   switch (event.event_class) {
     case EventClass::kMessageReceived:
-      return MessageReceived{event.tag, event.size(), event.version, event.source};
+      return MessageReceived{event.tag, event.size(), event.version, event.source, event.kind};
     case EventClass::kCollectiveDone:
-      return CollectiveDone{event.tag, event.version};
+      return CollectiveDone{event.tag, event.version, event.kind};
     case EventClass::kComputeDone:
       return ComputeDone{event.tag.step};
     case EventClass::kPacketArrived:

@@ -53,6 +53,12 @@ void MessageFlows::close(const Event& received) {
   busy->waiting.erase(busy->waiting.begin());
 }
 
+void MessageFlows::change_all(const std::function<void(Event&)>& change) {
+  std::ranges::for_each(messages_, change);
+  for (std::vector<Connection>& connections : connections_)
+    for (Connection& one : connections) std::ranges::for_each(one.waiting, change);
+}
+
 std::vector<Event> MessageFlows::all_waiting() const {
   std::vector<Event> events;
   for (const std::vector<Connection>& connections : connections_)

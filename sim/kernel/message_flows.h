@@ -14,6 +14,7 @@
 //   Time next = flows.next(queue, now);   // time of the earliest event, including arrivals
 #pragma once
 
+#include <functional>
 #include <vector>
 
 #include "sim/cluster/cluster.h"
@@ -36,6 +37,8 @@ class MessageFlows {
   /// Returns the time of the next event, or at least kEndOfTime if that is beyond the clock's
   /// range. Messages that arrive by then are moved to the queue. Requires any().
   base::Time next(EventQueue& queue, base::Time now);
+  /// Applies `change` to every message, which must keep its nodes and size.
+  void change_all(const std::function<void(Event&)>& change);
 
   template <class Archive>
   void persist(Archive& archive) {

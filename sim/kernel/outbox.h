@@ -92,6 +92,7 @@ struct Send {
   VariableSet variables = kModel;
   std::uint32_t numbers = 0;
   std::uint32_t parts = 1;
+  EventKind kind = EventKind::kPlain;
   bool operator==(const Send&) const = default;
 };
 /// The operation that a collective performs on the nodes' variables.
@@ -100,7 +101,7 @@ enum class Operand : std::uint8_t {
   kMeasure,  ///< measures them for Algorithm::decide; an oracle's measurement takes no time
   kScalars   ///< only charges the time to sum scalars, whose sum the algorithm already knows
 };
-/// Contributes variables to a collective over all nodes. The collective starts when the last node
+/// Contributes variables to a collective (sim/kernel/collectives.h). It starts when the last node
 /// has joined, and ends with CollectiveDone. An average costs as much as the cluster's all-reduce.
 /// Measurements and scalars cost a recursive doubling of `size` bytes, or nothing if `size` is 0.
 struct Join {
@@ -116,6 +117,7 @@ struct Join {
   std::uint32_t quorum = 0;
   base::Duration grace = {};
   double weight = 1;
+  std::uint32_t first = 0, count = 0;  ///< the named group, set by the Outbox
   bool operator==(const Join&) const = default;
 };
 /// Marks the current x as the input to the mixing of logical step `step`, for
@@ -179,8 +181,15 @@ class Outbox {
   void send(NodeId to, Tag tag, VariableSet variables = kModel, std::uint32_t numbers = 0) {
     send(Send{to, tag, variables, numbers});
   }
-  void send(const Send& intent) { intents_.push_back(intent); }
-  void join(const Join& intent) { intents_.push_back(intent); }
+  void send(const Send& intent) { intents_.emplace_back(intent); }
+  /// Joins a collective among `group`, or by default among all members of the tag's step. A group
+  /// lists its nodes in ascending order, including this one. It can't have a quorum or be measured.
+  void join(Join intent, std::span<const NodeId> group = {}) {
+    intent.first = group.empty() ? 0 : static_cast<std::uint32_t>(groups_.size());
+    intent.count = static_cast<std::uint32_t>(group.size());
+    groups_.insert(groups_.end(), group.begin(), group.end());
+    intents_.push_back(intent);
+  }
   void enter_mixing(std::uint32_t step) {
     if (learning_) intents_.push_back(EnterMixing{step});
   }
@@ -192,9 +201,13 @@ class Outbox {
   std::span<const Term> terms(const Combine& combine) const {
     return std::span(terms_).subspan(combine.first, combine.count);
   }
+  std::span<const NodeId> group(const Join& join) const {
+    return std::span(groups_).subspan(join.first, join.count);
+  }
   void clear() {
     intents_.clear();
     terms_.clear();
+    groups_.clear();
   }
 
  private:
@@ -207,6 +220,7 @@ class Outbox {
   bool learning_;
   std::vector<Intent> intents_;
   std::vector<Term> terms_;
+  std::vector<NodeId> groups_;
 };
 
 }  // namespace consim::sim

@@ -37,6 +37,7 @@ class Phases final : public Algorithm {
   void on(NodeId node, const Payload& event, Outbox& outbox) override;
   Decision decide(Tag tag, const Measurement& measured) override;
   void has_begun(Tag tag) override { algorithms_[phase_of(tag.step)]->has_begun(tag); }
+  bool sends_replies() const override { return algorithms_.front()->sends_replies(); }
   /// Saves only the phases that some node has reached, so a resumed run may change the later ones.
   void save(base::Saver& saver) override;
   void load(base::Loader& loader) override;

@@ -61,9 +61,10 @@ void MessageLog::receives(const sim::Event& message) {
   const bool is_heard = message.version != sim::kNoVersion && !failure_ &&
                         std::ranges::find(config_.edges, edge) != config_.edges.end();
   if (!is_heard) return;
-  const auto [step, round] = message.tag;
+  const std::uint32_t step = message.tag.step;
+  const std::uint32_t round = sim::number_in_step(message.kind, message.tag.round);
   const auto next = std::ranges::upper_bound(config_.pieces, step, {}, &Fragments::start);
-  const std::uint16_t pieces = std::prev(next)->count;
+  const std::uint16_t pieces = message.kind == sim::EventKind::kPlain ? std::prev(next)->count : 1;
   const std::vector<std::vector<double>> rows = swarm_.received(message.version);
   const sim::Slice slice{static_cast<std::uint16_t>(pieces == 1 ? 0 : round % pieces), pieces};
   const fs::path file = folder_of(edge) / fmt::format("{:06}-{}.npy", step, round);

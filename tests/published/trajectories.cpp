@@ -70,9 +70,11 @@ class Watched final : public sim::Algorithm, public sim::Observer {
     if (asynchronous()) {
       const std::vector<double> x = swarm_.values(node, sim::kModel);
       if (const auto* message = std::get_if<sim::MessageReceived>(&event))
-        record({node, 2, message->from, message->tag.step, message->tag.round}, x);
+        record({node, 2, message->from, message->tag.step,
+                sim::number_in_step(message->kind, message->tag.round)},
+               x);
       else if (const auto* done = std::get_if<sim::CollectiveDone>(&event))
-        record({node, 3, -1, done->tag.step, done->tag.round}, x);
+        record({node, 3, -1, done->tag.step, done->kind == sim::EventKind::kQuorum ? 0 : 1}, x);
       else
         record({node, 1, -1, std::get<sim::ComputeDone>(event).step, 0}, x);
     }

@@ -1,0 +1,115 @@
+#include "sim/kernel/collectives.h"
+
+#include <functional>
+
+#include "base/check.h"
+#include "sim/cluster/network_cost.h"
+
+namespace consim::sim {
+namespace {
+
+bool is_group(std::span<const NodeId> group, int nodes) {
+  return group.front() >= 0 && group.back() < nodes &&
+         std::ranges::adjacent_find(group, std::greater_equal()) == group.end();
+}
+
+}  // namespace
+
+Collectives::Progress Collectives::join(const Contribution& from, const Join& what,
+                                        base::Time now) {
+  const auto [node, version, group] = from;
+  const auto found = open(what, group);
+  const auto place = static_cast<std::size_t>(
+      group.empty() ? node : std::ranges::find(group, node) - group.begin());
+  CONSIM_ASSERT(place < found->versions.size() && found->versions[place] == kAbsent, node, place);
+  found->versions[place] = version;
+  if (what.quorum > 0) {
+    found->weights.resize(found->versions.size());
+    found->weights[place] = what.weight;
+  }
+  const std::int64_t all = group.empty() ? members_.count(what.tag.step) : std::ssize(group);
+  if (++found->joined == all && (what.quorum == 0 || free_at(group) <= now))
+    return {.started = start(found, now)};
+  if (found->joined != what.quorum) return {};
+  return {.grace_end = std::max(now + what.grace, free_at(group))};
+}
+
+std::vector<Collectives::Open>::iterator Collectives::open(const Join& what,
+                                                           std::span<const NodeId> group) {
+  const auto found = std::ranges::find_if(open_, [&](const Open& one) {
+    return one.what.tag == what.tag && one.what.operand == what.operand &&
+           std::ranges::equal(one.group, group);
+  });
+  if (found != open_.end()) return found;
+  CONSIM_ASSERT(group.empty() || (is_group(group, cluster_.nodes) && what.quorum == 0 &&
+                                  what.operand != Operand::kMeasure),
+                what.tag.step, what.tag.round);
+  const std::size_t places = group.empty() ? free_at_.size() : group.size();
+  open_.push_back({what, {group.begin(), group.end()}, std::vector<VersionId>(places, kAbsent)});
+  return std::prev(open_.end());
+}
+
+std::optional<Collectives::Started> Collectives::end_grace(Tag tag, base::Time now) {
+  const auto found = std::ranges::find_if(
+      open_, [&](const Open& one) { return one.what.tag == tag && one.what.quorum > 0; });
+  if (found == open_.end()) return {};
+  return start(found, now);
+}
+
+Collectives::Started Collectives::start(std::vector<Open>::iterator found, base::Time now) {
+  const auto& [what, group, versions, weights, joined] = *found;
+  Started started{what, group.empty() ? members_.at(what.tag.step) : group};
+  for (std::size_t place = 0; place < versions.size(); ++place) {
+    if (versions[place] == kAbsent) continue;
+    started.versions.push_back(versions[place]);
+    if (!weights.empty()) started.weights.push_back(weights[place]);
+  }
+  base::Time begin = std::max(now, free_at(group));
+  if (outages_.any() && what.quorum == 0)
+    for (const NodeId node : started.nodes) begin = std::max(begin, outages_.back(node, now));
+  started.cost = cost_of(*found);
+  const base::Duration duration = started.cost.duration;
+  CONSIM_ASSERT(duration.count() >= 0 && duration <= base::kMaxModeledDuration, duration.count());
+  started.end = begin + duration;
+  if (group.empty()) std::ranges::fill(free_at_, started.end);
+  for (const NodeId node : group) free_at_[static_cast<std::size_t>(node)] = started.end;
+  open_.erase(found);
+  return started;
+}
+
+base::Time Collectives::free_at(std::span<const NodeId> group) const {
+  base::Time time = group.empty() ? std::ranges::max(free_at_) : base::kStart;
+  for (const NodeId node : group) time = std::max(time, free_at_[static_cast<std::size_t>(node)]);
+  return time;
+}
+
+// Costs of named groups aren't cached, since an algorithm may draw new groups in every round.
+CollectiveCost Collectives::cost_of(const Open& collective) {
+  const Join& what = collective.what;
+  const bool averages = what.operand == Operand::kAverage;
+  if (!averages && what.size.count == 0) return {};
+  const AllReduce kind = averages ? cluster_.all_reduce : AllReduce::kRecursiveDoubling;
+  const base::Bytes size = averages ? sizes_.of(what.variables, what.parts) : what.size;
+  const bool is_early = averages && (what.variables & sizes_.early) == what.variables;
+  const auto among = [&](const std::vector<NodeId>& nodes) {
+    const Cluster some = subcluster(cluster_, nodes);
+    return is_early ? gradient_cost(some, kind, size) : all_reduce_cost(some, kind, size);
+  };
+  if (!collective.group.empty()) return among(collective.group);
+  const std::int64_t since = members_.last_change(what.tag.step);
+  const auto [known, is_new] = costs_.try_emplace({kind, is_early, size, since});
+  if (is_new) known->second = among(members_.at(what.tag.step));
+  return known->second;
+}
+
+void Collectives::check_sizes() const {
+  const auto nodes = static_cast<std::size_t>(cluster_.nodes);
+  base::require_loaded(free_at_.size() == nodes, "the occupancy has the wrong number of nodes");
+  for (const auto& [what, group, versions, weights, joined] : open_)
+    base::require_loaded((group.empty() || is_group(group, cluster_.nodes)) &&
+                             versions.size() == (group.empty() ? nodes : group.size()) &&
+                             (weights.empty() || weights.size() == versions.size()),
+                         "a collective has the wrong number of nodes");
+}
+
+}  // namespace consim::sim

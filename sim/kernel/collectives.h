@@ -1,0 +1,113 @@
+// Decides when collectives start and end: who has joined, quorums, grace periods and costs.
+//
+// A collective is identified by its tag, its operand and its group, which by default consists of
+// all members of the tag's step. It starts when the whole group has joined or, with a quorum, when
+// the grace period is over (Join). It then occupies its nodes until
+//
+//   end = max(start, end of their previous collectives, time when they are all online) + cost
+//
+// so collectives of disjoint groups run concurrently. One without a named group occupies the whole
+// cluster, and one with a quorum doesn't wait for offline nodes. The cost is that of an otherwise
+// idle network (sim/cluster/network_cost.h), even if concurrent groups share links of a fabric.
+//
+//   const auto [started, grace_end] = collectives.join({node, version, group}, intent, now);
+//   if (started) schedule_done(started->nodes, started->end);
+//
+// A new kind of collective needs an Operand, a case in cost_of, and its result in Engine::begin.
+// Complexity: O(open collectives + named group) per join, and O(group) per start, plus its cost.
+#pragma once
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <span>
+#include <tuple>
+#include <vector>
+
+#include "sim/cluster/cluster.h"
+#include "sim/kernel/algorithm.h"
+
+namespace consim::sim {
+
+class Collectives {
+ public:
+  struct Contribution {
+    NodeId node = 0;
+    VersionId version = kNoVersion;
+    std::span<const NodeId> group = {};  ///< as in Outbox::join
+  };
+  struct Started {
+    Join what;
+    std::vector<NodeId> nodes;             ///< the nodes that receive the result, ascending
+    std::vector<VersionId> versions = {};  ///< the contributions, in node order
+    std::vector<double> weights = {};      ///< one per contribution, with a quorum
+    CollectiveCost cost = {};
+    base::Time end = {};
+  };
+  struct Progress {
+    std::optional<Started> started = {};
+    std::optional<base::Time> grace_end = {};  ///< when to call end_grace, if the quorum is now met
+  };
+
+  /// Keeps references to all arguments.
+  Collectives(const Cluster& cluster, const Members& members, const MessageSizes& sizes,
+              Outages& outages)
+      : cluster_(cluster),
+        members_(members),
+        sizes_(sizes),
+        outages_(outages),
+        free_at_(static_cast<std::size_t>(cluster.nodes), base::kStart) {}
+
+  Progress join(const Contribution& from, const Join& what, base::Time now);
+  /// Starts the average with this tag, unless it has started because all nodes joined in time.
+  std::optional<Started> end_grace(Tag tag, base::Time now);
+
+  template <class Archive>
+  void persist(Archive& archive) {
+    archive(open_);
+  }
+  /// Formats 8 and 9 have one end time for all nodes, which they store apart from the rest.
+  template <class Archive>
+  void persist_occupancy(Archive& archive) {
+    base::Time all = free_at({});
+    archive.since(8, all);
+    if constexpr (Archive::kLoading) std::ranges::fill(free_at_, all);
+    archive.since(10, free_at_);
+    if constexpr (Archive::kLoading) check_sizes();
+  }
+
+ private:
+  static constexpr VersionId kAbsent = kNoVersion - 1;  ///< marks a node that has not joined
+
+  /// A collective that some node has joined, but that hasn't started.
+  struct Open {
+    Join what;
+    std::vector<NodeId> group;
+    std::vector<VersionId> versions;   ///< by place in a named group, or else by node
+    std::vector<double> weights = {};  ///< by node, with a quorum
+    std::int64_t joined = 0;
+    template <class Archive>
+    void persist(Archive& archive) {
+      archive(what.tag, what.operand, what.variables, what.size, joined, versions);
+      archive.since(8, what.parts, what.quorum, weights);
+      archive.since(10, group);
+    }
+  };
+
+  std::vector<Open>::iterator open(const Join& what, std::span<const NodeId> group);
+  Started start(std::vector<Open>::iterator found, base::Time now);
+  base::Time free_at(std::span<const NodeId> group) const;
+  CollectiveCost cost_of(const Open& collective);
+  void check_sizes() const;
+
+  const Cluster& cluster_;
+  const Members& members_;
+  const MessageSizes& sizes_;
+  Outages& outages_;
+  std::vector<Open> open_;
+  std::vector<base::Time> free_at_;  ///< by node: the end of its last collective
+  /// Cached costs of collectives among all members.
+  std::map<std::tuple<AllReduce, bool, base::Bytes, std::int64_t>, CollectiveCost> costs_;
+};
+
+}  // namespace consim::sim
