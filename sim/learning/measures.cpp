@@ -301,6 +301,10 @@ Measurement Measures::measure_all(TensorWork::Lock& lock, std::uint32_t step,
   const bool spread = of_step.probed && of_step.gradient.folded == of_step.members;
   if (spread) tasks.push_back(of_step.gradient.last);
   work_.wait_for(lock, tasks);
+  if (std::cmp_less(n, store.nodes)) {  // the other nodes' gradients may still be running
+    work_.help_until(lock, [&] { return of_step.pending == 0; });
+    exclude_unmeasured(step, of_step);
+  }
   Measurement result;
   result.nodes = n;
   result.rounding = std::ldexp(1.0, store.scalar == Scalar::kFloat ? -24 : -53);

@@ -62,7 +62,8 @@ Swarm::Swarm(const Learner& learner, const Config& config)
 
 Swarm::Swarm(const Learner& learner, const Config& config, Variables all)
     : config_(config),
-      measured_(learner.nodes(), without_attackers(config.stays, config.attackers)),
+      measured_(learner.nodes(),
+                config.client ? config.stays : without_attackers(config.stays, config.attackers)),
       work_(learner, config.threads),
       states_(declare_states(all, config.optimizer, config.changes)),
       versions_(learner.nodes(), all.size()),
@@ -381,14 +382,20 @@ void Swarm::forget(NodeId id, Variable variable) {
 VersionId Swarm::share(NodeId id, VariableSet variables) {
   auto guard = work_.lock();
   if (variables.has(kGradient)) take_gradient(guard, id);
-  at(id);
   Versions::Shared shared{variables};
-  const bool is_forged = is_attacker(id) && forges(config_.attack);
+  const bool is_forged = is_attacker(id, at(id).step) && forges(config_.attack);
   variables.for_each([&](Variable variable) {
     const RowId row = is_forged ? forged(guard, id, variable) : row_of(id, variable);
     shared.rows[variables.place(variable)] = row;
     if (row != kNoRow && !is_forged) work_.store.pool.use(row);
   });
+  return versions_.add(shared, 1);
+}
+
+VersionId Swarm::snapshot(NodeId id) {
+  auto guard = work_.lock();
+  Versions::Shared shared{kModel};
+  work_.store.pool.use(shared.rows[0] = row_of(id, kModel));
   return versions_.add(shared, 1);
 }
 
@@ -404,7 +411,8 @@ RowId Swarm::forged(Lock& guard, NodeId id, Variable variable) {
   after_ = {store.writer(own)};
   for (NodeId other = 0; other < store.nodes; ++other) {
     const RowId row = row_of(other, variable);
-    if (row == kNoRow || !measured_.has(other, at(id).step)) continue;
+    if (row == kNoRow || !measured_.has(other, at(id).step) || is_attacker(other, at(id).step))
+      continue;
     task.honest.push_back(row);
     after_.push_back(store.writer(row));
   }
@@ -460,9 +468,14 @@ Measurement Swarm::measure_all(std::uint32_t step, std::span<const VersionId> ve
   auto guard = work_.lock();
   CONSIM_ASSERT(versions.size() == nodes_.size(), versions.size(), nodes_.size());
   std::vector<RowId> rows;
-  for (const VersionId version : versions) rows.push_back(versions_.take(version, kModel));
+  for (NodeId id = 0; id < work_.store.nodes; ++id) {
+    rows.push_back(versions_.take(versions[static_cast<std::size_t>(id)], kModel));
+    if (measured_.has(id, step)) continue;
+    retire(guard, rows.back());
+    rows.pop_back();
+  }
   Measurement result = measures_.measure_all(guard, step, rows);
-  result.setting = {reach(optimizer(step), learning_rate(step)), static_cast<int>(versions.size())};
+  result.setting = {reach(optimizer(step), learning_rate(step)), static_cast<int>(rows.size())};
   for (const RowId row : rows) work_.store.pool.release(row);
   return result;
 }

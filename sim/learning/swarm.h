@@ -46,6 +46,7 @@
 #pragma once
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <span>
 #include <vector>
@@ -81,6 +82,9 @@ class Swarm {
     std::vector<MembershipSpan> stays = {};  ///< nodes that join late or leave
     Attack attack = {};
     std::vector<NodeId> attackers = {};  ///< Byzantine nodes, ascending; excluded from metrics
+    /// With client sampling, returns the client that a node runs in a step. `attackers` then lists
+    /// clients, and all nodes are measured.
+    std::function<NodeId(NodeId, std::int64_t)> client = {};
   };
 
   Swarm(const Learner& learner, const Config& config);
@@ -115,6 +119,8 @@ class Swarm {
   /// Returns a snapshot of the variables for a message. For a Byzantine node, it holds the forged
   /// values.
   VersionId share(NodeId node, VariableSet variables);
+  /// Returns a snapshot of the node's true x, for measure_all.
+  VersionId snapshot(NodeId node);
   /// Returns the values of a version's variables, in declaration order; unwritten ones are all
   /// zeros. Blocks.
   std::vector<std::vector<double>> received(VersionId version);
@@ -126,7 +132,7 @@ class Swarm {
   /// receiver must release the result once.
   VersionId average(std::span<const VersionId> versions, const Mean& mean);
   VersionId average(std::span<const VersionId> versions) { return average(versions, Mean()); }
-  /// Measures the nodes' x in this logical step. Takes one shared version per node and releases
+  /// Measures the honest nodes' x in this logical step. Takes one version per node and releases
   /// them. Blocks.
   Measurement measure_all(std::uint32_t step, std::span<const VersionId> versions);
   /// Computes the pending gradient if the rule has not used it, so that its loss is still recorded.
@@ -213,8 +219,10 @@ class Swarm {
   void take_gradient(Lock& lock, NodeId node);
   bool is_above(Lock& lock, NodeId node, Variable variable, double norm);
   OptimizerStep optimizer_step(Lock& lock, NodeId node, bool in_place);
-  bool is_attacker(NodeId node) const {
-    return !config_.attackers.empty() && std::ranges::binary_search(config_.attackers, node);
+  bool is_attacker(NodeId node, std::int64_t step) const {
+    return !config_.attackers.empty() &&
+           std::ranges::binary_search(config_.attackers,
+                                      config_.client ? config_.client(node, step) : node);
   }
   TaskRef submit_mean(std::vector<RowId> rows, std::span<const double> weights, RowId out);
   RowId forged(Lock& lock, NodeId node, Variable variable);
