@@ -75,15 +75,13 @@ std::vector<Stretch> stretches(const Assembly& parts, bool joined) {
   return all;
 }
 
-void enable_client_sampling(const Scenario& scenario, Assembly& parts) {
+models::ClientSampler sampler_of(const Scenario& scenario, const Assembly& parts) {
   std::vector<models::ClientSampler::Rounds> rounds;
   for (const Stretch& phases : stretches(parts, true)) {
     const PhaseParts& phase = parts.phases[phases.first];
     rounds.push_back({phase.start, sim::rule_of(phase.algorithm.rule)->period()});
   }
-  const models::ClientSampler turns({clients(scenario), scenario.seed}, std::move(rounds));
-  parts.machine.learner =
-      models::on_nodes(std::move(parts.machine.learner), nodes(scenario.topology), turns);
+  return {{clients(scenario), scenario.seed}, std::move(rounds)};
 }
 
 Assembly assemble(const Scenario& scenario, const std::vector<SharedTopology>& topologies,
@@ -111,7 +109,8 @@ Assembly assemble(const Scenario& scenario, const std::vector<SharedTopology>& t
                  .optimizer_changes = std::move(changes),
                  .clients_take_turns = clients(scenario) > nodes(scenario.topology)};
   if (parts.clients_take_turns && parts.machine.learner && !scenario.run.timing_only)
-    enable_client_sampling(scenario, parts);
+    parts.machine.learner = models::on_nodes(std::move(parts.machine.learner),
+                                             nodes(scenario.topology), sampler_of(scenario, parts));
   check_durations(scenario, parts);
   check_traffic(scenario, parts);
   return parts;
@@ -322,22 +321,28 @@ std::unique_ptr<sim::Swarm> make_swarm(const Scenario& scenario, const Assembly&
   if (scenario.run.timing_only) return nullptr;
   std::vector<sim::WatchedGradients> watched;
   for (const PhaseParts& phase : parts.phases) watched.push_back({phase.start, phase.gradients});
+  std::function<base::NodeId(base::NodeId, std::int64_t)> client;
+  if (parts.clients_take_turns)
+    client = [sampler = sampler_of(scenario, parts)](base::NodeId node, std::int64_t step) {
+      return sampler.client({node, step});
+    };
   return std::make_unique<sim::Swarm>(
       *parts.machine.learner,
-      sim::Swarm::Config{.threads = threads,
-                         .optimizer = parts.optimizer,
-                         .learning_rate = parts.learning_rate,
-                         .changes = parts.optimizer_changes,
-                         .plan = parts.plan,
-                         .gradients = std::move(watched),
-                         .variables = variables,
-                         .clip_norm = scenario.optimizer.clip_norm,
-                         .decay_norms_and_biases = scenario.optimizer.decay_norms_and_biases,
-                         .seed = scenario.seed,
-                         .stays = parts.machine.cluster.stays,
-                         .attack = scenario.cluster.attackers,
-                         .attackers = sim::attackers(scenario.cluster.attackers,
-                                                     nodes(scenario.topology), scenario.seed)});
+      sim::Swarm::Config{
+          .threads = threads,
+          .optimizer = parts.optimizer,
+          .learning_rate = parts.learning_rate,
+          .changes = parts.optimizer_changes,
+          .plan = parts.plan,
+          .gradients = std::move(watched),
+          .variables = variables,
+          .clip_norm = scenario.optimizer.clip_norm,
+          .decay_norms_and_biases = scenario.optimizer.decay_norms_and_biases,
+          .seed = scenario.seed,
+          .stays = parts.machine.cluster.stays,
+          .attack = scenario.cluster.attackers,
+          .attackers = sim::attackers(scenario.cluster.attackers, clients(scenario), scenario.seed),
+          .client = std::move(client)});
 }
 
 }  // namespace consim::run

@@ -165,8 +165,7 @@ models::NetworkLearnerConfig network_learner_config(const Scenario& scenario,
   config.recompute_statistics = recomputes_statistics(scenario);
   if (const sim::Attack& attack = scenario.cluster.attackers;
       std::holds_alternative<sim::FlippedLabels>(attack))
-    config.flipped_labels =
-        sim::attackers(attack, topologies::nodes(scenario.topology), scenario.seed);
+    config.flipped_labels = sim::attackers(attack, clients(scenario), scenario.seed);
   if (workload.augment) config.augmentation = models::Augmentation{};
   return config;
 }

@@ -129,7 +129,9 @@ std::vector<sim::MembershipSpan> checked_stays(const scenarios::Scenario& scenar
       sim::stays_of(scenario.cluster.members, {nodes, steps, scenario.seed});
   const sim::Members members(nodes, stays);
   const std::vector<NodeId> byzantine =
-      sim::attackers(scenario.cluster.attackers, nodes, scenario.seed);
+      scenarios::clients(scenario) > nodes  // then clients are Byzantine, not nodes
+          ? std::vector<NodeId>()
+          : sim::attackers(scenario.cluster.attackers, nodes, scenario.seed);
   const auto is_honest = [&](NodeId node) { return !std::ranges::binary_search(byzantine, node); };
   const auto reject = [](std::int64_t step, const char* who) {
     throw base::InputError(

@@ -223,6 +223,10 @@ std::optional<sim::Refusal> refused_loss(const sim::Rule& rule,
       kinds.empty() ? "no cluster.network.loss" : "cluster.network.loss.kind = " + kinds};
 }
 
+bool is_attacked(const Scenario& scenario) {
+  return !sim::attackers(scenario.cluster.attackers, clients(scenario), scenario.seed).empty();
+}
+
 bool changes_members(const Scenario& scenario) {
   return !std::holds_alternative<sim::AllMembers>(scenario.cluster.members);
 }
@@ -253,15 +257,16 @@ void check_rule(const Scenario& scenario, std::size_t i, const topologies::Topol
     refusal = {"several phases, which asynchronous nodes wouldn't enter together", "one phase"};
   if (!refusal && scenario.cluster.clients && sim::is_asynchronous(rule->mixing()))
     refusal = {"client sampling, which requires synchronous rounds", "no cluster.clients"};
-  if (!refusal && algorithm.control.target() &&
-      !std::holds_alternative<sim::NoAttack>(scenario.cluster.attackers))
-    refusal = {"Byzantine nodes and control, which trusts all nodes", "no cluster.attackers"};
   if (!refusal && changes_members(scenario))
     refusal = refused_members(scenario, *rule, algorithm.control);
   const bool is_controlled = does_gossip && algorithm.control.target().has_value();
   if (!refusal && is_controlled && std::holds_alternative<sim::ByWeights>(rule->mixing()) &&
       !topologies::check_mixing(topology).row_stochastic())
     refusal = {"control and a W whose rows don't sum to 1", "another mixing"};
+  if (!refusal && is_controlled && is_attacked(scenario) &&
+      !std::holds_alternative<sim::Oracle>(algorithm.control.estimator))
+    refusal = {"Byzantine nodes and an estimator, which trusts all nodes",
+               "control.estimator = \"oracle\""};
   if (!refusal && is_controlled && loss.is_final())
     refusal = {"control and lost messages", "cluster.network.loss.kind = \"resent\""};
   if (!refusal) return;
@@ -420,7 +425,8 @@ std::vector<PhaseParts> make_phases(const Scenario& scenario,
                       .target = targets[i],
                       .smallest_move = moves[i],
                       .rounds = rounds[i],
-                      .gradients = watched_gradients(algorithm.control, scenario.run)});
+                      .gradients = watched_gradients(algorithm.control, scenario.run),
+                      .is_attacked = is_attacked(scenario)});
   }
   return phases;
 }
@@ -439,7 +445,7 @@ sim::Agreement agreement(const PhaseParts& phase, const sim::LearningRate& rate,
   sim::Estimator estimator = algorithm.control.estimator;
   if (auto* theta = std::get_if<sim::Theta>(&estimator)) theta->smallest = *phase.smallest_move;
   if (auto* sketch = std::get_if<sim::Sketch>(&estimator)) sketch->seed = seed;
-  result.by = sim::ConsensusControl{*target, rounds, estimator};
+  result.by = sim::ConsensusControl{*target, rounds, estimator, !phase.is_attacked};
   return result;
 }
 

@@ -39,6 +39,7 @@ struct PhaseParts {
   std::optional<double> smallest_move = {};
   std::optional<std::uint32_t> rounds = {};              ///< gossip rounds that its budget allows
   sim::Gradients gradients = sim::Gradients::kRecorded;  ///< gradient statistics to measure
+  bool is_attacked = false;  ///< whether there are Byzantine nodes or clients
 };
 
 /// The inputs of make_phases() other than the scenario and its topologies.

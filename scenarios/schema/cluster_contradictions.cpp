@@ -85,7 +85,9 @@ class ClusterContradictions : private Inspection {
 
   void check_attackers() const {
     const sim::Attack& attack = scenario_.cluster.attackers;
-    if (!sound({"cluster.attackers", "topology"})) return;
+    if (!sound({"cluster.attackers", "cluster.clients", "topology"})) return;
+    const int all = clients(scenario_);
+    const char* const one = scenario_.cluster.clients ? "client" : "node";
     const auto [fraction, named] = std::visit(
         []<class Kind>(const Kind& kind) -> sim::AttackingNodes {
           if constexpr (std::is_same_v<Kind, sim::NoAttack>)
@@ -94,22 +96,20 @@ class ClusterContradictions : private Inspection {
             return kind;
         },
         attack);
-    if (fraction > 0 && sim::attackers(attack, static_cast<int>(nodes()), 0).empty())
+    if (fraction > 0 && sim::attackers(attack, all, 0).empty())
       add("cluster.attackers.fraction",
-          fmt::format("{} of {} nodes rounds to no node", fraction, nodes()),
+          fmt::format("{0} of {1} {2}s rounds to no {2}", fraction, all, one),
           "expected a larger fraction, or 0");
-    if (!std::holds_alternative<sim::NoAttack>(attack) && scenario_.cluster.clients)
-      add("cluster.attackers", "given together with client sampling",
-          "expected no cluster.clients");
     const std::set<int> each(named.begin(), named.end());
-    if (!each.empty() && *each.rbegin() >= nodes())
-      add("cluster.attackers.nodes", fmt::format("there is no node {}", *each.rbegin()),
-          fmt::format("expected 0 to {}", nodes() - 1));
+    const char* const key = "cluster.attackers.nodes";
+    if (!each.empty() && *each.rbegin() >= all)
+      add(key, fmt::format("there is no {} {}", one, *each.rbegin()),
+          fmt::format("expected 0 to {}", all - 1));
     else if (each.size() < named.size())
-      add("cluster.attackers.nodes", "a node appears twice", "expected each node once");
-    else if (std::ssize(each) == nodes())
-      add("cluster.attackers.nodes", "all nodes are Byzantine",
-          "expected at least one honest node");
+      add(key, fmt::format("a {} appears twice", one), fmt::format("expected each {} once", one));
+    else if (std::ssize(each) == all)
+      add(key, fmt::format("all {}s are Byzantine", one),
+          fmt::format("expected at least one honest {}", one));
     if (std::holds_alternative<sim::FlippedLabels>(attack) &&
         std::holds_alternative<models::QuadraticConfig>(scenario_.workload))
       add("cluster.attackers.kind",

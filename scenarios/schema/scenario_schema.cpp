@@ -373,7 +373,8 @@ Format<ClusterConfig> cluster_format() {
            all_parts<sim::Attack>("kind", "the Byzantine attack").format({}),
            {.name = "attackers",
             .doc = "Byzantine nodes, which send corrupted messages or train on poisoned labels; "
-                   "losses, consensus distances and evaluations cover only the honest nodes"})
+                   "losses, consensus distances and evaluations cover only the honest nodes. With "
+                   "`clients`, clients are Byzantine instead, and metrics cover all nodes"})
       .add(&ClusterConfig::clients,
            optional(integer<int>(1, topologies::kMaxNodes), "one per node"),
            {.name = "clients",

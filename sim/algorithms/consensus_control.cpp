@@ -262,4 +262,8 @@ RoundsNeeded rounds_needed(const Measurement& measured, const Wanted& wanted,
   return look(ExactView{measured.gram, measured.nodes}, measured, wanted, rounds);
 }
 
+RoundsNeeded check_distance(const Measurement& measured, double distance) {
+  return look(ExactView{measured.gram, measured.nodes}, measured, {distance, {0, 0}}, {});
+}
+
 }  // namespace consim::sim

@@ -141,6 +141,9 @@ struct ConsensusControl {
   TargetRule target;
   RoundLimits rounds = {};
   Estimator estimator = Oracle{};
+  /// False if rounds don't follow W, as with Byzantine nodes. The estimator must then be the
+  /// oracle, which measures the distance after every round instead of predicting it.
+  bool is_predictable = true;
 };
 
 /// The target of one step, and how it is tested.
@@ -179,5 +182,7 @@ std::int64_t bytes_of_test(const Estimator& estimator);
 /// rounds_before_measurement, and only as far as needed. Requires 1 <= least <= most, distance > 0.
 RoundsNeeded rounds_needed(const Measurement& measured, const Wanted& wanted,
                            const StepRounds& rounds);
+/// Checks whether the measured state itself meets the target `distance`, in 0 rounds.
+RoundsNeeded check_distance(const Measurement& measured, double distance);
 
 }  // namespace consim::sim

@@ -38,27 +38,37 @@ std::uint32_t RoundPolicy::tests() const {
 
 // The first test of a step decides its rounds, so later tests are only charged for their time.
 Join RoundPolicy::test(Tag tag, std::uint32_t made) const {
-  const bool decides = decides_first() || made == control()->rounds.least;
+  const bool decides = decides_first() || observes() || made == control()->rounds.least;
   return {.tag = tag,
           .operand = decides ? Operand::kMeasure : Operand::kScalars,
           .size = base::Bytes{bytes_of_test(control()->estimator)}};
 }
 
 Decision RoundPolicy::decide(std::uint32_t step, const Measurement& measured,
-                             const StepRounds& rounds) {
-  CONSIM_ASSERT(controlled_, step);
+                             const StepRounds& rounds, std::uint32_t made) {
+  CONSIM_ASSERT(controlled_ && (!observes() || estimates<Oracle>()), step);
+  if (observes() && made > least_) return observe(measured, made);
   const ConsensusControl& wanted = *control();
-  const double target =
+  const double target = distance_ =
       target_of(wanted.target, target_, {step, start_, agreement_.rate.run}, measured);
   decided_ = wanted.rounds.least;
   // The recorder reports the divergence at the end of the step.
   if (!std::isfinite(target)) return {.target = target, .distance = target};
+  if (observes()) return observe(measured, made);
   const RoundsNeeded found =
       rounds_needed(measured, {target, wanted.rounds, wanted.estimator, step}, rounds);
   const bool finite = std::isfinite(found.distance);
   if (finite) decided_ = found.rounds;
   return {target, found.distance, found.rounds, found.reached || !finite,
           found.resolved || !finite};
+}
+
+Decision RoundPolicy::observe(const Measurement& measured, std::uint32_t made) {
+  const RoundsNeeded found = check_distance(measured, distance_);
+  const bool stops = found.reached || !std::isfinite(found.distance);
+  const bool continues = !stops && found.resolved && made < most();
+  decided_ = continues ? made + 1 : made;
+  return {distance_, found.distance, made, stops || continues, stops || found.resolved};
 }
 
 namespace {

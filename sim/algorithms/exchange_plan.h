@@ -31,7 +31,8 @@ namespace consim::sim {
 //
 // With control, the decision is made once per step for all nodes. An oracle decides before the
 // first round, at no cost. Other estimators test after rounds, each time with a collective that all
-// nodes wait for and that takes simulated time. The first test of a step makes the decision.
+// nodes wait for and that takes simulated time. The first test of a step makes the decision. If
+// rounds are unpredictable, each test instead decides whether one more round follows.
 //
 //   RoundPolicy policy({.by = ConsensusControl{TargetDistance{2.5}}}, phase_start);
 //   Decision decision = policy.decide(step, measured, rounds);
@@ -60,7 +61,7 @@ class RoundPolicy {
   /// Returns whether the number of rounds is decided in each step.
   bool is_decided() const { return controlled_; }
   /// Returns whether all nodes wait for the decision before the first round.
-  bool decides_first() const { return controlled_ && estimates<Oracle>(); }
+  bool decides_first() const { return controlled_ && estimates<Oracle>() && !observes(); }
   /// Returns whether a test measures the state before the round that it follows.
   bool tests_before_mixing() const { return controlled_ && estimates<Theta>(); }
 
@@ -72,7 +73,9 @@ class RoundPolicy {
   std::uint32_t rounds() const { return controlled_ ? decided_ : least_; }
   /// Returns whether the nodes run a test after `made` rounds of the controlled exchange.
   bool tests_after(std::uint32_t made) const {
-    return controlled_ && sim::tests_after(control()->estimator, control()->rounds, made);
+    if (!controlled_) return false;
+    return observes() ? made >= least_
+                      : sim::tests_after(control()->estimator, control()->rounds, made);
   }
   /// Returns whether the controlled exchange ends after `made` rounds.
   bool is_over_after(std::uint32_t made) const {
@@ -86,12 +89,15 @@ class RoundPolicy {
   /// Returns the consensus step size γ in x <- x + γ (W − I) x.
   double scale(std::uint32_t step) const { return agreement_.scale.at(step, agreement_.rate); }
 
-  /// Makes a step's decision. `rounds` provides the matrix W_k of its round k.
-  Decision decide(std::uint32_t step, const Measurement& measured, const StepRounds& rounds);
+  /// Makes a step's decision. `rounds` provides the matrix W_k of its round k. The measurement was
+  /// taken for the test after `made` rounds, which matters only if rounds are unpredictable.
+  Decision decide(std::uint32_t step, const Measurement& measured, const StepRounds& rounds,
+                  std::uint32_t made = 0);
 
   template <class Archive>
   void persist(Archive& archive) {
     archive(decided_, target_);
+    archive.since(10, distance_);
   }
   void check_loaded() const {
     base::require_loaded(controlled_ ? decided_ <= control()->rounds.most : decided_ == 0,
@@ -104,7 +110,9 @@ class RoundPolicy {
   bool estimates() const {
     return std::holds_alternative<Estimate>(control()->estimator);
   }
+  bool observes() const { return !control()->is_predictable; }
 
+  Decision observe(const Measurement& measured, std::uint32_t made);
   bool stops_after(std::uint32_t made) const;
 
   Agreement agreement_;
@@ -114,6 +122,7 @@ class RoundPolicy {
   std::uint32_t least_;
   std::uint32_t decided_ = 0;
   TargetState target_;
+  double distance_ = 0;  ///< target of the most recently decided step
 };
 
 class ExchangePlan {

@@ -219,7 +219,8 @@ Decision Gossip::decide(Tag tag, const Measurement& measured) {
                         {[&](std::uint32_t k) -> const Neighbours& {
                            return rounds_.at(rounds_before(tag.step) + k);
                          },
-                         policy_.scale(tag.step)});
+                         policy_.scale(tag.step)},
+                        plan_.place(tag).round + 1);
 }
 
 void Gossip::collective_done(NodeId node, const CollectiveDone& done, Outbox& outbox) {

@@ -324,7 +324,8 @@ void Engine::send(NodeId id, const Send& intent) {
 
 void Engine::join(NodeId id, const Join& intent) {
   VersionId version = kNoVersion;
-  if (swarm_ && intent.operand != Operand::kScalars) version = swarm_->share(id, intent.variables);
+  if (swarm_ && intent.operand == Operand::kAverage) version = swarm_->share(id, intent.variables);
+  if (swarm_ && intent.operand == Operand::kMeasure) version = swarm_->snapshot(id);
   const auto [started, grace_end] =
       collectives_.join({id, version, outbox_.group(intent)}, intent, now_);
   if (started) begin(*started);

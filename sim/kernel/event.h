@@ -7,7 +7,8 @@
 //
 // An Event takes only 40 bytes, because a large run holds millions and moves each several times.
 // All event classes share the same fields, and unused fields are 0. An algorithm receives the
-// relevant fields as a Payload.
+// relevant fields as a Payload. To pass one to a function, write Event{…}: g++ 12 can't convert a
+// braced list that omits `kind`.
 //
 //   Event event{.time = kStart + Duration{5}, .target = 3, .source = 2, .sequence = 17,
 //               .tag = {0, 1}, .size_bytes = 1024, .event_class = EventClass::kMessageReceived};

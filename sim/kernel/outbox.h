@@ -98,7 +98,7 @@ struct Send {
 /// The operation that a collective performs on the nodes' variables.
 enum class Operand : std::uint8_t {
   kAverage,  ///< each node receives the mean; Cluster::message_size bytes per variable
-  kMeasure,  ///< measures them for Algorithm::decide; an oracle's measurement takes no time
+  kMeasure,  ///< measures x for Algorithm::decide; an oracle's measurement takes no time
   kScalars   ///< only charges the time to sum scalars, whose sum the algorithm already knows
 };
 /// Contributes variables to a collective (sim/kernel/collectives.h). It starts when the last node
