@@ -185,6 +185,44 @@ output = {{ models = "all" }}
             numpy.testing.assert_array_equal(values[1], found[1][key][1])
         self.assertTrue(any((values[0] != found[1][key][0]).any() for key, values in found[0].items()))
 
+    def test_control_gossips_until_the_honest_nodes_meet_the_target(self):
+        """Replays D-SGD on a ring, where the Byzantine node sends its negated parameters in every round."""
+        ring = ["topology.family=ring", "output.messages=[]", "run.steps=6"]
+        still = ["algorithm={kind='local_sgd',period=100}", "optimizer.learning_rate=0"]
+        with h5py.File(self.result("start", *ring, *still)) as file:
+            start, minima = file["node_models/x"][:, :, 0], file["node_models/optimum"][()]
+        attack = f"cluster.attackers={{kind='sign_flipping',nodes=[{EVIL}]}}"
+        for control, target in (
+            ("kind='target',distance=0.05", lambda _: 0.05),
+            ("kind='adaptive',fraction=0.03,decay=0", lambda g: 0.03 * numpy.sqrt((g**2).sum(axis=1).mean())),
+        ):
+            x, rounds, distances = start, [], []
+            for _ in range(6):
+                limit, x = target((x - minima)[HONEST]), x - 0.1 * (x - minima)
+                for made in range(1, 1000):
+                    sent = numpy.where(numpy.arange(NODES)[:, None] == EVIL, -x, x)
+                    x = (x + numpy.roll(sent, 1, axis=0) + numpy.roll(sent, -1, axis=0)) / 3
+                    distance = numpy.sqrt(x[HONEST].var(axis=0).sum())
+                    if distance <= limit:
+                        rounds.append(made)
+                        distances.append(distance)
+                        break
+            self.assertGreater(len(set(rounds)), 1)
+            with h5py.File(self.result("a", *ring, attack, f"algorithm.control={{{control}}}")) as file:
+                self.assertEqual(list(file["steps/gossip_rounds"]), rounds)
+                # Some hundred roundings of numbers of size 1.
+                numpy.testing.assert_allclose(file["steps/consensus_distance"], distances, rtol=0, atol=1e-12)
+
+    def test_a_target_that_the_attack_prevents_ends_the_run(self):
+        output = self.folder / "a.h5"
+        settings = ("topology.family=ring", "cluster.attackers={kind='noise',nodes=[2]}",
+                    "algorithm.control={kind='target',distance=1e-3,max_rounds=50}")
+        words = [self.scenario(PULL), "-o", output, *(word for one in settings for word in ("--set", one))]
+        done = program.consim("run", *words)
+        self.assertEqual(done.returncode, 3)
+        self.assertIn("after 50 rounds (max_rounds)", done.stdout + done.stderr)
+        self.refused("run", *words, "--overwrite", "--set", "algorithm.control.estimator=sketch", says=["trusts all"])
+
     def test_what_cannot_be_is_refused(self):
         scenario = self.scenario(PULL)
         for setting, says in (

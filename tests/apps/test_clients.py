@@ -61,6 +61,27 @@ class Clients(program.ProgramTest):
             x = after
         self.assertEqual(len(set(drawn)), 4)
 
+    def test_byzantine_clients_attack_in_the_rounds_that_sample_them(self):
+        """A client sends q x + (1 − q) its minimum, negated if it is Byzantine."""
+        minima = self.result(topology__nodes=12)["node_models/optimum"]
+        kept, signs = (1 - RATE) ** ROUND, numpy.where(numpy.isin(range(12), [1, 7, 9, 11]), -1, 1)
+        attack = {"cluster__attackers": "{kind='sign_flipping',nodes=[1,7,9,11]}"}
+
+        def mean_of(four, x, factors):
+            return (factors[:, None] * (kept * x + (1 - kept) * minima))[four].mean(axis=0)
+
+        honest, attacked, counts = numpy.zeros(3), numpy.zeros(3), set()
+        for steps in range(ROUND, 5 * ROUND, ROUND):
+            after = self.result(cluster__clients=12, run__steps=steps)["model/x"][:, 0]
+            # The honest run reveals the sampled clients. The tolerances are as above.
+            (four,) = (list(four) for four in itertools.combinations(range(12), 4)
+                       if numpy.allclose(mean_of(list(four), honest, abs(signs)), after, atol=1e-12))
+            honest, attacked = after, mean_of(four, attacked, signs)
+            found = self.result(cluster__clients=12, run__steps=steps, **attack)["model/x"][:, 0]
+            numpy.testing.assert_allclose(found, attacked, rtol=0, atol=1e-12)
+            counts.add(signs[four].sum())
+        self.assertGreater(len(counts), 1)
+
     def test_as_many_clients_as_nodes_are_the_nodes(self):
         nodes, clients = self.result(), self.result(cluster__clients=4)
         for name, values in nodes.items():
@@ -94,6 +115,8 @@ class Clients(program.ProgramTest):
                      says=["3 clients for 4 nodes; expected at least 4"])
         self.refused("validate", path, "--set", "cluster.clients=9", "--set", "algorithm={kind='ad_psgd'}",
                      says=["client sampling"])
+        self.refused("validate", path, "--set", "cluster.clients=9", "--set",
+                     "cluster.attackers={kind='noise',nodes=[9]}", says=["there is no client 9; expected 0 to 8"])
 
 
 if __name__ == "__main__":

@@ -26,6 +26,16 @@ class Continued(program.ProgramTest):
                 with program.h5py.File(stored / f"{name}.h5") as file:
                     self.assertIn(b"from step", file.attrs["continued_by"])
 
+    def test_events_without_kinds_are_migrated(self):
+        stored = program.unpack_released("checkpoints-6de78700", self.folder)
+        hashes = json.loads((stored / "hashes.json").read_text())
+        self.assertEqual(len(hashes), 10)
+        for name, reached in hashes.items():
+            with self.subTest(name):
+                done = self.run_ok("run", stored / f"{name}.toml", "-o", stored / f"{name}.h5", "--resume", "--json")
+                self.assertNotIn("starts over", done.stderr)
+                self.assertEqual(json.loads(done.stdout)["trajectory_hash"], reached)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -1,5 +1,6 @@
 """Nodes that come late or leave for good: when they take part, what it costs, and with which graph."""
 
+import itertools
 import unittest
 
 import program
@@ -27,6 +28,31 @@ class Members(program.ProgramTest):
         self.assertEqual(list(found["steps"]), [12, STEPS, STEPS, STEPS, STEPS, STEPS - 8])
         # A step is 10 ms, and 3 ms for the messages. Node 5 is sent the model first, and its neighbours wait for it.
         self.assertAlmostEqual(found["seconds"], STEPS * 0.013 + 0.003, places=9)
+
+    def test_a_newcomer_gets_its_parameters_although_most_messages_are_dropped(self):
+        """Without gradients or gossip, node 5 ends with the initial parameters of its sponsor, node 0."""
+        still = ("optimizer.learning_rate=0", "algorithm={kind='local_sgd',period=100}")
+        resent = 0
+        for kind, seed in itertools.product(("messages", "links"), (1, 2)):
+            loss = f"cluster.network.loss={{kind='{kind}',probability=0.9,timeout='1 s'}}"
+            start = self.result(*still, f"seed={seed}")["x"]
+            self.assertFalse((start[5] == start[0]).any())
+            found = self.result(*still, f"seed={seed}", LATE, loss)
+            numpy.testing.assert_array_equal(found["x"][5], start[0])
+            # Each of k retransmissions adds the timeout, and 1 ms at the sender's port.
+            k = int(found["seconds"])
+            self.assertAlmostEqual(found["seconds"], STEPS * 0.01 + 0.003 + k * 1.001, places=9)
+            resent += k
+        self.assertGreater(resent, 0)
+
+    def test_dropped_links_preserve_the_mean_of_the_members(self):
+        """The newcomer copies node 0 in step 1, after which gossip is doubly stochastic on six nodes."""
+        still = ("optimizer.learning_rate=0", "cluster.network.loss={kind='links',probability=0.5}")
+        late = "cluster.members={kind='given',list=[{node=5,from=1}]}"
+        first = self.result(*still, late, "run.steps=1")["x"]
+        mean = first[[0, 1, 2, 3, 4, 0]].mean(axis=0)
+        # Some dozen roundings of numbers of size 1.
+        numpy.testing.assert_allclose(self.result(*still, late)["mean"], mean, rtol=0, atol=1e-13)
 
     def test_only_members_are_averaged(self):
         found = self.result(LATE)

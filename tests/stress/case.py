@@ -15,7 +15,7 @@ import files
 import program
 from actions import ACTIONS
 from interruption import draw_interruption, let_run, start, wait_until
-from random_scenario import random_scenario
+from random_scenario import FEATURES, random_scenario
 
 INTERRUPTIONS = 25  # of a scenario; a run that ends before the last one is compared, and begins anew
 
@@ -40,7 +40,8 @@ class Case:
         draw = random.Random(seed)
         self.seed, self.folder, self.disk = seed, folder, disk
         self.scenario = folder / "scenario.toml"
-        self.scenario.write_text(random_scenario(draw, has_torch()))
+        feature = list(FEATURES)[seed // 3 % len(FEATURES)] if seed % 3 == 0 else None
+        self.scenario.write_text(random_scenario(draw, has_torch(), feature))
         kinds = [kind for kind in ACTIONS if disk or "disk" not in kind]
         self.plan = [draw_interruption(draw, kinds) for _ in range(INTERRUPTIONS)]
         self.whole, self.older = folder / "undisturbed" / "run.h5", folder / "older" / "run.h5"

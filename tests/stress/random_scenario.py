@@ -96,11 +96,11 @@ def optimizer(draw):
     return f"momentum = {momentum}\nnesterov = {nesterov}\nweight_decay = {draw.choice([0, 1e-4])}\nlearning_rate = {rate}"
 
 
-def cluster(draw):
+def cluster(draw, losses=LOSSES):
     stragglers = draw.choice(['{ kind = "none" }', '{ kind = "slowdown", fraction = 0.25, factor = 3.0 }'])
     network = draw.choice(NETWORKS).removesuffix(" }")
     return (f'step_time = "{draw.choice([1, 10])} ms"\njitter = {draw.choice(JITTERS)}\nstragglers = {stragglers}\n'
-            f"outages = {draw.choice(OUTAGES)}\nnetwork = {network}, loss = {draw.choice(LOSSES)} }}")
+            f"outages = {draw.choice(OUTAGES)}\nnetwork = {network}, loss = {draw.choice(losses)} }}")
 
 
 def phases(draw, nodes, with_control):
@@ -129,23 +129,59 @@ def pictures(draw):
             f"augment = {draw.choice(['true', 'false'])}")
 
 
-def random_scenario(draw, with_pictures):
+CHURN = ['members = { kind = "random", late = 0.25, leaving = 0.25 }']
+CLIENTS = ["clients = 24"]
+ATTACKS = [f'attackers = {{ kind = "{kind}", fraction = 0.25 }}' for kind in ("sign_flipping", "stale", "mimic", "ipm")]
+DROPS = [f'{{ kind = "{kind}", probability = 0.3, timeout = "2 ms" }}' for kind in ("messages", "links")]
+GOSSIPS = ['kind = "dsgd"', 'kind = "dsgd", order = "combine_then_adapt"', 'kind = "gossip_pga", period = 3']
+AVERAGES = ['kind = "fedavg", period = 4', 'kind = "streaming_diloco", period = 6, fragments = 2, delay = 1']
+QUORUMS = [f'kind = "{kind}", period = 4, quorum = 0.7, grace = "{grace} ms"'
+           for kind in ("fedavg", "diloco") for grace in (0, 3)]
+ASYNCHRONOUS = ['kind = "gossip_learning"', 'kind = "decoupled_diloco", period = 4, fragments = 2, quorum = 0.5']
+TARGETS = [f"control = {control}" for control in CONTROLS if "estimator" not in control and "pilot" not in control]
+
+# Scenarios have these only on request, so that those of a seed stay the same. Each is a list of algorithms, a list of
+# message losses, and lists of further lines for [cluster]; one entry is drawn from each list.
+FEATURES = {
+    "churn": (GOSSIPS + AVERAGES + QUORUMS, LOSSES, CHURN),
+    "clients": (GOSSIPS + AVERAGES + QUORUMS, LOSSES + DROPS, CLIENTS),
+    "quorum": (QUORUMS + ASYNCHRONOUS, LOSSES),
+    "pairs": (['kind = "ad_psgd"'], LOSSES[:1]),
+    "byzantine": (GOSSIPS + AVERAGES, LOSSES, ATTACKS),
+    "churn_with_loss": (GOSSIPS + AVERAGES, DROPS, CHURN),
+    "byzantine_clients": (GOSSIPS + AVERAGES + QUORUMS + TARGETS, LOSSES, ATTACKS, CLIENTS),
+    "byzantine_control": (TARGETS, LOSSES, ATTACKS),
+}
+
+
+def with_feature(draw, feature):
+    """Returns the algorithm and the [cluster] table of a scenario with one of FEATURES."""
+    algorithms, losses, *lines = FEATURES[feature]
+    return f"{{ {draw.choice(algorithms)} }}", "\n".join([cluster(draw, losses), *map(draw.choice, lines)])
+
+
+def random_scenario(draw, with_pictures, feature=None):
     """The text of a scenario that runs for about a second."""
     nodes = draw.choice([4, 8, 16])
-    trains = with_pictures and draw.random() < 0.2
+    trains = with_pictures and not feature and draw.random() < 0.2
     with_control = draw.random() < 0.3
-    graph = controllable(draw, nodes) if with_control else topology(draw, nodes)
+    graph = controllable(draw, nodes) if with_control or feature else topology(draw, nodes)
     epochs = draw.randint(3, 5) if trains else draw.randint(10, 30)
     evaluate = draw.choice([0, 1, 2, 5])
     stop = draw.choice(['{ }', '{ }', '{ simulated_time = "300 ms" }']) if evaluate > 0 else "{ }"
+    seed = draw.randrange(1 << 31)
+    if feature:
+        rule, machines = with_feature(draw, feature)
+    else:
+        rule, machines = controlled(draw) if with_control else algorithm(draw), cluster(draw)
     return f"""schema = 1
 name = "stress"
-seed = {draw.randrange(1 << 31)}
+seed = {seed}
 topology = {graph}
-algorithm = {controlled(draw) if with_control else algorithm(draw)}
+algorithm = {rule}
 
 [cluster]
-{cluster(draw)}
+{machines}
 
 [workload]
 {pictures(draw) if trains else quadratic(draw)}
@@ -164,4 +200,4 @@ estimates = "{draw.choice(["control", "always"])}"
 
 [output]
 models = "{draw.choice(["none", "averaged", "all"])}"
-{phases(draw, nodes, with_control)}"""
+{"" if feature else phases(draw, nodes, with_control)}"""

@@ -12,7 +12,7 @@ import subprocess
 import sys
 import tempfile
 
-from random_scenario import random_scenario
+from random_scenario import FEATURES, random_scenario
 
 
 def parse():
@@ -22,6 +22,7 @@ def parse():
     parser.add_argument("--count", type=int, default=20, help="scenarios (%(default)s)")
     parser.add_argument("--seed", type=int, default=1, help="of the first scenario (%(default)s)")
     parser.add_argument("--ignore", action="append", default=[], metavar="NAME", help="a dataset or attribute")
+    parser.add_argument("--feature", choices=FEATURES, help="give all scenarios this feature")
     parser.add_argument("scenarios", nargs="*", type=pathlib.Path, help="these files are run as well")
     return parser.parse_intermixed_args()
 
@@ -51,7 +52,7 @@ def main():
     sys.path.append(str(here.parent / "apps"))
     differing = 0
     cases = [(str(path), path.read_text()) for path in options.scenarios]
-    cases += [(f"seed {seed}", random_scenario(random.Random(seed), True))
+    cases += [(f"seed {seed}", random_scenario(random.Random(seed), True, options.feature))
               for seed in range(options.seed, options.seed + options.count)]
     for name, text in cases:
         with tempfile.TemporaryDirectory() as folder:

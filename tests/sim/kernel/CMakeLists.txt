@@ -7,6 +7,6 @@ target_link_libraries(consim_timing_support PUBLIC consim::kernel consim::topolo
 consim_compile_settings(consim_timing_support)
 
 consim_add_test(kernel
-  SOURCES engine.cpp event_queue.cpp
-    node_account.cpp toy_algorithms.cpp
+  SOURCES collectives.cpp engine.cpp event_queue.cpp
+    node_account.cpp toy_algorithms.cpp ../../support/toy_learner.cpp
   LINK consim::kernel consim_timing_support rapidcheck)
