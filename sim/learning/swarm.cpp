@@ -404,15 +404,12 @@ RowId Swarm::forged(Lock& guard, NodeId id, Variable variable) {
   Store& store = work_.store;
   const RowId own = row_of(id, variable);
   if (own == kNoRow) return kNoRow;
-  ForgeRow task{
-      .attack = &config_.attack,
-      .place = {config_.seed + index_of(variable), id, static_cast<std::uint32_t>(at(id).step)},
-      .own = own};
+  const auto step = static_cast<std::uint32_t>(at(id).step);
+  ForgeRow task{&config_.attack, {config_.seed + index_of(variable), id, step}, own};
   after_ = {store.writer(own)};
   for (NodeId other = 0; other < store.nodes; ++other) {
     const RowId row = row_of(other, variable);
-    if (row == kNoRow || !measured_.has(other, at(id).step) || is_attacker(other, at(id).step))
-      continue;
+    if (row == kNoRow || !measured_.has(other, step) || is_attacker(other, step)) continue;
     task.honest.push_back(row);
     after_.push_back(store.writer(row));
   }
