@@ -13,7 +13,7 @@
 #include "run/unused_keys.h"
 #include "scenarios/scenario.h"
 #include "sim/algorithms/async_gossip.h"
-#include "sim/algorithms/gossip.h"
+#include "sim/algorithms/model_transfers.h"
 #include "sim/kernel/phases.h"
 
 namespace consim::run {
@@ -75,15 +75,13 @@ std::vector<Stretch> stretches(const Assembly& parts, bool joined) {
   return all;
 }
 
-void enable_client_sampling(const Scenario& scenario, Assembly& parts) {
+models::ClientSampler sampler_of(const Scenario& scenario, const Assembly& parts) {
   std::vector<models::ClientSampler::Rounds> rounds;
   for (const Stretch& phases : stretches(parts, true)) {
     const PhaseParts& phase = parts.phases[phases.first];
     rounds.push_back({phase.start, sim::rule_of(phase.algorithm.rule)->period()});
   }
-  const models::ClientSampler turns({clients(scenario), scenario.seed}, std::move(rounds));
-  parts.machine.learner =
-      models::on_nodes(std::move(parts.machine.learner), nodes(scenario.topology), turns);
+  return {{clients(scenario), scenario.seed}, std::move(rounds)};
 }
 
 Assembly assemble(const Scenario& scenario, const std::vector<SharedTopology>& topologies,
@@ -111,7 +109,8 @@ Assembly assemble(const Scenario& scenario, const std::vector<SharedTopology>& t
                  .optimizer_changes = std::move(changes),
                  .clients_take_turns = clients(scenario) > nodes(scenario.topology)};
   if (parts.clients_take_turns && parts.machine.learner && !scenario.run.timing_only)
-    enable_client_sampling(scenario, parts);
+    parts.machine.learner = models::on_nodes(std::move(parts.machine.learner),
+                                             nodes(scenario.topology), sampler_of(scenario, parts));
   check_durations(scenario, parts);
   check_traffic(scenario, parts);
   return parts;
@@ -234,7 +233,6 @@ sim::Gossip::Config gossip_config(const Assembly& parts, const Stretch& phases) 
                                      : sim::OptimizerChange{.optimizer = parts.optimizer,
                                                             .learning_rate = parts.learning_rate},
       .seed = parts.machine.cluster.seed,
-      .clients_take_turns = parts.clients_take_turns,
       .quorum = {phase.algorithm.quorum, phase.algorithm.grace}};
   std::ranges::copy_if(
       parts.optimizer_changes, std::back_inserter(config.changes),
@@ -257,7 +255,11 @@ void add_algorithms(const Assembly& parts, const Stretch& phases, sim::Variables
   }
   const sim::Members members(parts.machine.cluster.nodes, parts.machine.cluster.stays);
   if (members.is_static()) {
-    all.push_back(std::make_unique<sim::Gossip>(std::move(rule), mixing, config));
+    auto gossip = std::make_unique<sim::Gossip>(std::move(rule), mixing, config);
+    if (parts.clients_take_turns)
+      all.push_back(std::make_unique<sim::ClientRounds>(std::move(gossip), mixing.nodes()));
+    else
+      all.push_back(std::move(gossip));
     return;
   }
   for (const Interval& one : intervals(parts, phases, members)) {
@@ -265,12 +267,15 @@ void add_algorithms(const Assembly& parts, const Stretch& phases, sim::Variables
     own.steps = one.steps;
     own.schedule = config.steps;
     own.members = members.at(one.steps.begin);
-    own.begins_with_others = one.begins_with_others;
-    if (one.begins_with_others) own.newcomers = newcomers(members, one.steps.begin);
     const topologies::Topology some = topology_among(*phase.topology, own.members);
-    all.push_back(std::make_unique<sim::Gossip>(sim::make_rule(phase.algorithm.rule, variables),
-                                                on_places(some.mixing, own.members, mixing.nodes()),
-                                                own));
+    auto gossip =
+        std::make_unique<sim::Gossip>(sim::make_rule(phase.algorithm.rule, variables),
+                                      on_places(some.mixing, own.members, mixing.nodes()), own);
+    if (one.begins_with_others)
+      all.push_back(std::make_unique<sim::MembershipChange>(std::move(gossip),
+                                                            newcomers(members, one.steps.begin)));
+    else
+      all.push_back(std::move(gossip));
   }
 }
 
@@ -316,22 +321,28 @@ std::unique_ptr<sim::Swarm> make_swarm(const Scenario& scenario, const Assembly&
   if (scenario.run.timing_only) return nullptr;
   std::vector<sim::WatchedGradients> watched;
   for (const PhaseParts& phase : parts.phases) watched.push_back({phase.start, phase.gradients});
+  std::function<base::NodeId(base::NodeId, std::int64_t)> client;
+  if (parts.clients_take_turns)
+    client = [sampler = sampler_of(scenario, parts)](base::NodeId node, std::int64_t step) {
+      return sampler.client({node, step});
+    };
   return std::make_unique<sim::Swarm>(
       *parts.machine.learner,
-      sim::Swarm::Config{.threads = threads,
-                         .optimizer = parts.optimizer,
-                         .learning_rate = parts.learning_rate,
-                         .changes = parts.optimizer_changes,
-                         .plan = parts.plan,
-                         .gradients = std::move(watched),
-                         .variables = variables,
-                         .clip_norm = scenario.optimizer.clip_norm,
-                         .decay_norms_and_biases = scenario.optimizer.decay_norms_and_biases,
-                         .seed = scenario.seed,
-                         .stays = parts.machine.cluster.stays,
-                         .attack = scenario.cluster.attackers,
-                         .attackers = sim::attackers(scenario.cluster.attackers,
-                                                     nodes(scenario.topology), scenario.seed)});
+      sim::Swarm::Config{
+          .threads = threads,
+          .optimizer = parts.optimizer,
+          .learning_rate = parts.learning_rate,
+          .changes = parts.optimizer_changes,
+          .plan = parts.plan,
+          .gradients = std::move(watched),
+          .variables = variables,
+          .clip_norm = scenario.optimizer.clip_norm,
+          .decay_norms_and_biases = scenario.optimizer.decay_norms_and_biases,
+          .seed = scenario.seed,
+          .stays = parts.machine.cluster.stays,
+          .attack = scenario.cluster.attackers,
+          .attackers = sim::attackers(scenario.cluster.attackers, clients(scenario), scenario.seed),
+          .client = std::move(client)});
 }
 
 }  // namespace consim::run
