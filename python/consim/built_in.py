@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import warnings
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
@@ -184,11 +185,42 @@ def task(
     in_processes: bool | None,
 ) -> Task:
     """Creates the task for a scenario's built-in model, with initial parameters drawn from `initial_seed`."""
-    with torch_state.seeded(initial_seed):
-        made = _make(data.shape, data.outputs, model)
     train, test = Split(data, True, augment), Split(data, False, False)
+    try:
+        with torch_state.seeded(initial_seed):
+            made = _make(data.shape, data.outputs, model)
+            if "file" in model and (problem := _problem_of_script(made, train)):
+                raise _engine.InputError(f"model: {model['file']} {problem}")
+    except _engine.InputError as error:
+        raise _engine.InputError(f"workload.{error}") from None
     train.vectors = test.vectors = label_smoothing is None
     return BuiltInTask(made, Loss(label_smoothing), train, test, device, in_processes)
+
+
+def _problem_of_script(model: nn.Module, data: Split) -> str:
+    """Returns why a TorchScript model can't be trained on these data, or an empty string."""
+    if not any(one.requires_grad for one in model.parameters()):
+        return "has no parameters to train"
+    for name, one in model.named_parameters():
+        if one.dtype != torch.float32:
+            kind = one.type().removeprefix("torch.").removesuffix("Tensor")
+            return f"has values of type {kind} in {name}; call .float() before saving"
+    form = data.model_inputs()
+    inputs = torch.full((2, *form.shape), form.outputs - 1) if form.text else torch.ones(2, *form.shape)
+    try:
+        with torch.no_grad():
+            outputs = copy.deepcopy(model).eval()(inputs)
+    except (RuntimeError, torch.jit.Error) as error:
+        return f"fails in `forward` for inputs of {_times(inputs.shape)}: {str(error).strip().splitlines()[-1]}"
+    expected = (2, form.shape[-1], form.outputs) if form.text else (2, form.outputs)
+    if not isinstance(outputs, Tensor) or outputs.shape != expected:
+        found = f"shape {_times(outputs.shape)}" if isinstance(outputs, Tensor) else type(outputs).__name__
+        return f"returns {found} for 2 samples; expected {_times(expected)}"
+    return ""
+
+
+def _times(shape: Sequence[int]) -> str:
+    return " × ".join(map(str, shape))
 
 
 def write_script(

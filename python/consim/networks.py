@@ -399,10 +399,9 @@ def _scripted(shape: Sequence[int], outputs: int, file: str, shuffled: bool) -> 
     try:
         network = torch.jit.load(file, map_location="cpu").train()
     except RuntimeError as error:
-        raise ValueError(
-            f"{file} can't be loaded: {str(error).splitlines()[0]}; expected a file written by "
-            "torch.jit.script(model).save(…), not by torch.save"
-        ) from None
+        reason = str(error).splitlines()[0]
+        what = "was saved by torch.save" if "constants.pkl" in reason else f"can't be loaded: {reason}"
+        raise ValueError(f"{file} {what}; expected a file written by torch.jit.script(model).save(…)") from None
     first: dict[Any, Tensor] = {}  # tied parameters are loaded as different tensors in the same memory
     for module in network.modules():
         for name, parameter in list(module.named_parameters(recurse=False)):

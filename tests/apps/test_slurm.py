@@ -102,7 +102,8 @@ class Slurm(program.ProgramTest):
     def test_a_run_that_dies_is_the_only_one_lost(self):
         job = self.submit()
         self.cluster.wait_for(lambda: len(list(self.results.glob("*.h5"))) >= 2)
-        victim = self.cluster.wait_for(lambda: self.cluster.say("pgrep", "--full", "^consim run .*results/sweep/")).split()[0]
+        run = r"(^consim|main\(\)\)) run .*results/sweep/"  # pip's command starts Python with -c
+        victim = self.cluster.wait_for(lambda: self.cluster.say("pgrep", "--full", run)).split()[0]
         subprocess.run(["kill", f"-{signal.SIGKILL.value}", victim], check=True)
         self.cluster.wait_for(lambda: not self.cluster.say("squeue", "--noheader", f"--jobs={job}"), 100)
         self.assertRegex((self.folder / "job.log").read_text(), "[34] complete")  # the first batch continues the other one's
