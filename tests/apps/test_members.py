@@ -39,9 +39,9 @@ class Members(program.ProgramTest):
             self.assertFalse((start[5] == start[0]).any())
             found = self.result(*still, f"seed={seed}", LATE, loss)
             numpy.testing.assert_array_equal(found["x"][5], start[0])
-            # Each of k retransmissions adds the timeout, and 1 ms at the sender's port.
+            # Each of k lost copies takes 3 ms until its expected arrival, and then the timeout.
             k = int(found["seconds"])
-            self.assertAlmostEqual(found["seconds"], STEPS * 0.01 + 0.003 + k * 1.001, places=9)
+            self.assertAlmostEqual(found["seconds"], STEPS * 0.01 + 0.003 + k * 1.003, places=9)
             resent += k
         self.assertGreater(resent, 0)
 
