@@ -4,7 +4,7 @@
 //   const auto phases = make_phases(scenario, topologies, {cluster, length, "a.h5"});
 //   sim::Agreement by = agreement(phases[0], rate, seed);
 //
-// A phase ends after a fraction of the run's steps (step_at in sim/learning/plan.h), at a
+// A phase ends after a fraction of the run's steps (step_at in sim/learning/learning_rate.h), at a
 // learning-rate decay, or after an epoch. A scenario without [[phase]] has a single phase.
 #pragma once
 
