@@ -77,7 +77,9 @@ void declare(CLI::App& app, RunCommandOptions& options) {
                  "number of threads (default: number of cores); it doesn't change the results")
       ->check(CLI::Range(1, 1024));
   add_device_option(app, options.device);
-  app.add_flag("--resume", options.resume, "continue an interrupted run from its checkpoint");
+  app.add_flag("--resume", options.resume,
+               "continue an interrupted run from its checkpoint, or extend a finished one "
+               "(output.extendable)");
   app.add_flag("--overwrite", options.overwrite, "replace an existing result file")
       ->excludes("--resume");
   app.add_option("--until", options.until,
@@ -180,10 +182,9 @@ void report_pilot_end(const run::Outcome& outcome) {
 }
 
 void require_pauses(const scenarios::Scenario& scenario, const RunCommandOptions& options) {
-  const bool has_evaluations = !scenario.run.timing_only && scenario.run.evaluate_every_epochs > 0;
-  if (options.until < 1 && !has_evaluations)
+  if (options.until < 1 && !scenario.run.has_evaluation_interval())
     reject_option("--until", "the run is evaluated only at its end, if at all",
-                  "expected run.evaluate_every_epochs >= 1");
+                  "expected run.evaluate_every_epochs >= 1, or run.evaluate_every_steps");
 }
 
 // Pilots always resume, so they need no flag. A main run needs --resume, and must not be
@@ -248,7 +249,7 @@ int run(RunCommandOptions options) {
   if (options.until < 1 && summary.status == results::Status::kComplete && !summary.nothing_to_do)
     note(options,
          "the run ended before it could pause; it pauses only at evaluations, which "
-         "run.evaluate_every_epochs sets");
+         "run.evaluate_every_epochs or run.evaluate_every_steps sets");
   if (summary.status == results::Status::kInterrupted) return 128 + g_signal;
   return summary.status == results::Status::kComplete ? kDone : kEndedEarly;
 }

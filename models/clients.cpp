@@ -100,6 +100,7 @@ class ClientLearner final : public sim::Learner, public EarlierReleases {
   std::int64_t statistics_parts() const override { return learner_->statistics_parts(); }
   bool predicts_text() const override { return learner_->predicts_text(); }
   sim::ModelInputs inputs() const override { return learner_->inputs(); }
+  int threads_per_gradient() const override { return learner_->threads_per_gradient(); }
   sim::StepWork work() const override { return learner_->work(); }
   std::uint64_t fingerprint() const override { return learner_->fingerprint(); }
   bool had_fingerprint(std::uint64_t fingerprint) const override {

@@ -39,7 +39,7 @@ std::int64_t evaluation_batch(const NetworkLearnerConfig& config, std::int64_t t
                              std::min(test, config.local_samples),
                              std::min(train, config.train_samples_evaluated)};
   const std::int64_t limit =
-      std::min(kEvaluatedBatches * config.batch_size, config.evaluation_part);
+      std::min(kEvaluatedBatches * config.samples_per_pass(), config.evaluation_part);
   for (std::int64_t size = limit; size >= 2; --size)
     if (std::ranges::none_of(counts, [&](std::int64_t n) { return n > 1 && n % size == 1; }))
       return size;
@@ -64,7 +64,8 @@ void ModelLearner::use_dataset(const Dataset& data, bool translates) {
   inputs_ = inputs_of(data);
   translations_ = translates ? std::min(config_.translations, data.test.size()) : 0;
   SamplePlan::Sizes sizes{.test = data.test.size()};
-  if (inputs_.text) sizes.part = config_.batch_size;  // no more memory than a mini-batch
+  if (config_.micro_batch_size) sizes.part = kEvaluatedBatches * *config_.micro_batch_size;
+  if (inputs_.text) sizes.part = config_.samples_per_pass();  // no more memory than training
   samples_.emplace(config_, partition_input(config_, data), sizes);
   base::Hash64 hash;
   add_to(hash, data.train);
@@ -80,7 +81,7 @@ void ModelLearner::use_custom_data(const CustomData& data) {
     throw base::InputError(std::move(problems));
   inputs_ = data.inputs;
   const std::int64_t part =
-      inputs_.text ? config_.batch_size
+      inputs_.text ? config_.samples_per_pass()
                    : evaluation_batch(config_, data.partition_input.samples, data.test_samples);
   samples_.emplace(config_, data.partition_input,
                    SamplePlan::Sizes{.test = data.test_samples, .part = part});

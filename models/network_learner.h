@@ -107,6 +107,11 @@ struct NetworkLearnerConfig {
   std::int64_t evaluation_part = 500;     ///< maximum evaluation batch size
   bool recompute_statistics = false;      ///< recompute batch-norm statistics for evaluation
   bool is_evaluation_part_given = false;  ///< set by the user, so it also applies to text
+  /// Samples per forward and backward pass, below batch_size. Default: no gradient accumulation.
+  std::optional<std::int64_t> micro_batch_size = {};
+  int threads_per_gradient = 1;  ///< a request; see sim::Learner::threads_per_gradient()
+
+  std::int64_t samples_per_pass() const { return micro_batch_size.value_or(batch_size); }
 };
 
 /// Returns the partition settings for a training set of `samples` samples.

@@ -31,7 +31,8 @@ SamplePlan::SamplePlan(const NetworkLearnerConfig& config, const PartitionInput&
       evaluation_part_(config.is_evaluation_part_given
                            ? config.evaluation_part
                            : std::min(config.evaluation_part, sizes.part)),
-      gradient_part_(std::min(kGradientPart, sizes.part)),
+      gradient_part_(
+          std::min({kGradientPart, sizes.part, config.micro_batch_size.value_or(kGradientPart)})),
       evaluated_train_(evaluated_train_samples(input.samples, config.train_samples_evaluated)),
       gradient_train_(evaluated_train_samples(input.samples, config.gradient_samples)) {}
 

@@ -6,8 +6,8 @@
 // seed. The test split is evaluated on its first `test_samples_evaluated` samples, and the nodes'
 // local models on its first `local_samples`. Evaluation runs in batches ("parts") of
 // `evaluation_part` samples; the last may be smaller. The gradient of the averaged model uses the
-// first `gradient_samples` of the fixed permutation, in smaller batches of kGradientPart, because a
-// backward pass needs all activations.
+// first `gradient_samples` of the fixed permutation, in smaller batches of kGradientPart or a
+// micro-batch, because a backward pass needs all activations.
 //
 //   const SamplePlan plan(config, input, {.test = 10000});
 //   plan.batch({.node = 3, .step = 100}, indices);              // one mini-batch

@@ -53,11 +53,24 @@ std::int64_t planned_steps(const RunConfig& run, std::int64_t steps_per_epoch) {
 sim::Plan plan_of(const RunConfig& run, std::int64_t steps_per_epoch) {
   return {.steps = planned_steps(run, steps_per_epoch),
           .record_every = run.record_every_steps,
-          .evaluate_every = run.evaluate_every_epochs * steps_per_epoch,
+          .evaluate_every =
+              run.evaluate_every_steps.value_or(run.evaluate_every_epochs * steps_per_epoch),
           .local_models = run.evaluate_local_models,
           .before_mixing = run.evaluate_before_mixing,
           .sharpness = run.sharpness,
           .may_stop = run.stop_when != sim::StopWhen{}};
+}
+
+// The scenario's validation can do this only if the steps per epoch are known without the data.
+void check_warmup(const Scenario& scenario, const sim::RunLength& length) {
+  const std::int64_t warmup = scenario.optimizer.learning_rate.warmup_steps.value_or(0);
+  for (std::size_t i = 0; i < phases_run(scenario); ++i)
+    if (const auto& epoch = algorithm_of(scenario, i).mixing_scale.from_epoch;
+        epoch && length.step_of_epoch(*epoch) < warmup)
+      throw base::InputError(
+          base::Problem{.key = algorithm_key(scenario, i) + ".mixing_scale.from_epoch",
+                        .what = fmt::format("{} is within the warm-up of {} steps", *epoch, warmup),
+                        .allowed = "expected an epoch after the warm-up"});
 }
 
 /// Consecutive phases that one algorithm instance executes.
@@ -90,6 +103,7 @@ Assembly assemble(const Scenario& scenario, const std::vector<SharedTopology>& t
                   const std::optional<std::filesystem::path>& output, Machine machine) {
   sim::Plan plan = plan_of(scenario.run, machine.steps_per_epoch);
   const sim::RunLength length{static_cast<double>(machine.steps_per_epoch), plan.steps};
+  check_warmup(scenario, length);
   machine.cluster.stays = checked_stays(scenario, plan.steps);
   std::vector<PhaseParts> phases =
       make_phases(scenario, topologies, {machine.cluster, length, output});
@@ -98,8 +112,8 @@ Assembly assemble(const Scenario& scenario, const std::vector<SharedTopology>& t
   const std::size_t run = phases_run(scenario);
   if (run < phases.size()) plan.steps = phases[run].start;
   phases.resize(run);
-  const std::int64_t checkpoint_every =
-      scenario.run.checkpoint_every_epochs * machine.steps_per_epoch;
+  const std::int64_t checkpoint_every = scenario.run.checkpoint_every_steps.value_or(
+      scenario.run.checkpoint_every_epochs * machine.steps_per_epoch);
   sim::LearningRate rate = scenario.optimizer.learning_rate;
   rate.run = length;
   Assembly parts{.machine = std::move(machine),
@@ -314,11 +328,13 @@ std::unique_ptr<sim::Swarm> make_swarm(const Scenario& scenario, const Assembly&
                                        const sim::Variables& variables,
                                        const sim::Threads& threads) {
   if (scenario.run.timing_only) return nullptr;
+  sim::Threads workers = threads;
+  workers.own = parts.machine.learner->workers_for(threads.own);
   std::vector<sim::WatchedGradients> watched;
   for (const PhaseParts& phase : parts.phases) watched.push_back({phase.start, phase.gradients});
   return std::make_unique<sim::Swarm>(
       *parts.machine.learner,
-      sim::Swarm::Config{.threads = threads,
+      sim::Swarm::Config{.threads = std::move(workers),
                          .optimizer = parts.optimizer,
                          .learning_rate = parts.learning_rate,
                          .changes = parts.optimizer_changes,

@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "models/model_learner.h"
 #include "run/execute.h"
+#include "run/extension.h"
 #include "run/numerics.h"
 #include "scenarios/control_references.h"
 #include "scenarios/load.h"
@@ -268,10 +269,12 @@ std::size_t next_phase(const record::Checkpoint& checkpoint) {
 
 void require_no_lost_checkpoint(const fs::path& output, double host_seconds) {
   if (!fs::exists(output)) return;
-  const double taken = results::read_summary(output).totals.host_seconds;
+  const results::ResultSummary summary = results::read_summary(output);
+  const double taken = summary.totals.host_seconds;
   if (taken <= host_seconds) return;
   throw base::InputError(base::Problem{
-      .file = record::checkpoint_path(output).string(),
+      .file = (has_ended(summary.status) ? extension_path(output) : record::checkpoint_path(output))
+                  .string(),
       .what = fmt::format("is missing, and the run of {} took {:.0f} s", output.string(), taken),
       .allowed = "restore it, or remove the result to start over"});
 }

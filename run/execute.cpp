@@ -13,6 +13,7 @@
 #include "base/hash.h"
 #include "run/checkpoints.h"
 #include "run/ending.h"
+#include "run/extension.h"
 #include "run/numerics.h"
 #include "run/reference_run.h"
 #include "run/result_header.h"
@@ -67,7 +68,7 @@ std::optional<RunSummary> check_before_pilots(const Scenario& scenario, const Ru
       task ? assemble(scenario, std::nullopt, std::move(*task)) : assemble(scenario);
   const BranchWriter kept(scenario, parts, {.output = output, .phases = options.keep_phases});
   if (options.resume) {
-    if (const auto file = ended_result(output, scenario)) {
+    if (const auto file = final_result(output, scenario)) {
       if (!is_tidy(file->summary)) tidy_up(output, record::lock_output(output, true));
       return summary_of(*file, scenario, parts.plan.steps);
     }
@@ -200,7 +201,8 @@ class Run::Session final : public record::RowSink {
   }
   void on_step_end() override {
     if (watcher_ != nullptr) watcher_->on_step_end();
-    if (!writer_->flush_if_due() || checkpoint_overdue() || has_reached_until())
+    if (!writer_->flush_if_due() || checkpoint_overdue() || has_reached_until() ||
+        is_extension_due())
       engine_.request_pause();
   }
   void flush() override {
@@ -222,6 +224,11 @@ class Run::Session final : public record::RowSink {
       if (has_reached_until()) {
         save_checkpoint();
         return failure() ? fail() : Status::kInterrupted;
+      }
+      if (is_extension_due()) {
+        extension_.mark_saved();
+        save_checkpoint(extension_path);
+        if (failure()) return fail();
       }
       const sim::Engine::Outcome outcome = engine_.run();
       const bool in_evaluation = recorder_.evaluation_due();
@@ -250,6 +257,15 @@ class Run::Session final : public record::RowSink {
   bool has_reached_until() const {
     const std::optional<results::EvaluationRow>& last = recorder_.last_evaluation();
     return last && is_after(run_.options_.until, last->step, parts_.learning_rate.run.steps);
+  }
+
+  // The recorder may be one step behind. Asynchronous nodes count towards the first open step.
+  bool is_extension_due() {
+    if (!extension_.is_pending()) return false;
+    const std::int64_t done = recorder_.steps_done() + 1;
+    return extension_.is_due(done, algorithm_->asynchronous()
+                                       ? done
+                                       : furthest_step(engine_, parts_.machine.cluster.nodes));
   }
 
   bool checkpoint_overdue() const {
@@ -296,12 +312,12 @@ class Run::Session final : public record::RowSink {
   }
 
   // Result rows must reach the disk before the checkpoint that refers to them.
-  void save_checkpoint() {
+  void save_checkpoint(fs::path (*path_of)(const fs::path&) = record::checkpoint_path) {
     const double begin = host_seconds();
     if (board_) board_->flush();
     if (!writer_->store()) return;
     try {
-      write_state();
+      write_state(path_of(run_.options_.output));
     } catch (const base::InputError& error) {
       if (!checkpoint_failure_) checkpoint_failure_ = error.what();
     }
@@ -309,15 +325,14 @@ class Run::Session final : public record::RowSink {
     saving_seconds_ = saved_at_ - begin;
   }
 
-  void write_state() {
+  void write_state(const fs::path& file) {
     const std::int64_t furthest = furthest_step(engine_, parts_.machine.cluster.nodes);
     const auto begun = std::ranges::count_if(
         parts_.phases, [&](const PhaseParts& phase) { return phase.start <= furthest; });
     record::CheckpointTexts texts =
         checkpoint_texts(run_.scenario_, parts_, parts_.phases.size(), programs_);
     texts.push_back({"next_phase", std::to_string(begun)});
-    record::NewCheckpoint checkpoint(record::checkpoint_path(run_.options_.output),
-                                     std::move(texts));
+    record::NewCheckpoint checkpoint(file, std::move(texts));
     save_state(checkpoint.state());
     checkpoint.commit();
   }
@@ -337,6 +352,8 @@ class Run::Session final : public record::RowSink {
     header.overwrite = run_.options_.overwrite || run_.options_.resume;
     board_ = tensorboard_log(run_.scenario_, run_.options_.output, 0);  // may throw
     writer_.emplace(header, std::move(lock));
+    std::error_code absent;
+    fs::remove(extension_path(header.output), absent);
   }
 
   Progress load_state(base::Loader loader, const fs::path& file, const char* allowed) {
@@ -479,6 +496,7 @@ class Run::Session final : public record::RowSink {
   std::unique_ptr<sim::Algorithm> algorithm_;
   std::unique_ptr<sim::Swarm> swarm_;
   BranchWriter branches_;
+  ExtensionPoint extension_{run_.scenario_, parts_};
   record::RunRecorder recorder_;
   std::unique_ptr<record::Tracer> tracer_;                ///< null without output.trace
   std::unique_ptr<record::MessageLog> message_recorder_;  ///< null without output.messages
@@ -508,14 +526,15 @@ Run::~Run() = default;
 
 bool Run::resumes_from_nothing() const {
   return options_.resume && !fs::exists(record::checkpoint_path(options_.output)) &&
-         !results::writer_lives(options_.output) && !ended_result(options_.output, scenario_) &&
+         !results::writer_lives(options_.output) && !final_result(options_.output, scenario_) &&
+         !extension_checkpoint(options_.output, scenario_, parts_) &&
          !branch_start(scenario_, parts_, options_);
 }
 
 RunSummary Run::execute(record::RowSink* watcher) {
   const fs::path& output = options_.output;
   const auto ended = [&] {
-    return options_.resume ? ended_result(output, scenario_) : std::nullopt;
+    return options_.resume ? final_result(output, scenario_) : std::nullopt;
   };
   // Read a cleanly finished result without locking it, since its directory may be read-only.
   if (const auto file = ended(); file && is_tidy(file->summary))
@@ -539,6 +558,7 @@ RunSummary Run::execute(record::RowSink* watcher) {
         "output while this one is running");
   std::optional<record::Checkpoint> stored;
   if (options_.resume) stored = own_checkpoint(output, scenario_);
+  if (options_.resume && !stored) stored = extension_checkpoint(output, scenario_, parts_);
   if (options_.resume && !stored) {
     require_no_lost_checkpoint(output, 2 * options_.checkpoint_seconds);
     start = branch_start(scenario_, parts_, options_);

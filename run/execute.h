@@ -12,9 +12,9 @@
 // With `resume`, the run continues from the checkpoint, and its results are bitwise identical to
 // those of an uninterrupted run, however the earlier process ended. Without a checkpoint, a run
 // that had taken at most ten minutes starts over. A run that has ended (complete or diverged) is
-// left unchanged. A build that may round differently (numerics.h) can also resume the run; it
-// reports this once and records it in the result. If an exception occurs, the result is closed with
-// the status "failed" and the exception is rethrown.
+// left unchanged, unless the scenario extends it (extension.h). A build that may round differently
+// (numerics.h) can also resume the run; it reports this once and records it in the result. If an
+// exception occurs, the result is closed with the status "failed" and the exception is rethrown.
 //
 // Errors: InputError if the result exists and `overwrite` isn't set, if the output isn't writable,
 // if the checkpoint has an unsupported version or belongs to another scenario (the error lists the

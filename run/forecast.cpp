@@ -200,9 +200,11 @@ Forecast forecast(scenarios::Scenario scenario, int threads, const std::string& 
         steps += parts.end_of(reference.phase) - parts.phases[reference.phase].start;
     const EvaluationTimes times =
         scenario.run.timing_only ? EvaluationTimes{} : time_evaluations(*parts.machine.learner);
+    const int workers =
+        parts.machine.learner ? parts.machine.learner->workers_for(threads) : threads;
     result.seconds = reading +
-                     static_cast<double>(steps) * stopwatch.step(times.averaged / threads) +
-                     seconds_of_evaluations(parts.plan, times) / threads;
+                     static_cast<double>(steps) * stopwatch.step(times.averaged / workers) +
+                     seconds_of_evaluations(parts.plan, times) / workers;
     disk += remaining_bytes(scenario, parts, stopwatch.events());
   }
   result.disk = static_cast<std::int64_t>(disk);

@@ -120,6 +120,13 @@ std::vector<base::Duration> step_times(const Scenario& scenario, const sim::Step
   return times;
 }
 
+double share_of_last_micro_batch(const WorkloadConfig& workload) {
+  const auto* network = std::get_if<NetworkWorkload>(&workload);
+  if (network == nullptr || !network->micro_batch_size) return 1;
+  const std::int64_t last = (network->batch_size - 1) % *network->micro_batch_size + 1;
+  return static_cast<double>(last) / static_cast<double>(network->batch_size);
+}
+
 sim::Fabric fabric_of(const NetworkConfig& network, int nodes) {
   const sim::LinkModel link = make_link(network);
   std::vector<base::Bandwidth> ports = {link.bandwidth};
@@ -142,6 +149,9 @@ models::NetworkLearnerConfig network_learner_config(const Scenario& scenario,
   config.seed = scenario.seed;
   config.nodes = clients(scenario);
   config.batch_size = workload.batch_size;
+  if (workload.micro_batch_size.value_or(workload.batch_size) < workload.batch_size)
+    config.micro_batch_size = workload.micro_batch_size;
+  config.threads_per_gradient = workload.threads_per_gradient;
   config.precision = workload.precision;
   config.dataset = workload.dataset;
   config.network = workload.model;
@@ -232,6 +242,7 @@ sim::Cluster make_cluster(const Scenario& scenario, const sim::StepWork& work,
   cluster.loss = scenario.cluster.network.loss;
   cluster.all_reduce = scenario.cluster.network.collective;
   cluster.bucket = scenario.cluster.network.bucket;
+  cluster.last_micro_batch = share_of_last_micro_batch(scenario.workload);
   if (cluster.link.sharing == sim::Sharing::kFlows) {
     cluster.hosts = scenario.cluster.network.hosts;
     cluster.fabric = fabric_of(scenario.cluster.network, cluster.nodes);

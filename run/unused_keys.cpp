@@ -9,6 +9,8 @@
 #include <utility>
 #include <variant>
 
+#include "run/extension.h"
+
 namespace consim::run {
 
 using namespace scenarios;
@@ -19,11 +21,14 @@ class UnusedKeys {
   UnusedKeys(const Scenario& scenario, const Assembly& parts) : scenario_(scenario), parts_(parts) {
     if (scenario.run.timing_only) check_timing_only();
     check_evaluation();
+    check_passes();
     check_optimizer();
     check_schedule("optimizer.learning_rate.", scenario.optimizer.learning_rate);
     for (std::size_t i = 0; i < parts.phases.size(); ++i) check_phase(i);
     check_step_time();
     check_network();
+    if (const std::string cause = obstacle_to_extension(scenario); !cause.empty())
+      add("output.", {{"extendable", scenario.output.extendable}}, cause);
   }
 
   const std::vector<std::string>& notes() const { return notes_; }
@@ -68,6 +73,7 @@ class UnusedKeys {
     keys.insert(
         keys.end(),
         {{"run.evaluate_every_epochs", run.evaluate_every_epochs > 1},
+         {"run.evaluate_every_steps", run.evaluate_every_steps.has_value()},
          {"run.evaluate_local_models", run.evaluate_local_models == sim::LocalModels::kAlways},
          {"run.sharpness", run.sharpness},
          {"run.estimates", run.estimates == Estimates::kAlways},
@@ -80,6 +86,7 @@ class UnusedKeys {
     if (const auto* workload = std::get_if<NetworkWorkload>(&scenario_.workload))
       keys.insert(keys.end(),
                   {{"workload.augment", workload->augment},
+                   {"workload.threads_per_gradient", workload->threads_per_gradient > 1},
                    {"workload.precision", is_set(*workload, &NetworkWorkload::precision)},
                    {"workload.partition", is_set(*workload, &NetworkWorkload::partition)},
                    {"workload.start_from", workload->start_from.has_value()}});
@@ -107,6 +114,22 @@ class UnusedKeys {
     if (run.train_samples_evaluated == 0)
       add("run.", {{"stop_when.train_loss", run.stop_when.train_loss.has_value()}},
           "run.train_samples_evaluated is 0");
+  }
+
+  void check_passes() {
+    const auto* workload = std::get_if<NetworkWorkload>(&scenario_.workload);
+    if (workload == nullptr) return;
+    const Keys micro_batch = {{"micro_batch_size", workload->micro_batch_size.has_value()}};
+    if (workload->micro_batch_size >= workload->batch_size)
+      add("workload.", micro_batch, "it isn't smaller than workload.batch_size");
+    const ClusterConfig& cluster = scenario_.cluster;
+    if (!scenario_.run.timing_only) {
+      if (parts_.machine.learner->threads_per_gradient() != workload->threads_per_gradient)
+        add("workload.", {{"threads_per_gradient", true}},
+            "it applies only to the Python package on CPUs");
+    } else if (cluster.step_time && cluster.network.bucket.count == 0) {
+      add("workload.", micro_batch, "a timing-only run has cluster.step_time");
+    }
   }
 
   // The buffers of a custom model can be any state of a node.
@@ -147,8 +170,9 @@ class UnusedKeys {
 
   void check_schedule(const std::string& table, const sim::LearningRate& rate) {
     if (scenario_.run.timing_only) return;
-    if (rate.warmup_epochs == 0)
-      add(table, {{"warmup_from", rate.warmup_from > 0}}, "warmup_epochs is 0");
+    if (!rate.has_warmup())
+      add(table, {{"warmup_from", rate.warmup_from > 0}},
+          rate.warmup_steps ? "warmup_steps is 0" : "warmup_epochs is 0");
     if (rate.decay_at.empty())
       add(table, {{"decay_factor", is_set(rate, &sim::LearningRate::decay_factor)}},
           "decay_at is empty");

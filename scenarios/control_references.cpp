@@ -126,6 +126,7 @@ Scenario pilot_scenario(const Scenario& scenario, const Pilot& pilot) {
   result.name = fmt::format("{}-pilot-{}", scenario.name, phase);
   result.run.stop_when = {};
   result.output.models = StoredModels::kNone;
+  result.output.extendable = false;
   if (result.output.path) result.output.path = std::filesystem::absolute(pilot.output).string();
   turn_off_control(result, phase);
   if (!scenario.phase.empty()) result.run.end_after_phase = static_cast<std::int64_t>(phase);

@@ -1,8 +1,12 @@
 #include "scenarios/halving.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
 #include <cmath>
 
 #include "base/description/fields.h"
+#include "scenarios/scenario.h"
 
 namespace consim::scenarios {
 
@@ -20,6 +24,24 @@ double Halving::whole_runs(std::size_t values) const {
     sum += static_cast<double>(values_in(stage, values)) *
            (end_of(stage) - (stage == 0 ? 0 : end_of(stage - 1)));
   return sum;
+}
+
+std::string Halving::problem_with(const RunConfig& run) const {
+  if (!run.has_evaluation_interval())
+    return "the trial runs are evaluated only at their end, if at all";
+  const std::optional<std::int64_t> length = run.evaluate_every_steps ? run.steps : run.epochs;
+  if (!length) return {};
+  const std::int64_t every = run.evaluate_every_steps.value_or(run.evaluate_every_epochs);
+  std::int64_t last = 0;
+  for (int stage = 0; stage < stages; ++stage) {
+    const std::int64_t share = sim::RunLength{.steps = *length}.step_at(end_of(stage));
+    const std::int64_t end = std::min(*length, (share + every - 1) / every * every);
+    if (end == last)
+      return fmt::format("stages {} and {} would both end with the evaluation after {} {}", stage,
+                         stage + 1, run.evaluate_every_steps ? "step" : "epoch", end);
+    last = end;
+  }
+  return {};
 }
 
 description::Format<Halving> Halving::format() {

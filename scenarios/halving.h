@@ -11,10 +11,13 @@
 #pragma once
 
 #include <cstddef>
+#include <string>
 
 #include "base/description/forward.h"
 
 namespace consim::scenarios {
+
+struct RunConfig;
 
 struct Halving {
   int stages = 1;  ///< 1: all runs are trained to the end
@@ -29,6 +32,8 @@ struct Halving {
   std::size_t values_in(int stage, std::size_t values) const;
   /// Returns the total cost of searching `values` candidates, in units of one full run.
   double whole_runs(std::size_t values) const;
+  /// Returns why a stage wouldn't end at its own evaluation, if that is known without the data.
+  std::string problem_with(const RunConfig& run) const;
 
   /// Returns the format of the key `tune.halving`, which requires at least two stages.
   static description::Format<Halving> format();

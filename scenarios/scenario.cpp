@@ -74,14 +74,12 @@ bool is_continued(const Scenario& scenario, std::size_t phase) {
          topology_of(phase) == topology_of(phase - 1);
 }
 
-// Returns whether an algorithm's updates depend on its total number of steps. This is assumed for
-// algorithms loaded from shared libraries.
+}  // namespace
+
 bool counts_its_steps(const AlgorithmConfig& algorithm) {
   return std::holds_alternative<sim::Dpa::Config>(algorithm.rule) ||
          std::holds_alternative<sim::FromLibrary::Config>(algorithm.rule);
 }
-
-}  // namespace
 
 std::size_t phases_run(const Scenario& scenario) {
   const std::size_t all = std::max<std::size_t>(1, scenario.phase.size());

@@ -135,6 +135,9 @@ struct NetworkWorkload {
   models::PartitionKind partition = {};
   std::int64_t validation_samples = 0;  ///< held out, and evaluated instead of the test set
   bool augment = false;  ///< random crop (padding 4) and horizontal flip of training images
+  /// Samples per forward and backward pass, for gradient accumulation. Defaults to batch_size.
+  std::optional<std::int64_t> micro_batch_size = {};
+  int threads_per_gradient = 1;
   bool operator==(const NetworkWorkload&) const = default;
 };
 
@@ -217,7 +220,14 @@ struct RunConfig {
   std::optional<std::int64_t> end_after_phase;
   /// Defaults to a value derived from the model and the training batch size (run/machine.cpp).
   std::optional<std::int64_t> evaluation_batch_size = {};
+  std::optional<std::int64_t> evaluate_every_steps = {};    ///< replaces evaluate_every_epochs
+  std::optional<std::int64_t> checkpoint_every_steps = {};  ///< replaces checkpoint_every_epochs
   bool operator==(const RunConfig&) const = default;
+
+  /// Returns whether evaluations take place at an interval, and not only at the end.
+  bool has_evaluation_interval() const {
+    return !timing_only && (evaluate_every_steps || evaluate_every_epochs > 0);
+  }
 };
 
 // The [[phase]] tables: consecutive stages of training that override parts of the scenario.
@@ -272,6 +282,7 @@ struct OutputConfig {
   bool trace = false;                           ///< record a timeline of each node's activity
   std::vector<topologies::Edge> messages = {};  ///< edges whose received messages are stored
   std::optional<std::string> tensorboard;       ///< absolute log directory; default: no logging
+  bool extendable = false;  ///< keep a checkpoint from which a longer run can continue
   bool operator==(const OutputConfig&) const = default;
 };
 
@@ -309,6 +320,10 @@ std::size_t phases_run(const Scenario& scenario);
 const AlgorithmConfig& algorithm_of(const Scenario& scenario, std::size_t phase);
 /// Returns the key that configures the phase's algorithm: "phase.0.algorithm" or "algorithm".
 std::string algorithm_key(const Scenario& scenario, std::size_t phase);
+
+/// Returns whether an algorithm's updates depend on its total number of steps. This is assumed for
+/// algorithms loaded from shared libraries.
+bool counts_its_steps(const AlgorithmConfig& algorithm);
 
 const sim::Control& control_of(const Scenario& scenario, std::size_t phase);
 /// Returns whether any phase that is run has a communication budget (sim::RoundBudget).

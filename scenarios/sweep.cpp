@@ -527,28 +527,9 @@ Trials load_trials(const fs::path& file, const fs::path& directory) {
 
 namespace {
 
-// Returns why a stage wouldn't end at its own evaluation, if that is known without the data.
-std::string problem_of_stages(const Halving& halving, const RunConfig& run) {
-  if (run.timing_only || run.evaluate_every_epochs == 0)
-    return "the trial runs are evaluated only at their end, if at all";
-  if (!run.epochs) return {};
-  const sim::RunLength epochs{.steps = *run.epochs};
-  std::int64_t last = 0;
-  for (int stage = 0; stage < halving.stages; ++stage) {
-    const std::int64_t every = run.evaluate_every_epochs;
-    const std::int64_t evaluations = (epochs.step_at(halving.end_of(stage)) + every - 1) / every;
-    const std::int64_t end = std::min(*run.epochs, evaluations * every);
-    if (end == last)
-      return fmt::format("stages {} and {} would both end with the evaluation after epoch {}",
-                         stage, stage + 1, end);
-    last = end;
-  }
-  return {};
-}
-
 void require_stages(const Trials& trials, const fs::path& file, const Place& place) {
   for (const SweepPoint& point : trials.points)
-    if (const std::string problem = problem_of_stages(trials.halving, point.scenario.run);
+    if (const std::string problem = trials.halving.problem_with(point.scenario.run);
         !problem.empty())
       throw base::InputError(
           {.file = file.string(),
@@ -557,7 +538,9 @@ void require_stages(const Trials& trials, const fs::path& file, const Place& pla
            .key = "tune.halving",
            .what = fmt::format("{} ({})", problem, point.name),
            .allowed =
-               "expected fewer stages, more epochs, or a smaller run.evaluate_every_epochs"});
+               point.scenario.run.evaluate_every_steps
+                   ? "expected fewer stages, more steps, or a smaller run.evaluate_every_steps"
+                   : "expected fewer stages, more epochs, or a smaller run.evaluate_every_epochs"});
 }
 
 }  // namespace

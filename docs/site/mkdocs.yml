@@ -85,6 +85,7 @@ nav:
           - Fine-tuning with Hugging Face and LoRA: fine-tuning.md
           - Trained models: trained-models.md
           - Mixed precision: mixed-precision.md
+          - Gradient accumulation and threads: large-batches.md
       - The simulated cluster:
           - Training time and traffic: cost.md
           - Devices and networks: clusters.md

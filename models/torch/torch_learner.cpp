@@ -68,11 +68,11 @@ std::vector<sim::OperatorWork> TorchLearner::work_of(std::int64_t samples) const
 
 // Each operator's work is a + b · samples with integers a and b, so batches of 2 and 3 samples
 // determine it exactly. (Some batch norms reject a single sample.) This doesn't hold for text,
-// whose lengths vary, or for custom models.
+// whose lengths vary, for custom models, or for micro-batches.
 sim::StepWork TorchLearner::work() const {
   const std::int64_t samples = batch_size();
-  const bool is_linear =
-      !data_.shape().text && !std::holds_alternative<TorchScript>(config().network);
+  const bool is_linear = !data_.shape().text && !config().micro_batch_size &&
+                         !std::holds_alternative<TorchScript>(config().network);
   if (!is_linear || samples <= 3) return {.operators = work_of(samples), .samples = samples};
   sim::StepWork work{.operators = work_of(2), .samples = samples};
   const std::vector<sim::OperatorWork> three = work_of(3);

@@ -216,7 +216,7 @@ class TorchWorker final : public sim::LearnerWorker {
   bool needs_autograd() const {
     return !model_.differentiate || !std::holds_alternative<CrossEntropy>(learner_.loss()) ||
            !device_.is_cpu() || learner_.config().precision != Precision::kFloat32 ||
-           is_counting_work();
+           learner_.config().micro_batch_size || is_counting_work();
   }
 
   // Runs a step with loss scaling, and lowers the scale until the gradient is finite.
@@ -257,6 +257,8 @@ class TorchWorker final : public sim::LearnerWorker {
   // necessary, because even a full-size view changes the gradient's rounding.
   at::Tensor differentiate(Batch batch, std::int64_t samples) {
     const at::AutoGradMode with_gradients(true);
+    if (const auto size = learner_.config().micro_batch_size)
+      return accumulate(batch, samples, *size);
     at::Tensor outputs = forward(batch.inputs);
     if (samples < batch_size_) {
       const std::int64_t count = batch_.targets_of_first(samples);
@@ -266,6 +268,24 @@ class TorchWorker final : public sim::LearnerWorker {
     const at::Tensor loss = loss_of(learner_.loss(), outputs, batch.targets, at::Reduction::Mean);
     (loss_scale_.defined() ? loss * loss_scale_ : loss).backward();
     return loss.detach();
+  }
+
+  // Does the same in micro-batches of `size` samples, each weighted by its share of the targets.
+  at::Tensor accumulate(const Batch& batch, std::int64_t samples, std::int64_t size) {
+    const auto all = static_cast<double>(batch_.targets_of_first(samples));
+    at::Tensor sum;
+    for (std::int64_t first = 0; first < samples; first += size) {
+      const std::int64_t begin = batch_.targets_of_first(first);
+      const std::int64_t count = batch_.targets_of_first(std::min(first + size, samples)) - begin;
+      at::Tensor outputs = forward(batch.inputs.slice(0, first, first + size));
+      if (count < outputs.size(0)) outputs = outputs.narrow(0, 0, count);
+      const at::Tensor targets = batch.targets.narrow(0, begin, count);
+      const at::Tensor loss = loss_of(learner_.loss(), outputs, targets, at::Reduction::Mean) *
+                              (static_cast<double>(count) / all);
+      (loss_scale_.defined() ? loss * loss_scale_ : loss).backward();
+      sum = sum.defined() ? sum + loss.detach() : loss.detach();
+    }
+    return sum;
   }
 
   // Runs the step as a captured graph. Returns the loss and leaves the gradient in `gradient_`.

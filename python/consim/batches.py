@@ -30,6 +30,8 @@ class Settings:
     train_samples: int | None = None  # the first so many are used
     held_out: Sequence[bool] = ()  # which of these replace the test samples
     loss: tuple[str, float] | None = None  # its name and label smoothing
+    micro_batch_size: int | None = None  # below batch_size
+    threads_per_gradient: int = 1
 
 
 class Batches:

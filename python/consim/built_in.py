@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Union
 
 import numpy
 import torch
@@ -16,7 +16,10 @@ from consim.samples import NO_TARGET, Inputs, Place, Samples, samples_of
 from consim.training import Task
 
 if TYPE_CHECKING:
-    from consim.runs import Data
+    from numpy.typing import ArrayLike
+    from torch.utils.data import Dataset
+
+    Data = Union[tuple[ArrayLike, ArrayLike], Dataset[Any], "Split"]
 
 
 def dataset(name: str, *, augment: bool = False, seed: int = 1, **keys: Any) -> tuple[Split, Split]:

@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 import html
-from typing import TYPE_CHECKING
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from consim.results import Result
+    import pandas
 
 WIDTH, HEIGHT = 320, 120  # size of the curve in pixels
 
 
-def summary(result: Result) -> str:
-    attributes, evaluations = result.attributes, result.evaluations
-    rows = {"status": result.status}
+def summary(status: str, attributes: Mapping[str, Any], evaluations: pandas.DataFrame) -> str:
+    rows = {"status": status}
     if attributes.get("reason"):
         rows["reason"] = attributes["reason"]
     rows["steps"] = f"{attributes['steps_done']}"

@@ -20,15 +20,14 @@ import threading
 import traceback
 import warnings
 from multiprocessing.connection import Connection
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 import numpy
 import torch
 
 from consim.replica import Rows
-
-if TYPE_CHECKING:
-    from consim.training import Training
+from consim.replicas import Replicas
+from consim.worker import Worker
 
 _forking = threading.Lock()
 _ends: set[Connection] = set()  # this process's ends of the pipes to all workers
@@ -67,6 +66,17 @@ def can_train_in_forks() -> bool:
 
 def _shared(size: int) -> numpy.ndarray:
     return numpy.frombuffer(mmap.mmap(-1, 4 * max(size, 1)), numpy.float32, size)
+
+
+class Training(Protocol):
+    """The parts of a training.Training that a worker process needs."""
+
+    initial_parameters: numpy.ndarray
+    initial_buffers: numpy.ndarray
+    replicas: Replicas
+    threads_per_gradient: int
+
+    def make_local_worker(self) -> Worker: ...
 
 
 class ProcessWorker:
@@ -149,6 +159,16 @@ def _serve(training: Training, connection: Connection, rows: Rows) -> None:
     _detach_files()
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.SIG_IGN)  # the parent handles these
+    if training.threads_per_gradient == 1:
+        _answer_calls(training, connection, rows)
+        return
+    # The forking thread may own a pool of OpenMP threads, which it would wait for forever. A new thread starts its own.
+    thread = threading.Thread(target=_answer_calls, args=(training, connection, rows))
+    thread.start()
+    thread.join()
+
+
+def _answer_calls(training: Training, connection: Connection, rows: Rows) -> None:
     worker, notes = training.make_local_worker(), training.replicas.findings.notes
     while True:
         try:

@@ -62,7 +62,7 @@ def make_task(data: _engine.Data, model: Mapping[str, Any], *, device: str, **se
     chosen = torch_state.device_named(device)
     _until_exit.enter_context(torch_state.state.kept())
     if chosen != "cpu":
-        torch_state.state.make_gpus_exact()
+        torch_state.state.make_deterministic()
     in_processes = False if torch_state.obstacle_to_processes(chosen) else None
     return built_in.task(data, model, **settings, device=chosen, in_processes=in_processes)
 

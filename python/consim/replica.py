@@ -39,6 +39,7 @@ class Findings:
     reformed: set[str] = dataclasses.field(default_factory=set)  # state whose form was replaced once
     needs_original: bool = False  # a deep copy wouldn't behave like the caller's model
     draws: bool = False  # steps draw random numbers
+    computes_loss: bool = False  # the model's outputs include its loss, as those of Hugging Face models do
     notes: list[str] = dataclasses.field(default_factory=list)
 
     def note(self, text: str) -> None:

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import h5py
 import numpy
 
-from consim import _engine, state_dicts
+from consim import _engine, display, state_dicts
 
 if TYPE_CHECKING:
     import pandas
@@ -259,9 +259,7 @@ class Result:
         return f"<consim.Result {self.path}: {self.status}, {self.simulated_seconds:.4g} simulated seconds>"
 
     def _repr_html_(self) -> str:
-        from consim import display
-
-        return display.summary(self)
+        return display.summary(self.status, self.attributes, self.evaluations)
 
 
 def _source(path: pathlib.Path) -> contextlib.AbstractContextManager[Any]:

@@ -20,14 +20,10 @@ from consim.rule import Rule
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from numpy.typing import ArrayLike
     from torch import Tensor, nn
-    from torch.utils.data import Dataset
 
-    from consim.built_in import Split
+    from consim.built_in import Data
     from consim.training import Task
-
-    Data = Union[tuple[ArrayLike, ArrayLike], Dataset[Any], Split]
 
 Scenario = Union[str, os.PathLike[str], Mapping[str, Any]]
 
@@ -67,11 +63,13 @@ def run(
         rule: A custom algorithm: a subclass of consim.Rule, or an instance of one.
         set: Scenario keys to override, such as `{"topology.nodes": 32}`.
         output: Path of the result file. By default, a temporary file that is deleted with the returned object.
-        threads: The number of workers that compute gradients; by default one per available core. Results don't depend
-            on it. Models that draw random numbers or can't be copied use worker processes instead.
+        threads: The number of threads that compute gradients; by default one per available core. Results don't depend
+            on it. Each worker takes `workload.threads_per_gradient` of them. For models that draw random numbers or
+            can't be copied, the workers are processes.
         processes: The number of worker processes, for models that spend their time in Python.
         device: The device that computes gradients: `"cpu"`, `"cuda"`, `"cuda:1"`, or `"auto"` for a GPU if available.
-        resume: Resume an interrupted run of the same scenario from its checkpoint.
+        resume: Resume an interrupted run of the same scenario from its checkpoint, or extend a finished run that
+            has `output.extendable` to more steps.
         overwrite: Replace an existing result.
         version: A label for the model, loss, data and rule, such as `"v2"`. If given, a stored result is resumed when
             its label matches, instead of when the fingerprints of the code and data match.
@@ -164,7 +162,7 @@ def execute(work: Work, what: Mapping[str, Any], is_temporary: bool = False, **m
             kept.enter_context(torch_state.state.kept())
             device = torch_state.device_named(str(work.device))
             if device != "cpu":
-                torch_state.state.make_gpus_exact()
+                torch_state.state.make_deterministic()
             return device
 
         def make_task(data: _engine.Data, model: Mapping[str, Any], **settings: Any) -> Any:
@@ -185,7 +183,8 @@ def execute(work: Work, what: Mapping[str, Any], is_temporary: bool = False, **m
         else:
             labels, notes = identity.of_run(identity.Identity(task, rule, work.version), arguments, is_temporary)
         given: dict[str, Any] = {"task": task, "rule": rule, "make_task": make_task, "labels": lambda _: labels}
-        engine = functools.partial(_engine.run, **given, threads=work.workers, device=device)
+        given.update(threads=work.workers, counts_workers=bool(work.processes))
+        engine = functools.partial(_engine.run, **given, device=device)
         if task is None:
             summary = engine(**arguments)
         else:

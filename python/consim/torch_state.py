@@ -252,15 +252,15 @@ class _State:
                     self._restore(*self.before)
                     _keep_freed_memory(32 << 20, 64 << 20)  # the maxima of glibc's own adaptive thresholds
 
-    def make_gpus_exact(self) -> None:
-        """Makes GPUs deterministic until the last run ends. Requires a `kept` block."""
+    def make_deterministic(self) -> None:
+        """Makes GPUs and multithreaded kernels deterministic until the last run ends. Requires a `kept` block."""
         with self.lock:
             if self.of_gpus is None:
                 self.of_gpus = contextlib.ExitStack()
                 self.of_gpus.enter_context(_exact_gpus())
 
     def allow_tf32(self) -> None:
-        """Allows TF32 until the last run ends. Requires `make_gpus_exact`."""
+        """Allows TF32 until the last run ends. Requires `make_deterministic`."""
         import torch
 
         with self.lock:

@@ -7,6 +7,7 @@ rejected with the cause. The parts that keep it:
     Replicas         copies of the model, or the model itself where copies would differ (replicas.py)
     Replica          binds a model to a node's rows for one step, and checks what the step changes (replica.py)
     hidden_state     distinguishes state that a node must keep from temporary values
+    micro_batches    gradient accumulation
     Worker           gradients and evaluations for one thread (worker.py) or process (processes.py)
 """
 
@@ -116,8 +117,12 @@ class Training:
     def __init__(self, task: Task, settings: Settings) -> None:
         self._task, findings = task, task.findings
         self.precision = Precision(settings.precision, torch.device(task.device), findings.note)
+        self.micro_batch_size = settings.micro_batch_size
+        self.threads_per_gradient = settings.threads_per_gradient if task.device == "cpu" else 1
         with self.precision.step():
             processes.start_autograd()
+            if self.threads_per_gradient > 1:  # some CPU kernels would add in the order in which their threads arrive
+                torch_state.state.make_deterministic()
             with torch_state.seeded(0), task.train.unopened():
                 self.batches = Batches(task.train, task.test, settings, findings.note)
             is_first = task.replicas is None
@@ -142,7 +147,8 @@ class Training:
         return worker
 
     def make_local_worker(self) -> Worker:
-        torch.set_num_threads(1)  # for this thread; the engine provides the parallelism
+        torch.get_num_threads()  # a thread's first such call resets it to the last count that any thread has set
+        torch.set_num_threads(self.threads_per_gradient)  # for this thread
         with self.precision.step():
             return Worker(self, self.replicas.make())
 
@@ -162,6 +168,8 @@ class Training:
         replica, findings = self.replicas.first, self._task.findings
         worker, rows = Worker(self, replica), self._initial_rows()
         batch, reading_draws = self._try_reading(size)
+        if self.micro_batch_size is not None:
+            worker.trial_step(rows, 1, batch, size)  # finds where the loss is computed, on which the weights depend
         first, drew = worker.trial_step(rows, 1, batch, size)
         has_generators = bool(replica.inside.generators or self.shared_generators)
         findings.draws |= drew or reading_draws or has_generators or replica.device.type != "cpu"

@@ -6,21 +6,21 @@ import contextlib
 import functools
 import math
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, Protocol, TypeVar
 
 import numpy
 import torch
 from torch import Tensor, nn
 
-from consim import _engine, hidden_state, scoring, torch_state
-from consim.batches import Batch, each, tensors_in
+from consim import _engine, hidden_state, micro_batches, scoring, torch_state
+from consim.batches import Batch, Batches, each, tensors_in
+from consim.criteria import Observer
 from consim.networks import Arranged
 from consim.operators import Counter
+from consim.precision import Precision
 from consim.replica import Outcome, Replica, Rows
+from consim.replicas import Replicas
 from consim.samples import Place
-
-if TYPE_CHECKING:
-    from consim.training import Training
 
 Value = TypeVar("Value")
 
@@ -29,12 +29,23 @@ Value = TypeVar("Value")
 _FIRST_AUDIT = 32
 
 
+class Setup(Protocol):
+    """The parts of a training.Training that all its workers share."""
+
+    replicas: Replicas
+    batches: Batches
+    precision: Precision
+    shared_generators: list[Any]
+    micro_batch_size: int | None
+
+
 class Worker:
     """Computes for any node. Results are functions of the arguments, so they don't depend on the worker."""
 
-    def __init__(self, training: Training, replica: Replica) -> None:
+    def __init__(self, training: Setup, replica: Replica) -> None:
         self._replica, self._replicas, self._findings = replica, training.replicas, replica.findings
         self._batches, self._precision = training.batches, training.precision
+        self._micro_batch_size = training.micro_batch_size
         self._generators = [*replica.inside.generators, *training.shared_generators]
         self._scorer = scoring.Scorer(replica.model, replica.loss)
         self._evaluates_with_gradients = False
@@ -153,11 +164,14 @@ class Worker:
             for module in replica.model.modules():
                 if isinstance(module, Arranged):
                     module.pixels_together = False
-            inputs, targets = each(self._placed(self._batches.plain(samples, True)), _contiguous)
+            batch, size = self._batches.plain(samples, True), self._micro_batch_size
+            parts = [batch] if size is None else [one[0] for one in micro_batches.split(batch, len(samples), size)]
+            parts = each(self._placed(parts), _contiguous)
             with Counter(replica.model) as counter:
-                with self._precision.forward(is_counted=True):
-                    loss = replica.loss(replica.model(inputs), targets)
-                loss.backward()
+                for inputs, targets in parts:
+                    with self._precision.forward(is_counted=True):
+                        loss = replica.loss(replica.model(inputs), targets)
+                    loss.backward()
         return counter
 
     def trial_step(self, rows: Rows, seed: int, batch: Batch, size: int) -> tuple[float, bool]:
@@ -196,29 +210,59 @@ class Worker:
             hidden_state.examine(self._replica, rows, lambda: step(seed, batch), lambda: step(seed + 1, other))
 
     def _backward(self, batch: Batch, share: tuple[int, int], scale: float) -> float:
-        replica = self._replica
+        if self._micro_batch_size is not None:
+            return self._accumulate(batch, share, scale, self._micro_batch_size)
         with self._precision.forward():
-            loss = self._loss_of_first(self._placed(batch), *share)
-        if not isinstance(loss, Tensor) or loss.numel() != 1:
-            found = f"a tensor of shape {list(loss.shape)}" if isinstance(loss, Tensor) else type(loss).__name__
-            raise _engine.InputError(f"loss: it returned {found}; expected the batch's mean loss as a scalar tensor")
-        self._replicas.check_leaves(replica, loss)
+            loss = self._checked(self._replica.loss(*self._outputs_of_first(self._placed(batch), *share)))
         (loss if scale == 1 else scale * loss).backward()
         return float(loss.detach())
 
-    def _loss_of_first(self, batch: Batch, wanted: int, count: int) -> Any:
-        """Batch statistics stay those of the whole batch, if the outputs can be split by sample."""
-        model, loss = self._replica.model, self._replica.loss
+    def _accumulate(self, batch: Batch, share: tuple[int, int], scale: float, size: int) -> float:
+        wanted, count = share
+        mean = micro_batches.Mean(wanted)
+        for part, first, samples in micro_batches.split(batch, count, size):
+            if first < wanted:
+                self._add_micro_batch(mean, self._placed(part), (min(samples, wanted - first), samples), scale)
+        for parameter in self._replica.trained.values():
+            if parameter.grad is not None and mean.correction != 1:
+                parameter.grad.mul_(mean.correction)
+        return mean.loss
+
+    def _add_micro_batch(self, mean: micro_batches.Mean, batch: Batch, share: tuple[int, int], scale: float) -> None:
+        in_model, in_loss = Observer(), Observer()
+        with self._precision.forward():
+            with in_model if self._findings.computes_loss else contextlib.nullcontext():
+                outputs, targets = self._outputs_of_first(batch, *share)
+            with in_loss:
+                loss = self._replica.loss(outputs, targets)
+        self._checked(loss)
+        if not in_loss.criteria and any(one.dim() == 0 for one in tensors_in(outputs)):
+            self._findings.computes_loss = True  # found in a trial step
+        terms = micro_batches.terms_of(loss, in_loss.criteria or in_model.criteria, targets, share[0])
+        del outputs, in_model, in_loss  # the backward pass frees the logits as it goes
+        if weight := mean.add(float(loss.detach()), terms, share[0]):
+            (scale * weight * loss).backward()
+
+    def _checked(self, loss: Any) -> Tensor:
+        if not isinstance(loss, Tensor) or loss.numel() != 1:
+            found = f"a tensor of shape {list(loss.shape)}" if isinstance(loss, Tensor) else type(loss).__name__
+            raise _engine.InputError(f"loss: it returned {found}; expected the batch's mean loss as a scalar tensor")
+        self._replicas.check_leaves(self._replica, loss)
+        return loss
+
+    def _outputs_of_first(self, batch: Batch, wanted: int, count: int) -> tuple[Any, Any]:
+        """Returns outputs and targets. Batch statistics stay those of the whole batch, if the outputs can be split."""
+        model = self._replica.model
         inputs, targets = batch
         outputs = model(inputs)
         if wanted == count:
-            return loss(outputs, targets)
+            return outputs, targets
         parts = list(tensors_in(outputs))
         is_by_sample = len(parts) > 0 and all(one.shape[:1] == (count,) for one in parts)
         if is_by_sample and not self._replicas.is_borrowed:  # a loss that refers to the model may read more from it
-            return loss(*each((outputs, targets), lambda tensor: tensor[:wanted]))
+            return each((outputs, targets), lambda tensor: tensor[:wanted])
         inputs, targets = each(batch, lambda tensor: tensor[:wanted] if tensor.shape[:1] == (count,) else tensor)
-        return loss(model(inputs), targets)
+        return model(inputs), targets
 
     def _evaluated(self, rows: Rows, batch: Batch, use: Callable[[Batch, scoring.Forward], Value]) -> Value:
         """Calls `use` with a forward pass in evaluation mode."""
@@ -271,7 +315,7 @@ class Worker:
             with torch_state.seeded(seed, self._replica.device, self._generators):
                 yield
 
-    def _placed(self, batch: Batch) -> Batch:
+    def _placed(self, batch: Value) -> Value:
         return each(batch, lambda tensor: tensor.to(self._replica.device))
 
 

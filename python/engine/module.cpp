@@ -88,9 +88,12 @@ nb::dict to_dict(const run::RunSummary& summary) {
   return result;
 }
 
+// With `counts_workers`, options.threads is the number of workers instead of all their threads.
 nb::dict run_scenario(const RunRequest& request, run::RunOptions options, nb::object progress,
-                      const std::string& marker) try {
+                      const std::string& marker, bool counts_workers) try {
   const Scenario scenario = scenario_of(request);
+  const auto* workload = std::get_if<scenarios::NetworkWorkload>(&scenario.workload);
+  if (counts_workers && workload != nullptr) options.threads *= workload->threads_per_gradient;
   const std::string device = options.device;
   ProgressSink watcher(std::move(progress));
   std::vector<std::string> notes;
@@ -158,7 +161,7 @@ NB_MODULE(_engine, module) {
          nb::object task, nb::object rule, nb::object make_task, nb::object labels, int threads,
          const std::string& device, bool resume, bool overwrite, nb::object progress,
          std::vector<std::size_t> keep_phases, std::vector<std::string> begin_from, double until,
-         const std::string& marker) {
+         const std::string& marker, bool counts_workers) {
         return run_scenario(
             {text_of(given),
              std::move(file),
@@ -172,9 +175,10 @@ NB_MODULE(_engine, module) {
              .until = until,
              .keep_phases = std::move(keep_phases),
              .begin_from = {begin_from.begin(), begin_from.end()}},
-            std::move(progress), marker);
+            std::move(progress), marker, counts_workers);
       },
       "scenario"_a, "file"_a, "set"_a, "output"_a, "task"_a.none(), "rule"_a.none(), "make_task"_a,
       "labels"_a, "threads"_a, "device"_a, "resume"_a, "overwrite"_a, "progress"_a.none(),
-      "keep_phases"_a, "begin_from"_a, "until"_a = 1.0, "marker"_a = "");
+      "keep_phases"_a, "begin_from"_a, "until"_a = 1.0, "marker"_a = "",
+      "counts_workers"_a = false);
 }

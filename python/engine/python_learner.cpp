@@ -73,6 +73,8 @@ nb::dict python_keys(const models::NetworkLearnerConfig& config) {
   nb::dict settings;
   settings["seed"] = config.seed;
   settings["batch_size"] = config.batch_size;
+  if (config.micro_batch_size) settings["micro_batch_size"] = *config.micro_batch_size;
+  settings["threads_per_gradient"] = config.threads_per_gradient;
   settings["precision"] = to_python(models::precision_format().write(config.precision));
   settings["augment"] = config.augmentation.has_value();
   settings["flipped_nodes"] = config.flipped_labels;

@@ -35,6 +35,9 @@ class PythonLearner final : public models::ModelLearner {
   PythonLearner(const PythonLearner&) = delete;
   PythonLearner& operator=(const PythonLearner&) = delete;
 
+  int threads_per_gradient() const override {
+    return device_ == "cpu" ? config().threads_per_gradient : 1;
+  }
   sim::StepWork work() const override;
   bool had_fingerprint(std::uint64_t fingerprint) const override {
     return fingerprint == counting_fingerprint_ || ModelLearner::had_fingerprint(fingerprint);

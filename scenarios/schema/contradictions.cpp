@@ -81,8 +81,23 @@ class GossipContradictions : private Inspection {
           fmt::format("{} is within the warm-up of {} epochs", *scale.from_epoch,
                       rate.warmup_epochs),
           "expected an epoch after the warm-up");
+    else if (const auto step = step_of(*scale.from_epoch);
+             step && *step < rate.warmup_steps.value_or(0))
+      add(key,
+          fmt::format("{} is within the warm-up of {} steps", *scale.from_epoch,
+                      *rate.warmup_steps),
+          "expected an epoch after the warm-up");
     else if (rate.peak == 0)
       add(key, "the learning rate is 0", "expected a learning rate above 0");
+  }
+
+  // Returns the first step of an epoch, or nullopt if it depends on a dataset that hasn't been
+  // read.
+  std::optional<std::int64_t> step_of(double epoch) const {
+    if (!sound({"workload", "cluster.clients"})) return std::nullopt;
+    const std::int64_t steps = steps_per_epoch(scenario_.workload, shard_count()).value_or(0);
+    if (steps <= 0) return std::nullopt;
+    return sim::RunLength{.steps_per_epoch = static_cast<double>(steps)}.step_of_epoch(epoch);
   }
 
   void check_control(const std::string& key, const AlgorithmConfig& algorithm) const {
@@ -144,7 +159,7 @@ class GossipContradictions : private Inspection {
     if (std::isnan(sim::reach(own.rule, 1)))
       return "with an optimizer that rescales gradients, for which Γ isn't defined";
     const sim::LearningRate& rate = own.learning_rate;
-    if (rate.peak == 0 && (rate.warmup_from == 0 || rate.warmup_epochs == 0))
+    if (rate.peak == 0 && (rate.warmup_from == 0 || !rate.has_warmup()))
       return "with a learning rate of 0: smoothness can't be estimated without updates";
     const auto* q = std::get_if<models::QuadraticConfig>(&scenario_.workload);
     const bool flat = q && std::ranges::count(q->curvature, 0) == std::ssize(q->curvature);
@@ -202,8 +217,16 @@ class Contradictions : private Inspection {
     if (sgd->dampening != 0) add(key, "true with dampening", "expected dampening = 0");
   }
 
+  // Rejects the keys `stem`_epochs and `stem`_steps together.
+  void check_unit(const std::string& stem, bool has_both) const {
+    if (has_both && sound({stem + "_epochs", stem + "_steps"}))
+      add(stem + "_steps", fmt::format("given together with {}_epochs", stem),
+          "expected one of the two");
+  }
+
   void check_schedule(const std::string& key, const sim::LearningRate& rate) const {
     if (!sound({key})) return;
+    check_unit(key + ".warmup", rate.warmup_steps && rate.warmup_epochs > 0);
     const std::vector<double>& at = rate.decay_at;
     if (std::ranges::adjacent_find(at, std::ranges::greater_equal{}) != at.end())
       add(key + ".decay_at", "not ascending", "expected each fraction above the one before");
@@ -233,6 +256,9 @@ class Contradictions : private Inspection {
     const RunConfig& run = scenario_.run;
     if (run.epochs && run.steps && sound({"run.epochs", "run.steps"}))
       add("run.steps", "given together with epochs", "expected one of the two");
+    check_unit("run.evaluate_every", run.evaluate_every_steps && run.evaluate_every_epochs > 0);
+    check_unit("run.checkpoint_every",
+               run.checkpoint_every_steps && run.checkpoint_every_epochs > 0);
     if (run.batch_norm_statistics == BatchNormStatistics::kRecompute &&
         run.train_samples_evaluated < 2 &&
         sound({"run.batch_norm_statistics", "run.train_samples_evaluated"}))
@@ -257,9 +283,10 @@ class Contradictions : private Inspection {
   // Rejects early-stopping conditions that no evaluation can meet.
   void check_stop(const RunConfig& run) const {
     if (run.stop_when == sim::StopWhen{} || !sound({"run.stop_when", "workload"})) return;
-    if (run.evaluate_every_epochs == 0 && sound({"run.evaluate_every_epochs"}))
+    if (run.evaluate_every_epochs == 0 && !run.evaluate_every_steps &&
+        sound({"run.evaluate_every_epochs", "run.evaluate_every_steps"}))
       add("run.stop_when", "given, but only the end is evaluated",
-          "expected run.evaluate_every_epochs >= 1");
+          "expected run.evaluate_every_epochs >= 1, or run.evaluate_every_steps");
     const bool tests = run.stop_when.test_accuracy || run.stop_when.test_loss;
     if (tests && std::holds_alternative<models::QuadraticConfig>(scenario_.workload))
       add("run.stop_when", "a quadratic function has no test samples", "expected train_loss");

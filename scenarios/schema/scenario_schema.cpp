@@ -35,6 +35,10 @@ Format<Scenario> describe() {
            {.name = "models",
             .doc = "trained models to save in the result file at the end of the run; `all`: the "
                    "averaged model and every node's local model"})
+      .add(&OutputConfig::extendable, flag(),
+           {.name = "extendable",
+            .doc = "keep the checkpoint NAME.h5.end.checkpoint, so that the finished run can be "
+                   "resumed with more steps or epochs"})
       .add(&OutputConfig::trace, flag(),
            {.name = "trace",
             .doc = "record a timeline of each node's activity, for `consim trace` and "
@@ -127,6 +131,19 @@ void keep_later(const Value& root, const std::string& first_key, std::optional<A
     second.reset();
 }
 
+// Does the same for the keys `stem`_epochs, which is 0 if it doesn't apply, and `stem`_steps.
+template <class Epochs>
+void keep_later(const Value& root, const std::string& stem, Epochs& epochs,
+                std::optional<std::int64_t>& steps) {
+  std::optional<Epochs> given = epochs;
+  keep_later(root, stem + "_epochs", given, stem + "_steps", steps);
+  epochs = given.value_or(0);
+}
+
+void keep_later(const Value& root, const std::string& key, sim::LearningRate& rate) {
+  keep_later(root, key + ".warmup", rate.warmup_epochs, rate.warmup_steps);
+}
+
 // If only one of latency and bandwidth is given, takes the other from the link profile.
 void complete(NetworkConfig& network) {
   if (!network.link || network.latency.has_value() == network.bandwidth.has_value()) return;
@@ -168,11 +185,17 @@ void resolve_profiles(ClusterConfig& cluster, Report& report) {
 
 void resolve_alternatives(Scenario& scenario, const Value& root) {
   keep_later(scenario.cluster.network, root);
-  keep_later(root, "run.epochs", scenario.run.epochs, "run.steps", scenario.run.steps);
+  RunConfig& run = scenario.run;
+  keep_later(root, "run.epochs", run.epochs, "run.steps", run.steps);
+  keep_later(root, "run.evaluate_every", run.evaluate_every_epochs, run.evaluate_every_steps);
+  keep_later(root, "run.checkpoint_every", run.checkpoint_every_epochs, run.checkpoint_every_steps);
+  keep_later(root, "optimizer.learning_rate", scenario.optimizer.learning_rate);
   std::vector<Phase>& phases = scenario.phase;
   for (std::size_t i = 0; i < phases.size(); ++i) {
     const std::string key = "phase." + std::to_string(i);
     keep_later(root, key + ".until", phases[i].until, key + ".until_epoch", phases[i].until_epoch);
+    if (auto& own = phases[i].optimizer; own && own->learning_rate)
+      keep_later(root, key + ".optimizer.learning_rate", *own->learning_rate);
   }
   if (!phases.empty() && !phases.back().until && !phases.back().until_epoch)
     phases.back().until = PhaseEnd(1.0);

@@ -95,7 +95,9 @@ Fields<RunConfig> evaluation_keys() {
       .add(&RunConfig::evaluation_batch_size,
            optional(integer<std::int64_t>(1, 100'000'000),
                     "4 training batches, up to 500; built-in: 500, or 1 batch of text"),
-           {.name = "evaluation_batch_size", .doc = "batch size for evaluation"})
+           {.name = "evaluation_batch_size",
+            .doc = "batch size for evaluation; with `workload.micro_batch_size`, the default is 4 "
+                   "micro-batches, up to 500, or 1 of text"})
       .add(&RunConfig::batch_norm_statistics,
            choice<BatchNormStatistics>({{"average", BatchNormStatistics::kAverage},
                                         {"recompute", BatchNormStatistics::kRecompute}}),
@@ -155,7 +157,9 @@ Format<AlgorithmConfig> algorithm_format() {
   return tagged.format({.section = true, .default_tag = "dsgd"});
 }
 
-Format<RunConfig> run_format() {
+namespace {
+
+Fields<RunConfig> length_and_interval_keys() {
   const auto count = integer<std::int64_t>(0, kMaxEpochs);
   Fields<RunConfig> fields;
   fields
@@ -171,6 +175,10 @@ Format<RunConfig> run_format() {
            {.name = "evaluate_every_epochs",
             .doc = "epochs between evaluations; the final model is always evaluated; 0: only the "
                    "final model"})
+      .add(&RunConfig::evaluate_every_steps,
+           optional(integer<std::int64_t>(1, kMaxSteps), "evaluate_every_epochs applies"),
+           {.name = "evaluate_every_steps",
+            .doc = "steps between evaluations, instead of `evaluate_every_epochs`"})
       .add(&RunConfig::record_every_steps, integer<std::int64_t>(1, kMaxSteps),
            {.name = "record_every_steps",
             .doc = "logging interval: steps between rows of /steps in the result file"})
@@ -178,7 +186,18 @@ Format<RunConfig> run_format() {
            {.name = "checkpoint_every_epochs",
             .doc = "epochs between checkpoints; a checkpoint is also saved every 5 minutes of "
                    "wall-clock time; 0: only the timed checkpoints"})
-      .append(evaluation_keys())
+      .add(&RunConfig::checkpoint_every_steps,
+           optional(integer<std::int64_t>(1, kMaxSteps), "checkpoint_every_epochs applies"),
+           {.name = "checkpoint_every_steps",
+            .doc = "steps between checkpoints, instead of `checkpoint_every_epochs`"});
+  return fields;
+}
+
+}  // namespace
+
+Format<RunConfig> run_format() {
+  Fields<RunConfig> fields = length_and_interval_keys();
+  fields.append(evaluation_keys())
       .add(&RunConfig::estimates,
            choice<Estimates>({{"never", Estimates::kNever},
                               {"control", Estimates::kControl},
@@ -221,6 +240,15 @@ Fields<NetworkWorkload> network_keys() {
                    "run; a path instead of the table sets `file`"})
       .add(&NetworkWorkload::batch_size, integer<std::int64_t>(1, kMaxSamples),
            {.name = "batch_size", .doc = "mini-batch size per node"})
+      .add(&NetworkWorkload::micro_batch_size,
+           optional(integer<std::int64_t>(1, kMaxSamples), "batch_size"),
+           {.name = "micro_batch_size",
+            .doc = "gradient accumulation: samples per forward and backward pass, which limits the "
+                   "memory of activations; a step still uses `batch_size` samples"})
+      .add(&NetworkWorkload::threads_per_gradient, integer<int>(1, 1024),
+           {.name = "threads_per_gradient",
+            .doc = "PyTorch's intra-op threads for each gradient, in the Python package; the run's "
+                   "threads are divided by it to give the number of workers. May change rounding"})
       .add(&NetworkWorkload::precision, models::precision_format(),
            {.name = "precision",
             .doc = "numerical precision of training; `tf32`: matrix products on GPUs round their "

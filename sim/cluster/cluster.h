@@ -37,6 +37,8 @@ struct Cluster {
   /// overlap.
   base::Bytes bucket = {};
   base::Bytes message_size = {};  ///< size of one uncompressed variable on the wire
+  /// Fraction of a step that its last micro-batch takes. Only that backward pass can overlap.
+  double last_micro_batch = 1;
 };
 
 /// Returns the compute time of local step `step` on `node`: round(nominal · factor(seed, node,

@@ -84,7 +84,8 @@ CollectiveCost gradient_cost(const Cluster& cluster, AllReduce kind, base::Bytes
     return all_reduce_cost(cluster, kind, size);
   const std::int64_t buckets = base::divide_up(size.count, cluster.bucket.count);
   CollectiveCost cost = all_reduce_cost(cluster, kind, {base::divide_up(size.count, buckets)});
-  const double backward = base::seconds(std::ranges::max(cluster.step_time)) * 2 / 3;
+  const double backward =
+      base::seconds(std::ranges::max(cluster.step_time)) * cluster.last_micro_batch * 2 / 3;
   const double hidden = backward * (1 - 1 / static_cast<double>(buckets));
   const double all = static_cast<double>(buckets) * base::seconds(cost.duration);
   cost.duration = std::max(cost.duration, base::round_seconds(all - hidden));

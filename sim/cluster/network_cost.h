@@ -41,7 +41,8 @@ CollectiveCost all_reduce_cost(const Cluster& cluster, AllReduce kind, base::Byt
 /// Returns the cost of a gradient all-reduce in k buckets that overlaps with the backward pass. The
 /// backward pass takes two thirds of the step time c and produces the buckets one by one. If one
 /// bucket's all-reduce takes a, then max(a, k a − (1 − 1/k) 2c/3) remains after the pass. Without
-/// Cluster::bucket, the all-reduce starts only after the pass. Source: li2020pytorch.
+/// Cluster::bucket, the all-reduce starts only after the pass. With gradient accumulation, c is the
+/// time of the last micro-batch. Source: li2020pytorch.
 CollectiveCost gradient_cost(const Cluster& cluster, AllReduce kind, base::Bytes size);
 
 }  // namespace consim::sim

@@ -16,6 +16,7 @@
 // on.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <limits>
@@ -284,6 +285,10 @@ class Learner {
   /// Returns the minimizer of a node's local loss, or an empty span if it is unknown. The mean of
   /// these minimizers minimizes the mean loss.
   virtual std::span<const double> optimum(NodeId) const { return {}; }
+  /// Returns the number of threads that a worker uses for one gradient.
+  virtual int threads_per_gradient() const { return 1; }
+  /// Returns the number of workers for a run with this many threads.
+  int workers_for(int threads) const { return std::max(1, threads / threads_per_gradient()); }
   /// Returns the work of one gradient computation, excluding the optimizer.
   virtual StepWork work() const = 0;
   /// Returns a hash of the data and of the files that the learner was built from.

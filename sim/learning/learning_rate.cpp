@@ -23,13 +23,14 @@ std::uint32_t RunLength::step_of_epoch(double epoch) const {
 
 double LearningRate::at(std::int64_t step) const {
   const auto t = static_cast<double>(step);
-  const double warmup_steps = warmup_epochs * run.steps_per_epoch;
-  if (t < warmup_steps) return warmup_from + (peak - warmup_from) * t / warmup_steps;
+  const double warmup =
+      warmup_steps ? static_cast<double>(*warmup_steps) : warmup_epochs * run.steps_per_epoch;
+  if (t < warmup) return warmup_from + (peak - warmup_from) * t / warmup;
   if (schedule == Decay::kInverseSqrt)
-    return peak * std::sqrt(std::max(1.0, warmup_steps) / std::max(1.0, t));
+    return peak * std::sqrt(std::max(1.0, warmup) / std::max(1.0, t));
   if (schedule == Decay::kCosine) {
-    const double rest = std::max(1.0, static_cast<double>(run.steps) - warmup_steps);
-    const double part = std::min((t - warmup_steps) / rest, 1.0);
+    const double rest = std::max(1.0, static_cast<double>(run.steps) - warmup);
+    const double part = std::min((t - warmup) / rest, 1.0);
     return end + (peak - end) * (1 + std::cos(std::numbers::pi * part)) / 2;
   }
   double rate = peak;
@@ -49,6 +50,11 @@ description::Format<LearningRate> LearningRate::format() {
       .add(&LearningRate::warmup_epochs, number({.least = 0, .most = 1e9}),
            {.name = "warmup_epochs",
             .doc = "number of epochs of linear warm-up from `warmup_from` to `peak`"})
+      .add(&LearningRate::warmup_steps,
+           optional(integer<std::int64_t>(0, std::numeric_limits<std::uint32_t>::max()),
+                    "warmup_epochs applies"),
+           {.name = "warmup_steps",
+            .doc = "number of steps of the warm-up, instead of `warmup_epochs`"})
       .add(&LearningRate::decay_at, list_of(number({.above = 0, .below = 1})),
            {.name = "decay_at",
             .doc = "milestones of the step decay, as ascending fractions of the run"})

@@ -1,12 +1,13 @@
 // Learning rate schedules, as a function of the local step, and their scenario keys.
 //
-//   warm-up       η_t = from + (peak − from)·t/T_w,  for t < T_w = warmup_epochs · steps_per_epoch
+//   warm-up       η_t = from + (peak − from)·t/T_w,  for t < T_w
 //   steps         η_t = peak · factor^(number of fractions f in decay_at with t ≥ f·T)
 //   cosine        η_t = end + (peak − end) (1 + cos(π (t − T_w)/(T − T_w)))/2
 //   inverse_sqrt  η_t = peak · sqrt(max(1, T_w)/max(1, t))
 //
-// T is the total number of steps, so f is also a fraction of all training samples seen. The rate is
-// recomputed for each step, in O(decays).
+// T_w is warmup_steps, or else warmup_epochs · steps_per_epoch. T is the total number of steps, so
+// f is also a fraction of all training samples seen. The rate is recomputed for each step, in
+// O(decays).
 //
 //   LearningRate rate{.peak = 1.6, .warmup_from = 0.1, .warmup_epochs = 5, .decay_at = {0.5}};
 //   rate.run = {.steps_per_epoch = 40, .steps = 4000};
@@ -14,6 +15,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "base/description/forward.h"
@@ -43,10 +45,12 @@ struct LearningRate {
   std::vector<double> decay_at = {};  ///< fractions of the run, ascending
   double decay_factor = 0.1;
   Decay schedule = Decay::kSteps;
-  double end = 0;      ///< final rate of the cosine schedule
-  RunLength run = {};  ///< set by the run; not a scenario key
+  double end = 0;                                 ///< final rate of the cosine schedule
+  RunLength run = {};                             ///< set by the run; not a scenario key
+  std::optional<std::int64_t> warmup_steps = {};  ///< replaces warmup_epochs
   bool operator==(const LearningRate&) const = default;
 
+  bool has_warmup() const { return warmup_steps ? *warmup_steps > 0 : warmup_epochs > 0; }
   double at(std::int64_t step) const;
   static description::Format<LearningRate> format();
 };

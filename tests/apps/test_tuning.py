@@ -325,6 +325,7 @@ class Halving(TuningTest):
                 "evaluate_every_epochs = 4",
                 "would both end with the evaluation after epoch 4",
             ),
+            ("epochs = 8\nrun.evaluate_every_epochs = 1", "steps = 100\nrun.evaluate_every_steps = 60", "after step 60"),
             ('"train_loss"', '"simulated_seconds"', "isn't known before the end"),
             ('"train_loss"', '"simulated_time@train_loss<=3"', "isn't known before the end"),
         ):

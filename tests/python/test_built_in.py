@@ -122,7 +122,7 @@ class BuiltIn(unittest.TestCase):
 
         before = settings()
         with torch_state.state.kept():
-            torch_state.state.make_gpus_exact()
+            torch_state.state.make_deterministic()
             self.assertEqual(settings(), (True, False))
         self.assertEqual(settings(), before)
 

@@ -104,6 +104,7 @@ VALUES: dict[str, list[Any]] = {
     "workload[multi30k].target": ["fr"],
     "workload.vocabulary": [300],
     "workload.precision": ["bfloat16"],
+    "workload.micro_batch_size": [1],
     "workload.start_from": [file("slow.h5")],
     "workload.start_from.file": [file("slow.h5"), file("fast.h5")],
     "workload.start_from.new_layers": [["1"]],
@@ -211,7 +212,8 @@ EXCEPTIONS = {
     r".*\.model\[given\].*|algorithm\[given\](\.name|\.identity)?": "consim.run fills them in from model= and rule=",
     r"algorithm\[library\].*": "it needs a compiled algorithm, whose keys are its own",
     r"algorithm\[sgp\]\.mixing_scale": "push-sum rejects every value but the default",
-    r"run\.checkpoint_every_epochs": "a complete run removes its checkpoint; the tests of resuming use the key",
+    r"run\.checkpoint_every_(epochs|steps)": "a complete run removes its checkpoint; the tests of resuming use them",
+    r".*\.threads_per_gradient": "it changes only the speed and the rounding of large sums; see test_gradient_keys.py",
     r"output\.path": "output= overrides it; Arguments tests the warning without output=",
 }
 

@@ -222,8 +222,9 @@ const WrongKeys kUnknown[] = {
      "average, quorum, grace; order goes with kind = \"dsgd\", \"sgp\""},
     {RING QUADRATIC "[run]\nepoch = 3",
      "f.toml:7:1: run.epoch: unknown key; expected one of epochs, steps, evaluate_every_epochs, "
-     "record_every_steps, "
-     "checkpoint_every_epochs, train_samples_evaluated, test_samples_evaluated, "
+     "evaluate_every_steps, record_every_steps, "
+     "checkpoint_every_epochs, checkpoint_every_steps, train_samples_evaluated, "
+     "test_samples_evaluated, "
      "evaluation_batch_size, batch_norm_statistics, "
      "evaluate_local_models, evaluate_before_mixing, local_samples, "
      "gradient_samples, sharpness, translations, estimates, stop_when, timing_only, "
@@ -371,7 +372,8 @@ BOOST_AUTO_TEST_CASE(all_problems_come_in_one_report_by_position) {
       "f.toml:3:9: run.steps: found 0; expected an integer from 1 to 4294967295\n"
       "f.toml:6:9: topology.nodes: found 0; expected an integer from 1 to 16777216\n"
       "--set[1]:1:1: run.x: unknown key; expected one of epochs, steps, evaluate_every_epochs, "
-      "record_every_steps, checkpoint_every_epochs, train_samples_evaluated, "
+      "evaluate_every_steps, record_every_steps, checkpoint_every_epochs, "
+      "checkpoint_every_steps, train_samples_evaluated, "
       "test_samples_evaluated, evaluation_batch_size, batch_norm_statistics, "
       "evaluate_local_models, evaluate_before_mixing, local_samples, "
       "gradient_samples, sharpness, translations, estimates, stop_when, timing_only, "

@@ -294,6 +294,7 @@ foreach = true
 peak = 0.1
 warmup_from = 0.0
 warmup_epochs = 0.0
+# warmup_steps: warmup_epochs applies
 decay_at = []
 decay_factor = 0.1
 schedule = "steps"
@@ -310,8 +311,10 @@ mixing_scale = { value = 1.0, minimum = 0.1, power = 3.0 }
 epochs = 1
 # steps: epochs are given instead
 evaluate_every_epochs = 1
+# evaluate_every_steps: evaluate_every_epochs applies
 record_every_steps = 1
 checkpoint_every_epochs = 0
+# checkpoint_every_steps: checkpoint_every_epochs applies
 train_samples_evaluated = 10000
 # test_samples_evaluated: all of them; 10000 with `dataset = "text"`
 # evaluation_batch_size: 4 training batches, up to 500; built-in: 500, or 1 batch of text
@@ -330,6 +333,7 @@ timing_only = false
 [output]
 # path: NAME.h5 in the working directory
 models = "none"
+extendable = false
 trace = false
 messages = []
 # tensorboard: none
