@@ -5,7 +5,7 @@ from __future__ import annotations
 import copy
 import warnings
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Union
 
 import numpy
 import torch
@@ -17,7 +17,10 @@ from consim.samples import NO_TARGET, Inputs, Place, Samples, samples_of
 from consim.training import Task
 
 if TYPE_CHECKING:
-    from consim.runs import Data
+    from numpy.typing import ArrayLike
+    from torch.utils.data import Dataset
+
+    Data = Union[tuple[ArrayLike, ArrayLike], Dataset[Any], "Split"]
 
 
 def dataset(name: str, *, augment: bool = False, seed: int = 1, **keys: Any) -> tuple[Split, Split]:

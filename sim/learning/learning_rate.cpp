@@ -1,6 +1,4 @@
-#include "sim/learning/plan.h"
-
-#include <fmt/format.h>
+#include "sim/learning/learning_rate.h"
 
 #include <algorithm>
 #include <cmath>
@@ -25,13 +23,14 @@ std::uint32_t RunLength::step_of_epoch(double epoch) const {
 
 double LearningRate::at(std::int64_t step) const {
   const auto t = static_cast<double>(step);
-  const double warmup_steps = warmup_epochs * run.steps_per_epoch;
-  if (t < warmup_steps) return warmup_from + (peak - warmup_from) * t / warmup_steps;
+  const double warmup =
+      warmup_steps ? static_cast<double>(*warmup_steps) : warmup_epochs * run.steps_per_epoch;
+  if (t < warmup) return warmup_from + (peak - warmup_from) * t / warmup;
   if (schedule == Decay::kInverseSqrt)
-    return peak * std::sqrt(std::max(1.0, warmup_steps) / std::max(1.0, t));
+    return peak * std::sqrt(std::max(1.0, warmup) / std::max(1.0, t));
   if (schedule == Decay::kCosine) {
-    const double rest = std::max(1.0, static_cast<double>(run.steps) - warmup_steps);
-    const double part = std::min((t - warmup_steps) / rest, 1.0);
+    const double rest = std::max(1.0, static_cast<double>(run.steps) - warmup);
+    const double part = std::min((t - warmup) / rest, 1.0);
     return end + (peak - end) * (1 + std::cos(std::numbers::pi * part)) / 2;
   }
   double rate = peak;
@@ -51,6 +50,11 @@ description::Format<LearningRate> LearningRate::format() {
       .add(&LearningRate::warmup_epochs, number({.least = 0, .most = 1e9}),
            {.name = "warmup_epochs",
             .doc = "number of epochs of linear warm-up from `warmup_from` to `peak`"})
+      .add(&LearningRate::warmup_steps,
+           optional(integer<std::int64_t>(0, std::numeric_limits<std::uint32_t>::max()),
+                    "warmup_epochs applies"),
+           {.name = "warmup_steps",
+            .doc = "number of steps of the warm-up, instead of `warmup_epochs`"})
       .add(&LearningRate::decay_at, list_of(number({.above = 0, .below = 1})),
            {.name = "decay_at",
             .doc = "milestones of the step decay, as ascending fractions of the run"})
@@ -69,39 +73,6 @@ description::Format<LearningRate> LearningRate::format() {
       .add(&LearningRate::end, number({.least = 0, .most = 1e6}),
            {.name = "end", .doc = "final learning rate of the cosine schedule"});
   return table(fields, {.section = true, .shorthand = "peak"});
-}
-
-std::string StopWhen::reached(const Reached& now) const {
-  if (test_accuracy && now.test_accuracy >= *test_accuracy)
-    return fmt::format("test_accuracy is {:.6g}", now.test_accuracy);
-  if (test_loss && now.test_loss <= *test_loss)
-    return fmt::format("test_loss is {:.6g}", now.test_loss);
-  if (train_loss && now.train_loss <= *train_loss)
-    return fmt::format("train_loss is {:.6g}", now.train_loss);
-  if (simulated_time && now.simulated_time.time_since_epoch() >= *simulated_time)
-    return fmt::format("simulated_time is {:.6g} s", base::seconds(now.simulated_time));
-  if (bytes_sent && now.bytes_sent >= bytes_sent->count)
-    return fmt::format("bytes_sent is {}", now.bytes_sent);
-  return {};
-}
-
-description::Format<StopWhen> StopWhen::format() {
-  using namespace description;
-  const std::string absent = "no condition";
-  Fields<StopWhen> fields;
-  fields
-      .add(&StopWhen::test_accuracy, optional(number({.above = 0, .most = 1}), absent),
-           {.name = "test_accuracy",
-            .doc = "stop when the test accuracy (0 to 1) is at least this value"})
-      .add(&StopWhen::test_loss, optional(number({}), absent),
-           {.name = "test_loss", .doc = "stop when the test loss is at most this value"})
-      .add(&StopWhen::train_loss, optional(number({}), absent),
-           {.name = "train_loss", .doc = "stop when the training loss is at most this value"})
-      .add(&StopWhen::simulated_time, optional(duration(Zero::kRefused), absent),
-           {.name = "simulated_time", .doc = "stop when this much simulated time has passed"})
-      .add(&StopWhen::bytes_sent, optional(bytes(), absent),
-           {.name = "bytes_sent", .doc = "stop when the nodes have sent this many bytes in total"});
-  return table(fields);
 }
 
 }  // namespace consim::sim
