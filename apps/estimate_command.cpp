@@ -143,6 +143,7 @@ Json to_json(const std::vector<Kind>& kinds, int threads) {
                     {"steps", kind.needs.steps},
                     {"seconds", kind.needs.seconds},
                     {"memory", kind.needs.memory},
+                    {"budget", kind.needs.budget},
                     {"disk", kind.needs.disk}});
   object["kinds"] = list;
   return object;
@@ -165,6 +166,10 @@ int estimate(const EstimateOptions& options) {
     if (!options.json && &kind == &kinds.front())
       print_line(fmt::format("{:<{}}  runs  time each    memory      disk", "", width));
     if (!options.json) print_kind(kind, width);
+    if (kind.needs.memory > kind.needs.budget)
+      print_notes(
+          {fmt::format("{} needs more than its memory budget of {}; see run.memory and run.scratch",
+                       kind.name, analysis::bytes_text(static_cast<double>(kind.needs.budget)))});
     std::fflush(stdout);
   }
   if (options.json) {
@@ -193,7 +198,9 @@ Command estimate_command(CLI::App& program) {
   app->add_flag("--json", options->json, "print one JSON object");
   app->footer(
       "Each run is trained for two seconds or a few steps, in a temporary folder. Runs that\n"
-      "differ only in their seeds are measured once.\n\n"
+      "differ only in their seeds are measured once. If the nodes take over 1 GiB, their memory "
+      "is\n"
+      "computed instead of allocated, and the time is extrapolated from one gradient.\n\n"
       "Example:\n"
       "  consim estimate quickstart topology-study");
   return {app, [options] { return estimate(*options); }};

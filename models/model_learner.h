@@ -63,6 +63,7 @@ class ModelLearner : public sim::Learner, public EarlierReleases {
   /// Returns the number of batches for recomputing batch-norm statistics. Batch k is evaluation
   /// batch k of the training split.
   std::int64_t statistics_parts() const override;
+  std::int64_t worker_rows(int workers) const override { return workers; }  // autograd's gradients
   bool predicts_text() const override { return data_ != nullptr && inputs_.text; }
   sim::SamplesOfNodes samples_of_nodes() const override { return samples_->samples_of_nodes(); }
   sim::ModelInputs inputs() const override { return inputs_; }

@@ -58,7 +58,8 @@ sim::Plan plan_of(const RunConfig& run, std::int64_t steps_per_epoch) {
           .local_models = run.evaluate_local_models,
           .before_mixing = run.evaluate_before_mixing,
           .sharpness = run.sharpness,
-          .may_stop = run.stop_when != sim::StopWhen{}};
+          .may_stop = run.stop_when != sim::StopWhen{},
+          .measures_all_steps = run.measures_all_steps};
 }
 
 // The scenario's validation can do this only if the steps per epoch are known without the data.
@@ -358,7 +359,9 @@ std::unique_ptr<sim::Swarm> make_swarm(const Scenario& scenario, const Assembly&
           .stays = parts.machine.cluster.stays,
           .attack = scenario.cluster.attackers,
           .attackers = sim::attackers(scenario.cluster.attackers, clients(scenario), scenario.seed),
-          .client = std::move(client)});
+          .client = std::move(client),
+          .storage =
+              scenario.run.scratch ? sim::Storage{*scenario.run.scratch, true} : sim::Storage{}});
 }
 
 }  // namespace consim::run

@@ -14,6 +14,7 @@
 #include "run/checkpoints.h"
 #include "run/ending.h"
 #include "run/extension.h"
+#include "run/memory.h"
 #include "run/numerics.h"
 #include "run/reference_run.h"
 #include "run/result_header.h"
@@ -543,6 +544,8 @@ RunSummary Run::execute(record::RowSink* watcher) {
     return summary_of(*file, scenario_, parts_.plan.steps);
   require_other_output(options_);
   require_other_start(scenario_, options_.output);
+  const std::string shortage = check_memory(scenario_, parts_, options_.threads);
+  if (!shortage.empty() && options_.note) options_.note(shortage);
   // Check this before locking, which creates directories, so that a rejected run leaves none
   // behind.
   std::optional<BranchStart> start;

@@ -1,17 +1,16 @@
 #include "run/forecast.h"
 
-#include <malloc.h>
-
 #include <algorithm>
 #include <chrono>
-#include <cstdlib>
-#include <fstream>
+#include <cmath>
 #include <string>
 #include <system_error>
 
 #include "base/errors.h"
 #include "base/files.h"
+#include "base/memory.h"
 #include "run/execute.h"
+#include "run/memory.h"
 #include "scenarios/control_references.h"
 #include "sim/record/checkpoint_file.h"
 #include "sim/results/schema.h"
@@ -71,14 +70,15 @@ class Stopwatch final : public record::RowSink {
   int evaluations_ = 0;  ///< evaluations within the window
 };
 
-/// Single-threaded duration of an evaluation, in seconds.
+/// Durations for one worker, in seconds.
 struct EvaluationTimes {
-  double averaged = 0;  ///< for the averaged model
-  double local = 0;     ///< for all local models together
+  double averaged = 0;  ///< evaluating the averaged model
+  double local = 0;     ///< evaluating all local models
+  double step = 0;      ///< one local step of one node, if it was asked for
 };
 
 // Times one batch of each kind of evaluation on the initial model, and extrapolates.
-EvaluationTimes time_evaluations(const sim::Learner& learner) {
+EvaluationTimes time_evaluations(const sim::Learner& learner, bool with_step) {
   const sim::ParameterLayout& layout = learner.layout();
   const auto make_row = [&](std::int64_t size, std::vector<std::byte>& bytes) {
     bytes.resize(static_cast<std::size_t>(size) * size_of(layout.scalar));
@@ -107,6 +107,13 @@ EvaluationTimes time_evaluations(const sim::Learner& learner) {
                  [&] { worker->sample_gradient(0, x, buffers, gradient); }) +
       seconds_of(learner.statistics_parts(), [&] { worker->statistics(0, x, buffers); });
   times.local = learner.nodes() * evaluate(sim::Split::kLocalTest);
+  if (!with_step) return times;
+  const auto take_gradient = [&] { worker->loss_and_gradient({}, x, buffers, gradient); };
+  take_gradient();  // the first one is slower
+  // The optimizer, mixing and metrics cost about as much as this many copies of a row.
+  constexpr int kCopies = 12;
+  times.step = seconds_of(1, take_gradient) +
+               seconds_of(kCopies, [&] { std::ranges::copy(gradient_bytes, x_bytes.begin()); });
   return times;
 }
 
@@ -149,31 +156,34 @@ double remaining_bytes(const scenarios::Scenario& scenario, const Assembly& part
                      static_cast<double>(size_of(layout.scalar));
 }
 
-// Resets the peak memory counter. If the system doesn't allow that, the peak includes earlier runs
-// in this process.
-void reset_peak_memory() {
-  malloc_trim(0);
-  std::ofstream("/proc/self/clear_refs") << 5;
-}
-
-std::int64_t peak_memory() {
-  std::ifstream status("/proc/self/status");
-  for (std::string line; std::getline(status, line);)
-    if (line.starts_with("VmHWM:")) return 1024 * std::atoll(line.c_str() + 6);
-  return 0;
-}
-
 double size_of_file(const fs::path& file) {
   std::error_code none;
   const std::uintmax_t size = fs::file_size(file, none);
   return none ? 0 : static_cast<double>(size);
 }
 
+// Returns the steps of the run and of its pilots.
+double steps_with_pilots(const Assembly& parts,
+                         const std::vector<scenarios::ControlReference>& references) {
+  std::int64_t steps = parts.plan.steps;
+  for (const scenarios::ControlReference& reference : references)
+    if (reference.is_pilot())
+      steps += parts.end_of(reference.phase) - parts.phases[reference.phase].start;
+  return static_cast<double>(steps);
+}
+
+bool is_too_large_to_try(const MemoryNeed& need, std::int64_t budget) {
+  const std::int64_t room = std::min(budget, base::usable_memory());
+  return need.nodes > (1 << 30) || need.scratch > 0 ||
+         (need.nodes > 0 && need.in_ram() > room / 5 * 4);
+}
+
 }  // namespace
 
 Forecast forecast(scenarios::Scenario scenario, int threads, const std::string& device,
-                  std::atomic<bool>& stop) {
-  reset_peak_memory();
+                  std::atomic<bool>& stop,
+                  const std::function<Task(const scenarios::Scenario&)>& make) {
+  base::reset_peak_memory();
   const Clock::time_point begin = Clock::now();
   const std::vector<scenarios::ControlReference> references = control_references(scenario);
   for (const scenarios::ControlReference& reference : references)
@@ -181,34 +191,42 @@ Forecast forecast(scenarios::Scenario scenario, int threads, const std::string& 
   scenario.output.tensorboard.reset();
   const base::TemporaryFolder folder;
   const fs::path output = folder.file("trial.h5");
-  Run run(
-      scenario,
-      {.output = output, .threads = threads, .device = device, .stop = &stop, .is_trial = true});
+  Run run(scenario,
+          {.output = output, .threads = threads, .device = device, .stop = &stop, .is_trial = true},
+          make ? make(scenario) : make_task(scenario, device));
   const Assembly& parts = run.parts();
-  const double reading = seconds_since(begin);
+  const sim::Learner* learner = scenario.run.timing_only ? nullptr : parts.machine.learner.get();
+  const double reading = seconds_since(begin), steps = steps_with_pilots(parts, references);
+  const int workers = learner != nullptr ? learner->workers_for(threads) : threads;
+  const MemoryNeed need = memory_need(scenario, parts, threads);
+  Forecast result{
+      .steps = parts.plan.steps, .memory = need.in_ram(), .budget = memory_budget(scenario)};
+  if (learner != nullptr && is_too_large_to_try(need, result.budget)) {
+    const EvaluationTimes times = time_evaluations(*learner, true);
+    const double turns = std::ceil(static_cast<double>(learner->nodes()) / workers);
+    result.seconds =
+        reading + steps * turns * times.step + seconds_of_evaluations(parts.plan, times) / workers;
+    const std::int64_t checkpoint = std::max(need.nodes, need.scratch) + need.metrics / 2;
+    result.disk =
+        checkpoint + need.scratch + static_cast<std::int64_t>(remaining_bytes(scenario, parts, 0));
+    return result;
+  }
+
   Stopwatch stopwatch(stop);
   const RunSummary summary = run.execute(&stopwatch);
   if (summary.status == results::Status::kFailed)
     throw base::InputError({.file = scenario.name, .what = "the trial failed: " + summary.reason});
-
-  Forecast result{.seconds = seconds_since(begin), .steps = parts.plan.steps};
+  result.seconds = seconds_since(begin);
   double disk = size_of_file(output) + size_of_file(record::checkpoint_path(output));
   if (stopwatch.has_pace()) {
-    std::int64_t steps = parts.plan.steps;
-    for (const scenarios::ControlReference& reference : references)
-      if (reference.is_pilot())
-        steps += parts.end_of(reference.phase) - parts.phases[reference.phase].start;
     const EvaluationTimes times =
-        scenario.run.timing_only ? EvaluationTimes{} : time_evaluations(*parts.machine.learner);
-    const int workers =
-        parts.machine.learner ? parts.machine.learner->workers_for(threads) : threads;
-    result.seconds = reading +
-                     static_cast<double>(steps) * stopwatch.step(times.averaged / workers) +
+        learner != nullptr ? time_evaluations(*learner, false) : EvaluationTimes{};
+    result.seconds = reading + steps * stopwatch.step(times.averaged / workers) +
                      seconds_of_evaluations(parts.plan, times) / workers;
     disk += remaining_bytes(scenario, parts, stopwatch.events());
   }
   result.disk = static_cast<std::int64_t>(disk);
-  result.memory = peak_memory();
+  result.memory = std::max(result.memory, base::peak_memory());
   return result;
 }
 

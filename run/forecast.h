@@ -16,13 +16,18 @@
 // consensus control needs a reference run are timed without control, and the steps of pilot runs
 // are added.
 //
+// If the nodes take over 1 GiB, or the run may not fit, there is no trial. The memory is then
+// computed (run/memory.h), and the time is extrapolated from one worker's gradient.
+//
 // Errors: the errors of Run, and InputError if the trial fails, for example on a full disk.
 #pragma once
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <string>
 
+#include "run/machine.h"
 #include "scenarios/scenario.h"
 
 namespace consim::run {
@@ -30,12 +35,15 @@ namespace consim::run {
 struct Forecast {
   double seconds = 0;       ///< wall-clock time of the whole run
   std::int64_t steps = 0;   ///< steps of the whole run, without pilots
-  std::int64_t memory = 0;  ///< peak memory of the trial, in bytes
+  std::int64_t memory = 0;  ///< peak memory, in bytes
   std::int64_t disk = 0;    ///< bytes of the result file and its checkpoint
+  std::int64_t budget = 0;  ///< bytes of memory that the run may use
 };
 
-/// Runs the trial and returns the estimate. `device` is as in RunOptions.
+/// Runs the trial and returns the estimate. `device` is as in RunOptions. `make` builds a custom
+/// learner.
 Forecast forecast(scenarios::Scenario scenario, int threads, const std::string& device,
-                  std::atomic<bool>& stop);
+                  std::atomic<bool>& stop,
+                  const std::function<Task(const scenarios::Scenario&)>& make = {});
 
 }  // namespace consim::run

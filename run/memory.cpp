@@ -164,6 +164,7 @@ std::int64_t memory_budget(const scenarios::Scenario& scenario) {
 
 // Most runs fit whatever their algorithm is, so their rows aren't counted.
 std::string check_memory(const scenarios::Scenario& scenario, const Assembly& parts, int threads) {
+  if (scenario.run.timing_only) return "";
   const std::int64_t budget = memory_budget(scenario);
   const auto exceeds = [&](const MemoryNeed& need, double share) {
     return static_cast<double>(need.in_ram()) > share * static_cast<double>(budget);

@@ -222,6 +222,9 @@ struct RunConfig {
   std::optional<std::int64_t> evaluation_batch_size = {};
   std::optional<std::int64_t> evaluate_every_steps = {};    ///< replaces evaluate_every_epochs
   std::optional<std::int64_t> checkpoint_every_steps = {};  ///< replaces checkpoint_every_epochs
+  bool measures_all_steps = true;                           ///< see sim::Plan::measured
+  std::optional<base::Bytes> memory = {};   ///< budget; defaults to base::usable_memory()
+  std::optional<std::string> scratch = {};  ///< absolute path of the folder for the nodes' state
   bool operator==(const RunConfig&) const = default;
 
   /// Returns whether evaluations take place at an interval, and not only at the end.

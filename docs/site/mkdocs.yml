@@ -86,6 +86,7 @@ nav:
           - Trained models: trained-models.md
           - Mixed precision: mixed-precision.md
           - Gradient accumulation and threads: large-batches.md
+          - Large models and memory: large-models.md
       - The simulated cluster:
           - Training time and traffic: cost.md
           - Devices and networks: clusters.md

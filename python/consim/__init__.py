@@ -15,6 +15,7 @@ from consim._engine import InputError, __version__
 
 if TYPE_CHECKING:
     from consim.built_in import dataset, network
+    from consim.estimates import Estimate, estimate
     from consim.results import Result, open_result
     from consim.rule import Exchange, Message, Outbox, Rule, Step, Variable
     from consim.runs import run
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
     from consim.topologies import Topology, topology
 
 __all__ = [
+    "Estimate",
     "Exchange",
     "InputError",
     "Message",
@@ -34,6 +36,7 @@ __all__ = [
     "Variable",
     "__version__",
     "dataset",
+    "estimate",
     "network",
     "open_result",
     "run",
@@ -46,6 +49,7 @@ __all__ = [
 # Submodules are imported on first use, because they import PyTorch, h5py and other large packages.
 _MODULES = {
     "built_in": ("dataset", "network"),
+    "estimates": ("Estimate", "estimate"),
     "results": ("Result", "open_result"),
     "rule": ("Exchange", "Message", "Outbox", "Rule", "Step", "Variable"),
     "runs": ("run",),

@@ -90,7 +90,7 @@ def run(
         >>> consim.run(scenario, model=model, loss=loss, train=data, test=data).status
         'complete'
     """
-    given, file = _read(scenario)
+    given, file = read(scenario)
     folder = None if output is not None else tempfile.mkdtemp(prefix="consim-")
     output = output or os.path.join(str(folder), "result.h5")
     work = Work(model, loss, train, test, rule, threads, processes, device, version)
@@ -150,8 +150,10 @@ class Work:
         return self.processes or self.threads or _engine.usable_cores()
 
 
-def execute(work: Work, what: Mapping[str, Any], is_temporary: bool = False, **more: Any) -> dict[str, Any]:
-    """Calls the engine with the keyword arguments in `what` and `more`, and returns the run's summary."""
+def execute(
+    work: Work, what: Mapping[str, Any], is_temporary: bool = False, call: Any = _engine.run, **more: Any
+) -> dict[str, Any]:
+    """Calls a function of the engine with the keyword arguments in `what` and `more`, and returns its summary."""
     if work.model is None and not (work.loss is work.train is work.test is None):
         raise _engine.InputError("model: missing; loss, train and test require a custom model")
     arguments = {"keep_phases": [], "begin_from": [], "progress": None, **what, **more}
@@ -184,7 +186,7 @@ def execute(work: Work, what: Mapping[str, Any], is_temporary: bool = False, **m
             labels, notes = identity.of_run(identity.Identity(task, rule, work.version), arguments, is_temporary)
         given: dict[str, Any] = {"task": task, "rule": rule, "make_task": make_task, "labels": lambda _: labels}
         given.update(threads=work.workers, counts_workers=bool(work.processes))
-        engine = functools.partial(_engine.run, **given, device=device)
+        engine = functools.partial(call, **given, device=device)
         if task is None:
             summary = engine(**arguments)
         else:
@@ -232,7 +234,7 @@ def _in_processes(work: Work) -> bool | None:
     return None if work.workers > 1 and not obstacle else False  # one worker never waits for the generators
 
 
-def _read(scenario: Scenario) -> tuple[Any, str]:
+def read(scenario: Scenario) -> tuple[Any, str]:
     """Returns a scenario's text (or its dict) and its file name."""
     if isinstance(scenario, Mapping):
         return with_graphs(scenario), ""

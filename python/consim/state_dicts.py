@@ -73,12 +73,10 @@ def _shared_copy(value: Any) -> Any:
     """The results of one model share a copy of each frozen weight, as long as the weight doesn't change."""
     import torch
 
-    from consim.snapshot import are_same
-
-    if not isinstance(value, torch.Tensor):
+    if type(value) not in (torch.Tensor, torch.nn.Parameter) or value.layout != torch.strided or value.is_meta:
         return _copy(value)
     known = _copies.get(id(value))
-    if known is None or not are_same(known, value):
+    if known is None or (known.device, known.dtype) != (value.device, value.dtype) or not torch.equal(known, value):
         known = _copies[id(value)] = _copy(value)
     return known
 

@@ -6,6 +6,7 @@
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
 
+#include <atomic>
 #include <chrono>
 #include <filesystem>
 #include <memory>
@@ -32,6 +33,7 @@
 #include "python/engine/topology.h"
 #include "python/engine/values.h"
 #include "run/execute.h"
+#include "run/forecast.h"
 #include "run/numerics.h"
 #include "run/with_pilots.h"
 #include "scenarios/examples.h"
@@ -88,12 +90,16 @@ nb::dict to_dict(const run::RunSummary& summary) {
   return result;
 }
 
+int threads_of(const Scenario& scenario, int workers) {
+  const auto* workload = std::get_if<scenarios::NetworkWorkload>(&scenario.workload);
+  return workload != nullptr ? workers * workload->threads_per_gradient : workers;
+}
+
 // With `counts_workers`, options.threads is the number of workers instead of all their threads.
 nb::dict run_scenario(const RunRequest& request, run::RunOptions options, nb::object progress,
                       const std::string& marker, bool counts_workers) try {
   const Scenario scenario = scenario_of(request);
-  const auto* workload = std::get_if<scenarios::NetworkWorkload>(&scenario.workload);
-  if (counts_workers && workload != nullptr) options.threads *= workload->threads_per_gradient;
+  if (counts_workers) options.threads = threads_of(scenario, options.threads);
   const std::string device = options.device;
   ProgressSink watcher(std::move(progress));
   std::vector<std::string> notes;
@@ -126,6 +132,44 @@ nb::dict run_scenario(const RunRequest& request, run::RunOptions options, nb::ob
   throw nb::python_error(error.error());
 }
 
+nb::dict estimate(const RunRequest& request, int threads, const std::string& device,
+                  bool counts_workers) try {
+  const Scenario scenario = scenario_of(request);
+  run::Forecast needs;
+  {
+    const nb::gil_scoped_release others;
+    std::atomic<bool> stop = false;
+    needs = run::forecast(scenario, counts_workers ? threads_of(scenario, threads) : threads,
+                          device, stop,
+                          [&](const Scenario& one) { return task_of(one, request.given, device); });
+  }
+  nb::dict result;
+  result["seconds"] = needs.seconds;
+  result["steps"] = needs.steps;
+  result["memory"] = needs.memory;
+  result["budget"] = needs.budget;
+  result["disk"] = needs.disk;
+  result["notes"] = nb::list();
+  return result;
+} catch (const base::InputError& error) {
+  throw for_python(error);
+} catch (const CallbackError& error) {
+  throw nb::python_error(error.error());
+}
+
+// Takes the arguments of `run`, and ignores those that concern its output.
+void bind_estimate(nb::module_& module) {
+  module.def("estimate", [](const nb::kwargs& given) {
+    const RunRequest request{text_of(given["scenario"]),
+                             nb::cast<std::string>(given["file"]),
+                             settings_of(nb::cast<nb::dict>(given["set"])),
+                             {given["task"], given["rule"], given["make_task"], given["labels"]}};
+    return estimate(request, nb::cast<int>(given["threads"]),
+                    nb::cast<std::string>(given["device"]),
+                    nb::cast<bool>(given["counts_workers"]));
+  });
+}
+
 }  // namespace
 }  // namespace consim::python
 
@@ -144,6 +188,7 @@ NB_MODULE(_engine, module) {
   bind_data(module);
   bind_counted_work(module);
   bind_program(module);
+  bind_estimate(module);
   module.def("usable_cores", &base::usable_cores);
   module.def("supports_locks", [](const std::string& file) { return base::supports_locks(file); });
   module.def("labels_in", &labels_in, "scenario"_a);

@@ -294,6 +294,14 @@ void PythonLearner::use_layout_of(std::uint64_t fingerprint) {
   fingerprint_ = fingerprint;
 }
 
+// A worker has parameters and their gradients, and a process also has both in shared memory. The
+// parameters of the first thread exist already.
+std::int64_t PythonLearner::worker_rows(int workers) const {
+  const nb::gil_scoped_acquire lock;
+  if (device_ != "cpu") return 0;
+  return nb::cast<bool>(task_.attr("in_processes")) ? 4 * workers : 2 * workers - 1;
+}
+
 sim::StepWork PythonLearner::work() const {
   std::vector<std::int64_t> samples(static_cast<std::size_t>(batch_size()));
   this->samples().batch({0, 0}, samples);

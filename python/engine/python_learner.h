@@ -39,6 +39,7 @@ class PythonLearner final : public models::ModelLearner {
   int threads_per_gradient() const override {
     return device_ == "cpu" ? config().threads_per_gradient : 1;
   }
+  std::int64_t worker_rows(int workers) const override;
   sim::StepWork work() const override;
   bool had_fingerprint(std::uint64_t fingerprint) const override {
     return fingerprint == counting_fingerprint_ || ModelLearner::had_fingerprint(fingerprint);

@@ -22,9 +22,20 @@ class GossipContradictions : private Inspection {
   void find() const {
     check_algorithms();
     check_critical();
+    check_measured_steps();
   }
 
  private:
+  void check_measured_steps() const {
+    if (scenario_.run.measures_all_steps || !sound({"phase", "algorithm"})) return;
+    bool needs_all = scenario_.run.estimates == Estimates::kAlways;
+    for (std::size_t i = 0; i < phases_run(scenario_); ++i)
+      needs_all |= control_of(scenario_, i).target().has_value();
+    if (needs_all)
+      add("run.measure", "\"recorded\" with consensus control or estimates, which need every step",
+          "expected \"all\"");
+  }
+
   void check_algorithms() const {
     check_algorithm("algorithm", scenario_.algorithm);
     for (std::size_t i = 0; i < scenario_.phase.size(); ++i)

@@ -193,6 +193,26 @@ Fields<RunConfig> length_and_interval_keys() {
   return fields;
 }
 
+Fields<RunConfig> memory_keys() {
+  Fields<RunConfig> fields;
+  fields
+      .add(&RunConfig::measures_all_steps, choice<bool>({{"all", true}, {"recorded", false}}),
+           {.name = "measure",
+            .doc = "steps in which the consensus distance is measured; `recorded`: only recorded "
+                   "and evaluated steps, and those just before recorded ones, so "
+                   "`max_consensus_distance` covers only these"})
+      .add(&RunConfig::memory, optional(bytes(), "what the machine or its cgroup has"),
+           {.name = "memory",
+            .doc = "memory budget of the run; a run that needs over 1.25 times as much is rejected",
+            .incidental = true})
+      .add(&RunConfig::scratch, optional(path("the path of a folder"), "none"),
+           {.name = "scratch",
+            .doc = "folder on a local disk that holds the state of the nodes, for runs that don't "
+                   "fit in RAM",
+            .incidental = true});
+  return fields;
+}
+
 }  // namespace
 
 Format<RunConfig> run_format() {
@@ -213,10 +233,10 @@ Format<RunConfig> run_format() {
                    "conditions"})
       .add(&RunConfig::timing_only, flag(),
            {.name = "timing_only", .doc = "simulate only the timing, without training"})
-      .add(
-          &RunConfig::end_after_phase, optional(integer<std::int64_t>(0, 1000), "the last phase"),
-          {.name = "end_after_phase",
-           .doc = "end the run after this phase; epoch counts still refer to the full-length run"});
+      .add(&RunConfig::end_after_phase, optional(integer<std::int64_t>(0, 1000), "the last phase"),
+           {.name = "end_after_phase",
+            .doc = "end the run after this phase; epoch counts still refer to the full-length run"})
+      .append(memory_keys());
   return table(fields, {.section = true});
 }
 

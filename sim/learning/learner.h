@@ -289,6 +289,9 @@ class Learner {
   virtual int threads_per_gradient() const { return 1; }
   /// Returns the number of workers for a run with this many threads.
   int workers_for(int threads) const { return std::max(1, threads / threads_per_gradient()); }
+  /// Returns the number of model-sized buffers that this many workers allocate, besides the rows
+  /// that they are given.
+  virtual std::int64_t worker_rows(int /*workers*/) const { return 0; }
   /// Returns the work of one gradient computation, excluding the optimizer.
   virtual StepWork work() const = 0;
   /// Returns a hash of the data and of the files that the learner was built from.

@@ -37,6 +37,7 @@ PYTHON_BLOCKS = {
     "byzantine": (1, "tests/apps/test_attackers.py"),
     "figures": (1, "tests/apps/test_export.py"),
     "fine-tuning": (2, "tests/python/test_other_tools.py"),
+    "large-models": (1, "tests/python/test_documentation.py"),
     "own-data": (1, "tests/apps/test_own_data.py"),
     "own-networks": (1, "tests/apps/test_own_networks.py"),
     "python": (5, "tests/python/test_documentation.py"),

@@ -28,6 +28,10 @@ class Documentation(unittest.TestCase):
         self.addCleanup(os.chdir, os.getcwd())
         os.chdir(folder.name)
 
+    def test_the_guide_to_large_models_estimates_a_run(self):
+        needs = run_examples(DOCS / "large-models.md", {})["needs"]
+        self.assertTrue(0 < needs.memory < needs.budget)
+
     def test_the_notebook_runs_and_says_what_it_shows(self):
         notebook = json.loads((DOCS / "first-steps.ipynb").read_text(encoding="utf-8"))
         names = {}

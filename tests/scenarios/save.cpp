@@ -329,6 +329,9 @@ estimates = "control"
 stop_when = { }
 timing_only = false
 # end_after_phase: the last phase
+measure = "all"
+# memory: what the machine or its cgroup has
+# scratch: none
 
 [output]
 # path: NAME.h5 in the working directory

@@ -1,0 +1,89 @@
+"""Predicts what a run needs."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
+
+from consim import _engine, runs
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from torch import Tensor, nn
+
+    from consim.built_in import Data
+    from consim.rule import Rule
+
+
+@dataclasses.dataclass(frozen=True)
+class Estimate:
+    """The resources of one run, as `consim.estimate` predicts them.
+
+    Attributes:
+        seconds: The wall-clock time.
+        steps: The number of steps.
+        memory: The peak memory in bytes, including what this process holds already.
+        budget: The memory that the run may use, in bytes: `run.memory`, or what the machine or its cgroup has.
+        disk: The bytes of the result file, a checkpoint and the scratch file.
+
+    Example:
+        >>> consim.estimate("quadratic-ring", set={"run.memory": "2 GB"}).budget
+        2000000000
+    """
+
+    seconds: float
+    steps: int
+    memory: int
+    budget: int
+    disk: int
+
+
+def estimate(
+    scenario: runs.Scenario,
+    *,
+    model: nn.Module | None = None,
+    loss: Callable[..., Tensor] | None = None,
+    train: Data | None = None,
+    test: Data | None = None,
+    rule: type[Rule] | Rule | None = None,
+    set: Mapping[str, Any] | None = None,
+    threads: int | None = None,
+    processes: int | None = None,
+    device: str = "cpu",
+) -> Estimate:
+    """Predicts the time, memory and disk space of `consim.run` with the same arguments.
+
+    A small run is trained for two seconds or a few steps. If the nodes take over 1 GiB, their memory is computed instead
+    of allocated, and the time is extrapolated from one gradient. The call resets the peak memory that the system reports
+    for this process.
+
+    Args:
+        scenario: A scenario file, the name of an example, or a dict of scenario keys.
+        model: A custom model; requires `loss`, `train` and `test`.
+        loss: A function of (outputs, targets) that returns the mean loss of a batch.
+        train: The samples to partition among the nodes.
+        test: The samples on which the averaged model is evaluated.
+        rule: A custom algorithm.
+        set: Scenario keys to override.
+        threads: The number of threads that compute gradients; by default one per available core.
+        processes: The number of worker processes.
+        device: The device that computes gradients. Its own memory isn't estimated.
+
+    Returns:
+        The prediction.
+
+    Raises:
+        InputError: An argument or scenario key is invalid.
+
+    Example:
+        >>> needs = consim.estimate("quadratic-ring", set={"topology.nodes": 64})
+        >>> needs.memory < needs.budget
+        True
+    """
+    given, file = runs.read(scenario)
+    work = runs.Work(model, loss, train, test, rule, threads, processes, device)
+    what = {"scenario": given, "file": file, "set": runs.with_graphs(set or {}), "output": "unused.h5", "resume": False}
+    found = runs.execute(work, what, True, _engine.estimate)
+    return Estimate(**{field.name: found[field.name] for field in dataclasses.fields(Estimate)})
