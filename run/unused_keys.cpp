@@ -21,6 +21,9 @@ class UnusedKeys {
   UnusedKeys(const Scenario& scenario, const Assembly& parts) : scenario_(scenario), parts_(parts) {
     if (scenario.run.timing_only) check_timing_only();
     check_evaluation();
+    add("run.",
+        {{"measure", !scenario.run.measures_all_steps && scenario.run.record_every_steps <= 2}},
+        "every step is recorded, or precedes a recorded one");
     check_passes();
     check_optimizer();
     check_schedule("optimizer.learning_rate.", scenario.optimizer.learning_rate);
@@ -76,6 +79,9 @@ class UnusedKeys {
          {"run.evaluate_every_steps", run.evaluate_every_steps.has_value()},
          {"run.evaluate_local_models", run.evaluate_local_models == sim::LocalModels::kAlways},
          {"run.sharpness", run.sharpness},
+         {"run.measure", !run.measures_all_steps},
+         {"run.memory", run.memory.has_value()},
+         {"run.scratch", run.scratch.has_value()},
          {"run.estimates", run.estimates == Estimates::kAlways},
          {"optimizer.learning_rate",
           is_set(optimizer, &OptimizerConfig::learning_rate) && !ends_phase},

@@ -228,7 +228,7 @@ const WrongKeys kUnknown[] = {
      "evaluation_batch_size, batch_norm_statistics, "
      "evaluate_local_models, evaluate_before_mixing, local_samples, "
      "gradient_samples, sharpness, translations, estimates, stop_when, timing_only, "
-     "end_after_phase; did you mean \"epochs\"?"},
+     "end_after_phase, measure, memory, scratch; did you mean \"epochs\"?"},
 };
 
 const WrongKeys kContradictions[] = {
@@ -377,7 +377,7 @@ BOOST_AUTO_TEST_CASE(all_problems_come_in_one_report_by_position) {
       "test_samples_evaluated, evaluation_batch_size, batch_norm_statistics, "
       "evaluate_local_models, evaluate_before_mixing, local_samples, "
       "gradient_samples, sharpness, translations, estimates, stop_when, timing_only, "
-      "end_after_phase\n"
+      "end_after_phase, measure, memory, scratch\n"
       "--set[2]:1:1: y: unknown key; " ROOT_KEYS);
 }
 
