@@ -138,7 +138,8 @@ AVERAGES = ['kind = "fedavg", period = 4', 'kind = "streaming_diloco", period = 
 QUORUMS = [f'kind = "{kind}", period = 4, quorum = 0.7, grace = "{grace} ms"'
            for kind in ("fedavg", "diloco") for grace in (0, 3)]
 ASYNCHRONOUS = ['kind = "gossip_learning"', 'kind = "decoupled_diloco", period = 4, fragments = 2, quorum = 0.5']
-TARGETS = [f"control = {control}" for control in CONTROLS if "estimator" not in control and "pilot" not in control]
+TARGETS = [f"control = {control}" for control in CONTROLS
+           if not any(word in control for word in ("estimator", "budget", "pilot"))]
 
 # Scenarios have these only on request, so that those of a seed stay the same. Each is a list of algorithms, a list of
 # message losses, and lists of further lines for [cluster]; one entry is drawn from each list.
