@@ -96,8 +96,7 @@ Fields<RunConfig> evaluation_keys() {
            optional(integer<std::int64_t>(1, 100'000'000),
                     "4 training batches, up to 500; built-in: 500, or 1 batch of text"),
            {.name = "evaluation_batch_size",
-            .doc = "batch size for evaluation; with `workload.micro_batch_size`, the default is 4 "
-                   "micro-batches, up to 500, or 1 of text"})
+            .doc = "batch size for evaluation; the default follows `workload.micro_batch_size`"})
       .add(&RunConfig::batch_norm_statistics,
            choice<BatchNormStatistics>({{"average", BatchNormStatistics::kAverage},
                                         {"recompute", BatchNormStatistics::kRecompute}}),

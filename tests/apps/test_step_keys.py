@@ -26,6 +26,9 @@ class KeysTest(program.ProgramTest):
 
     def column(self, name: str, *settings: str, text: str = SCENARIO) -> Any:
         self.run_ok(*self.words(*settings, text=text), "--overwrite")
+        return self.stored(name)
+
+    def stored(self, name: str) -> Any:
         with h5py.File(self.folder / "run.h5", "r") as file:
             return file[name][()].tolist()
 
@@ -79,9 +82,11 @@ class MicroBatches(KeysTest):
         for data, model in ((IMAGES, 'name = "mlp"'), (text, 'name = "gpt", width = 8, layers = 1, dropout = 0.0')):
             keys = [data, f"workload.model={{ {model} }}", "workload.batch_size=8", "run.steps=3"]
             keys += ["optimizer.learning_rate=0.01", "run.estimates=always"]
-            for name in ("steps/train_loss", "steps/noise_variance"):
-                whole, parts = (self.column(name, *keys, *own) for own in ([], ["workload.micro_batch_size=3"]))
-                numpy.testing.assert_allclose(parts, whole, rtol=1e-4)  # sums in another order, in float32
+            whole, parts = (
+                self.column("steps/train_loss", *keys, *own) + self.stored("steps/noise_variance")
+                for own in ([], ["workload.micro_batch_size=3"])
+            )
+            numpy.testing.assert_allclose(parts, whole, rtol=1e-4, equal_nan=False)  # float32 sums in another order
 
     def test_only_the_last_backward_pass_overlaps_with_the_all_reduce(self):
         keys = [IMAGES, "workload.model=mlp", "workload.batch_size=8", "run.steps=1", "run.timing_only=true"]
