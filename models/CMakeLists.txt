@@ -3,7 +3,7 @@ consim_listed_parts(datasets dataset.h models/datasets)
 consim_listed_parts(partitions partition.h models/partitions)
 consim_embed(digits consim::models::embedded_digits models/datasets/digits.h datasets/digits.gz)
 consim_add_module(models
-  HEADERS batch_assembly.h clients.h dataset.h download.h loss.h model_learner.h module_file.h network.h network_learner.h draws.h
+  HEADERS batch_assembly.h clients.h dataset.h dataset_files.h download.h loss.h model_learner.h module_file.h network.h network_learner.h draws.h
           operator_work.h partition.h quadratic.h sample_plan.h samples.h subwords.h networks/norm.h ${networks_headers} ${datasets_headers}
           partitions/dealing.h ${partitions_headers}
           files/data_file_keys.h files/data_files.h files/packed_file.h files/npy_file.h

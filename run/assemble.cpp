@@ -187,6 +187,9 @@ std::vector<std::string> notes_on(const Scenario& scenario, const Assembly& part
     if (stay.from >= parts.plan.steps)
       add(fmt::format("cluster.members: node {} never joins: the run has {} steps", stay.node,
                       parts.plan.steps));
+    else if (stay.until && *stay.until > parts.plan.steps)
+      add(fmt::format("cluster.members: node {} never leaves: the run has {} steps", stay.node,
+                      parts.plan.steps));
   for (const std::string& note : silent_edges(scenario, parts)) add(note);
   for (const std::string& note : unused_keys(scenario, parts)) add(note);
   add(parts.machine.data_note);

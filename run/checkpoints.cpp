@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "models/model_learner.h"
 #include "run/execute.h"
+#include "run/input_files.h"
 #include "run/numerics.h"
 #include "scenarios/control_references.h"
 #include "scenarios/load.h"
@@ -163,6 +164,13 @@ std::optional<results::ResultFile> ended_result(const fs::path& output, const Sc
   results::ResultFile file = results::read_result(output);
   require_same(output, file.scenario, scenario);
   if (!has_ended(file.summary.status)) return std::nullopt;
+  base::AllProblems problems;
+  for (const Difference& one : changed_inputs(file.summary.attributes.input_files, scenario))
+    problems.add({.file = output.string(),
+                  .key = one.key,
+                  .what = "the run has read " + one.first,
+                  .allowed = "restore the old file, or " + advice_to_start_over(output)});
+  problems.throw_if_any();
   return file;
 }
 
@@ -176,6 +184,7 @@ record::CheckpointTexts checkpoint_texts(const Scenario& scenario, const Assembl
           {"files", files_fingerprint(parts, phases, learner_fingerprint(parts))},
           {"learner", learner_fingerprint(parts)},
           {"layout", layout_fingerprint(parts)},
+          {"libraries", library_fingerprints(scenario, phases)},
           {"own_algorithms", custom_algorithms_text(parts, phases)}};
 }
 
@@ -205,7 +214,8 @@ bool has_same_algorithms(const record::Checkpoint& checkpoint, const Assembly& p
 bool has_same_files(const record::Checkpoint& checkpoint, const Scenario& scenario,
                     const Assembly& parts, std::size_t phases) {
   const record::CheckpointTexts& texts = checkpoint.texts();
-  if (!has_same_algorithms(checkpoint, parts, phases) || !has_same_learner(texts, parts))
+  if (!has_same_algorithms(checkpoint, parts, phases) || !has_same_learner(texts, parts) ||
+      !changed_inputs(text_of(texts, "libraries"), scenario).empty())
     return false;
   const std::string before = text_of(texts, "learner");  // absent in earlier versions
   // Those versions hashed synthetic images and graph files together, so neither can be compared.
@@ -236,10 +246,12 @@ std::optional<record::Checkpoint> own_checkpoint(const fs::path& output, const S
 void require_same_files(const fs::path& output, const record::Checkpoint& checkpoint,
                         const Scenario& scenario, const Assembly& parts) {
   if (has_same_files(checkpoint, scenario, parts, parts.phases.size())) return;
-  if (!has_same_algorithms(checkpoint, parts, parts.phases.size()))
+  if (const bool fits = has_same_algorithms(checkpoint, parts, parts.phases.size());
+      !fits || !changed_inputs(text_of(checkpoint.texts(), "libraries"), scenario).empty())
     throw base::InputError(base::Problem{
         .file = record::checkpoint_path(output).string(),
-        .what = "a custom algorithm now stores or exchanges different variables",
+        .what = fits ? "the library of a custom algorithm has changed since the run began"
+                     : "a custom algorithm now stores or exchanges different variables",
         .allowed =
             "restore the previous version of the algorithm, or " + advice_to_start_over(output)});
   if (const auto& texts = checkpoint.texts();

@@ -10,6 +10,7 @@
 #include "base/files.h"
 #include "run/checkpoints.h"
 #include "run/ending.h"
+#include "run/input_files.h"
 #include "run/reference_run.h"
 #include "scenarios/control_references.h"
 #include "scenarios/load.h"
@@ -128,13 +129,21 @@ bool has_paused(const PlannedRun& run, const results::ResultSummary& found) {
       .has_value();
 }
 
-RunState stored_run(const PlannedRun& run) {
+// Returns whether a result would be kept or continued, rather than replaced or left as a failure.
+bool is_reused(const PlannedRun& run, RunStatus status, bool retry_failed) {
+  if (status == RunStatus::kDiverged) return !retry_failed;
+  return status == RunStatus::kComplete || fs::exists(record::checkpoint_path(run.output));
+}
+
+RunState stored_run(const PlannedRun& run, bool retry_failed) {
   if (!fs::exists(run.output)) return {};
   const results::ResultFile found = results::read_description(run.output);
   RunState state{status_of(found.summary), found.summary.reason, found.summary.totals};
   if (found.scenario != to_toml(run.scenario))
     state.differences =
         differences(parse_scenario(found.scenario, {.file = run.output.string()}), run.scenario);
+  if (state.differences.empty() && is_reused(run, state.status, retry_failed))
+    state.differences = changed_inputs(found.summary.attributes.input_files, run.scenario);
   if (state.differences.empty() && has_paused(run, found.summary)) {
     state.status = RunStatus::kPaused;
     state.reason.clear();
@@ -151,7 +160,13 @@ RunState stored_pilot(const PlannedRun& run) {
     const bool complete = is_complete(run.scenario, *run.measures, run.output);
     const results::ResultSummary found = results::read_summary(run.output);
     state = {status_of(found), found.reason, found.totals};
-    if (complete || state.status == RunStatus::kRunning) return state;
+    if (state.status == RunStatus::kRunning) return state;
+    if (const auto changed = changed_inputs(found.attributes.input_files, run.scenario);
+        !changed.empty()) {
+      state.starts_over = "it has read " + changed.front().first;
+      return state;
+    }
+    if (complete) return state;
   }
   // A corrupt checkpoint throws here instead of being replaced.
   const auto version = record::checkpoint_version(checkpoint);
@@ -191,8 +206,8 @@ Action action_for(const PlannedRun& run, bool retry_failed) {
   return Action::kStart;
 }
 
-RunState stored(const PlannedRun& run) {
-  return run.is_pilot() ? stored_pilot(run) : stored_run(run);
+RunState stored(const PlannedRun& run, bool retry_failed) {
+  return run.is_pilot() ? stored_pilot(run) : stored_run(run, retry_failed);
 }
 
 // Sets each run's state and action. Iterates backward, because pilots precede the runs that need
@@ -206,7 +221,7 @@ void read_states(Runs& runs, const Existing& existing) {
       continue;
     }
     if (run.is_pilot() || !existing.replace) {
-      collect(run, [&] { run.state = stored(run); });
+      collect(run, [&] { run.state = stored(run, existing.retry_failed); });
       if (existing.replace_others && !run.state.differences.empty())
         run.state = {.starts_over = "its file is the result of another scenario"};
       run.action = action_for(run, existing.retry_failed);
@@ -340,7 +355,7 @@ std::vector<PlannedRun> plan(std::vector<WantedRun> wanted, const Existing& exis
 void look_again(PlannedRun& run, bool retry_failed) {
   const results::Totals before = run.state.totals;
   try {
-    run.state = stored(run);
+    run.state = stored(run, retry_failed);
   } catch (const base::InputError& error) {
     run.state = {.status = RunStatus::kFailed, .reason = error.what()};
   }
@@ -392,7 +407,7 @@ void remove_unfit_branches(const Runs& runs) {
   std::error_code ignored;  // a run that branches from the file will report it
   for (const PlannedRun& run : runs)
     for (const std::size_t phase : run.keep_phases)
-      if (run.will_run() && !has_kept(run, phase))
+      if (run.will_run() && (!run.state.starts_over.empty() || !has_kept(run, phase)))
         fs::remove(branch_path(run.output, phase), ignored);
 }
 

@@ -5,6 +5,7 @@
 #include <cmath>
 #include <utility>
 
+#include "run/input_files.h"
 #include "run/phase_summary.h"
 #include "scenarios/control_references.h"
 #include "scenarios/load.h"
@@ -138,6 +139,19 @@ ReferenceRun measured(const Candidate& candidate, const ControlReference& refere
   return {path, greatest, recorded_targets(file.steps, reference.phase)};
 }
 
+// Requires that the reference has read the files that this run reads up to the end of the phase.
+void require_same_inputs(const Candidate& candidate, const ControlReference& reference,
+                         Scenario scenario) {
+  turn_off_control(scenario, reference.phase);
+  if (!scenario.phase.empty())
+    scenario.run.end_after_phase = static_cast<std::int64_t>(reference.phase);
+  const results::ResultSummary& summary = candidate.file.summary;
+  Refusal refusal(reference, summary.path);
+  for (const Difference& one : changed_inputs(summary.attributes.input_files, scenario))
+    refusal.add("it has read " + one.first, refusal.expected("with the same input files"));
+  refusal.throw_if_any();
+}
+
 ReferenceRun read_run(const Scenario& scenario, const ControlReference& reference,
                       const fs::path& path) {
   const Candidate candidate = read_candidate(scenario, reference, path);
@@ -145,6 +159,7 @@ ReferenceRun read_run(const Scenario& scenario, const ControlReference& referenc
   if (status != results::Status::kComplete)
     Refusal(reference, path)
         .now(fmt::format("its run is {}", results::to_string(status)), "expected a complete run");
+  if (!reference.is_pilot()) require_same_inputs(candidate, reference, scenario);
   return measured(candidate, reference, path);
 }
 

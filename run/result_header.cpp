@@ -8,6 +8,7 @@
 #include <ctime>
 #include <vector>
 
+#include "run/input_files.h"
 #include "run/numerics.h"
 #include "scenarios/load.h"
 #include "topologies/report.h"
@@ -136,6 +137,7 @@ record::ResultHeader result_header(const Scenario& scenario, const Assembly& par
   header.attributes.created = fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(std::time(nullptr)));
   header.attributes.host = host_name();
   header.attributes.data_dir = parts.machine.data_dir.value_or("");
+  header.attributes.input_files = input_fingerprints(scenario);
   if (parts.machine.learner && !scenario.run.timing_only)
     header.attributes.device = parts.machine.learner->device();
   header.attributes.threads = threads;

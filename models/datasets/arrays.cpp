@@ -10,6 +10,7 @@
 
 #include "base/description/tagged.h"
 #include "base/errors.h"
+#include "models/dataset_files.h"
 #include "models/files/npy_file.h"
 
 namespace consim::models {
@@ -170,6 +171,14 @@ std::string floats_like_classes(const Samples& samples) {
     return "";
   return fmt::format("y_train has only the integers 0 to {}, saved as floats; for classes use {}",
                      found.size() - 1, width == 1 ? ".astype(int)" : ".argmax(axis=1)");
+}
+
+std::vector<std::string> files_of(const Arrays& set) {
+  if (is_file(set.file)) return {set.file};
+  std::vector<std::string> files;
+  for (const char* name : {"x_train", "y_train", "x_test", "y_test"})
+    files.push_back(fmt::format("{}/{}.npy", set.file, name));
+  return files;
 }
 
 }  // namespace consim::models

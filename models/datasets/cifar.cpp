@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "base/errors.h"
+#include "models/dataset_files.h"
 #include "models/files/data_file_keys.h"
 #include "models/files/packed_file.h"
 
@@ -180,6 +181,15 @@ Published Cifar::published() const {
                      .md5 = few ? "c32a1d4ab5d03f1284b67883e8d87530"
                                 : "03b5dce01913d631647c71ecec9e9cb8"}},
           .unpacked = {which.names.front()}};
+}
+
+std::vector<std::string> files_of(const Cifar& set) {
+  const fs::path place = set.place();
+  if (is_file(place)) return {place.string()};
+  std::vector<std::string> files;
+  for (const std::string& name : version(set.classes).names)
+    files.push_back((place / name).string());
+  return files;
 }
 
 }  // namespace consim::models

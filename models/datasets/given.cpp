@@ -7,7 +7,9 @@ namespace consim::models {
 
 description::Part<GivenData> GivenData::part() {
   using namespace description;
-  return {"given", "data passed to `consim.run` in Python",
+  return {"given",
+          "your own samples, passed to `consim.run` as `train=` and `test=`; Python sets this "
+          "value itself, and the command can't run it",
           Fields<GivenData>().add(&GivenData::train_samples,
                                   optional(integer<std::int64_t>(1, 1'000'000'000), "all of them"),
                                   {.name = "train_samples", .doc = "number of training samples"})};

@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "base/errors.h"
+#include "models/dataset_files.h"
 #include "models/files/data_file_keys.h"
 #include "models/files/npy_file.h"
 
@@ -25,6 +26,10 @@ std::string archive_name(int side, int batch) {
   const char* part = side == 32 ? "" : batch <= kBatches / 2 ? "_part1" : "_part2";
   return fmt::format("Imagenet{}_train{}_npz.zip", side, part);
 }
+
+constexpr const char* kTestName = "val_data.npz";
+
+std::string test_archive_name(int side) { return fmt::format("Imagenet{}_val_npz.zip", side); }
 
 std::string folder_name(int side) { return fmt::format("imagenet{}", side); }
 
@@ -60,10 +65,7 @@ class ImagenetReader {
                  .test = {shape, Bytes{}, Classes{}}};
     base::AllProblems problems;
     problems.of([&] { read_training(data.train); });
-    problems.of([&] {
-      const std::string archive = fmt::format("Imagenet{}_val_npz.zip", config_.side);
-      append(open(archive, "val_data.npz"), data.test);
-    });
+    problems.of([&] { append(open(test_archive_name(config_.side), kTestName), data.test); });
     problems.throw_if_any();
     return data;
   }
@@ -146,6 +148,19 @@ Published Imagenet::published() const {
           .address = "https://image-net.org/download-images.php",
           .by_hand = "needs an account at image-net.org",
           .unpacked = {batch_name(1), archive_name(side, 1)}};
+}
+
+std::vector<std::string> files_of(const Imagenet& set) {
+  const fs::path folder = set.place();
+  const auto file = [&](const std::string& archive, const std::string& name) {
+    return unpacked(folder, archive, name).value_or(folder / archive).string();
+  };
+  std::vector<std::string> files = {file(test_archive_name(set.side), kTestName)};
+  for (int batch = 1; batch <= kBatches; ++batch)
+    if (std::string one = file(archive_name(set.side, batch), batch_name(batch));
+        one != files.back())
+      files.push_back(std::move(one));
+  return files;
 }
 
 }  // namespace consim::models

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/errors.h"
+#include "models/dataset_files.h"
 #include "models/files/data_file_keys.h"
 #include "models/files/packed_file.h"
 
@@ -81,6 +82,13 @@ constexpr std::int64_t kLabelHeader = 8;
 
 constexpr std::array kFiles = {"train-images-idx3-ubyte", "train-labels-idx1-ubyte",
                                "t10k-images-idx3-ubyte", "t10k-labels-idx1-ubyte"};
+
+std::vector<std::string> idx_files(const fs::path& folder) {
+  std::vector<std::string> files;
+  for (const char* name : kFiles)
+    if (const auto file = find_file({folder}, name)) files.push_back(*file);
+  return files;
+}
 
 // For backward compatibility, $CONSIM_DATA may also be the Fashion-MNIST folder itself.
 std::vector<fs::path> fashion_places(const DataFiles& files) {
@@ -232,5 +240,8 @@ Published FashionMnist::published() const {
                     {"t10k-labels-idx1-ubyte.gz", 5'148, "bb300cfdad3c16e7a12a480ee83cd310"}},
           .unpacked = {kFiles.front()}};
 }
+
+std::vector<std::string> files_of(const Mnist& set) { return idx_files(set.place()); }
+std::vector<std::string> files_of(const FashionMnist& set) { return idx_files(set.place()); }
 
 }  // namespace consim::models

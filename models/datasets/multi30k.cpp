@@ -8,6 +8,7 @@
 #include <ranges>
 
 #include "base/errors.h"
+#include "models/dataset_files.h"
 #include "models/files/data_file_keys.h"
 #include "models/files/packed_file.h"
 #include "models/subwords.h"
@@ -18,6 +19,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::size_t kMaxSubwords = 1000;
+constexpr const char* kTestSplit = "test_2016_flickr";
 
 std::string file_name(const Multi30k& config, const std::string& split,
                       const std::string& language) {
@@ -123,7 +125,7 @@ Dataset Multi30k::all_samples(std::uint64_t /*seed*/) const {
   std::optional<Sentences> read_train, read_test;
   base::AllProblems problems;
   problems.of([&] { read_train.emplace(*this, "train"); });
-  problems.of([&] { read_test.emplace(*this, "test_2016_flickr"); });
+  problems.of([&] { read_test.emplace(*this, kTestSplit); });
   problems.throw_if_any();
   Sentences &train = *read_train, &test = *read_test;
   LinesToSplit text{.lines = {}, .learnt_from = 2 * train.size(), .size = vocabulary};
@@ -150,6 +152,15 @@ Published Multi30k::published() const {
                 {"test_2016_flickr.lc.norm.tok.en", 63'307, "09aa5360d1e0ae3e03742297eb720d7d"},
                 {"test_2016_flickr.lc.norm.tok.de", 71'917, "3054f8453b394c41d17df5c15849b5c8"}},
       .unpacked = {file_name(*this, "train", source)}};
+}
+
+std::vector<std::string> files_of(const Multi30k& set) {
+  std::vector<std::string> files;
+  for (const char* split : {"train", kTestSplit})
+    for (const std::string& language : {set.source, set.target})
+      if (const auto file = find_file({folder_of(set)}, file_name(set, split, language)))
+        files.push_back(*file);
+  return files;
 }
 
 }  // namespace consim::models

@@ -12,7 +12,7 @@ import torch
 from torch import Tensor
 
 from consim import _engine
-from consim.samples import Place, Samples, Selection
+from consim.samples import Arrays, Items, Place, Samples, Selection
 
 Batch = tuple[Any, Any]  # inputs and targets
 
@@ -51,6 +51,8 @@ class Batches:
             raise _engine.InputError(
                 'cluster.attackers.kind: "label_flipping" needs one class for each sample; expected another kind'
             )
+        # A custom loss may count classes from 1.
+        self._first_class = int(train.labels.min()) if self._flipped and isinstance(train, (Arrays, Items)) else 0
         self._augments = settings.augment and not train.augments
         shape = self.inputs.shape
         if self._augments and not (len(shape) == 3 and shape[0] <= min(shape[1:])):
@@ -65,7 +67,7 @@ class Batches:
             inputs = torch.empty_like(inputs).copy_(images)
         if place[0] in self._flipped:
             is_one_hot = targets.dim() == 2 and targets.shape[1] > 1
-            targets = targets.flip(1) if is_one_hot else self.inputs.outputs - 1 - targets
+            targets = targets.flip(1) if is_one_hot else self._first_class + self.inputs.outputs - 1 - targets
         return inputs, targets
 
     def plain(self, indices: numpy.ndarray, of_training: bool) -> Batch:

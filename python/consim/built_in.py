@@ -197,7 +197,8 @@ def write_script(
     """Saves a trained model as TorchScript that accepts any batch size."""
     if not hasattr(torch.jit, "trace"):
         raise _engine.InputError(
-            f"PyTorch {torch.__version__} can't write TorchScript; load the model with open_result(…).state_dict()"
+            f"PyTorch {torch.__version__} can't write TorchScript; export the parameters with --model NAME.npz, or "
+            "load them with consim.open_result(…).state_dict()"
         )
     trained = _make(shape, outputs, model).eval()
     with torch.no_grad(), warnings.catch_warnings():

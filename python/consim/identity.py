@@ -30,7 +30,7 @@ from consim.source import short_hash
 _SUBJECTS = {
     "parameters": "the model's trainable parameters (names, shapes or requires_grad)",
     "modes": "the model's training and evaluation modes",
-    "model": "the model's attributes, buffers or frozen weights",
+    "model": "the values that the model uses (attributes, buffers, frozen weights, hooks or global variables)",
     "model.code": "the model's code",
     "outputs": "the model's outputs",
     "loss": "the values that the loss uses",
@@ -43,14 +43,16 @@ _SUBJECTS = {
     "test.code": "the test dataset's code",
     "test.samples": "the test data",
     "autocast": "the torch.autocast around the run",
-    "rule": "the rule's attributes",
+    "rule": "the rule's attributes or the global variables that it reads",
     "rule.code": "the rule's code",
 }
 _WARNINGS = {
-    "initial": "the initial parameters differ from those of the stored results, which are used all the same; if you "
-    "have loaded other weights, choose another output or pass a new version=",
-    "paths": "file paths differ from those of the stored results, which are used all the same; if the files have other "
-    "contents, choose another output or pass a new version=",
+    "initial": "the initial parameters differ from those of the stored results, which are reused anyway, since an "
+    "unseeded model differs on every start; to train from the new weights, choose another output or output_dir, or "
+    "pass a new version= with overwrite=True; to avoid this warning in new runs, call torch.manual_seed before you "
+    "build the model",
+    "paths": "file paths differ from those of the stored results, which are reused anyway; if the files have other "
+    "contents, choose another output or output_dir, or pass a new version= with overwrite=True",
 }
 
 
@@ -248,9 +250,7 @@ def of_run(identity: Identity, arguments: Mapping[str, Any], is_temporary: bool)
 def of_sweep(identity: Identity, folder: pathlib.Path, keys: Any, overwrite: bool) -> Outputs:
     """The outputs of a sweep. `keys` are the arguments that make up its scenarios."""
     nearby = [*sorted(folder.glob("*.h5")), *sorted(folder.glob("trials/*.h5")), *_mentioned(keys, pathlib.Path())]
-    return Outputs(
-        identity, nearby, not overwrite, "overwrite=True makes these runs again, or choose another output_dir"
-    )
+    return Outputs(identity, nearby, not overwrite, "overwrite=True reruns them, or choose another output_dir")
 
 
 def of_planned(task: Any, rule: Any, scenario: str, is_remote: bool) -> tuple[Labels, list[str]]:

@@ -62,8 +62,8 @@ class Rule:
 
     Pass a subclass, or an instance of one, to `consim.run(rule=...)`. Hyperparameters are ordinary attributes that
     `__init__` sets. The hooks are called for each node. They don't compute anything themselves, but queue operations in
-    an `Outbox`, which the engine later executes in order. A rule must therefore not change its attributes during a
-    run: all state of a node lives in its `variables`.
+    an `Outbox`, which the engine later executes in order. All state of a node lives in its `variables`: attributes
+    are shared by all nodes and aren't saved in checkpoints, so a run warns if the hooks change them.
 
     Attributes:
         x: The node's model parameters.

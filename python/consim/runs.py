@@ -12,7 +12,7 @@ import warnings
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Union
 
-from consim import _engine, identity, topologies, torch_state
+from consim import _engine, identity, rule_state, topologies, torch_state
 from consim import progress as progress_bar
 from consim.results import Result
 from consim.rule import Rule
@@ -63,7 +63,7 @@ def run(
             trained with the model.
         train: The samples to partition among the nodes: a pair (inputs, targets) of tensors, arrays or DataFrames, or
             a Dataset of (input, target) pairs.
-        test: The samples on which the averaged model is evaluated.
+        test: The samples on which the averaged model is evaluated. Columns of DataFrames are matched by name.
         rule: A custom algorithm: a subclass of consim.Rule, or an instance of one.
         set: Scenario keys to override, such as `{"topology.nodes": 32}`.
         output: Path of the result file. By default, a temporary file that is deleted with the returned object.
@@ -184,7 +184,8 @@ def execute(work: Work, what: Mapping[str, Any], is_temporary: bool = False, **m
             labels, notes = identity.of_planned(task, rule, what["scenario"], bool(arguments["marker"]))
         else:
             labels, notes = identity.of_run(identity.Identity(task, rule, work.version), arguments, is_temporary)
-        given: dict[str, Any] = {"task": task, "rule": rule, "make_task": make_task, "labels": lambda _: labels}
+        instances, arguments = (None, arguments) if rule is None else rule_state.for_run(rule, arguments)
+        given: dict[str, Any] = {"task": task, "rule": instances, "make_task": make_task, "labels": lambda _: labels}
         engine = functools.partial(_engine.run, **given, threads=work.workers, device=device)
         if task is None:
             summary = engine(**arguments)
@@ -194,6 +195,7 @@ def execute(work: Work, what: Mapping[str, Any], is_temporary: bool = False, **m
             task.fingerprint = 0 if labels.model_identity else task.fingerprint
             summary = restarts.run(task, engine, arguments)
     notes = [*notes, *summary["notes"], *(note for task in tasks for note in task.findings.notes)]
+    notes += instances.notes() if instances else []
     if work.threads and work.processes:
         notes.append("threads has no effect, since processes is given")
     return {**summary, "notes": list(dict.fromkeys(notes))}
@@ -217,7 +219,8 @@ def task_of(work: Work) -> Task | None:
         raise _engine.InputError(f"loss: found {work.loss!r}; expected a function of (outputs, targets)")
     if getattr(work.loss, "reduction", "mean") != "mean":
         raise _engine.InputError(f'loss: found reduction = "{work.loss.reduction}"; expected the mean of the samples')
-    train, test = samples.samples_of(work.train, "train"), samples.samples_of(work.test, "test")
+    train = samples.samples_of(work.train, "train")
+    test = samples.samples_of(samples.with_columns_of(work.train, work.test), "test")
     return training.Task(
         work.model, work.loss, train, test, torch_state.device_named(str(work.device)), _in_processes(work)
     )

@@ -221,6 +221,29 @@ def samples_of(data: Any, argument: str) -> Samples:
     return samples
 
 
+def with_columns_of(train: Any, test: Any) -> Any:
+    """Returns the test data with the columns of its DataFrames in the order of the training data's."""
+    if not all(isinstance(data, (tuple, list)) and len(data) == 2 for data in (train, test)):
+        return test
+    return tuple(_aligned(*parts) for parts in zip(train, test, ("inputs", "targets")))
+
+
+def _aligned(train: Any, test: Any, name: str) -> Any:
+    if not (hasattr(train, "columns") and hasattr(test, "columns")):
+        return test
+    wanted, found = list(train.columns), list(test.columns)
+    if wanted == found:
+        return test
+    if set(wanted) == set(found) and len(wanted) == len(found) == len(set(found)):
+        return test[wanted]
+    missing, extra = [one for one in wanted if one not in found], [one for one in found if one not in wanted]
+    problems = [f"{verb} {names[:5]}" for verb, names in (("lack", missing), ("also have", extra)) if names]
+    raise _engine.InputError(
+        f"test: its {name} {' and '.join(problems) or 'repeat a name in another order'}; expected the columns of "
+        "train, or an array from .to_numpy() to match them by position"
+    )
+
+
 def _problem_with(data: Any) -> str:
     if isinstance(data, torch_data.DataLoader):
         return "found a DataLoader; pass its .dataset, and set workload.batch_size"

@@ -139,19 +139,40 @@ class Scorer:
         """Reads the alignment of logits and labels from the loss's gradient at uniform logits."""
         if not (candidates := list(_alignments(scores, targets))):
             return None
+
+        def loss_at(point: Tensor) -> Tensor:
+            return self._loss(_replaced(outputs, scores, point), targets)
+
         uniform = torch.full_like(scores, 1 / scores.shape[candidates[0][0]], dtype=torch.float32).requires_grad_()
         try:
             with torch.enable_grad():
-                loss = self._loss(_replaced(outputs, scores, uniform), targets)
-                (gradient,) = torch.autograd.grad(loss, uniform)
+                (gradient,) = torch.autograd.grad(loss_at(uniform), uniform)
+            is_empty = not (gradient.abs() > 0).any() and _has_no_targets(loss_at, scores)
         except Exception:  # the loss doesn't depend on these scores, or rejects them
             return None
         for axis, labels in candidates:
             counted = gradient.amax(axis) > gradient.amin(axis)
-            is_empty = not counted.any() and not float(loss.detach()) > 0
-            if is_empty or (counted.any() and torch.equal(gradient.argmin(axis)[counted], labels[counted])):
+            is_along_labels = counted.any() and torch.equal(gradient.argmin(axis)[counted], labels[counted])
+            if is_empty or (is_along_labels and _compete(scores, gradient, axis, counted)):
                 return _Answers(scores.movedim(axis, 1), labels, counted)
         return None
+
+
+def _has_no_targets(loss_at: Callable[[Tensor], Tensor], scores: Tensor) -> bool:
+    """Whether the loss is 0 or 0 / 0 for any scores. A loss on pairs of samples vanishes only for equal ones."""
+    scattered = (torch.arange(scores.numel()).double().square() * math.sqrt(2)).frac().float() + 0.01
+    points = scores, scattered.view(scores.shape).to(scores.device)
+    return not any(abs(float(loss_at(point).detach())) > 0 for point in points)
+
+
+def _compete(scores: Tensor, gradient: Tensor, axis: int, counted: Tensor) -> bool:
+    """Whether the label's score rises at the others' expense: the loss lowers them, or the model normalizes them.
+
+    Otherwise the label only selects an output for a regression, as the action does in Q-learning."""
+    if bool((gradient.amax(axis)[counted] > 0).all()):
+        return True
+    totals = scores.float().sum(axis), scores.float().exp().sum(axis)  # of probabilities, and of their logarithms
+    return any(bool(((total[counted] - 1).abs() < 0.02).all()) for total in totals)  # bfloat16 has 8 bits
 
 
 def weight_of(found: Forward, targets: Any, samples: int) -> int:
@@ -161,9 +182,9 @@ def weight_of(found: Forward, targets: Any, samples: int) -> int:
 
 
 def looks_like_classes(targets: Any, criteria: list[Criterion]) -> bool:
-    """Whether the user can expect an accuracy. A regression or a reconstruction has none."""
+    """Whether the user can expect an accuracy: targets are integers, 0 and 1, or ±1. A regression has none."""
     has_labels = any(one.has_labels for one in criteria)
-    return has_labels or any(not one.is_floating_point() or _is_binary(one) for one in tensors_in(targets))
+    return has_labels or any(not one.is_floating_point() or _is_binary(one.abs()) for one in tensors_in(targets))
 
 
 def _observed_answers(criterion: Criterion) -> _Answers | None:

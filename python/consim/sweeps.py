@@ -16,7 +16,7 @@ import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from consim import _engine, identity, runs, torch_state
+from consim import _engine, identity, rule_state, runs, torch_state
 from consim.results import Result
 from consim.sweep_execution import Execution
 
@@ -93,7 +93,7 @@ def sweep(
         executor: Runs the points, through its `submit` method: an executor of `concurrent.futures`, submitit or a
             similar library. By default, this process runs them one after another.
         retry_failed: Also repeat runs that failed or diverged.
-        overwrite: Replace results in the folder that come from other settings.
+        overwrite: Replace results in the folder that come from other settings or other input files.
         model: A custom model, as for `consim.run`.
         loss: Its loss function.
         train: Its training samples.
@@ -131,7 +131,8 @@ def sweep(
     with _planning(work, source) as notes:
         task, rule = runs.task_of(work), runs.instance_of(rule)
         outputs = identity.of_sweep(identity.Identity(task, rule, version), folder, [scenario, axes, set], overwrite)
-        planned = _engine.Sweep(**source, **how, folder=str(folder), task=task, rule=rule, labels=outputs.labels)
+        how["rule"] = None if rule is None else rule_state.Instances(rule)
+        planned = _engine.Sweep(**source, **how, folder=str(folder), task=task, labels=outputs.labels)
     folder.mkdir(parents=True, exist_ok=True)
     while True:
         warn([*notes, *planned.notes(), *outputs.notes])

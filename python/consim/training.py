@@ -256,7 +256,7 @@ def _loss_for(loss: Loss, settings: Settings, note: Callable[[str], None]) -> Lo
     function, kind = (F.cross_entropy, nn.CrossEntropyLoss) if name == "cross_entropy" else (F.mse_loss, nn.MSELoss)
     module: Any = reach.loss_module(loss)
     if loss is not function and (type(module) is not kind or getattr(module, "label_smoothing", 0) != 0):
-        note(f"workload.loss has no effect, since loss= is not a plain {function.__name__}")
+        note("workload.loss has no effect, since loss= replaces it")
         return loss
     if smoothing == 0:
         return loss

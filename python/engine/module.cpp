@@ -111,6 +111,8 @@ nb::dict run_scenario(const RunRequest& request, run::RunOptions options, nb::ob
     summary = execute_with_pilots(scenario, std::move(options), {execute, task}).summary;
   }
   if (PyErr_CheckSignals() != 0) throw nb::python_error();
+  if (summary.status == results::Status::kComplete)
+    for (const std::string& note : notes_on_optimizer(scenario)) notes.push_back(note);
   nb::dict result = to_dict(summary);
   result["notes"] = notes;
   result["timing_only"] = scenario.run.timing_only;

@@ -3,14 +3,20 @@
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
 
+#include <algorithm>
 #include <array>
+#include <functional>
 #include <map>
 #include <optional>
+#include <string_view>
 #include <utility>
+#include <variant>
 
 #include "base/description/tagged.h"
 #include "python/engine/callback.h"
 #include "python/engine/values.h"
+#include "run/unused_keys.h"
+#include "scenarios/load.h"
 #include "sim/kernel/outbox.h"
 
 namespace consim::python {
@@ -24,6 +30,12 @@ using sim::RuleStep;
 struct Variable {
   sim::Variable id = sim::kModel;
 };
+
+// The uses of the hook that this thread is running. Outbox and Step can't hold them.
+OptimizerUse& use_in_hook() {
+  thread_local OptimizerUse use;
+  return use;
+}
 
 // Converts a Term, a variable, or a pair (variable, weight).
 sim::Term term_of(nb::handle value) {
@@ -121,8 +133,8 @@ const std::map<std::string, Needs>& needs() {
 
 class RuleAdapter final : public sim::Rule {
  public:
-  RuleAdapter(nb::handle prototype, sim::Variables& variables)
-      : rule_(nb::module_::import_("copy").attr("copy")(prototype)) {
+  RuleAdapter(nb::handle instances, sim::Variables& variables, std::shared_ptr<OptimizerUse> use)
+      : use_(std::move(use)), rule_(instances.attr("make")()) {
     declare_all(variables);
     period_ = nb::cast<std::uint32_t>(rule_.attr("period"));
     decays_parameters_ = nb::cast<bool>(rule_.attr("decays_parameters"));
@@ -144,6 +156,7 @@ class RuleAdapter final : public sim::Rule {
     mixed_ = overridden_hook("mixed");
     const nb::object hook = nb::module_::import_("consim.rule").attr("_skip_hook")(rule_);
     if (!hook.is_none()) skip_exchanges_ = hook;
+    instances.attr("watch")(rule_);
   }
   ~RuleAdapter() override {
     const nb::gil_scoped_acquire lock;
@@ -177,7 +190,7 @@ class RuleAdapter final : public sim::Rule {
     if (!skip_exchanges_) return {};
     return [this](const RuleStep& step) {
       const nb::gil_scoped_acquire lock;
-      return nb::cast<bool>(nb::bool_(call(skip_exchanges_, step)));
+      return nb::cast<bool>(nb::bool_(call_hook(skip_exchanges_, step)));
     };
   }
 
@@ -186,6 +199,7 @@ class RuleAdapter final : public sim::Rule {
   }
   void adapt(const RuleStep& step, Outbox& outbox) const override {
     call_rule(adapt_, outbox, step);
+    use_->is_from_start |= step.number == 0;
   }
   void mix_with(const RuleStep& step, const sim::Received& received,
                 Outbox& outbox) const override {
@@ -236,12 +250,21 @@ class RuleAdapter final : public sim::Rule {
   }
 
   template <class... Arguments>
-  static void call_rule(const nb::object& method, Outbox& outbox, const RuleStep& step,
-                        const Arguments&... more) {
-    const nb::gil_scoped_acquire lock;
-    call(method, step, more..., nb::cast(&outbox, nb::rv_policy::reference));
+  nb::object call_hook(const nb::object& method, const Arguments&... arguments) const {
+    use_in_hook() = *use_;
+    nb::object result = call(method, arguments...);
+    *use_ = use_in_hook();
+    return result;
   }
 
+  template <class... Arguments>
+  void call_rule(const nb::object& method, Outbox& outbox, const RuleStep& step,
+                 const Arguments&... more) const {
+    const nb::gil_scoped_acquire lock;
+    call_hook(method, step, more..., nb::cast(&outbox, nb::rv_policy::reference));
+  }
+
+  std::shared_ptr<OptimizerUse> use_;
   nb::object rule_, prepare_, adapt_, receive_, mixed_, skip_exchanges_;
   sim::VariableSet variables_;
   std::uint32_t period_ = 1;
@@ -253,19 +276,78 @@ class RuleAdapter final : public sim::Rule {
 
 }  // namespace
 
-PythonRule::PythonRule(nb::object prototype)
-    : prototype_(std::move(prototype)),
-      name_(nb::cast<std::string>(prototype_.attr("_name")())),
-      fixed_exchanges_(nb::cast<bool>(prototype_.attr("fixed_exchanges"))) {}
+PythonRule::PythonRule(nb::object instances)
+    : instances_(std::move(instances)),
+      name_(nb::cast<std::string>(instances_.attr("rule").attr("_name")())),
+      fixed_exchanges_(nb::cast<bool>(instances_.attr("rule").attr("fixed_exchanges"))),
+      decays_parameters_(nb::cast<bool>(instances_.attr("rule").attr("decays_parameters"))) {}
 
 PythonRule::~PythonRule() {
   const nb::gil_scoped_acquire lock;
-  prototype_.reset();
+  instances_.reset();
 }
 
 std::unique_ptr<const sim::Rule> PythonRule::make(sim::Variables& variables) const {
   const nb::gil_scoped_acquire lock;
-  return std::make_unique<RuleAdapter>(prototype_, variables);
+  return std::make_unique<RuleAdapter>(instances_, variables, use_);
+}
+
+namespace {
+
+// Returns whether anything but the rule's own updates depends on the learning rate.
+bool has_other_use_of_rate(const scenarios::Scenario& scenario) {
+  return !scenario.algorithm.control.none() || scenario.algorithm.mixing_scale.from_epoch ||
+         std::ranges::any_of(scenario.phase, [](const scenarios::Phase& phase) {
+           return phase.until && std::holds_alternative<scenarios::LearningRateDecay>(*phase.until);
+         });
+}
+
+// Returns the optimizer keys whose values aren't the defaults, outside and inside the phases.
+std::vector<std::string> optimizer_keys(const scenarios::Scenario& scenario) {
+  scenarios::Scenario plain = scenario;
+  plain.optimizer = {};
+  for (scenarios::Phase& phase : plain.phase)
+    if (phase.optimizer) phase.optimizer = scenarios::PhaseOptimizer{};
+  const bool is_sgd = std::holds_alternative<sim::Sgd>(scenario.optimizer.rule);
+  std::vector<std::string> keys;
+  for (const scenarios::Difference& one : differences(scenario, plain)) {
+    constexpr std::string_view kRate = "learning_rate.";
+    const std::size_t rate = one.key.find(kRate);
+    const std::string key =
+        rate == std::string::npos ? one.key : one.key.substr(0, rate + kRate.size() - 1);
+    // Another kind stands for its hyperparameters.
+    const bool is_listed = is_sgd || key.ends_with("kind") || key.ends_with("learning_rate");
+    if (is_listed && std::ranges::find(keys, key) == keys.end()) keys.push_back(key);
+  }
+  return keys;
+}
+
+}  // namespace
+
+std::vector<std::string> notes_on_optimizer(const scenarios::Scenario& scenario) {
+  const auto* given = std::get_if<sim::GivenRule::Config>(&scenario.algorithm.rule);
+  const auto* rule =
+      given == nullptr ? nullptr : dynamic_cast<const PythonRule*>(given->code.get());
+  if (rule == nullptr || !rule->use().is_from_start || rule->use().applies ||
+      scenario.run.timing_only || std::ranges::any_of(scenario.phase, [](const auto& one) {
+        return one.algorithm.has_value();
+      }))
+    return {};
+  std::vector<std::string> of_step, of_rate, notes;
+  for (const std::string& key : optimizer_keys(scenario))
+    if (key.find("learning_rate") != std::string::npos)
+      of_rate.push_back(key);
+    else if (key.ends_with("kind") || key.ends_with("momentum") || key.ends_with("nesterov") ||
+             key.ends_with("dampening") ||
+             (key.ends_with("weight_decay") && rule->decays_parameters()))
+      of_step.push_back(key);
+  const std::string cause = "the rule never calls out.apply()";
+  if (!of_step.empty())
+    notes.push_back(
+        run::no_effect(of_step, cause + "; only the simulated time includes the optimizer"));
+  if (!of_rate.empty() && !rule->use().reads_rate && !has_other_use_of_rate(scenario))
+    notes.push_back(run::no_effect(of_rate, cause + " and never reads step.learning_rate"));
+  return notes;
 }
 
 namespace {
@@ -314,7 +396,11 @@ void bind_outbox(nb::module_& module) {
       module, "Outbox",
       "Queue of operations on one node's variables, which the engine later executes in order.");
   type.def(
-          "apply", [](Outbox& outbox, Variable direction) { outbox.apply(direction.id); },
+          "apply",
+          [](Outbox& outbox, Variable direction) {
+            use_in_hook().applies = true;
+            outbox.apply(direction.id);
+          },
           "direction"_a = Variable{sim::kGradient},
           "Takes an optimizer step on x, with `direction` as the gradient.")
       .def("combine", &combine,
@@ -336,6 +422,15 @@ void bind_outbox(nb::module_& module) {
   keep_former_names(type, {{"forget", "zero"}, {"product", "multiply"}, {"unit", "normalize"}});
 }
 
+// Wraps a member of RuleStep that depends on the learning rate, and records that it is read.
+template <class... Arguments>
+auto of_rate(auto member) {
+  return [member](const RuleStep& step, Arguments... arguments) -> double {
+    use_in_hook().reads_rate = true;
+    return std::invoke(member, step, arguments...);
+  };
+}
+
 void bind_step(nb::module_& module) {
   nb::class_<RuleStep> type(module, "Step", "Read-only information about a node's current step.");
   type.def_ro("node", &RuleStep::node, "Index of the node, from 0.")
@@ -346,17 +441,19 @@ void bind_step(nb::module_& module) {
       .def_prop_ro(
           "periodic", [](const RuleStep& step) { return step.kind.periodic; },
           "Whether this is the last of `Rule.period` steps.")
-      .def_ro("learning_rate", &RuleStep::learning_rate, "Learning rate η of this step.")
-      .def_ro("last_learning_rate", &RuleStep::last_rate, "Learning rate of the previous step.")
+      .def_prop_ro("learning_rate", of_rate(&RuleStep::learning_rate),
+                   "Learning rate η of this step.")
+      .def_prop_ro("last_learning_rate", of_rate(&RuleStep::last_rate),
+                   "Learning rate of the previous step.")
       .def_ro("done", &RuleStep::done, "Number of steps of the phase so far, including this one.")
       .def_ro("steps", &RuleStep::steps, "Total number of steps of the phase.")
       .def_ro("progress", &RuleStep::progress, "Completed fraction of the phase: done / steps.")
       .def_ro("weight", &RuleStep::weight, "Push-sum weight of x, if `Rule.mixing` is push_sum.")
-      .def("div_lr", &RuleStep::div_lr, "part"_a = 1.0,
+      .def("div_lr", of_rate<double>(&RuleStep::div_lr), "part"_a = 1.0,
            "Returns part / η, which turns a parameter difference into a gradient; 0 if η = 0.")
-      .def("div_last_lr", &RuleStep::div_last_lr, "part"_a = 1.0,
+      .def("div_last_lr", of_rate<double>(&RuleStep::div_last_lr), "part"_a = 1.0,
            "Like `div_lr`, with the learning rate of the previous step.")
-      .def("lr_ratio", &RuleStep::lr_ratio,
+      .def("lr_ratio", of_rate(&RuleStep::lr_ratio),
            "Returns η divided by the learning rate of the previous step; 0 if that is 0.")
       .def("random", &RuleStep::random, "k"_a = 0,
            "Returns the k-th random number of this node and step, uniform on [0, 1). Repeated "
@@ -369,13 +466,27 @@ void bind_step(nb::module_& module) {
                            {"common_random", "shared_random"}});
 }
 
+void bind_variable(nb::module_& module) {
+  static constexpr const char* kNoTensor =
+      "a rule's variable is a handle, not a tensor; queue operations on it in the Outbox, as in "
+      "out.combine(self.x, self.x, (self.gradient, -0.1)) for x -= 0.1 * gradient";
+  nb::class_<Variable> type(module, "Variable", "Handle of a per-node buffer of the model's size.");
+  type.def("__repr__", [](Variable variable) {
+    return "<variable " + std::to_string(sim::index_of(variable.id)) + ">";
+  });
+  type.def("__getattr__", [](Variable, const std::string& name) {
+    throw nb::attribute_error((name + ": " + kNoTensor).c_str());
+  });
+  for (const char* name :
+       {"__add__", "__radd__", "__sub__", "__rsub__", "__mul__", "__rmul__", "__truediv__",
+        "__rtruediv__", "__pow__", "__matmul__", "__neg__", "__abs__"})
+    type.def(name, [](Variable, const nb::args&) { throw nb::type_error(kNoTensor); });
+}
+
 }  // namespace
 
 void bind_rules(nb::module_& module) {
-  nb::class_<Variable>(module, "Variable", "Handle of a per-node buffer of the model's size.")
-      .def("__repr__", [](Variable variable) {
-        return "<variable " + std::to_string(sim::index_of(variable.id)) + ">";
-      });
+  bind_variable(module);
   const nb::class_<sim::Term> term(module, "Term", "A weighted variable for `Outbox.combine`.");
   module.attr("x") = Variable{sim::kModel};
   module.attr("gradient") = Variable{sim::kGradient};

@@ -1,6 +1,6 @@
 // Adapts a Python subclass of consim.Rule (python/consim/rule.py) to the engine's Rule interface.
 //
-//   auto rule = std::make_shared<PythonRule>(pattern);      // an instance of consim.Rule
+//   auto rule = std::make_shared<PythonRule>(instances);    // python/consim/rule_state.py
 //   scenario.algorithm.rule = sim::GivenRule::Config{rule->name(), rule};
 #pragma once
 
@@ -10,16 +10,24 @@
 #include <string>
 #include <vector>
 
+#include "scenarios/scenario.h"
 #include "sim/algorithms/any_rule.h"
 
 namespace consim::python {
 
 namespace nb = nanobind;
 
+/// What the hooks of a rule have done with the optimizer so far.
+struct OptimizerUse {
+  bool applies = false;        ///< they have called Outbox.apply
+  bool reads_rate = false;     ///< they have read the learning rate
+  bool is_from_start = false;  ///< they have run since step 0, rather than from a checkpoint
+};
+
 class PythonRule final : public sim::AnyRule {
  public:
-  /// Each phase gets its own shallow copy of `prototype`. Requires the GIL.
-  explicit PythonRule(nb::object prototype);
+  /// Each phase gets its own copy of the rule from `instances`. Requires the GIL.
+  explicit PythonRule(nb::object instances);
   ~PythonRule() override;
   PythonRule(const PythonRule&) = delete;
   PythonRule& operator=(const PythonRule&) = delete;
@@ -34,12 +42,19 @@ class PythonRule final : public sim::AnyRule {
                                            const description::At&) const override {
     return nullptr;
   }
+  bool decays_parameters() const { return decays_parameters_; }
+  const OptimizerUse& use() const { return *use_; }
 
  private:
-  nb::object prototype_;
+  nb::object instances_;
   std::string name_;
-  bool fixed_exchanges_;
+  bool fixed_exchanges_, decays_parameters_;
+  std::shared_ptr<OptimizerUse> use_ = std::make_shared<OptimizerUse>();
 };
+
+/// Returns notes on the optimizer keys that the scenario's Python rule hasn't used. Call it after a
+/// complete run.
+std::vector<std::string> notes_on_optimizer(const scenarios::Scenario& scenario);
 
 /// Binds the classes that Python rules use: Variable, Term, Step, Message and Outbox.
 void bind_rules(nb::module_& module);

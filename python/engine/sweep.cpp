@@ -37,7 +37,7 @@ void require_fit(const run::Batch& batch) {
         problems.add({.file = one.output.string(),
                       .key = other.key,
                       .what = "is " + other.first + " there, but " + other.second + " here",
-                      .allowed = "overwrite=True repeats these runs; or choose another "
+                      .allowed = "overwrite=True reruns them; or choose another "
                                  "output_dir"});
   }
   problems.throw_if_any();

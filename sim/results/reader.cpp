@@ -109,6 +109,7 @@ void read_root(Inspection& inspection, ResultSummary& summary) {
   root.program_numerics = root.numerics_version;
   read("program_numerics", root.program_numerics);
   read("continued_by", root.continued_by);
+  read("input_files", root.input_files);
   read("steps_done", totals.steps_done);
   read("simulated_seconds", totals.simulated_seconds);
   read("host_seconds", totals.host_seconds);

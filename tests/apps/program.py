@@ -29,7 +29,7 @@ FROM_PIP = "CONSIM_FROM_PIP" in os.environ
 native_only = unittest.skipIf(FROM_PIP, "tests the native build")
 
 # What a result file may differ in between two runs of one scenario (docs/result-file.md).
-UNLIKE = {"created", "host", "threads", "host_seconds"}
+UNLIKE = {"created", "host", "threads", "host_seconds", "input_files"}
 
 QUADRATIC = """
 schema = 1

@@ -452,5 +452,17 @@ def wait_readable(descriptor, seconds):
     return bool(select.select([descriptor], [], [], seconds)[0])
 
 
+class InputFiles(program.ProgramTest):
+    def test_a_result_of_a_rewritten_file_is_rejected(self):
+        self.scenario('topology = { path = "g.edges" }\nworkload = { dataset = "quadratic" }\nrun = { steps = 2 }\n')
+        (self.folder / "sweep.toml").write_text('base = "scenario.toml"\naxes = { seed = [1] }\n')
+        batch = "batch", self.folder / "sweep.toml", "-o", self.folder / "out"
+        for _ in range(2):
+            (self.folder / "g.edges").write_text("0 1\n1 2\n")
+            self.run_ok(*batch)
+        (self.folder / "g.edges").write_text("0 1\n1 2\n2 0\n")
+        self.refused(*batch, says=["topology.path: is another version of", "g.edges in seed=1.h5"])
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -28,6 +28,12 @@ class Members(program.ProgramTest):
         # A step is 10 ms, and 3 ms for the messages. Node 5 is sent the model first, and its neighbours wait for it.
         self.assertAlmostEqual(found["seconds"], STEPS * 0.013 + 0.003, places=9)
 
+    def test_changes_after_the_end_of_the_run_get_a_note(self):
+        late = f"cluster.members={{kind='scheduled',list=[{{node=5,from={STEPS}}},{{node=0,until={STEPS + 1}}}]}}"
+        done = self.run_ok("run", self.scenario(program.TIMED), "-o", self.folder / "a.h5", "--set", late)
+        self.assertIn("node 5 never joins", done.stderr)
+        self.assertIn("node 0 never leaves", done.stderr)
+
     def test_only_members_are_averaged(self):
         found = self.result(LATE)
         # Of numbers of size 1, summed in another order.

@@ -150,5 +150,13 @@ class Rows(data.Dataset):
         return self.rows[index], Y[index]
 
 
+class Columns(unittest.TestCase):
+    def test_the_columns_of_test_data_are_matched_by_name(self):
+        frame = pandas.DataFrame(X.numpy()).add_prefix("c")
+        self.assertEqual(hash_of((frame, Y), test=(frame.iloc[:, ::-1], Y)), hash_of((X, Y), test=(X, Y)))
+        with self.assertRaisesRegex(consim.InputError, r"test: its inputs lack \['c0'\] and also have \['id'\]"):
+            hash_of((frame, Y), test=(frame.rename(columns={"c0": "id"}), Y))
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -82,6 +82,16 @@ class Metrics(unittest.TestCase):
             "one-hot, squared error": (plain, F.mse_loss, one_hot),
             "one-hot, binary loss": (plain, F.binary_cross_entropy_with_logits, one_hot),
             "log-probabilities": (lambda logits, x: logits.log_softmax(1), F.nll_loss, Y),
+            "probabilities, by hand": (
+                lambda logits, x: logits.softmax(1),
+                lambda out, y: -out.gather(1, y[:, None]).log().mean(),
+                Y,
+            ),
+            "log-probabilities, by hand": (
+                lambda logits, x: logits.log_softmax(1),
+                lambda out, y: -out.gather(1, y[:, None]).mean(),
+                Y,
+            ),
             "distances": (lambda logits, x: -logits, lambda out, y: F.cross_entropy(-out, y), Y),
             "logit adjustment": (plain, lambda out, y: F.cross_entropy(out + 3 * WEIGHTS, y), Y),
             "hinge": (plain, F.multi_margin_loss, Y),
@@ -176,12 +186,30 @@ class Metrics(unittest.TestCase):
                 torch.stack([Y, BINARY], 1),
             ),
             "only an auxiliary classifier": (with_other_classifier, Y),
+            "Q-learning": (lambda out, a: F.mse_loss(out.gather(1, a[:, None]), torch.ones(len(a), 1)), Y),
+            "hinge with ±1": (lambda out, y: F.relu(1 - out[:, 0] * y).mean(), 2.0 * BINARY - 1),
         }
         for name, (loss, targets) in tasks.items():
             with self.subTest(name):
                 row, _, notes = self.evaluate(nn.Linear(8, 7), loss, X, targets, **{"optimizer.learning_rate": 0.01})
                 self.assertTrue(math.isnan(row.test_accuracy))
                 self.assertRegex(" ".join(notes), "accuracy is NaN")
+
+    def test_a_loss_on_pairs_of_samples_is_reported_without_an_accuracy(self):
+        def pairwise(outputs, labels):
+            distances = (outputs[:, None] - outputs).square().sum(2)
+            return (distances * (8.0 * (labels[:, None] == labels) - 0.1)).mean()
+
+        keys = {"optimizer.learning_rate": 0.001, "run.evaluation_batch_size": 50}
+        row, _, notes = self.evaluate(nn.Linear(8, 7), pairwise, X, Y, **keys)
+        self.assertTrue(math.isnan(row.test_accuracy))
+        self.assertRegex(" ".join(notes), "accuracy is NaN")
+
+    def test_a_batch_without_targets_doesnt_spoil_a_handwritten_loss(self):
+        labels = Y.masked_fill(torch.arange(50) < 10, 0)
+        keys = {"run.evaluation_batch_size": 10, "workload.batch_size": 12}
+        row, outputs, _ = self.evaluate(nn.Linear(8, 7), by_hand, X, labels, **keys)
+        self.assert_accuracy(row, outputs.argmax(1)[labels != 0], labels[labels != 0])
 
     def test_the_evaluation_batch_follows_the_training_batch_or_its_key(self):
         """Four training batches, but 33 samples would leave a last batch of one."""

@@ -77,7 +77,7 @@ class Sweeps(InFolder):
         heterogeneity = 1.0
         sweep()
         heterogeneity = 2.0
-        self.assertRaisesRegex(consim.InputError, "overwrite=True repeats these runs", sweep)
+        self.assertRaisesRegex(consim.InputError, "overwrite=True reruns them", sweep)
         for name, result in sweep(overwrite=True).results.items():
             alone = consim.run(QUADRATIC, set={"workload.heterogeneity": 2.0, "seed": int(name[-1])})
             self.assertEqual(result.attributes["trajectory_hash"], alone.attributes["trajectory_hash"])

@@ -148,6 +148,16 @@ class Samples(unittest.TestCase):
                 is_flipped = call.is_training and owners[number] in (1, 3)
                 self.assertEqual(target, CLASSES - 1 - LABELS[number] if is_flipped else LABELS[number])
 
+    def test_label_flipping_reverses_labels_that_start_at_1(self):
+        def outcome(first):
+            train, test = ((inputs / SAMPLES, labels + first) for inputs, labels in (TRAIN, TEST))
+            torch.manual_seed(0)
+            task = {"model": nn.Linear(1, CLASSES), "loss": lambda out, y: F.cross_entropy(out, y - first)}
+            attack = {"cluster.attackers": {"kind": "label_flipping", "nodes": [1]}}
+            return list(consim.run(SCENARIO, set=attack, train=train, test=test, threads=1, **task).steps.train_loss)
+
+        self.assertEqual(outcome(1), outcome(0))
+
 
 class Training(unittest.TestCase):
     def check_against_a_plain_loop(self, settings: dict[str, Any], loss: Any, step: Any, tolerance: float) -> None:

@@ -1,0 +1,190 @@
+"""Finds state that a custom rule keeps in its attributes instead of its variables.
+
+All nodes share one instance of a rule, and checkpoints don't save its attributes. That is harmless for a log or a
+cache, but a counter on which the updates depend would restart when the run is resumed. So a run reports each attribute
+that has changed, and isn't continued from a checkpoint if the rule's source shows such a dependence."""
+
+from __future__ import annotations
+
+import ast
+import contextlib
+import copy
+import hashlib
+import inspect
+import os
+import pickle
+import textwrap
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from consim import _engine
+from consim.rule import Rule
+
+_HOOKS = {"skip_exchanges", "leaves_out", "prepare", "adapt", "receive", "mixed"}
+_GROWING = {"append", "appendleft", "extend", "insert"}
+_ADVICE = "keep a node's state in Rule.variables, and use step.number for schedules and step.random() for randomness"
+
+
+class Instances:
+    """Makes the copies of a rule that the engine calls, one per phase, and observes their attributes."""
+
+    def __init__(self, rule: Rule) -> None:
+        self.rule = rule
+        self._watched: list[tuple[Rule, dict[str, bytes]]] = []
+        self._initial: dict[int, tuple[Any, bytes]] = {}  # the copies share most values
+
+    def make(self) -> Rule:
+        return copy.copy(self.rule)
+
+    def watch(self, instance: Rule) -> None:
+        """Records the attributes of a copy that the engine has set up."""
+        attributes = _attributes(instance)
+        for value in attributes.values():
+            if id(value) not in self._initial:
+                self._initial[id(value)] = value, _digest(value)
+        self._watched.append((instance, {name: self._initial[id(value)][1] for name, value in attributes.items()}))
+
+    def notes(self) -> list[str]:
+        """Returns a note on the attributes that the hooks have changed, if there are any."""
+        changed: set[str] = set()
+        digests: dict[int, bytes] = {}
+        for instance, before in self._watched:
+            for name, value in _attributes(instance).items():
+                if id(value) not in digests:
+                    digests[id(value)] = _digest(value)
+                if digests[id(value)] != before.get(name):
+                    changed.add(name)
+        if not changed:
+            return []
+        return [
+            f"rule: its hooks change {_listed(changed)}, which all nodes share and checkpoints don't save; that is "
+            f"harmless for a log or a cache, but if the updates depend on it, {_ADVICE}"
+        ]
+
+
+def for_run(rule: Rule, arguments: Mapping[str, Any]) -> tuple[Instances, dict[str, Any]]:
+    """Returns the rule's instances, and the engine's arguments with which a rule with state still runs correctly.
+
+    A run of a sweep then starts from step 0 with its own copy of that state. Any other run can't be resumed."""
+    names = accumulators(type(rule))
+    if not names:
+        return Instances(rule), dict(arguments)
+    checkpoint = f"{arguments['output']}.checkpoint"
+    resumes = arguments["resume"] and os.path.exists(checkpoint)
+    if "marker" not in arguments:
+        if resumes:
+            raise _engine.InputError(
+                f"{checkpoint}: doesn't save {_listed(names)}, which the rule's hooks change and its updates depend "
+                f"on; overwrite=True without resume=True starts over; to make runs resumable, {_ADVICE}"
+            )
+        return Instances(rule), dict(arguments)
+    own = copy.copy(rule)
+    for name in names & _attributes(rule).keys():
+        setattr(own, name, copy.deepcopy(getattr(rule, name)))
+    from_start = {"resume": False, "overwrite": True} if resumes else {}
+    return Instances(own), {**arguments, **from_start, "begin_from": []}
+
+
+def accumulators(kind: type[Rule]) -> set[str]:
+    """Returns the attributes that the hooks add to, never reset, and use for their operations or decisions.
+
+    Empty if the source isn't available."""
+    methods = list(_running_methods(kind))
+    grown, reset, used = set[str](), set[str](), set[str]()
+    for method in methods:
+        owner = method.args.args[0].arg
+        for node in ast.walk(method):
+            if isinstance(node, ast.AugAssign):
+                grown |= _target(node.target, owner)
+            elif isinstance(node, ast.Assign):
+                written = set[str]().union(*(_target(one, owner) for one in node.targets))
+                grown |= written & _reads(node.value, owner)
+                reset |= written - _reads(node.value, owner)
+            elif isinstance(node, (ast.If, ast.While)):  # a list that grows only if it is too short is a cache
+                reset |= _reads(node.test, owner) & _receivers(node, owner, _GROWING)
+        grown |= _receivers(method, owner, _GROWING)
+        reset |= _receivers(method, owner, {"clear", "pop", "popleft"})
+        used |= _decisive(method, owner)
+    return {name.partition(".")[2] for name in (grown - reset) & used}
+
+
+def _running_methods(kind: type[Rule]) -> Iterator[ast.FunctionDef]:
+    """Yields the syntax trees of the hooks, and of the methods that they name."""
+    waiting, seen = set(_HOOKS), set(_HOOKS)
+    while waiting:
+        method = inspect.getattr_static(kind, name := waiting.pop(), None)
+        if not inspect.isfunction(method) or method is vars(Rule).get(name):
+            continue
+        with contextlib.suppress(OSError, SyntaxError):
+            tree = ast.parse(textwrap.dedent(inspect.getsource(method))).body[0]
+            if isinstance(tree, ast.FunctionDef) and tree.args.args:
+                named = {one.attr for one in ast.walk(tree) if isinstance(one, ast.Attribute)} - seen - {"__init__"}
+                waiting |= named
+                seen |= named
+                yield tree
+
+
+def _decisive(method: ast.FunctionDef, owner: str) -> set[str]:
+    """Returns the names on which a hook's operations or its result depend, through local variables too."""
+    parameters = [one.arg for one in method.args.args]
+    returns_decision = method.name in ("skip_exchanges", "leaves_out")
+    outbox = parameters[-1] if method.name in _HOOKS and not returns_decision else "out"
+
+    def is_effect(node: ast.AST) -> bool:
+        if isinstance(node, ast.Call):
+            return isinstance(node.func, ast.Attribute) and _reads(node.func.value, owner) == {outbox}
+        return returns_decision and isinstance(node, ast.Return)
+
+    found: set[str] = set()
+    for node in ast.walk(method):
+        if is_effect(node):
+            found |= _reads(node, owner)
+        elif isinstance(node, ast.If) and any(map(is_effect, ast.walk(node))):
+            found |= _reads(node.test, owner)
+    assignments = [node for node in ast.walk(method) if isinstance(node, ast.Assign)]
+    for _ in assignments:
+        for node in assignments:
+            if any(isinstance(one, ast.Name) and one.id in found for one in node.targets):
+                found |= _reads(node.value, owner)
+    return found
+
+
+def _target(node: ast.AST, owner: str) -> set[str]:
+    """Returns {"self.a"} for `self.a` and `self.a[i]`, and nothing for other expressions."""
+    while isinstance(node, ast.Subscript):
+        node = node.value
+    if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name) and node.value.id == owner:
+        return {f"self.{node.attr}"}
+    return set()
+
+
+def _receivers(tree: ast.AST, owner: str, methods: set[str]) -> set[str]:
+    """Returns the rule's attributes on which one of these methods is called."""
+    calls = [node for node in ast.walk(tree) if isinstance(node, ast.Attribute) and node.attr in methods]
+    return set[str]().union(*(_target(node.value, owner) for node in calls))
+
+
+def _reads(tree: ast.AST, owner: str) -> set[str]:
+    """Returns the variables and the rule's attributes that an expression mentions."""
+    names = {node.id for node in ast.walk(tree) if isinstance(node, ast.Name)}
+    return names.union(*(_target(node, owner) for node in ast.walk(tree)))
+
+
+def _attributes(rule: Rule) -> dict[str, Any]:
+    """Returns the data attributes of a rule and of its classes."""
+    found: dict[str, Any] = {}
+    for holder in [*(kind for kind in reversed(type(rule).__mro__) if kind not in Rule.__mro__), rule]:
+        found.update(vars(holder))
+    return {name: one for name, one in found.items() if not name.startswith("__") and not inspect.isroutine(one)}
+
+
+def _digest(value: Any) -> bytes:
+    """Returns a hash of a value's content, or of its identity if it can't be pickled."""
+    try:
+        return hashlib.sha256(pickle.dumps(value)).digest()
+    except Exception:
+        return str(id(value)).encode()
+
+
+def _listed(names: set[str]) -> str:
+    return ", ".join(f"self.{name}" for name in sorted(names))
