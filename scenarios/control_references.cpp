@@ -27,6 +27,7 @@ RunConfig training_keys(const RunConfig& run) {
   result.epochs = run.epochs;
   result.steps = run.steps;
   result.timing_only = run.timing_only;
+  result.measures_all_steps = run.measures_all_steps;  // it changes the maximum distance
   return result;
 }
 
