@@ -71,7 +71,6 @@ def _shared(size: int) -> numpy.ndarray:
 class Training(Protocol):
     """The parts of a training.Training that a worker process needs."""
 
-    initial_parameters: numpy.ndarray
     initial_buffers: numpy.ndarray
     replicas: Replicas
     threads_per_gradient: int
