@@ -142,7 +142,8 @@ ReferenceRun measured(const Candidate& candidate, const ControlReference& refere
 // Requires that the reference has read the files that this run reads up to the end of the phase.
 void require_same_inputs(const Candidate& candidate, const ControlReference& reference,
                          Scenario scenario) {
-  turn_off_control(scenario, reference.phase);
+  // require_target() checks the references of earlier phases.
+  for (std::size_t i = 0; i <= reference.phase; ++i) turn_off_control(scenario, i);
   if (!scenario.phase.empty())
     scenario.run.end_after_phase = static_cast<std::int64_t>(reference.phase);
   const results::ResultSummary& summary = candidate.file.summary;

@@ -128,7 +128,7 @@ class TrainedModels(program.ProgramTest):
 
     def test_the_page_about_trained_models(self):
         printed = self.run_page("trained-models.md", "use.py")
-        self.assertRegex(printed, r"classifier.weight \(10, \d+\)")
+        self.assertRegex(printed, r"fc.weight \(10, 64\)")
         with h5py.File(self.folder / "first.h5") as a, h5py.File(self.folder / "second.h5") as b:
             self.assertAlmostEqual(a["evaluations/test_loss"][-1], b["evaluations/test_loss"][0], places=6)
 
