@@ -137,7 +137,7 @@ void keep_later(const Value& root, const std::string& stem, Epochs& epochs,
                 std::optional<std::int64_t>& steps) {
   std::optional<Epochs> given = epochs;
   keep_later(root, stem + "_epochs", given, stem + "_steps", steps);
-  epochs = given.value_or(0);
+  if (!given) epochs = 0;
 }
 
 void keep_later(const Value& root, const std::string& key, sim::LearningRate& rate) {

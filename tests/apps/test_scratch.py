@@ -1,5 +1,6 @@
 """A scratch folder changes no result, and run.measure only what it says."""
 
+import re
 import unittest
 
 import h5py
@@ -23,11 +24,11 @@ ALGORITHMS = ["diloco', period=10", "diloco', period=10, quorum=0.8", "local_sgd
 
 
 def datasets(path):
-    """All arrays except the scenario's text and the maxima over all steps."""
+    """All arrays except the scenario's text, the maxima over all steps, and the checksums that cover them."""
     found = {}
 
     def visit(name, item):
-        if isinstance(item, h5py.Dataset) and item.dtype.kind in "fi" and "max_consensus" not in name:
+        if isinstance(item, h5py.Dataset) and item.dtype.kind in "fi" and not re.search("max_consensus|checksum", name):
             found[name] = numpy.asarray(item).tobytes()
 
     with h5py.File(path) as file:
