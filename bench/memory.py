@@ -3,8 +3,8 @@
     PYTHONPATH=build/release/python python3 bench/memory.py [copies] [peer]
 
 copies  Peak memory, in copies of an MLP with 10 million parameters, for three runs with two threads and default keys.
-peer    DiLoCo with a GPT-2 of 16 million parameters on four nodes, beside a plain PyTorch loop with fused AdamW. Both use
-        two threads within each gradient, and look at the nodes' models only at the outer steps. Needs transformers.
+peer    DiLoCo with a GPT-2 of 16 million parameters on four nodes, beside a plain PyTorch loop with fused AdamW. Both
+        use two threads within each gradient, and consim records only the outer steps. Needs transformers.
 
 Memory is the peak resident size above that after the imports, so it includes the caller's own model.
 """

@@ -213,7 +213,7 @@ def _problem_of_script(model: nn.Module, data: Split) -> str:
     try:
         with torch.no_grad():
             outputs = copy.deepcopy(model).eval()(inputs)
-    except (RuntimeError, torch.jit.Error) as error:
+    except Exception as error:  # TorchScript's own errors have no other common base
         return f"fails in `forward` for inputs of {_times(inputs.shape)}: {str(error).strip().splitlines()[-1]}"
     expected = (2, form.shape[-1], form.outputs) if form.text else (2, form.outputs)
     if not isinstance(outputs, Tensor) or outputs.shape != expected:

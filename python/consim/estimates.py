@@ -55,9 +55,9 @@ def estimate(
 ) -> Estimate:
     """Predicts the time, memory and disk space of `consim.run` with the same arguments.
 
-    A small run is trained for two seconds or a few steps. If the nodes take over 1 GiB, their memory is computed instead
-    of allocated, and the time is extrapolated from one gradient. The call resets the peak memory that the system reports
-    for this process.
+    A small run is trained for two seconds or a few steps. If the nodes take over 1 GiB, their memory is computed
+    instead of allocated, and the time is extrapolated from one gradient. The call resets the peak memory that the
+    system reports for this process.
 
     Args:
         scenario: A scenario file, the name of an example, or a dict of scenario keys.

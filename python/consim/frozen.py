@@ -48,7 +48,9 @@ class FrozenWeights:
             return {}
         pages = mmap.mmap(self._file, 0, mmap.MAP_PRIVATE)
         return {
-            name: torch.frombuffer(pages, dtype=one.dtype, count=one.numel(), offset=self._offsets[name]).view(one.shape)
+            name: torch.frombuffer(pages, dtype=one.dtype, count=one.numel(), offset=self._offsets[name]).view(
+                one.shape
+            )
             for name, one in self.given.items()
         }
 

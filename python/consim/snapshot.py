@@ -144,7 +144,9 @@ class Contents:
     def of(self, name: str, place: int, tensor: Tensor) -> Tensor:
         if (name, place) not in self._copies:
             known = self._known.get(name)
-            self._copies[name, place] = known if known is not None and are_same(known, tensor) else tensor.detach().clone()
+            self._copies[name, place] = (
+                known if known is not None and are_same(known, tensor) else tensor.detach().clone()
+            )
         return self._copies[name, place]
 
 

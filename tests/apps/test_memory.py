@@ -53,7 +53,10 @@ class Memory(program.ProgramTest):
         scenario = self.scenario(LARGE)
         for keys in (["algorithm.period=2", "optimizer.kind=adamw"], ["algorithm={kind='gradient_tracking'}"]):
             with self.subTest(keys):
-                words = [scenario, *(word for key in [*keys, "topology.nodes=12", "run.steps=5"] for word in ("--set", key))]
+                words = [
+                    scenario,
+                    *(word for key in [*keys, "topology.nodes=12", "run.steps=5"] for word in ("--set", key)),
+                ]
                 message = self.refused("run", *words, "--set", "run.memory=1 MB", "-o", self.folder / "no.h5")
                 need = 1e9 * float(message.split("needs about ")[1].split()[0])
                 self.assertAlmostEqual(need / self.peak(*words), 1, delta=0.2)
@@ -70,7 +73,9 @@ class Memory(program.ProgramTest):
         scenario = self.scenario(TOO_LARGE)
         done = program.consim("run", scenario, "--threads", 2, cwd=self.folder, preexec_fn=limit_addresses)
         self.assertEqual(done.returncode, 2, done.stderr)
-        self.assertRegex(done.stderr, r"run.memory: the run needs about \d\d\.\d GB .* may use (10|\d)\.\d GB.*run.scratch")
+        self.assertRegex(
+            done.stderr, r"run.memory: the run needs about \d\d\.\d GB .* may use (10|\d)\.\d GB.*run.scratch"
+        )
         done = program.consim("estimate", scenario, "--json", "--threads", 2, preexec_fn=limit_addresses)
         self.assertEqual(done.returncode, 0, done.stderr)
         parameters = 4096 * 4 * 1400 * 1400  # of the largest layer

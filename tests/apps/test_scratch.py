@@ -63,7 +63,9 @@ class Scratch(program.ProgramTest):
 
     def test_a_folder_that_is_a_file_is_rejected(self):
         scenario = self.scenario(SCENARIO)
-        self.refused("run", scenario, "--set", f"run.scratch={scenario}", "-o", self.folder / "x.h5", says=["run.scratch"])
+        self.refused(
+            "run", scenario, "--set", f"run.scratch={scenario}", "-o", self.folder / "x.h5", says=["run.scratch"]
+        )
 
     def test_control_needs_all_steps(self):
         control = "algorithm={control={kind='target', distance=0.1}}"

@@ -60,6 +60,13 @@ class Gallery(unittest.TestCase):
         self.assertLess(step_ms.dsgd.max(), 200)
         self.assertLess((step_ms.ad_psgd - 108).abs().max(), 3)
 
+    def test_diloco(self) -> None:
+        final = self.run_script("diloco")["final"]
+        baseline, rare = final["all-reduce"], final["DiLoCo, H = 100"]
+        self.assertLess(final["DiLoCo, H = 20"].test_perplexity, 2.2)
+        self.assertLess(rare.test_perplexity, baseline.test_perplexity)
+        self.assertLess(rare.bytes_sent, 0.02 * baseline.bytes_sent)
+
     def test_churn(self) -> None:
         found = self.run_script("churn")
         ratio = found["distances"]["gradient_tracking"] / found["distances"]["dsgd"]
