@@ -97,7 +97,8 @@ def with_plain_loop() -> Measured:
     torch.set_num_threads(2)
     begin = time.perf_counter()
     nodes = [copy.deepcopy(model) for _ in range(NODES)]
-    inner = [torch.optim.AdamW(one.parameters(), 1e-3, weight_decay=0, fused=True) for one in nodes]
+    options: dict[str, Any] = {"lr": 1e-3, "weight_decay": 0, "fused": True}
+    inner = [torch.optim.AdamW(one.parameters(), **options) for one in nodes]
     outer = torch.optim.SGD(model.parameters(), 0.7, momentum=0.9, nesterov=True)
     for batches in tokens.view(-1, NODES, PERIOD, 2, 65):
         for node, optimizer, own in zip(nodes, inner, batches):

@@ -27,7 +27,7 @@ scenario = {
     "optimizer": {"kind": "adamw", "learning_rate": 0.003},
     "run": {"steps": 200, "evaluate_every_steps": 20, "train_samples_evaluated": 0},
 }
-algorithms = {"all-reduce": {"kind": "allreduce"}}
+algorithms: dict[str, dict[str, object]] = {"all-reduce": {"kind": "allreduce"}}
 algorithms |= {f"DiLoCo, H = {period}": {"kind": "diloco", "period": period} for period in (20, 100)}
 ax = plt.figure().subplots()
 final = {}

@@ -3,13 +3,13 @@
 namespace consim::sim {
 
 void MembershipChange::begin_step(NodeId node, std::uint32_t step, Outbox& outbox) {
-  if (step == steps().begin)
+  if (step == steps().begin) {
+    const VariableSet sent = VariableSet(kModel) | taken_over();
     for (const Newcomer& one : newcomers_)
       if (one.sponsor == node)
-        outbox.send({.to = one.node,
-                     .tag = {step, 0},
-                     .variables = VariableSet(kModel) | taken_over(),
-                     .kind = EventKind::kWelcome});
+        outbox.send(
+            {.to = one.node, .tag = {step, 0}, .variables = sent, .kind = EventKind::kWelcome});
+  }
   gossip().begin_step(node, step, outbox);
 }
 

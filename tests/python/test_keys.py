@@ -214,7 +214,7 @@ EXCEPTIONS = {
     r"algorithm\[sgp\]\.mixing_scale": "push-sum rejects every value but the default",
     r"run\.checkpoint_every_(epochs|steps)": "a complete run removes its checkpoint; the tests of resuming use them",
     r".*\.threads_per_gradient": "it changes only the speed and the rounding of large sums; see test_gradient_keys.py",
-    r"run\.(measure|memory|scratch)": "they concern the host's resources; see test_memory.py and test_scratch.py of apps",
+    r"run\.(measure|memory|scratch)": "they concern the host; see test_memory.py and test_scratch.py of apps",
     r"output\.path": "output= overrides it; Arguments tests the warning without output=",
 }
 
