@@ -180,8 +180,14 @@ VersionId Swarm::share(NodeId node, VariableSet variables) {
 
 VersionId Swarm::snapshot(NodeId node) { return issue_share(Operation::kSnapshot, node, kModel); }
 
+// The version must outlive the waiting operations that read it.
 void Swarm::drop(VersionId version) {
-  issue(nodes_.versions().due(version), {.kind = Operation::kDrop, .version = version});
+  std::int64_t step = nodes_.versions().due(version);
+  backlog_.for_each([&](const Operation& one) {
+    if (one.has_node() && std::ranges::count(one.terms, version, &Term::version) > 0)
+      step = std::max(step, step_of(one.node));
+  });
+  issue(step, {.kind = Operation::kDrop, .version = version});
 }
 
 VersionId Swarm::average(std::span<const VersionId> versions, const Mean& mean) {
