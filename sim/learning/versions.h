@@ -78,8 +78,12 @@ class Versions {
   template <class Archive>
   void persist(Archive& archive) {
     const std::size_t own = rows_.size();
+    bool has_promises = !Archive::kLoading;  // earlier formats have padding in their place
     archive(rows_, versions_);
+    archive.since(10, has_promises);
     if constexpr (Archive::kLoading) {
+      if (!has_promises)
+        for (Version& version : versions_) version.promised = 0;
       const auto later = rows_.begin() + static_cast<std::ptrdiff_t>(std::min(own, rows_.size()));
       base::require_loaded(std::all_of(later, rows_.end(), [](RowId row) { return row == kNoRow; }),
                            "it has a variable that this run does not declare");

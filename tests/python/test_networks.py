@@ -142,7 +142,7 @@ consim.run(ring, model=Wrong(6, 3), loss=F.cross_entropy, train=data, test=data,
             for name, other in others.items():
                 with (
                     self.subTest(name),
-                    self.assertRaisesRegex(consim.InputError, f"differences in .*{name}.*; overwrite=True makes"),
+                    self.assertRaisesRegex(consim.InputError, f"differences in .*{name}.*; overwrite=True reruns"),
                 ):
                     consim.sweep(RING, **{**sweep, **task, name: other})
 
