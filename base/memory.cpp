@@ -17,11 +17,18 @@ namespace {
 // Without a limit, cgroup v2 has "max", and v1 has nearly 2^63.
 constexpr std::int64_t kUnlimitedBytes = std::int64_t{1} << 62;
 
-std::int64_t status_bytes(const std::string& field) {
-  std::ifstream status("/proc/self/status");
-  for (std::string line; std::getline(status, line);)
+std::int64_t bytes_in(const char* file, const std::string& field) {
+  std::ifstream lines(std::string("/proc/self/") + file);
+  for (std::string line; std::getline(lines, line);)
     if (line.starts_with(field)) return 1024 * std::atoll(line.c_str() + field.size());
   return 0;
+}
+
+// The resident size counts a page of shared memory once for each mapping, and all replicas of a
+// model map the same frozen weights.
+std::int64_t counted_repeatedly() {
+  const std::int64_t once = bytes_in("smaps_rollup", "Pss_Shmem:");
+  return once == 0 ? 0 : bytes_in("status", "RssShmem:") - once;
 }
 
 }  // namespace
@@ -36,24 +43,28 @@ std::optional<std::int64_t> cgroup_memory(const std::filesystem::path& root) {
   return smallest;
 }
 
-std::int64_t usable_memory() {
-  const std::int64_t ram = std::int64_t{sysconf(_SC_PHYS_PAGES)} * sysconf(_SC_PAGESIZE);
+std::int64_t address_limit() {
   rlimit addresses{RLIM_INFINITY, RLIM_INFINITY};
   getrlimit(RLIMIT_AS, &addresses);
-  const auto limit =
-      static_cast<std::int64_t>(std::min<rlim_t>(addresses.rlim_cur, kUnlimitedBytes));
-  return std::min({ram, cgroup_memory().value_or(ram), limit});
+  return static_cast<std::int64_t>(std::min<rlim_t>(addresses.rlim_cur, kUnlimitedBytes));
 }
+
+std::int64_t usable_memory() {
+  const std::int64_t ram = std::int64_t{sysconf(_SC_PHYS_PAGES)} * sysconf(_SC_PAGESIZE);
+  return std::min({ram, cgroup_memory().value_or(ram), address_limit()});
+}
+
+void release_free_memory() { malloc_trim(0); }
 
 std::int64_t resident_memory() {
-  malloc_trim(0);
-  return status_bytes("VmRSS:");
+  release_free_memory();
+  return bytes_in("status", "VmRSS:") - counted_repeatedly();
 }
 
-std::int64_t peak_memory() { return status_bytes("VmHWM:"); }
+std::int64_t peak_memory() { return bytes_in("status", "VmHWM:") - counted_repeatedly(); }
 
 void reset_peak_memory() {
-  malloc_trim(0);
+  release_free_memory();
   std::ofstream("/proc/self/clear_refs") << 5;
 }
 

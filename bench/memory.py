@@ -124,6 +124,8 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("parts", nargs="*", default=["copies", "peer"])
     parts = parser.parse_args().parts
+    if unknown := set(parts) - {"copies", "peer"}:
+        parser.error(f"unknown parts: {sorted(unknown)}")
     if "copies" in parts:
         print(f"{'run':<24}{'state':>6}{'peak':>7}")
         for name, state, nodes, keys in [

@@ -51,12 +51,13 @@ double seconds_of_run(const sim::Learner& learner, const RunSetting& setting) {
     const tests::MixingPhase phases[] = {{0, w, setting.agreement}};
     algorithm = tests::make_dsgd_run(phases, {.steps = steps.end});
   }
-  sim::Swarm swarm(learner,
-                   {.threads = setting.threads,
-                    .optimizer = sim::Sgd{.momentum = 0.9, .nesterov = true, .weight_decay = 1e-4},
-                    .plan = {.steps = all, .record_every = setting.record_every},
-                    .gradients = {{0, setting.gradients}},
-                    .variables = variables});
+  const sim::Swarm::Config config{
+      .threads = setting.threads,
+      .optimizer = sim::Sgd{.momentum = 0.9, .nesterov = true, .weight_decay = 1e-4},
+      .plan = {.steps = all, .record_every = setting.record_every},
+      .gradients = {{0, setting.gradients}},
+      .variables = variables};
+  sim::Swarm swarm(learner, config);
   sim::Cluster cluster{.nodes = nodes, .jitter = sim::LogNormal{0.05}};
   cluster.step_time = {base::Duration{12'000'000}};
   cluster.link.latency = base::Duration{30'000};

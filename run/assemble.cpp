@@ -7,13 +7,14 @@
 #include <utility>
 
 #include "base/errors.h"
+#include "base/memory.h"
 #include "models/clients.h"
 #include "run/limits.h"
 #include "run/membership.h"
 #include "run/unused_keys.h"
 #include "scenarios/scenario.h"
 #include "sim/algorithms/async_gossip.h"
-#include "sim/algorithms/model_transfers.h"
+#include "sim/algorithms/gossip.h"
 #include "sim/kernel/phases.h"
 
 namespace consim::run {
@@ -251,6 +252,7 @@ sim::Gossip::Config gossip_config(const Assembly& parts, const Stretch& phases) 
                                      : sim::OptimizerChange{.optimizer = parts.optimizer,
                                                             .learning_rate = parts.learning_rate},
       .seed = parts.machine.cluster.seed,
+      .clients_take_turns = parts.clients_take_turns,
       .quorum = {phase.algorithm.quorum, phase.algorithm.grace}};
   std::ranges::copy_if(
       parts.optimizer_changes, std::back_inserter(config.changes),
@@ -273,11 +275,7 @@ void add_algorithms(const Assembly& parts, const Stretch& phases, sim::Variables
   }
   const sim::Members members(parts.machine.cluster.nodes, parts.machine.cluster.stays);
   if (members.is_static()) {
-    auto gossip = std::make_unique<sim::Gossip>(std::move(rule), mixing, config);
-    if (parts.clients_take_turns)
-      all.push_back(std::make_unique<sim::ClientRounds>(std::move(gossip), mixing.nodes()));
-    else
-      all.push_back(std::move(gossip));
+    all.push_back(std::make_unique<sim::Gossip>(std::move(rule), mixing, config));
     return;
   }
   for (const Interval& one : intervals(parts, phases, members)) {
@@ -285,15 +283,12 @@ void add_algorithms(const Assembly& parts, const Stretch& phases, sim::Variables
     own.steps = one.steps;
     own.schedule = config.steps;
     own.members = members.at(one.steps.begin);
+    own.begins_with_others = one.begins_with_others;
+    if (one.begins_with_others) own.newcomers = newcomers(members, one.steps.begin);
     const topologies::Topology some = topology_among(*phase.topology, own.members);
-    auto gossip =
-        std::make_unique<sim::Gossip>(sim::make_rule(phase.algorithm.rule, variables),
-                                      on_places(some.mixing, own.members, mixing.nodes()), own);
-    if (one.begins_with_others)
-      all.push_back(std::make_unique<sim::MembershipChange>(std::move(gossip),
-                                                            newcomers(members, one.steps.begin)));
-    else
-      all.push_back(std::move(gossip));
+    all.push_back(std::make_unique<sim::Gossip>(sim::make_rule(phase.algorithm.rule, variables),
+                                                on_places(some.mixing, own.members, mixing.nodes()),
+                                                own));
   }
 }
 
@@ -337,8 +332,11 @@ std::unique_ptr<sim::Swarm> make_swarm(const Scenario& scenario, const Assembly&
                                        const sim::Variables& variables,
                                        const sim::Threads& threads) {
   if (scenario.run.timing_only) return nullptr;
+  const sim::Learner& learner = *parts.machine.learner;
+  if (sim::is_large(learner.layout(), learner.nodes()))
+    base::release_free_memory();  // of trial steps
   sim::Threads workers = threads;
-  workers.own = parts.machine.learner->workers_for(threads.own);
+  workers.own = learner.workers_for(threads.own);
   std::vector<sim::WatchedGradients> watched;
   for (const PhaseParts& phase : parts.phases) watched.push_back({phase.start, phase.gradients});
   std::function<base::NodeId(base::NodeId, std::int64_t)> client;
@@ -347,7 +345,7 @@ std::unique_ptr<sim::Swarm> make_swarm(const Scenario& scenario, const Assembly&
       return sampler.client({node, step});
     };
   return std::make_unique<sim::Swarm>(
-      *parts.machine.learner,
+      learner,
       sim::Swarm::Config{
           .threads = std::move(workers),
           .optimizer = parts.optimizer,

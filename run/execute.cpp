@@ -178,7 +178,8 @@ class Run::Session final : public record::RowSink {
       return finish(status);
     } catch (const std::exception& error) {
       record::Closing end = closing(Status::kFailed);
-      const bool is_callers = dynamic_cast<const base::CallerError*>(&error) != nullptr;
+      const bool is_callers = dynamic_cast<const base::CallerError*>(&error) != nullptr ||
+                              dynamic_cast<const base::InputError*>(&error) != nullptr;
       end.reason = fmt::format("{}{}", is_callers ? "" : "internal error: ", error.what());
       writer_->close(end);
       throw;
@@ -260,10 +261,10 @@ class Run::Session final : public record::RowSink {
     return last && is_after(run_.options_.until, last->step, parts_.learning_rate.run.steps);
   }
 
-  // The recorder may be one step behind. Asynchronous nodes count towards the first open step.
+  // Asynchronous nodes count towards the first open step.
   bool is_extension_due() {
     if (!extension_.is_pending()) return false;
-    const std::int64_t done = recorder_.steps_done() + 1;
+    const std::int64_t done = std::max(recorder_.steps_ended(), recorder_.steps_done() + 1);
     return extension_.is_due(done, algorithm_->asynchronous()
                                        ? done
                                        : furthest_step(engine_, parts_.machine.cluster.nodes));

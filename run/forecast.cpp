@@ -199,8 +199,10 @@ Forecast forecast(scenarios::Scenario scenario, int threads, const std::string& 
   const double reading = seconds_since(begin), steps = steps_with_pilots(parts, references);
   const int workers = learner != nullptr ? learner->workers_for(threads) : threads;
   const MemoryNeed need = memory_need(scenario, parts, threads);
-  Forecast result{
-      .steps = parts.plan.steps, .memory = need.in_ram(), .budget = memory_budget(scenario)};
+  Forecast result{.steps = parts.plan.steps,
+                  .memory = need.in_ram(),
+                  .budget = memory_budget(scenario),
+                  .notes = notes_on(scenario, parts)};
   if (learner != nullptr && is_too_large_to_try(need, result.budget)) {
     const EvaluationTimes times = time_evaluations(*learner, true);
     const double turns = std::ceil(static_cast<double>(learner->nodes()) / workers);

@@ -26,6 +26,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "run/machine.h"
 #include "scenarios/scenario.h"
@@ -33,11 +34,12 @@
 namespace consim::run {
 
 struct Forecast {
-  double seconds = 0;       ///< wall-clock time of the whole run
-  std::int64_t steps = 0;   ///< steps of the whole run, without pilots
-  std::int64_t memory = 0;  ///< peak memory, in bytes
-  std::int64_t disk = 0;    ///< bytes of the result file and its checkpoint
-  std::int64_t budget = 0;  ///< bytes of memory that the run may use
+  double seconds = 0;                   ///< wall-clock time of the whole run
+  std::int64_t steps = 0;               ///< steps of the whole run, without pilots
+  std::int64_t memory = 0;              ///< peak memory, in bytes
+  std::int64_t disk = 0;                ///< bytes of the result file and its checkpoint
+  std::int64_t budget = 0;              ///< bytes of memory that the run may use
+  std::vector<std::string> notes = {};  ///< the notes that the run would give
 };
 
 /// Runs the trial and returns the estimate. `device` is as in RunOptions. `make` builds a custom

@@ -108,12 +108,11 @@ topologies::Topology topology_among(const topologies::Topology& all,
   return some;
 }
 
-std::vector<sim::MembershipChange::Newcomer> newcomers(const sim::Members& members,
-                                                       std::int64_t step) {
+std::vector<sim::Newcomer> newcomers(const sim::Members& members, std::int64_t step) {
   const std::vector<NodeId> now = members.at(step);
   std::vector<NodeId> stay = now;
   std::erase_if(stay, [&](NodeId node) { return !members.has(node, step - 1); });
-  std::vector<sim::MembershipChange::Newcomer> all;
+  std::vector<sim::Newcomer> all;
   for (const NodeId node : now) {
     if (members.has(node, step - 1)) continue;
     const auto next = std::ranges::upper_bound(stay, node);

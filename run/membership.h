@@ -13,7 +13,7 @@
 
 #include "base/node.h"
 #include "scenarios/scenario.h"
-#include "sim/algorithms/model_transfers.h"
+#include "sim/algorithms/gossip.h"
 #include "sim/learning/members.h"
 #include "topologies/spec.h"
 
@@ -34,7 +34,6 @@ topologies::MixingSequence on_places(const topologies::MixingSequence& mixing,
 
 /// Returns the nodes that join at `step`. Each is assigned a sponsor: the next node in cyclic index
 /// order that is a member both before and after the change.
-std::vector<sim::MembershipChange::Newcomer> newcomers(const sim::Members& members,
-                                                       std::int64_t step);
+std::vector<sim::Newcomer> newcomers(const sim::Members& members, std::int64_t step);
 
 }  // namespace consim::run

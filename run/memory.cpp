@@ -61,12 +61,18 @@ struct MeasureEachStep final : sim::Observer {
 };
 
 // Returns the peak number of rows in the first steps of a phase, with one worker.
-std::int64_t rows_of_phase(const Assembly& parts, std::size_t index, bool saves_memory) {
+std::int64_t rows_of_phase(const scenarios::Scenario& scenario, const Assembly& parts,
+                           std::size_t index, bool saves_memory) {
   const PhaseParts& phase = parts.phases[index];
   sim::Cluster cluster = parts.machine.cluster;
   cluster.stays.clear();
-  sim::Swarm::Config config{.optimizer = parts.optimizer,
-                            .storage = {.saves_memory = saves_memory}};
+  const sim::OptimizerChange* change = sim::in_force(parts.optimizer_changes, phase.start);
+  sim::Swarm::Config config{
+      .optimizer = change != nullptr ? change->optimizer : parts.optimizer,
+      .attack = scenario.cluster.attackers,
+      .attackers = sim::attackers(scenario.cluster.attackers, clients(scenario), scenario.seed),
+      .storage = {.saves_memory = saves_memory}};
+  if (parts.clients_take_turns) config.client = [](sim::NodeId node, std::int64_t) { return node; };
   auto rule = sim::make_rule(phase.algorithm.rule, config.variables);
   config.plan.steps =
       std::min({parts.end_of(index) - phase.start, 2 * std::int64_t{rule->period()} + 1,
@@ -123,7 +129,7 @@ MemoryNeed need_with(const scenarios::Scenario& scenario, const Assembly& parts,
   const bool saves_memory = scenario.run.scratch || sim::is_large(layout, learner.nodes());
   std::int64_t rows = counts_rows ? 0 : 3 * n * std::int64_t{sim::Variables::kMaxVariables};
   for (std::size_t phase = 0; counts_rows && phase < parts.phases.size(); ++phase)
-    rows = std::max(rows, rows_of_phase(parts, phase, saves_memory) + busy - 1);
+    rows = std::max(rows, rows_of_phase(scenario, parts, phase, saves_memory) + busy - 1);
   need.scratch = scenario.run.scratch ? rows * row : 0;
   need.nodes = (scenario.run.scratch ? std::min(rows, 4 * busy) : rows) * row +
                n * layout.buffers * static_cast<std::int64_t>(sim::size_of(layout.scalar));
@@ -152,6 +158,15 @@ void require_scratch(const std::string& folder, std::int64_t bytes) {
        .allowed = fmt::format("expected a folder with room for {}", gigabytes(bytes))});
 }
 
+void require_addresses(const MemoryNeed& need) {
+  if (need.in_ram() - need.nodes + need.scratch <= base::address_limit()) return;
+  throw base::InputError(
+      {.key = "run.scratch",
+       .what = fmt::format("its file of {} counts towards `ulimit -v`, which is {}",
+                           gigabytes(need.scratch), gigabytes(base::address_limit())),
+       .allowed = "raise that limit, or limit the memory with a cgroup instead"});
+}
+
 }  // namespace
 
 MemoryNeed memory_need(const scenarios::Scenario& scenario, const Assembly& parts, int threads) {
@@ -173,18 +188,23 @@ std::string check_memory(const scenarios::Scenario& scenario, const Assembly& pa
     return "";
   const MemoryNeed need = memory_need(scenario, parts, threads);
   if (scenario.run.scratch) require_scratch(*scenario.run.scratch, need.scratch);
+  if (scenario.run.scratch) require_addresses(need);
   if (!exceeds(need, kWarnedShare)) return "";
   const std::string what = fmt::format(
-      "the run needs about {} ({} for the nodes, {} for the workers), and {} {}",
+      "the run needs about {} ({} for the nodes, {} for the workers, {} for metrics, {} for the "
+      "data and libraries), and {} {}",
       gigabytes(need.in_ram()), gigabytes(need.nodes), gigabytes(need.workers),
+      gigabytes(need.metrics), gigabytes(need.resident),
       scenario.run.memory ? "the budget is" : "this process may use", gigabytes(budget));
   if (!exceeds(need, kRejectedShare)) return "run.memory: " + what;
-  throw base::InputError(
-      {.key = "run.memory",
-       .what = what,
-       .allowed =
-           fmt::format("use fewer nodes or threads, {}or set a larger run.memory to try anyway",
-                       scenario.run.scratch ? "" : "keep the nodes on disk with run.scratch, ")});
+  std::string advice = "use fewer nodes or threads, ";
+  if (!scenario.run.scratch && need.in_ram() - need.nodes < budget &&
+      need.in_ram() < base::address_limit())
+    advice += "keep the nodes on disk with run.scratch, ";
+  if (need.resident > budget) advice = "use less data, ";
+  throw base::InputError({.key = "run.memory",
+                          .what = what,
+                          .allowed = advice + "or set a larger run.memory to try anyway"});
 }
 
 }  // namespace consim::run

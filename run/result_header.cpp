@@ -193,16 +193,6 @@ std::vector<results::Attribute> input_attributes(const sim::ModelInputs& inputs)
           {"text", inputs.text}};
 }
 
-std::vector<double> joined(std::span<const double> parameters, std::span<const double> buffers,
-                           std::span<const double> optimum) {
-  std::vector<double> numbers;
-  numbers.reserve(parameters.size() + buffers.size() + optimum.size());
-  numbers.assign(parameters.begin(), parameters.end());
-  numbers.insert(numbers.end(), buffers.begin(), buffers.end());
-  numbers.insert(numbers.end(), optimum.begin(), optimum.end());
-  return numbers;
-}
-
 std::vector<double> mean_optimum(const sim::Learner& learner) {
   std::vector<double> mean(learner.optimum(0).size());
   for (sim::NodeId node = 0; node < learner.nodes() && !mean.empty(); ++node)
@@ -214,7 +204,7 @@ std::vector<double> mean_optimum(const sim::Learner& learner) {
 }  // namespace
 
 results::ModelRecord model_record(StoredModels wanted, const sim::Learner& learner) {
-  results::ModelRecord record;  // in the order of `joined`
+  results::ModelRecord record;  // in the order of store_models
   if (wanted == StoredModels::kNone) return record;
   const sim::ParameterLayout& layout = learner.layout();
   for (const auto* blocks : {&layout.blocks, &layout.buffer_blocks})
@@ -232,10 +222,10 @@ void store_models(StoredModels wanted, const sim::Learner& learner, sim::Swarm& 
   if (wanted == StoredModels::kNone) return;
   if (wanted == StoredModels::kAll)
     for (sim::NodeId node = 0; node < learner.nodes(); ++node)
-      writer.store_model(
-          node, joined(swarm.parameters(node), swarm.buffers(node), learner.optimum(node)));
-  writer.store_model(
-      -1, joined(swarm.averaged_model(), swarm.averaged_buffers(), mean_optimum(learner)));
+      writer.store_model_parts(
+          node, {swarm.parameters(node), swarm.buffers(node), learner.optimum(node)});
+  writer.store_model_parts(
+      -1, {swarm.averaged_model(), swarm.averaged_buffers(), mean_optimum(learner)});
 }
 
 }  // namespace consim::run

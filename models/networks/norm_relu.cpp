@@ -250,7 +250,8 @@ at::Tensor BatchNormRelu::forward_with(const at::Tensor& x, const Shortcut& shor
   constexpr double kMomentum = 0.1;
   const NormKind kind{0, has_relu || shortcut.has_value()};
   TORCH_CHECK(!is_training() || x.numel() > x.size(1),
-              "batch norm needs more than one value per channel: use a larger batch");
+              "batch norm needs more than one value per channel: use a larger batch, and no "
+              "micro-batch of one sample");
   if (!needs_operators(x) && !is_training() && !at::GradMode::is_enabled())
     return by_running_moments(*this, x, shortcut, kind);
   if (needs_operators(x) || !is_training() || !at::GradMode::is_enabled()) {

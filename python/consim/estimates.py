@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import warnings
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
@@ -86,4 +87,6 @@ def estimate(
     work = runs.Work(model, loss, train, test, rule, threads, processes, device)
     what = {"scenario": given, "file": file, "set": runs.with_graphs(set or {}), "output": "unused.h5", "resume": False}
     found = runs.execute(work, what, True, _engine.estimate)
+    for note in found["notes"]:
+        warnings.warn(note, stacklevel=2)
     return Estimate(**{field.name: found[field.name] for field in dataclasses.fields(Estimate)})

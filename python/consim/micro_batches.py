@@ -1,14 +1,14 @@
 """Gradient accumulation: splits a mini-batch into micro-batches, and weights their losses.
 
 If the loss L_k of micro-batch k is a mean over d_k terms, the mini-batch's loss is Σ d_k L_k / Σ d_k. Usually d_k is
-the number of samples. For cross_entropy and nll_loss it is their own denominator, which leaves out `ignore_index` and
-sums class weights. Evaluations combine their batches in the same way (scoring.py)."""
+the number of samples. If the loss consists of one cross_entropy or nll_loss, it is their own denominator, which leaves
+out `ignore_index` and sums class weights. Evaluations combine their batches in the same way (scoring.py)."""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 from torch import Tensor
 
@@ -36,12 +36,51 @@ def _samples(value: Any, first: int, last: int) -> Any:
     return each(value, lambda one: one.narrow_copy(0, first, last - first) if one.is_sparse else one[first:last])
 
 
-def terms_of(loss: Tensor, criteria: Sequence[Criterion], targets: Any, samples: int) -> float:
+INEXACT = (
+    "workload.micro_batch_size: the weighted losses of the micro-batches don't add up to the loss of the whole batch, "
+    "so the key changes the gradient; this happens if the loss is a sum, compares samples, applies its own mask, or "
+    "adds other terms to a cross-entropy with `ignore_index` or class weights"
+)
+
+
+class Terms(NamedTuple):
+    """The number of terms of a micro-batch's loss."""
+
+    samples: int
+    weight: float  # d_k
+    exact: float = math.nan  # the d_k that its cross-entropy alone would need
+    divisor: str = ""  # of a summed cross-entropy: "targets", "size", or "unknown" if there are no targets
+
+
+def terms_of(loss: Tensor, criteria: Sequence[Criterion], targets: Any, samples: int) -> Terms:
     """Returns d_k, given the criteria that were called for the loss."""
     heads = of_targets(criteria, loss, targets)
     if not heads or not heads[0].has_labels:
-        return samples
-    return heads[0].denominator(loss, samples, int(heads[0].counted.sum()))
+        return Terms(samples, samples)
+    head, counted = heads[0], int(heads[0].counted.sum())
+    terms = head.denominator(loss, samples, counted)
+    has_other_terms = _has_other_terms(loss, head)
+    if counted == 0 and math.isnan(float(loss.detach())):  # 0/0
+        return Terms(samples, 0, 0, "unknown" if has_other_terms else "")
+    if has_other_terms:
+        return Terms(samples, samples, terms if counted > 0 else 0)
+    if counted == 0:
+        return Terms(samples, 0, 0, "unknown")
+    if terms != counted:
+        return Terms(samples, terms, terms, "size")
+    return Terms(samples, terms, terms, "" if counted in (samples, head.targets.numel()) else "targets")
+
+
+def _has_other_terms(loss: Tensor, head: Criterion) -> bool:
+    """Whether the gradient reaches a parameter on a path that bypasses the criterion."""
+    pending, seen = [loss.grad_fn], {loss.grad_fn, head.result.grad_fn, None}
+    for node in pending if loss.grad_fn not in (None, head.result.grad_fn) else ():
+        if hasattr(node, "variable"):
+            return True
+        following = {one for one, _ in node.next_functions} - seen  # type: ignore[union-attr]
+        seen |= following
+        pending += following
+    return False
 
 
 class Mean:
@@ -52,18 +91,33 @@ class Mean:
 
     def __init__(self, samples: int) -> None:
         self._samples = samples
-        self._predicted = self._terms = self._sum = 0.0
+        self._parts: list[Terms] = []
+        self._predicted = self._sum = 0.0
         self._last = math.nan
 
-    def add(self, loss: float, terms: float, samples: int) -> float:
+    def add(self, loss: float, terms: Terms) -> float:
         """Adds a micro-batch, and returns the weight for its backward pass."""
         self._last = loss
-        if terms == 0:  # its loss is 0/0
+        self._parts.append(terms)
+        if terms.weight == 0:
             return 0.0
-        self._predicted = self._predicted or terms * self._samples / samples
-        self._terms += terms
-        self._sum += terms * loss
-        return terms / self._predicted
+        self._predicted = self._predicted or terms.weight * self._samples / terms.samples
+        self._sum += terms.weight * loss
+        return terms.weight / self._predicted
+
+    @property
+    def _terms(self) -> float:
+        """Σ d_k. A sum without targets counts if the other micro-batches divide theirs by the size."""
+        per_sample = next((one.weight / one.samples for one in self._parts if one.divisor == "size"), 0)
+        return sum(per_sample * one.samples if one.divisor == "unknown" else one.weight for one in self._parts)
+
+    @property
+    def is_exact(self) -> bool:
+        """False if the weights are known not to fit the cross-entropy, or had to be guessed."""
+        if {one.divisor for one in self._parts} == {"", "unknown"}:
+            return False
+        ratios = [one.exact / one.weight for one in self._parts if one.weight > 0]
+        return all(map(math.isnan, ratios)) or all(math.isclose(one, ratios[0], rel_tol=1e-6) for one in ratios)
 
     @property
     def loss(self) -> float:

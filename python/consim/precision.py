@@ -19,6 +19,7 @@ class Precision:
     Attributes:
         loss_scales: The factors on the loss to try, until the gradient is finite. float16 needs them, since
             it rounds small gradients to 0.
+        tolerance: The relative difference between two losses that rounding can explain.
     """
 
     def __init__(self, name: str, device: torch.device, note: Callable[[str], None]) -> None:
@@ -26,6 +27,7 @@ class Precision:
         self._around = autocast_type(device.type)
         self._type = _TYPES.get(name, self._around)
         self.loss_scales = [1024.0 / 4**k for k in range(6)] if self._type == torch.float16 else [1.0]
+        self.tolerance = 3e-2 if self._type is not None or name == "tf32" else 1e-4
         if name in ("tf32", "float16") and device.type == "cpu":
             raise _engine.InputError(f'workload.precision: "{name}" needs a GPU; expected "float32" or "bfloat16"')
         if name == "tf32":

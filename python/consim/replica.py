@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
+import functools
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
@@ -18,6 +19,8 @@ from consim import _engine, reach
 from consim.node_state import Form, NodeState
 from consim.snapshot import Change, Contents, Snapshot, position, same_bits
 from consim.state_dicts import LOSS
+
+_LARGE_ROW, _LARGE_PARAMETER = 1 << 21, 1 << 16  # elements; below these, a hook costs more than it saves
 
 
 class Rows(NamedTuple):
@@ -184,12 +187,36 @@ class Replica:
                 leaves.append(node.variable)  # type: ignore[union-attr]
         return leaves
 
+    @property
+    def moves_gradients(self) -> bool:
+        """Whether `gradient_in` has an effect. The caller's own model gets no hooks."""
+        has_hooks = self.device.type == "cpu" and hasattr(Tensor, "register_post_accumulate_grad_hook")
+        return has_hooks and not self.findings.needs_original and len(self.row) >= _LARGE_ROW
+
+    @contextlib.contextmanager
+    def gradient_in(self, out: numpy.ndarray) -> Iterator[None]:
+        """Moves each large parameter's gradient into `out` as soon as it exists, so that none is held twice."""
+        with contextlib.ExitStack() as hooks:
+            if self.moves_gradients:
+                for parameter, part in zip(self._parameters, self.split(torch.from_numpy(out))):
+                    if parameter.numel() >= _LARGE_PARAMETER:
+                        move = functools.partial(_move_gradient, part)
+                        handle = parameter.register_post_accumulate_grad_hook(move)  # type: ignore[attr-defined]
+                        hooks.callback(handle.remove)
+            yield
+
     def take_gradient(self, out: numpy.ndarray) -> None:
-        parts = [_dense_gradient(one).reshape(-1) for one in self._parameters]
-        if self.device.type == "cpu":
-            torch.cat(parts, out=torch.from_numpy(out))
+        """Writes the gradient to `out`."""
+        row = torch.from_numpy(out)
+        if self.device.type != "cpu":
+            row.copy_(torch.cat([_dense_gradient(one).reshape(-1) for one in self._parameters]))
+        elif len(row) < _LARGE_ROW:
+            torch.cat([_dense_gradient(one).reshape(-1) for one in self._parameters], out=row)
         else:
-            torch.from_numpy(out).copy_(torch.cat(parts))
+            for parameter, part in zip(self._parameters, self.split(row)):
+                gradient = _dense_gradient(parameter)
+                if gradient.data_ptr() != part.data_ptr():
+                    part.copy_(gradient)
 
     def clear_gradients(self) -> None:
         for parameter in self._parameters:
@@ -212,6 +239,17 @@ def replacement_error(name: str) -> Exception:
 
 def _is_parameter(tensor: Tensor) -> bool:
     return isinstance(tensor, nn.Parameter) and tensor.requires_grad
+
+
+def _move_gradient(part: Tensor, parameter: Tensor) -> None:
+    gradient = parameter.grad
+    if (
+        gradient is not None
+        and gradient is not part
+        and gradient.layout == torch.strided
+        and not gradient.requires_grad
+    ):
+        parameter.grad = part.copy_(gradient)
 
 
 def _dense_gradient(parameter: Tensor) -> Tensor:

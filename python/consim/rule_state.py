@@ -14,7 +14,7 @@ import inspect
 import os
 import pickle
 import textwrap
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from consim import _engine
@@ -28,8 +28,8 @@ _ADVICE = "keep a node's state in Rule.variables, and use step.number for schedu
 class Instances:
     """Makes the copies of a rule that the engine calls, one per phase, and observes their attributes."""
 
-    def __init__(self, rule: Rule) -> None:
-        self.rule = rule
+    def __init__(self, rule: Rule, notes: Sequence[str] = ()) -> None:
+        self.rule, self._notes = rule, list(notes)
         self._watched: list[tuple[Rule, dict[str, bytes]]] = []
         self._initial: dict[int, tuple[Any, bytes]] = {}  # the copies share most values
 
@@ -55,34 +55,40 @@ class Instances:
                 if digests[id(value)] != before.get(name):
                     changed.add(name)
         if not changed:
-            return []
+            return self._notes
         return [
+            *self._notes,
             f"rule: its hooks change {_listed(changed)}, which all nodes share and checkpoints don't save; that is "
-            f"harmless for a log or a cache, but if the updates depend on it, {_ADVICE}"
+            f"harmless for a log or a cache, but if the updates depend on it, {_ADVICE}",
         ]
 
 
-def for_run(rule: Rule, arguments: Mapping[str, Any]) -> tuple[Instances, dict[str, Any]]:
+def for_run(rule: Rule, arguments: Mapping[str, Any], is_trusted: bool) -> tuple[Instances, dict[str, Any]]:
     """Returns the rule's instances, and the engine's arguments with which a rule with state still runs correctly.
 
-    A run of a sweep then starts from step 0 with its own copy of that state. Any other run can't be resumed."""
+    A run of a sweep then starts from step 0 with its own copy of that state. Any other run can't be resumed,
+    unless `is_trusted`."""
     names = accumulators(type(rule))
     if not names:
         return Instances(rule), dict(arguments)
     checkpoint = f"{arguments['output']}.checkpoint"
     resumes = arguments["resume"] and os.path.exists(checkpoint)
     if "marker" not in arguments:
-        if resumes:
+        if resumes and not is_trusted:
             raise _engine.InputError(
                 f"{checkpoint}: doesn't save {_listed(names)}, which the rule's hooks change and its updates depend "
                 f"on; overwrite=True without resume=True starts over; to make runs resumable, {_ADVICE}"
             )
-        return Instances(rule), dict(arguments)
+        note = (
+            f"rule: the run resumed without the saved values of {_listed(names)}, on which its updates seem to depend"
+        )
+        return Instances(rule, [note] if resumes else []), dict(arguments)
     own = copy.copy(rule)
     for name in names & _attributes(rule).keys():
         setattr(own, name, copy.deepcopy(getattr(rule, name)))
     from_start = {"resume": False, "overwrite": True} if resumes else {}
-    return Instances(own), {**arguments, **from_start, "begin_from": []}
+    note = f"rule: an interrupted run started over, since checkpoints don't save {_listed(names)}"
+    return Instances(own, [note] if resumes else []), {**arguments, **from_start, "begin_from": []}
 
 
 def accumulators(kind: type[Rule]) -> set[str]:
@@ -98,7 +104,8 @@ def accumulators(kind: type[Rule]) -> set[str]:
                 grown |= _target(node.target, owner)
             elif isinstance(node, ast.Assign):
                 written = set[str]().union(*(_target(one, owner) for one in node.targets))
-                grown |= written & _reads(node.value, owner)
+                is_cached = isinstance(node.targets[0], ast.Subscript) and not isinstance(node.value, ast.BinOp)
+                grown |= set() if is_cached else written & _reads(node.value, owner)
                 reset |= written - _reads(node.value, owner)
             elif isinstance(node, (ast.If, ast.While)):  # a list that grows only if it is too short is a cache
                 reset |= _reads(node.test, owner) & _receivers(node, owner, _GROWING)

@@ -184,7 +184,9 @@ def execute(
             labels, notes = identity.of_planned(task, rule, what["scenario"], bool(arguments["marker"]))
         else:
             labels, notes = identity.of_run(identity.Identity(task, rule, work.version), arguments, is_temporary)
-        instances, arguments = (None, arguments) if rule is None else rule_state.for_run(rule, arguments)
+        instances = None
+        if rule is not None:
+            instances, arguments = rule_state.for_run(rule, arguments, is_trusted=work.version is not None)
         given: dict[str, Any] = {"task": task, "rule": instances, "make_task": make_task, "labels": lambda _: labels}
         given.update(threads=work.workers, counts_workers=bool(work.processes))
         engine = functools.partial(call, **given, device=device)

@@ -25,7 +25,7 @@ from torch import Tensor, nn
 from torch.nn import functional as F
 
 from consim import _engine, legacy_identity, node_state, processes, reach, torch_state
-from consim.batches import Batches, Settings, tensors_in
+from consim.batches import Batches, Settings, each, tensors_in
 from consim.operators import Call
 from consim.precision import Precision
 from consim.processes import ProcessWorker
@@ -172,6 +172,7 @@ class Training:
         batch, reading_draws = self._try_reading(size)
         if self.micro_batch_size is not None:
             worker.trial_step(rows, 1, batch, size)  # finds where the loss is computed, on which the weights depend
+            worker.check_micro_batches(rows, each(batch, Tensor.clone), size, self.micro_batch_size)
         first, drew = worker.trial_step(rows, 1, batch, size)
         has_generators = bool(replica.inside.generators or self.shared_generators)
         findings.draws |= drew or reading_draws or has_generators or replica.device.type != "cpu"

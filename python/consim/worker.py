@@ -184,12 +184,27 @@ class Worker:
             self.examine(rows, seed, lambda: each(batch, Tensor.clone), size)
         return loss, drew
 
+    def check_micro_batches(self, rows: Rows, batch: Batch, count: int, size: int) -> None:
+        """Compares the loss of up to four micro-batches together with their weighted mean, in evaluation mode."""
+        count = min(count, 4 * size)
+        batch, mean = next(micro_batches.split(batch, count, count))[0], micro_batches.Mean(count)
+        with self._exclusive(0), contextlib.suppress(Exception):  # an evaluation reports its own errors
+            with torch.no_grad():
+                whole = self._evaluated(rows, batch, lambda _, found: float(found.loss))
+                for part, _, samples in micro_batches.split(batch, count, size):
+                    placed, found = self._evaluated(rows, part, lambda *both: both)
+                    mean.add(float(found.loss), micro_batches.terms_of(found.loss, found.criteria, placed[1], samples))
+                drew = not math.isclose(whole, self._evaluated(rows, batch, lambda _, found: float(found.loss)))
+            if not drew and not math.isclose(whole, mean.loss, rel_tol=self._precision.tolerance):
+                self._findings.note(micro_batches.INEXACT)
+
     def train_step(self, rows: Rows, batch: Batch, share: tuple[int, int], thorough: bool) -> tuple[float, Outcome]:
         """Writes the gradient to `rows.out`. The loss is that of the first share[0] of share[1] samples."""
         replica, scales = self._replica, self._precision.loss_scales
         for scale in scales:
             with replica.loaded(rows):
-                loss = self._backward(batch if scale == scales[-1] else each(batch, Tensor.clone), share, scale)
+                with replica.gradient_in(rows.out):
+                    loss = self._backward(batch if scale == scales[-1] else each(batch, Tensor.clone), share, scale)
                 replica.take_gradient(rows.out)
                 outcome = replica.outcome(thorough)
             if scale == 1 or not math.isfinite(loss) or numpy.isfinite(rows.out).all():
@@ -226,6 +241,8 @@ class Worker:
         for parameter in self._replica.trained.values():
             if parameter.grad is not None and mean.correction != 1:
                 parameter.grad.mul_(mean.correction)
+        if not mean.is_exact:
+            self._findings.note(micro_batches.INEXACT)
         return mean.loss
 
     def _add_micro_batch(self, mean: micro_batches.Mean, batch: Batch, share: tuple[int, int], scale: float) -> None:
@@ -240,7 +257,7 @@ class Worker:
             self._findings.computes_loss = True  # found in a trial step
         terms = micro_batches.terms_of(loss, in_loss.criteria or in_model.criteria, targets, share[0])
         del outputs, in_model, in_loss  # the backward pass frees the logits as it goes
-        if weight := mean.add(float(loss.detach()), terms, share[0]):
+        if weight := mean.add(float(loss.detach()), terms):
             (scale * weight * loss).backward()
 
     def _checked(self, loss: Any) -> Tensor:

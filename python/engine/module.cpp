@@ -151,7 +151,7 @@ nb::dict estimate(const RunRequest& request, int threads, const std::string& dev
   result["memory"] = needs.memory;
   result["budget"] = needs.budget;
   result["disk"] = needs.disk;
-  result["notes"] = nb::list();
+  result["notes"] = needs.notes;
   return result;
 } catch (const base::InputError& error) {
   throw for_python(error);

@@ -294,12 +294,16 @@ void PythonLearner::use_layout_of(std::uint64_t fingerprint) {
   fingerprint_ = fingerprint;
 }
 
-// A worker has parameters and their gradients, and a process also has both in shared memory. The
-// parameters of the first thread exist already.
+// A worker has the parameters, and the gradient of one of them at a time unless the model is
+// borrowed. A process also has parameters and gradients in shared memory. The parameters of the
+// first thread exist already.
 std::int64_t PythonLearner::worker_rows(int workers) const {
   const nb::gil_scoped_acquire lock;
   if (device_ != "cpu") return 0;
-  return nb::cast<bool>(task_.attr("in_processes")) ? 4 * workers : 2 * workers - 1;
+  const bool holds_gradients =
+      !nb::cast<bool>(training_.attr("replicas").attr("first").attr("moves_gradients"));
+  const int each = holds_gradients ? 2 : 1;
+  return nb::cast<bool>(task_.attr("in_processes")) ? (each + 2) * workers : each * workers - 1;
 }
 
 sim::StepWork PythonLearner::work() const {

@@ -397,7 +397,8 @@ Format<ClusterConfig> cluster_format() {
            {.name = "attackers",
             .doc = "Byzantine nodes, which send corrupted messages or train on poisoned labels; "
                    "losses, consensus distances and evaluations cover only the honest nodes. With "
-                   "`clients`, clients are Byzantine instead, and metrics cover all nodes"})
+                   "more `clients` than nodes, clients are Byzantine instead, and metrics cover "
+                   "all nodes"})
       .add(&ClusterConfig::clients,
            optional(integer<int>(1, topologies::kMaxNodes), "one per node"),
            {.name = "clients",

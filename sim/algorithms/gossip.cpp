@@ -37,7 +37,10 @@ Gossip::Gossip(const std::vector<bool>& left_out, std::unique_ptr<const Rule> ru
       nodes_(static_cast<std::size_t>(mixing.nodes())),
       averages_(plan_,
                 {config.steps, rule_->period(), nodes_.size(),
-                 config.members.empty() ? nodes_.size() : config.members.size(), config.quorum}) {
+                 config.members.empty() ? nodes_.size() : config.members.size(), config.quorum}),
+      welcomes_{config.newcomers, config.steps.begin,
+                VariableSet(kModel) | rule_->common_variables()},
+      clients_(config.clients_take_turns ? nodes_.size() : 0, config.steps.begin, rule_->period()) {
   for (NodeState& node : nodes_) node.now = {config.steps.begin, 0};
   counted_.fill({first_gossip(*rule_, config.steps, left_out), 0});
   if (const auto* sums = std::get_if<RelaySums>(&mixing_)) {
@@ -130,10 +133,22 @@ void Gossip::count_rounds_before(std::uint32_t step) {
 }
 
 void Gossip::begin_step(NodeId node, std::uint32_t step, Outbox& outbox) {
-  NodeState& state = at(node);
-  CONSIM_ASSERT(state.now == Tag(step, 0) && config_.steps.contains(step), node, state.now.step,
-                step);
-  const ExchangePlan::Step& plan = plan_.of(step);
+  CONSIM_ASSERT(at(node).now == Tag(step, 0) && config_.steps.contains(step), node, step);
+  welcomes_.send(node, step, outbox);
+  if (clients_.hand_over(node, step, outbox)) enter_step(node, outbox);
+}
+
+// With a quorum, a client may have been advanced past the last step while it waited.
+void Gossip::receive_model(NodeId node, const MessageReceived& message, Outbox& outbox) {
+  if (message.kind == EventKind::kWelcome)
+    welcomes_.receive(message, outbox);
+  else if (!clients_.receive(node, message, outbox))
+    return;
+  if (config_.steps.contains(at(node).now.step)) enter_step(node, outbox);
+}
+
+void Gossip::enter_step(NodeId node, Outbox& outbox) {
+  const ExchangePlan::Step& plan = plan_.of(at(node).now.step);
   if (plan.size() > 0 && plan.exchanges.front().order == Order::kCombineThenCompute)
     begin_exchange(node, outbox);
   else
@@ -143,6 +158,7 @@ void Gossip::begin_step(NodeId node, std::uint32_t step, Outbox& outbox) {
 
 void Gossip::on(NodeId node, const Payload& event, Outbox& outbox) {
   if (const auto* message = std::get_if<MessageReceived>(&event)) {
+    if (message->kind != EventKind::kPlain) return receive_model(node, *message, outbox);
     receive(node, {message->tag, message->from, message->version});
   } else if (const auto* done = std::get_if<CollectiveDone>(&event)) {
     collective_done(node, *done, outbox);

@@ -46,6 +46,7 @@
 #include "sim/algorithms/exact_averages.h"
 #include "sim/algorithms/exchange_plan.h"
 #include "sim/algorithms/mixing_rounds.h"
+#include "sim/algorithms/model_transfers.h"
 #include "sim/algorithms/rule.h"
 #include "sim/kernel/algorithm.h"
 #include "sim/learning/optimizer.h"
@@ -54,13 +55,18 @@ namespace consim::sim {
 
 class Gossip final : public Algorithm {
  public:
+  using Newcomer = sim::Newcomer;
+
   struct Config {
     StepRange steps;
     Agreement agreement = {};
     OptimizerChange optimizer = {};             ///< in effect at the first step; rules see its rate
     std::vector<OptimizerChange> changes = {};  ///< later changes within these steps
     std::uint64_t seed = 0;                     ///< seed of the rule's random numbers
+    bool clients_take_turns = false;            ///< whether clients are sampled for each round
     std::vector<NodeId> members = {};           ///< participating nodes; empty: all
+    std::vector<Newcomer> newcomers = {};
+    bool begins_with_others = false;  ///< whether the members differ from the last phase's
     /// The steps that the rule's schedules span; by default `steps`.
     std::optional<StepRange> schedule = {};
     Quorum quorum = {};  ///< a fraction below 1 requires a rule that never gossips
@@ -71,33 +77,21 @@ class Gossip final : public Algorithm {
 
   StepRange steps() const override { return config_.steps; }
   VariableSet variables() const override { return rule_->variables(); }
+  VariableSet taken_over() const override {
+    return config_.begins_with_others ? rule_->common_variables() : variables();
+  }
   void begin_step(NodeId node, std::uint32_t step, Outbox& outbox) override;
   void on(NodeId node, const Payload& event, Outbox& outbox) override;
   Decision decide(Tag tag, const Measurement& measured) override;
   void has_begun(Tag tag) override { averages_.has_begun(tag); }
   void save(base::Saver& saver) override { persist(saver); }
-  void load(base::Loader& loader) override { persist(loader); }
+  void load(base::Loader& loader) override {
+    persist(loader);
+    resume();
+  }
   void prefetch(NodeId node) const override {
     __builtin_prefetch(&nodes_[static_cast<std::size_t>(node)]);
     if (fixed_ != nullptr) fixed_->prefetch(node);
-  }
-
-  const Rule& rule() const { return *rule_; }
-  /// Returns the step that the node is in or begins next.
-  std::uint32_t current_step(NodeId node) const {
-    return nodes_[static_cast<std::size_t>(node)].now.step;
-  }
-  /// The checkpoint format has the per-node state of a wrapping algorithm amid Gossip's own.
-  template <class Archive, class... State>
-  void persist(Archive& archive, std::vector<State>&... wrapper) {
-    archive.in_place(nodes_);
-    archive(policy_, counted_, rounds_);
-    if (relay_) archive(*relay_);
-    if constexpr (Archive::kLoading) knows_late_ = false;
-    archive.since(6, knows_late_);
-    archive.in_place(wrapper...);
-    archive(averages_);
-    if constexpr (Archive::kLoading) resume();
   }
 
  private:
@@ -127,6 +121,16 @@ class Gossip final : public Algorithm {
                           std::uint32_t step);
   static std::vector<bool> left_out(const Rule& rule, const Config& config);
 
+  template <class Archive>
+  void persist(Archive& archive) {
+    archive.in_place(nodes_);
+    archive(policy_, counted_, rounds_);
+    if (relay_) archive(*relay_);
+    if constexpr (Archive::kLoading) knows_late_ = false;
+    archive.since(6, knows_late_);
+    archive(clients_, averages_);
+  }
+
   NodeState& at(NodeId node) { return nodes_[static_cast<std::size_t>(node)]; }
   bool is_controlled(Tag tag) const {
     return plan_.place(tag).exchange == plan_.of(tag.step).controlled;
@@ -150,6 +154,8 @@ class Gossip final : public Algorithm {
     return rounds_.at(place_in_sequence(tag));
   }
 
+  void enter_step(NodeId node, Outbox& outbox);
+  void receive_model(NodeId node, const MessageReceived& message, Outbox& outbox);
   void compute(NodeId node, Outbox& outbox);
   void adapt(NodeId node, Outbox& outbox);
   void begin_exchange(NodeId node, Outbox& outbox);
@@ -186,6 +192,8 @@ class Gossip final : public Algorithm {
 
   std::vector<NodeState> nodes_;
   ExactAverages averages_;
+  Welcomes welcomes_;
+  ClientRounds clients_;
   /// The last two steps in which any node has gossiped, the later one first. Under consensus
   /// control, no node is farther behind.
   std::array<RoundCount, 2> counted_;

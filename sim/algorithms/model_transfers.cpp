@@ -1,44 +1,31 @@
 #include "sim/algorithms/model_transfers.h"
 
+#include "sim/algorithms/exact_averages.h"
+
 namespace consim::sim {
 
-void MembershipChange::begin_step(NodeId node, std::uint32_t step, Outbox& outbox) {
-  if (step == steps().begin) {
-    const VariableSet sent = VariableSet(kModel) | taken_over();
-    for (const Newcomer& one : newcomers_)
-      if (one.sponsor == node)
-        outbox.send(
-            {.to = one.node, .tag = {step, 0}, .variables = sent, .kind = EventKind::kWelcome});
-  }
-  gossip().begin_step(node, step, outbox);
+void Welcomes::send(NodeId node, std::uint32_t step, Outbox& outbox) const {
+  if (step != first_step) return;
+  for (const Newcomer& one : newcomers)
+    if (one.sponsor == node)
+      outbox.send(
+          {.to = one.node, .tag = {step, 0}, .variables = sent, .kind = EventKind::kWelcome});
 }
 
-void MembershipChange::on(NodeId node, const Payload& event, Outbox& outbox) {
-  const auto* message = std::get_if<MessageReceived>(&event);
-  if (message == nullptr || message->kind != EventKind::kWelcome)
-    return gossip().on(node, event, outbox);
-  adopt(message->version, VariableSet(kModel) | taken_over(), outbox);
-  gossip().begin_step(node, steps().begin, outbox);
+void Welcomes::receive(const MessageReceived& message, Outbox& outbox) const {
+  adopt(message.version, sent, outbox);
 }
 
-void ClientRounds::begin_step(NodeId node, std::uint32_t step, Outbox& outbox) {
-  if (step > 0 && (step - steps().begin) % gossip().rule().period() == 0) {
-    const NodeId next = (node + 1) % static_cast<NodeId>(std::ssize(awaited_));
-    outbox.send({.to = next, .tag = {step, 0}, .kind = EventKind::kClientModel});
-    if (++awaited_[static_cast<std::size_t>(node)] > 0) return;
-  }
-  gossip().begin_step(node, step, outbox);
+bool ClientRounds::send(NodeId node, std::uint32_t step, Outbox& outbox) {
+  const NodeId next = (node + 1) % static_cast<NodeId>(std::ssize(awaited_));
+  outbox.send({.to = next, .tag = {step, 0}, .kind = EventKind::kClientModel});
+  return ++awaited_[static_cast<std::size_t>(node)] <= 0;
 }
 
-// With a quorum, the node may have been advanced to a later step while it waited.
-void ClientRounds::on(NodeId node, const Payload& event, Outbox& outbox) {
-  const auto* message = std::get_if<MessageReceived>(&event);
-  if (message == nullptr || message->kind != EventKind::kClientModel)
-    return gossip().on(node, event, outbox);
-  if (message->version != kNoVersion) outbox.drop(message->version);
-  const std::uint32_t step = gossip().current_step(node);
-  if (--awaited_[static_cast<std::size_t>(node)] == 0 && steps().contains(step))
-    gossip().begin_step(node, step, outbox);
+bool ClientRounds::receive(NodeId node, const MessageReceived& message, Outbox& outbox) {
+  base::require_loaded(!awaited_.empty(), "a model for a client in a run without clients");
+  if (message.version != kNoVersion) outbox.drop(message.version);
+  return --awaited_[static_cast<std::size_t>(node)] == 0;
 }
 
 }  // namespace consim::sim

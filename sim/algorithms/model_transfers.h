@@ -1,70 +1,61 @@
-// Algorithms that wrap Gossip, and hold back a node's step until the node has received the model.
+// Holds back a node's step until the node has received the model.
 //
-//   auto phase = std::make_unique<Gossip>(std::move(rule), w, Gossip::Config{.steps = {100, 200}});
-//   MembershipChange run(std::move(phase), {{.node = 5, .sponsor = 0}});
+// Churn (sim/learning/members.h): when nodes join or leave, a new phase begins, with a graph on the
+// current members. Each new node first receives x and the rule's common variables from its sponsor.
+//
+// Client sampling (models/clients.h): a sampled client starts when it has received the model, and
+// takes all steps up to the next periodic one. To charge for the transfer, node i sends a message
+// of the model's size to node i + 1; the variables themselves don't move.
+//
+//   welcomes.send(node, step, outbox);                        // when a node reaches a step
+//   if (clients.hand_over(node, step, outbox)) start(node);
 #pragma once
 
-#include <memory>
-#include <utility>
 #include <vector>
 
-#include "sim/algorithms/gossip.h"
+#include "sim/kernel/algorithm.h"
 
 namespace consim::sim {
 
-/// Forwards the calls that don't concern the transfer.
-class GossipWrapper : public Algorithm {
- public:
-  explicit GossipWrapper(std::unique_ptr<Gossip> gossip) : gossip_(std::move(gossip)) {}
-
-  StepRange steps() const override { return gossip_->steps(); }
-  VariableSet variables() const override { return gossip_->variables(); }
-  Decision decide(Tag tag, const Measurement& seen) override { return gossip_->decide(tag, seen); }
-  void has_begun(Tag tag) override { gossip_->has_begun(tag); }
-  void prefetch(NodeId node) const override { gossip_->prefetch(node); }
-
- protected:
-  Gossip& gossip() const { return *gossip_; }
-
- private:
-  std::unique_ptr<Gossip> gossip_;
+/// A node that joins at the first step of a phase, and the node that sends it the parameters.
+struct Newcomer {
+  NodeId node = 0, sponsor = 0;
 };
 
-/// A phase that begins because nodes join or leave (sim/learning/members.h). Each new node first
-/// receives x and the rule's common variables from its sponsor. All other variables are reset.
-class MembershipChange final : public GossipWrapper {
- public:
-  struct Newcomer {
-    NodeId node = 0, sponsor = 0;
-  };
+struct Welcomes {
+  std::vector<Newcomer> newcomers;
+  std::uint32_t first_step = 0;
+  VariableSet sent = kModel;
 
-  MembershipChange(std::unique_ptr<Gossip> gossip, std::vector<Newcomer> newcomers)
-      : GossipWrapper(std::move(gossip)), newcomers_(std::move(newcomers)) {}
-
-  VariableSet taken_over() const override { return gossip().rule().common_variables(); }
-  void begin_step(NodeId node, std::uint32_t step, Outbox& outbox) override;
-  void on(NodeId node, const Payload& event, Outbox& outbox) override;
-  void save(base::Saver& saver) override { gossip().save(saver); }
-  void load(base::Loader& loader) override { gossip().load(loader); }
-
- private:
-  std::vector<Newcomer> newcomers_;
+  /// Sends the variables to the nodes that this one sponsors, if they join at this step.
+  void send(NodeId node, std::uint32_t step, Outbox& outbox) const;
+  /// Adopts the variables of a message of kind kWelcome.
+  void receive(const MessageReceived& message, Outbox& outbox) const;
 };
 
-/// Client sampling (models/clients.h): a sampled client starts when it has received the model, and
-/// takes all steps up to the next periodic one. To charge for the transfer, node i sends a message
-/// of the model's size to node i + 1; the variables themselves don't move.
-class ClientRounds final : public GossipWrapper {
+class ClientRounds {
  public:
-  ClientRounds(std::unique_ptr<Gossip> gossip, int nodes)
-      : GossipWrapper(std::move(gossip)), awaited_(static_cast<std::size_t>(nodes)) {}
+  /// `nodes` is 0 if clients aren't sampled.
+  ClientRounds(std::size_t nodes, std::uint32_t first_step, std::uint32_t period)
+      : first_step_(first_step), period_(period), awaited_(nodes) {}
 
-  void begin_step(NodeId node, std::uint32_t step, Outbox& outbox) override;
-  void on(NodeId node, const Payload& event, Outbox& outbox) override;
-  void save(base::Saver& saver) override { gossip().persist(saver, awaited_); }
-  void load(base::Loader& loader) override { gossip().persist(loader, awaited_); }
+  /// Passes the model on if a round begins at this step. Returns whether the node may start.
+  bool hand_over(NodeId node, std::uint32_t step, Outbox& outbox) {
+    return awaited_.empty() || step == 0 || (step - first_step_) % period_ != 0 ||
+           send(node, step, outbox);
+  }
+  /// Handles a message of kind kClientModel. Returns whether the node has been waiting for it.
+  bool receive(NodeId node, const MessageReceived& message, Outbox& outbox);
+
+  template <class Archive>
+  void persist(Archive& archive) {
+    if (!awaited_.empty()) archive.in_place(awaited_);
+  }
 
  private:
+  bool send(NodeId node, std::uint32_t step, Outbox& outbox);
+
+  std::uint32_t first_step_, period_;
   /// Per node: the number of models that it has yet to receive; negative if some arrived early.
   std::vector<std::int32_t> awaited_;
 };

@@ -15,8 +15,8 @@ bool is_group(std::span<const NodeId> group, int nodes) {
 
 }  // namespace
 
-Collectives::Progress Collectives::join(const Contribution& from, const Join& what,
-                                        base::Time now) {
+Collectives::Progress Collectives::join(const Contribution& from, const Join& what, base::Time now,
+                                        Outages& outages) {
   const auto [node, version, group] = from;
   const auto found = open(what, group);
   const auto place = static_cast<std::size_t>(
@@ -29,7 +29,7 @@ Collectives::Progress Collectives::join(const Contribution& from, const Join& wh
   }
   const std::int64_t all = group.empty() ? members_.count(what.tag.step) : std::ssize(group);
   if (++found->joined == all && (what.quorum == 0 || free_at(group) <= now))
-    return {.started = start(found, now)};
+    return {.started = start(found, now, outages)};
   if (found->joined != what.quorum) return {};
   return {.grace_end = std::max(now + what.grace, free_at(group))};
 }
@@ -49,14 +49,16 @@ std::vector<Collectives::Open>::iterator Collectives::open(const Join& what,
   return std::prev(open_.end());
 }
 
-std::optional<Collectives::Started> Collectives::end_grace(Tag tag, base::Time now) {
+std::optional<Collectives::Started> Collectives::end_grace(Tag tag, base::Time now,
+                                                           Outages& outages) {
   const auto found = std::ranges::find_if(
       open_, [&](const Open& one) { return one.what.tag == tag && one.what.quorum > 0; });
   if (found == open_.end()) return {};
-  return start(found, now);
+  return start(found, now, outages);
 }
 
-Collectives::Started Collectives::start(std::vector<Open>::iterator found, base::Time now) {
+Collectives::Started Collectives::start(std::vector<Open>::iterator found, base::Time now,
+                                        Outages& outages) {
   const auto& [what, group, versions, weights, joined] = *found;
   Started started{what, group.empty() ? members_.at(what.tag.step) : group};
   for (std::size_t place = 0; place < versions.size(); ++place) {
@@ -65,8 +67,8 @@ Collectives::Started Collectives::start(std::vector<Open>::iterator found, base:
     if (!weights.empty()) started.weights.push_back(weights[place]);
   }
   base::Time begin = std::max(now, free_at(group));
-  if (outages_.any() && what.quorum == 0)
-    for (const NodeId node : started.nodes) begin = std::max(begin, outages_.back(node, now));
+  if (outages.any() && what.quorum == 0)
+    for (const NodeId node : started.nodes) begin = std::max(begin, outages.back(node, now));
   started.cost = cost_of(*found);
   const base::Duration duration = started.cost.duration;
   CONSIM_ASSERT(duration.count() >= 0 && duration <= base::kMaxModeledDuration, duration.count());

@@ -10,7 +10,7 @@
 // cluster, and one with a quorum doesn't wait for offline nodes. The cost is that of an otherwise
 // idle network (sim/cluster/network_cost.h), even if concurrent groups share links of a fabric.
 //
-//   const auto [started, grace_end] = collectives.join({node, version, group}, intent, now);
+//   auto [started, grace_end] = collectives.join({node, version, group}, intent, now, outages);
 //   if (started) schedule_done(started->nodes, started->end);
 //
 // A new kind of collective needs an Operand, a case in cost_of, and its result in Engine::begin.
@@ -22,6 +22,7 @@
 #include <optional>
 #include <span>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "sim/cluster/cluster.h"
@@ -49,18 +50,18 @@ class Collectives {
     std::optional<base::Time> grace_end = {};  ///< when to call end_grace, if the quorum is now met
   };
 
-  /// Keeps references to all arguments.
-  Collectives(const Cluster& cluster, const Members& members, const MessageSizes& sizes,
-              Outages& outages)
+  /// Keeps a reference to the cluster.
+  Collectives(const Cluster& cluster, MessageSizes sizes)
       : cluster_(cluster),
-        members_(members),
-        sizes_(sizes),
-        outages_(outages),
-        free_at_(static_cast<std::size_t>(cluster.nodes), base::kStart) {}
+        members_(cluster.nodes, cluster.stays),
+        sizes_(std::move(sizes)),
+        free_at_(static_cast<std::size_t>(cluster.nodes), base::kStart) {
+    sizes_.plain = cluster.message_size;
+  }
 
-  Progress join(const Contribution& from, const Join& what, base::Time now);
+  Progress join(const Contribution& from, const Join& what, base::Time now, Outages& outages);
   /// Starts the average with this tag, unless it has started because all nodes joined in time.
-  std::optional<Started> end_grace(Tag tag, base::Time now);
+  std::optional<Started> end_grace(Tag tag, base::Time now, Outages& outages);
 
   template <class Archive>
   void persist(Archive& archive) {
@@ -95,15 +96,14 @@ class Collectives {
   };
 
   std::vector<Open>::iterator open(const Join& what, std::span<const NodeId> group);
-  Started start(std::vector<Open>::iterator found, base::Time now);
+  Started start(std::vector<Open>::iterator found, base::Time now, Outages& outages);
   base::Time free_at(std::span<const NodeId> group) const;
   CollectiveCost cost_of(const Open& collective);
   void check_sizes() const;
 
   const Cluster& cluster_;
-  const Members& members_;
-  const MessageSizes& sizes_;
-  Outages& outages_;
+  Members members_;
+  MessageSizes sizes_;
   std::vector<Open> open_;
   std::vector<base::Time> free_at_;  ///< by node: the end of its last collective
   /// Cached costs of collectives among all members.

@@ -40,7 +40,7 @@ Engine::Engine(const Cluster& cluster, Parts parts)
       network_(cluster.link, cluster.nodes),
       outages_(cluster.outages, cluster.nodes, cluster.seed),
       nodes_(static_cast<std::size_t>(cluster.nodes)),
-      collectives_(cluster, members_, sizes_, outages_),
+      collectives_(cluster, sizes_),
       outbox_(parts.swarm ? Outbox::For::kLearning : Outbox::For::kTimingOnly) {
   CONSIM_ASSERT(cluster.nodes >= 1 && !cluster.step_time.empty(), cluster.nodes);
   sizes_.plain = cluster.message_size;
@@ -183,7 +183,7 @@ struct Engine::IntentVisitor {
   void operator()(const Aggregate& intent) const {
     engine.swarm_->aggregate(node, engine.outbox_.terms(intent.terms), *intent.by);
   }
-  void operator()(Drop intent) const { engine.swarm_->drop(intent.version); }
+  void operator()(Drop intent) const { engine.swarm_->drop(node, intent.version); }
   void operator()(Compress intent) const {
     engine.swarm_->compress(node, intent.variable, intent.factors);
   }
@@ -208,19 +208,18 @@ void Engine::execute_intents(NodeId node) {
     begin_step(node, static_cast<std::uint32_t>(ended_step_ + 1));
 }
 
-// Checkpoints before format 10 mark a quorum by a size of 1, and store a message's number_in_step
+// Checkpoints before format 10 mark a quorum by its size, and store a message's number_in_step
 // as its round.
 void Engine::restore_kinds() {
   const auto restore = [&](Event& event) {
-    using enum EventKind;
-    if (event.event_class == EventClass::kCollectiveDone && event.size_bytes == 1) {
-      event.kind = kQuorum;
+    if (event.event_class == EventClass::kCollectiveDone && event.size_bytes == kWithQuorum) {
+      event.kind = EventKind::kQuorum;
       event.size_bytes = 0;
     }
     if (event.event_class > EventClass::kMessageReceived) return;
-    for (const EventKind kind : {kWelcome, kClientModel, kReply})
+    for (const EventKind kind : {EventKind::kWelcome, EventKind::kClientModel, EventKind::kReply})
       if (event.tag.round == number_in_step(kind, 0) &&
-          (kind != kReply || algorithm_.sends_replies())) {
+          (kind != EventKind::kReply || algorithm_.sends_replies())) {
         event.kind = kind;
         event.tag.round = 0;
       }
@@ -327,7 +326,7 @@ void Engine::join(NodeId id, const Join& intent) {
   if (swarm_ && intent.operand == Operand::kAverage) version = swarm_->share(id, intent.variables);
   if (swarm_ && intent.operand == Operand::kMeasure) version = swarm_->snapshot(id);
   const auto [started, grace_end] =
-      collectives_.join({id, version, outbox_.group(intent)}, intent, now_);
+      collectives_.join({id, version, outbox_.group(intent)}, intent, now_, outages_);
   if (started) begin(*started);
   if (grace_end && reaches(*grace_end))
     queue_.push(Event{.time = *grace_end,
@@ -339,7 +338,7 @@ void Engine::join(NodeId id, const Join& intent) {
 }
 
 void Engine::end_grace(const Event& event) {
-  const auto started = collectives_.end_grace(event.tag, event.time);
+  const auto started = collectives_.end_grace(event.tag, event.time, outages_);
   if (!started) return;
   now_ = event.time;
   begin(*started);

@@ -100,7 +100,6 @@ class Engine {
   };
 
   Engine(const Cluster& cluster, Parts parts);
-  Engine(const Engine&) = delete;  // its parts refer to each other
 
   /// Begins the first step on every node. Call it once, unless resuming from a checkpoint.
   void start();

@@ -7,8 +7,7 @@
 //
 // An Event takes only 40 bytes, because a large run holds millions and moves each several times.
 // All event classes share the same fields, and unused fields are 0. An algorithm receives the
-// relevant fields as a Payload. To pass one to a function, write Event{…}: g++ 12 can't convert a
-// braced list that omits `kind`.
+// relevant fields as a Payload.
 //
 //   Event event{.time = kStart + Duration{5}, .target = 3, .source = 2, .sequence = 17,
 //               .tag = {0, 1}, .size_bytes = 1024, .event_class = EventClass::kMessageReceived};
@@ -45,23 +44,36 @@ struct Tag {
 /// Number of bits in which an Event stores the size of its message.
 inline constexpr int kSizeBits = 56;
 
+/// Value of Event::size_bytes that marks a collective with a quorum in checkpoints before
+/// format 10.
+inline constexpr std::uint64_t kWithQuorum = 1;
+
+// These two are no `enum class`, because g++ 12 can't convert a braced list to a struct if it omits
+// a narrow bit-field of such a type.
+
 /// The purpose of a message or collective.
-enum class EventKind : std::uint8_t {
-  kPlain,
-  kReply,        ///< a message that answers the one with the same tag
-  kWelcome,      ///< a message with the parameters for a node that joins the run; never dropped
-  kClientModel,  ///< a message with the model for a newly sampled client
-  kQuorum        ///< an average with a quorum
+struct EventKindScope {
+  enum Value : std::uint8_t {
+    kPlain,
+    kReply,        ///< a message that answers the one with the same tag
+    kWelcome,      ///< a message with the parameters for a node that joins the run; never dropped
+    kClientModel,  ///< a message with the model for a newly sampled client
+    kQuorum        ///< an average with a quorum
+  };
 };
+using EventKind = EventKindScope::Value;
 
 /// What has happened. Simultaneous events are handled in this order.
-enum class EventClass : std::uint8_t {
-  kPacketArrived,    ///< internal to the cluster: a message's first byte arrives
-  kMessageReceived,  ///< this and the next two: see the payloads of the same names
-  kCollectiveDone,
-  kComputeDone,
-  kGraceOver  ///< internal to the engine: the grace period of a quorum average ends
+struct EventClassScope {
+  enum Value : std::uint8_t {
+    kPacketArrived,    ///< internal to the cluster: a message's first byte arrives
+    kMessageReceived,  ///< this and the next two: see the payloads of the same names
+    kCollectiveDone,
+    kComputeDone,
+    kGraceOver  ///< internal to the engine: the grace period of a quorum average ends
+  };
 };
+using EventClass = EventClassScope::Value;
 
 /// The last byte of a message has arrived. The receiver owns `version` until it has consumed all of
 /// its variables.

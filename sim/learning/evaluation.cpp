@@ -86,13 +86,17 @@ Sharpness sharpness(const HessianProduct& multiply, std::int64_t dimension) {
 
 namespace {
 
-std::vector<std::byte> narrow(Scalar scalar, const std::vector<double>& values) {
-  return with_type(scalar, [&]<class T>(T) {
-    std::vector<std::byte> bytes(values.size() * sizeof(T));
-    std::ranges::transform(values, reinterpret_cast<T*>(bytes.data()),
+void narrow(Scalar scalar, const std::vector<double>& values, std::byte* out) {
+  with_type(scalar, [&]<class T>(T) {
+    std::ranges::transform(values, reinterpret_cast<T*>(out),
                            [](double value) { return static_cast<T>(value); });
-    return bytes;
   });
+}
+
+std::vector<std::byte> narrow(Scalar scalar, const std::vector<double>& values) {
+  std::vector<std::byte> bytes(values.size() * size_of(scalar));
+  narrow(scalar, values, bytes.data());
+  return bytes;
 }
 
 void add_row(Scalar scalar, const std::vector<std::byte>& row, std::vector<double>& sum) {
@@ -209,8 +213,13 @@ std::optional<Evaluation> evaluate(TensorWork& work, TensorWork::Lock& lock,
                                    const AveragedModel& model, std::vector<double>& buffers) {
   CONSIM_ASSERT(std::ssize(buffers) == work.store.buffer_size, buffers.size(),
                 work.store.buffer_size);
-  EvaluationState state{narrow(work.store.scalar, model.parameters),
-                        narrow(work.store.scalar, buffers)};
+  TemporaryRow row = work.store.pool.temporary();  // reuses the memory of a gradient
+  EvaluationState state{.parameters = {}, .buffers = narrow(work.store.scalar, buffers)};
+  if (work.store.saves_memory)
+    state.pooled = row.data();
+  else
+    state.parameters.resize(work.store.pool.row_bytes());
+  narrow(work.store.scalar, model.parameters, state.model());
   auto recomputed = recomputed_buffers(work, lock, state);
   if (recomputed) state.buffers = narrow(work.store.scalar, *recomputed);
   score_splits(work, lock, state);
@@ -240,20 +249,21 @@ std::optional<Evaluation> evaluate(TensorWork& work, TensorWork::Lock& lock,
 void Evaluate::run(Store& store, Workspace& workspace) const {
   if (workspace.is_stopped()) return;
   evaluation->scores(split)[static_cast<std::size_t>(part)] = workspace.worker->evaluate_weighted(
-      split, part, store.row_in(evaluation->parameters), store.buffers_in(evaluation->buffers));
+      split, part, Row(store.scalar, evaluation->model(), store.dimension),
+      store.buffers_in(evaluation->buffers));
 }
 
 void Statistics::run(Store& store, Workspace& workspace) const {
   if (workspace.is_stopped()) return;
   workspace.worker->statistics(
-      part, store.row_in(evaluation->parameters),
+      part, Row(store.scalar, evaluation->model(), store.dimension),
       store.buffers_in(evaluation->statistics[static_cast<std::size_t>(part)]));
 }
 
 void SampleGradient::run(Store& store, Workspace& workspace) const {
   if (workspace.is_stopped()) return;
   LearnerWorker& worker = *workspace.worker;
-  const Row x = store.row_in(evaluation->parameters);
+  const Row x = Row(store.scalar, evaluation->model(), store.dimension);
   const Row buffers = store.buffers_in(evaluation->buffers);
   std::vector<std::byte>& out = evaluation->gradients[slot];
   const bool of_hessian = !evaluation->direction.empty();

@@ -159,7 +159,9 @@ struct EvaluationState {
   std::vector<std::vector<std::byte>> gradients = {};
   std::vector<std::byte> direction = {};  ///< if set, Hessian-vector products replace gradients
   std::vector<std::int64_t> gradient_samples = {};  ///< sample count for each of `gradients`
+  std::byte* pooled = nullptr;                      ///< if set, it holds the parameters instead
 
+  std::byte* model() { return pooled != nullptr ? pooled : parameters.data(); }
   std::vector<WeightedScore>& scores(Split split) { return split == Split::kTrain ? train : test; }
 };
 

@@ -51,12 +51,11 @@ void Measures::begin(TensorWork::Lock& lock, std::span<const RowId> points) {
   StepMoments initial;
   initial.loss.resize(points.size());
   prepare_spread(initial);
-  initial.members = config_.nodes.count(0);
+  initial.members = config_.members.count(0);
   for (NodeId node = 0; node < work_.store.nodes; ++node) {
-    if (!config_.nodes.has(node, 0)) continue;
+    if (!config_.members.has(node, 0)) continue;
     const RowId point = points[static_cast<std::size_t>(node)];
-    fold(initial, initial.after, point);
-    fold_buffers(initial, node);
+    fold(initial, initial.after, point, node);
     keep_row(initial, node, point);
   }
   mean_.resize(static_cast<std::size_t>(work_.store.dimension));
@@ -86,7 +85,7 @@ StepMoments& Measures::at(std::uint32_t step) {
   const Plan& plan = config_.plan;
   const auto n = static_cast<std::size_t>(work_.store.nodes);
   result.loss.resize(n);
-  result.members = config_.nodes.count(step);
+  result.members = config_.members.count(step);
   result.recorded = plan.recorded(step);
   result.probed = probing_node(step) >= 0;
   if (result.recorded || watched(step).gradients != Gradients::kRecorded)
@@ -113,13 +112,14 @@ bool Measures::can_wait(const StepMoments& step, const StageMoments& stage) cons
   return stage.mean.empty() && rows * size_of(work_.store.scalar) <= sizeof(double);
 }
 
-void Measures::fold(StepMoments& step, StageMoments& stage, RowId row) {
+TaskRef Measures::fold(StepMoments& step, StageMoments& stage, RowId row, NodeId buffers_of) {
   Store& store = work_.store;
   stage.squares.resize(static_cast<std::size_t>(pieces(store.dimension)));
   store.pool.use(row);
   stage.waiting.push_back(row);
   ++stage.folded;
-  if (can_wait(step, stage)) return;
+  if (buffers_of >= 0) fold_buffers(step, stage, buffers_of);
+  if (can_wait(step, stage)) return {};
   stage.mean.resize(static_cast<std::size_t>(store.dimension));
   std::int64_t k = stage.folded - std::ssize(stage.waiting);
   for (const RowId next : stage.waiting) {
@@ -128,15 +128,17 @@ void Measures::fold(StepMoments& step, StageMoments& stage, RowId row) {
         work_.submit(Fold{next, &step, &stage, &segments_, ++k}, {stage.last, store.writer(next)});
   }
   stage.waiting.clear();
+  return stage.last;
 }
 
 // The node's next gradient waits for this task, since it changes the buffers.
-void Measures::fold_buffers(StepMoments& step, NodeId node) {
+void Measures::fold_buffers(StepMoments& step, StageMoments& stage, NodeId node) {
   Store& store = work_.store;
   if (store.buffer_size == 0) return;
-  step.after.buffers.resize(static_cast<std::size_t>(store.buffer_size));
-  const auto add = [values = store.buffers(node), &mean = step.after.buffers,
-                    k = step.after.folded] { add_to_mean(values, mean, k); };
+  stage.buffers.resize(static_cast<std::size_t>(store.buffer_size));
+  const auto add = [values = store.buffers(node), &mean = stage.buffers, k = stage.folded] {
+    add_to_mean(values, mean, k);
+  };
   ++step.pending;
   step.last_buffers = work_.submit(CallFunction{.work = add, .moments = &step},
                                    {step.last_buffers, store.buffer_tasks(node).writer});
@@ -166,8 +168,7 @@ void Measures::enter_mixing(NodeId node, std::uint32_t step, RowId x) {
 void Measures::end_step(NodeId node, std::uint32_t step, RowId x) {
   StepMoments& to = at(step);
   if (!measures(node, step)) return;
-  fold(to, to.after, x);
-  if (config_.plan.evaluated(step)) fold_buffers(to, node);
+  fold(to, to.after, x, config_.plan.evaluated(step) ? node : -1);
   if (!to.local_test.empty()) evaluate_node(to, {step, node, x, false});
   if (!to.kept.empty()) keep_row(to, node, x);
 }
@@ -198,9 +199,9 @@ void Measures::evaluate_node(StepMoments& step, const NodeModel& model) {
 
 // Zeroes the contributions of nodes that are not measured, such as Byzantine nodes.
 void Measures::exclude_unmeasured(std::uint32_t step, StepMoments& moments) const {
-  if (config_.nodes.are_all()) return;
+  if (config_.members.are_all()) return;
   for (std::size_t i = 0; i < moments.loss.size(); ++i) {
-    if (config_.nodes.has(static_cast<NodeId>(i), step)) continue;
+    if (config_.members.has(static_cast<NodeId>(i), step)) continue;
     for (std::vector<double>* values :
          {&moments.loss, &moments.gradient_square, &moments.displacement}) {
       const std::size_t each = values->size() / moments.loss.size();
@@ -210,9 +211,9 @@ void Measures::exclude_unmeasured(std::uint32_t step, StepMoments& moments) cons
 }
 
 void Measures::mask_absent(std::uint32_t step, Spread& spread) const {
-  if (config_.nodes.are_all() || spread.distance.empty()) return;
+  if (config_.members.are_all() || spread.distance.empty()) return;
   for (NodeId node = 0; node < work_.store.nodes; ++node)
-    if (!config_.nodes.has(node, step))
+    if (!config_.members.has(node, step))
       for (auto* values : {&spread.theta, &spread.distance, &spread.local_test_accuracy,
                            &spread.local_test_accuracy_before_mixing})
         (*values)[static_cast<std::size_t>(node)] = kNotMeasured;
@@ -249,7 +250,7 @@ void Measures::prepare_spread(StepMoments& step) {
   step.after.by_segment.resize(segments_.size());
   const auto keeps = [](const auto& open) { return !open.second.deviation.empty(); };
   const auto others = static_cast<std::size_t>(std::ranges::count_if(open_steps_, keeps));
-  if (others > 0 && (others + 1) * n * work_.store.pool.row_bytes() > kKeptBytes) return;
+  if (others > 1 && (others + 1) * n * work_.store.pool.row_bytes() > kKeptBytes) return;
   step.deviation.resize(n * static_cast<std::size_t>(pieces(work_.store.dimension)));
   step.kept.assign(n, kNoRow);
 }
@@ -273,7 +274,7 @@ void Measures::measure_deviations(StepMoments& step) {
   for (const RowId row : std::exchange(step.kept, {})) {
     if (row != kNoRow) {  // else the node isn't measured
       ++step.pending;
-      work_.submit(Deviation{row, &step, mean_.data(), squares}, {work_.store.writer(row)});
+      work_.submit(Deviation{row, &step, squares, mean_.data()}, {work_.store.writer(row)});
     }
     squares += pieces(work_.store.dimension);
   }

@@ -8,8 +8,8 @@
 //
 // Evaluation steps also have per-node metrics (`spread`). A node's distance to the mean is known
 // only when all nodes have ended the step, so their final rows are retained until then. This takes
-// n extra rows, or up to kKeptBytes if that is more. If more evaluation steps are open at once, the
-// distances of the later steps are NaN.
+// n extra rows for each of two steps, or up to kKeptBytes if that is more. If more evaluation steps
+// are open at once, the distances of the later steps are NaN.
 //
 // Local models (Plan::local_models) are evaluated by tasks that `end_step` issues, using the node's
 // parameters and buffers at the end of the step, however far the node has advanced since. With
@@ -21,7 +21,7 @@
 //   StepMeasurement m = measures.measure(lock, step);       // steps in order
 //   measures.score_rest(lock);                              // before the step is evaluated
 //
-// Only Config::nodes contribute to the metrics. Per-node values of the other nodes are NaN.
+// Only Config::members contribute to the metrics. Per-node values of the other nodes are NaN.
 //
 // All functions require the lock of the TensorWork.
 #pragma once
@@ -47,7 +47,7 @@ class Measures {
   struct Config {
     Plan plan = {};
     std::vector<WatchedGradients> gradients = {};  ///< sorted by start; the default is kRecorded
-    MeasuredNodes nodes;
+    MeasuredNodes members;
   };
 
   Measures(TensorWork& work, const Config& config);
@@ -66,9 +66,10 @@ class Measures {
   double* displacement(StepMoments& step, NodeId node) const {
     return step.displacement.data() + node * pieces(work_.store.dimension);
   }
-  const MeasuredNodes& nodes() const { return config_.nodes; }
-  /// Adds a node's row to one stage of the step, such as `step.gradient`.
-  void fold(StepMoments& step, StageMoments& stage, RowId row);
+  const MeasuredNodes& nodes() const { return config_.members; }
+  /// Adds a node's row to one stage of the step, such as `step.after`. If `buffers_of` >= 0, that
+  /// node's buffers are added too. Returns the task that reads the row, or none if the row waits.
+  TaskRef fold(StepMoments& step, StageMoments& stage, RowId row, NodeId buffers_of = -1);
   /// Measures how far mixing has moved a node from the row `before` to the row `after`.
   void add_displacement(StepMoments& step, NodeId node, RowId before, RowId after);
   /// Records x, the node's input to the first exchange of the step.
@@ -86,7 +87,7 @@ class Measures {
   void stop() { has_stopped_ = true; }
   /// Whether the node's parameters and gradient are measured in this step.
   bool measures(NodeId node, std::int64_t step) const {
-    return !has_stopped_ && config_.nodes.has(node, step) && config_.plan.measured(step);
+    return !has_stopped_ && config_.members.has(node, step) && config_.plan.measured(step);
   }
   /// Returns the metrics of a logical step that all nodes have ended. Blocks. Call it for every
   /// step, in order.
@@ -131,7 +132,7 @@ class Measures {
   void prepare_spread(StepMoments& step);
   void keep_row(StepMoments& step, NodeId node, RowId x);
   bool can_wait(const StepMoments& step, const StageMoments& stage) const;
-  void fold_buffers(StepMoments& step, NodeId node);
+  void fold_buffers(StepMoments& step, StageMoments& stage, NodeId node);
   void settle(TensorWork::Lock& lock, StepMoments& step);
   void measure_deviations(StepMoments& step);
   void evaluate_node(StepMoments& step, const NodeModel& model);

@@ -29,13 +29,13 @@ namespace consim::sim {
 /// Mean and variance over nodes at one stage of a step, from one row per node.
 struct StageMoments {
   std::vector<double> mean;         ///< running mean of the rows before `waiting`; may be empty
-  std::vector<RowId> waiting = {};  ///< the last rows, which no task folds in yet
-  double square_of_mean = 0;        ///< ‖mean‖², once the step is settled
   std::vector<double> squares;      ///< Σ_i ‖x_i − mean‖² by summation piece
   std::vector<double> by_segment;   ///< like `squares`, by layer segment, if measured
   std::vector<double> buffers;      ///< mean of the nodes' buffers, in evaluation steps
   std::int64_t folded = 0;          ///< rows so far, including `waiting`
   TaskRef last;                     ///< the last fold that was issued
+  std::vector<RowId> waiting = {};  ///< the last rows, which no task folds in yet
+  double square_of_mean = 0;        ///< ‖mean‖², once the step is settled
 
   double distance() const;  ///< Ξ, NaN if nothing was folded; requires all folds to be done
 
@@ -67,10 +67,10 @@ struct StepMoments {
   std::vector<Score> local_test_before_mixing;  ///< their scores before mixing
   std::vector<double> deviation;                ///< ‖x_i − mean‖² by node and piece, if measured
   std::vector<RowId> kept = {};  ///< each node's final row, until the step is settled
+  std::int64_t pending = 0;      ///< unfinished tasks that write to these moments
   double square_of_update = 0;   ///< ‖mean − the previous step's mean‖², once the step is settled
   bool is_settled = false;       ///< all sums are final, and no task writes to these moments
   TaskRef last_buffers = {};     ///< the last task that adds to `after.buffers`
-  std::int64_t pending = 0;      ///< unfinished tasks that write to these moments
 
   template <class Archive>
   void persist(Archive& archive) {
@@ -89,6 +89,9 @@ GradientSpread gradient_spread(const StepMoments& moments);
 
 /// Returns the metrics of a settled step.
 StepMeasurement measure(const StepMoments& moments);
+/// Returns the metrics of a step that isn't settled, but whose rows have all been folded in.
+/// `previous_mean` is the averaged model of the previous step.
+StepMeasurement measure(const StepMoments& moments, const std::vector<double>& previous_mean);
 
 /// Returns the per-node and per-layer metrics of a settled evaluation step.
 Spread measure_spread(const StepMoments& moments, const LayerSegments& segments);

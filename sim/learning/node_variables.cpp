@@ -224,14 +224,19 @@ void NodeVariables::apply(Lock& lock, NodeId id, Variable direction) {
   const RowId x = row_of(id, kModel), v = row_of(id, direction);
   const bool fused = direction == kGradient && node.pending == 1;
   const bool is_measured = measures_.measures(id, node.step);
+  const bool probes = fused && is_measured && measures_.probing_node(node.step) == id;
+  bool in_place = store.pool.uses(x) == (fused && v == x ? 2 : 1) && !probes;
+  TaskRef mixed;
   if (is_measured && node.entered_step == node.step) {  // combine-then-adapt: x has been mixed
     StepMoments& moments = measures_.at(static_cast<std::uint32_t>(node.step));
-    measures_.fold(moments, moments.after_mixing, x);
+    mixed = measures_.fold(moments, moments.after_mixing, x);
+    in_place = in_place && moments.after_mixing.waiting.empty();
   }
-  const bool probes = fused && is_measured && measures_.probing_node(node.step) == id;
-  const bool in_place = store.pool.uses(x) == (fused && v == x ? 2 : 1) && !probes;
   OptimizerStep update = optimizer_step(lock, id, in_place);
-  after_ = {store.writer(x)};
+  // The fold releases its reference before x is overwritten, so the update needs its own.
+  update.holds_out = in_place && mixed.sequence != 0;
+  if (update.holds_out) store.pool.use(x);
+  after_ = {in_place ? mixed : TaskRef{}, store.writer(x)};
   for (const RowId state : update.state)
     if (state != kNoRow) after_.push_back(store.writer(state));
   TaskRef ref;

@@ -38,7 +38,7 @@ class RowPool {
  public:
   /// `scratch` is the folder that holds the rows, or empty for RAM (row_memory.h).
   explicit RowPool(std::size_t row_bytes, std::string scratch = {})
-      : row_bytes_(row_bytes), memory_(row_bytes, std::move(scratch)) {}
+      : row_bytes_(row_bytes), shared_(std::make_unique<Shared>(row_bytes, std::move(scratch))) {}
 
   RowId take() {
     if (free_.empty()) add_row();
@@ -60,13 +60,13 @@ class RowPool {
     std::byte* data = slot(id).data.load(std::memory_order_acquire);
     return data != nullptr ? data : attach(slot(id));
   }
-  TemporaryRow temporary() { return TemporaryRow(memory_); }
+  TemporaryRow temporary() { return TemporaryRow(shared_->memory); }
   std::size_t row_bytes() const { return row_bytes_; }
   /// Returns the number of row indices, in use or free.
   std::size_t rows() const { return rows_; }
   std::size_t in_use() const { return rows_ - free_.size(); }
   /// Returns the peak number of rows that had memory, including temporary ones.
-  std::size_t allocated() const { return memory_.rows(); }
+  std::size_t allocated() const { return shared_->memory.rows(); }
 
   /// Saves or loads the rows in use. Loading throws ArchiveError if the row size differs.
   template <class Archive>
@@ -91,6 +91,11 @@ class RowPool {
   }
 
  private:
+  struct Shared {
+    Shared(std::size_t row_bytes, std::string scratch) : memory(row_bytes, std::move(scratch)) {}
+    RowMemory memory;
+    std::mutex attaching;
+  };
   struct Slot {
     std::atomic<std::byte*> data = nullptr;
     std::int32_t uses = 0;
@@ -112,12 +117,12 @@ class RowPool {
   }
   // Several threads may start on different columns of a new row at once.
   std::byte* attach(Slot& slot) {
-    const std::lock_guard guard(attaching_);
-    if (slot.data == nullptr) slot.data.store(memory_.take(), std::memory_order_release);
+    const std::lock_guard guard(shared_->attaching);
+    if (slot.data == nullptr) slot.data.store(shared_->memory.take(), std::memory_order_release);
     return slot.data;
   }
   void make_free(RowId id) {
-    if (std::byte* data = slot(id).data) memory_.give_back(data);
+    if (std::byte* data = slot(id).data) shared_->memory.give_back(data);
     slot(id).data.store(nullptr, std::memory_order_relaxed);
     free_.push_back(id);
   }
@@ -138,8 +143,7 @@ class RowPool {
   }
 
   std::size_t row_bytes_;
-  RowMemory memory_;
-  std::mutex attaching_;
+  std::unique_ptr<Shared> shared_;  ///< on the heap, so that a pool can be moved
   std::size_t rows_ = 0;
   std::array<std::unique_ptr<Slot[]>, 26> segments_;
   std::vector<RowId> free_;

@@ -64,6 +64,7 @@ class Store {
         blocks(learner.layout().blocks),
         nodes(learner.nodes()),
         saves_memory(storage.saves_memory.value_or(is_large(learner.layout(), nodes))),
+        threads_per_update(saves_memory ? learner.threads_per_gradient() : 1),
         pool(static_cast<std::size_t>(dimension) * size_of(scalar), storage.scratch),
         all_buffers(static_cast<std::size_t>(nodes) * bytes_of_buffers()),
         effects(learner.layout().has_effects ? static_cast<std::size_t>(nodes) : 0),
@@ -112,7 +113,8 @@ class Store {
   const std::int64_t buffer_size;            ///< buffer elements per node
   const std::vector<ParameterBlock> blocks;  ///< tensors of a parameter row
   const int nodes;
-  const bool saves_memory;  ///< see Storage
+  const bool saves_memory;       ///< see Storage
+  const int threads_per_update;  ///< threads that share one optimizer step
   RowPool pool;
   std::vector<std::byte> all_buffers;
   std::vector<NodeEffects> effects;  ///< by node, or empty; accessed in task order, like buffers

@@ -181,6 +181,11 @@ VersionId Swarm::share(NodeId node, VariableSet variables) {
 VersionId Swarm::snapshot(NodeId node) { return issue_share(Operation::kSnapshot, node, kModel); }
 
 // The version must outlive the waiting operations that read it.
+void Swarm::drop(NodeId reader, VersionId version) {
+  issue(std::max<std::int64_t>(nodes_.versions().due(version), step_of(reader)),
+        {.kind = Operation::kDrop, .version = version});
+}
+
 void Swarm::drop(VersionId version) {
   std::int64_t step = nodes_.versions().due(version);
   backlog_.for_each([&](const Operation& one) {

@@ -92,6 +92,8 @@ class Swarm {
   /// Replaces x with a robust aggregate. The first term must be the node's own x.
   void aggregate(NodeId node, std::span<const Term> terms, const Aggregation& by);
   /// Releases a version that was only read by terms with Term::kept.
+  void drop(NodeId reader, VersionId version);
+  /// Finds the reader itself, in O(size of the backlog).
   void drop(VersionId version);
   /// Compresses a variable in place; it must have been declared with a compressor.
   void compress(NodeId node, Variable variable, Variable factors);

@@ -194,11 +194,13 @@ bool Executor::run_ready_row(Lock& lock, int thread) {
 
 bool Executor::run_one(Lock& lock, int thread) {
   if (error_) return false;
-  if (runner_.is_elsewhere(thread))
-    return !ready_rows_.empty() && is_for_worker(std::get<RowTask>(ready_rows_.front()->work)) &&
-           run_ready_row(lock, thread);
+  const auto next_is_for_worker = [&] {
+    return !ready_rows_.empty() && is_for_worker(std::get<RowTask>(ready_rows_.front()->work));
+  };
+  if (runner_.is_elsewhere(thread)) return next_is_for_worker() && run_ready_row(lock, thread);
   if (run_block(lock)) return true;
   if (in_order_ && start_earliest_column_task()) return run_block(lock);
+  if (runner_.is_assistant(thread)) return !next_is_for_worker() && run_ready_row(lock, thread);
   return run_ready_row(lock, thread) || (make_group() && run_block(lock));
 }
 

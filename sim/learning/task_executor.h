@@ -47,6 +47,8 @@ class TaskRunner {
   /// Whether this thread forwards its work to another process. Such a thread only takes tasks that
   /// need a LearnerWorker (is_for_worker).
   virtual bool is_elsewhere(int) const { return false; }
+  /// Whether this thread has no LearnerWorker, and takes only the other tasks. Requires `in_order`.
+  virtual bool is_assistant(int) const { return false; }
   /// Runs a row task on thread `thread` (0, …, threads − 1; 0 is the submitting thread). Called
   /// without holding a lock.
   virtual void run_row(const RowTask& task, int thread) = 0;

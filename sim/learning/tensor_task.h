@@ -48,6 +48,9 @@ struct Workspace {
   std::shared_ptr<LearnerWorker> worker;
   double half_batch_share = 0;           ///< cached Learner::half_batch_share()
   IsStopped is_stopped = never_stopped;  ///< ends evaluations early
+  /// Scratch memory. Tasks take model-sized memory from RowPool::temporary, so only `other_buffers`
+  /// is used.
+  std::vector<std::byte> gradient = {}, other_point = {}, other_gradient = {}, other_buffers = {};
 };
 using Workplace = Workspace;  // former name
 
@@ -68,6 +71,7 @@ struct OptimizerStep {
   StepSize size = {};
   RowId x = kNoRow, out = kNoRow;
   bool is_decayed = false;  ///< the direction already includes weight decay
+  bool holds_out = false;   ///< holds a reference to `out` until the task has finished
   std::array<RowId, kMaxStates> state = {kNoRow, kNoRow};       ///< kNoRow: the state is still 0
   std::array<RowId, kMaxStates> next_state = {kNoRow, kNoRow};  ///< kNoRow: unused by the optimizer
 };
@@ -242,6 +246,8 @@ struct WeightedSum {
   void add_up(Store& store, ColumnRange some) const;
   template <class T>
   void keep(Store& store, ColumnRange some) const;
+  template <class T>
+  void measure_displacement(Store& store, ColumnRange block) const;
 };
 
 /// Computes a robust aggregate of the terms of `rows`. The first term is the node's own row.
@@ -267,6 +273,7 @@ struct Fold {
   StageMoments* stage = nullptr;  ///< a member of `moments`
   const LayerSegments* segments = nullptr;
   std::int64_t k = 1;
+  NodeId buffers_of = -1;  ///< if >= 0, this node's buffers are added to the mean of the buffers
   void run(Store& store, ColumnRange columns) const;
   void finish(RowPool& pool) const;
 };
@@ -275,8 +282,8 @@ struct Fold {
 struct Deviation {
   RowId row = kNoRow;
   StepMoments* moments = nullptr;  ///< counts this task as pending
-  const double* mean = nullptr;
-  double* squares = nullptr;  ///< receives ‖row − mean‖², one value per summation piece
+  double* squares = nullptr;       ///< receives ‖row − mean‖², one value per summation piece
+  const double* mean = nullptr;    ///< by default `moments->after.mean`
   void run(Store& store, ColumnRange columns) const;
   void finish(RowPool& pool) const;
 };

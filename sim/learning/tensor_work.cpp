@@ -19,6 +19,11 @@ std::vector<Workspace> workspaces(const Learner& learner, const Threads& threads
   return result;
 }
 
+// The cores that a gradient's intra-op threads use also share the mixing and the metrics.
+int assistants(const Store& store, const Threads& threads) {
+  return threads.own * (store.threads_per_update - 1);
+}
+
 }  // namespace
 
 TensorWork::TensorWork(const Learner& what, const Threads& threads, const Storage& storage)
@@ -27,8 +32,8 @@ TensorWork::TensorWork(const Learner& what, const Threads& threads, const Storag
       store(what, storage),
       own_threads_(threads.own),
       workspaces_(workspaces(what, threads)),
-      executor_(static_cast<int>(workspaces_.size()), *this, store.dimension, size_of(store.scalar),
-                store.saves_memory) {}
+      executor_(static_cast<int>(workspaces_.size()) + assistants(store, threads), *this,
+                store.dimension, size_of(store.scalar), store.saves_memory) {}
 
 // A task holds no reference to its output. All other references outlive it.
 void TensorWork::release(RowId row) {
@@ -46,7 +51,9 @@ void TensorWork::wait_for(Lock& lock, std::span<const TaskRef> tasks) {
 }
 
 void TensorWork::run_row(const RowTask& task, int thread) {
-  Workspace& workspace = workspaces_[static_cast<std::size_t>(thread)];
+  Workspace none;
+  Workspace& workspace =
+      is_assistant(thread) ? none : workspaces_[static_cast<std::size_t>(thread)];
   if (!workspace.worker && is_for_worker(task)) {  // created on the thread that uses it
     workspace.worker = learner.make_worker();
     workspace.worker->end_early_if(is_stopped);

@@ -39,6 +39,7 @@ class TensorWork final : private TaskRunner {
   using Lock = Executor::Lock;
   Lock lock() { return executor_.lock(); }
 
+  /// Returns the number of threads that have a worker.
   std::int64_t threads() const { return std::ssize(workspaces_); }
 
   /// The following functions require the lock.
@@ -67,13 +68,16 @@ class TensorWork final : private TaskRunner {
   Store store;
 
  private:
-  bool is_elsewhere(int thread) const override { return thread >= own_threads_; }
+  bool is_elsewhere(int thread) const override {
+    return thread >= own_threads_ && thread < threads();
+  }
+  bool is_assistant(int thread) const override { return thread >= threads(); }
   void run_row(const RowTask& task, int thread) override;
   void run_columns(const ColumnTask& task, ColumnRange columns) override;
   void finished(const TensorTask& task) override;
 
   int own_threads_;
-  std::vector<Workspace> workspaces_;  ///< by thread; remote threads come last
+  std::vector<Workspace> workspaces_;  ///< by thread: local ones, then remote ones
   Executor executor_;                  ///< last member, so that its threads are joined first
 };
 

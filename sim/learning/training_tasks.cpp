@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <future>
 
 #include "base/errors.h"
 #include "sim/learning/compression.h"
@@ -81,6 +82,24 @@ void take_step(const OptimizerStep& step, Store& store, ColumnRange columns,
   }
 }
 
+// Takes the step on all columns, which several threads share if it is element-wise.
+template <class T>
+void take_shared_step(const OptimizerStep& step, Store& store, const Direction<T>& along) {
+  const int threads = updates_matrices(*step.optimizer) ? 1 : store.threads_per_update;
+  const auto take_share = [&](int k) {
+    const auto edge = [&](int at) {
+      return std::min(store.dimension, pieces(store.dimension) * at / threads * kPiece);
+    };
+    const auto begin = static_cast<std::size_t>(edge(k));
+    take_step<T>(step, store, {edge(k), edge(k + 1)},
+                 {along.point.subspan(begin), along.values.subspan(begin)});
+  };
+  std::vector<std::future<void>> others;
+  for (int k = 1; k < threads; ++k) others.push_back(std::async(std::launch::async, take_share, k));
+  take_share(0);
+  for (std::future<void>& other : others) other.get();
+}
+
 // Returns the node's side effects, or null if its steps had none.
 NodeEffects* effects_of(Store& store, NodeId node) {
   if (store.effects.empty()) return nullptr;
@@ -98,8 +117,7 @@ void add_change(std::span<T> out, std::span<const T> values, const std::vector<f
 // Performs an optimizer step on a whole row, with the formulas of node_effects.h.
 template <class T>
 void take_whole_step(OptimizerStep step, Store& store, Direction<T> along, NodeId node) {
-  if (effects_of(store, node) == nullptr)
-    return take_step<T>(step, store, {0, store.dimension}, along);
+  if (effects_of(store, node) == nullptr) return take_shared_step<T>(step, store, along);
   NodeEffects& effects = *effects_of(store, node);
   const std::vector<float> change = std::exchange(effects.last.change, {});
   std::vector<T> changed_point(change.size());
@@ -152,6 +170,7 @@ void keep_effects(NodeEffects& effects, StepEffects last) {
 
 void finish_update(const OptimizerStep& step, RowPool& pool) {
   if (step.out != step.x) pool.release(step.x);
+  if (step.holds_out) pool.release(step.out);
   for (std::size_t k = 0; k < kMaxStates; ++k)
     if (step.state[k] != kNoRow && step.state[k] != step.next_state[k]) pool.release(step.state[k]);
 }
@@ -199,7 +218,7 @@ void probe(const NodeGradient& task, Store& store, Workspace& workspace,
   const std::span<const T> g = gradient.values.as<T>();
   TemporaryRow memory = store.pool.temporary();
   const Row other = store.row(memory);
-  std::vector<std::byte> buffers;
+  std::vector<std::byte>& buffers = workspace.other_buffers;
   const auto scratch_buffers = [&] {
     const auto* from = static_cast<const std::byte*>(store.buffers(task.node).data());
     buffers.assign(from, from + store.bytes_of_buffers());
@@ -403,6 +422,11 @@ void WeightedSum::keep(Store& store, ColumnRange some) const {
     std::ranges::copy(span_of<T>(store, replaced, some), result.begin());
 }
 
+template <class T>
+void WeightedSum::measure_displacement(Store& store, ColumnRange block) const {
+  if (displacement != nullptr) add_displacement(store, replaced, out, block, displacement);
+}
+
 void WeightedSum::run(Store& store, ColumnRange block) const {
   with_type(store.scalar, [&]<class T>(T) {
     const ColumnRange summed = common(block, columns);
@@ -411,8 +435,8 @@ void WeightedSum::run(Store& store, ColumnRange block) const {
       keep<T>(store, common(block, {0, columns.begin}));
       keep<T>(store, common(block, {columns.end, store.dimension}));
     }
+    measure_displacement<T>(store, block);
   });
-  if (displacement != nullptr) add_displacement(store, replaced, out, block, displacement);
 }
 
 void WeightedSum::finish(RowPool& pool) const {

@@ -207,10 +207,17 @@ void create_models(Hdf5Id file, const results::ModelRecord& models) {
 
 void write_model(Hdf5Id file, const results::ModelRecord& models, std::int64_t node,
                  const std::vector<double>& numbers) {
-  CONSIM_ASSERT(std::ssize(numbers) == models.size(), numbers.size(), models.size());
+  write_model_parts(file, models, node, {numbers});
+}
+
+void write_model_parts(Hdf5Id file, const results::ModelRecord& models, std::int64_t node,
+                       std::vector<std::span<const double>> parts) {
+  std::int64_t numbers = 0;
+  for (const std::span<const double> one : parts) numbers += std::ssize(one);
+  CONSIM_ASSERT(numbers == models.size(), numbers, models.size());
   const bool averaged = node < 0;
   const Handle group = open_group(file, averaged ? "model" : "node_models");
-  const double* next = numbers.data();
+  auto part = parts.begin();
   for (const results::TensorRecord& tensor : models.tensors) {
     const std::string what = fmt::format("write {}", tensor.name);
     const Handle dataset =
@@ -226,9 +233,11 @@ void write_model(Hdf5Id file, const results::ModelRecord& models, std::int64_t n
     }
     const auto size = static_cast<hsize_t>(tensor.size());
     const Handle memory = own(H5Screate_simple(1, &size, nullptr), H5Sclose, what);
-    require(H5Dwrite(dataset.id(), H5T_NATIVE_DOUBLE, memory.id(), space.id(), H5P_DEFAULT, next),
+    while (part->size() < size) ++part;
+    require(H5Dwrite(dataset.id(), H5T_NATIVE_DOUBLE, memory.id(), space.id(), H5P_DEFAULT,
+                     part->data()),
             what);
-    next += tensor.size();
+    *part = part->subspan(size);
   }
 }
 

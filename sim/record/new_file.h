@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -66,6 +67,9 @@ void create_models(results::Hdf5Id file, const results::ModelRecord& models);
 /// Writes the concatenated tensors of a node's model, or of the averaged model if `node` is −1.
 void write_model(results::Hdf5Id file, const results::ModelRecord& models, std::int64_t node,
                  const std::vector<double>& numbers);
+/// Takes the concatenation in parts, each of which holds whole tensors.
+void write_model_parts(results::Hdf5Id file, const results::ModelRecord& models, std::int64_t node,
+                       std::vector<std::span<const double>> parts);
 void renew_step_of_models(results::Hdf5Id file, std::int64_t step);
 
 /// Returns the bytes of all stored models.

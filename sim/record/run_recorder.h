@@ -99,6 +99,8 @@ class RunRecorder final : public sim::Observer {
   /// Whether the last step is within kBranchWindow steps before one of `branch_at`.
   bool branch_due() const { return branch_due_; }
   std::int64_t steps_done() const { return state_.steps_done; }
+  /// Returns the number of steps that all nodes have ended, recorded or not.
+  std::int64_t steps_ended() const { return state_.steps_done + std::ssize(pending_); }
   std::int64_t step_rows() const { return state_.step_rows; }
   std::int64_t evaluation_rows() const { return state_.evaluation_rows; }
   const std::optional<results::StepRow>& last_step() const { return last_step_; }

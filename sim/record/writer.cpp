@@ -203,12 +203,13 @@ void ResultWriter::require_uncut() const {
 }
 
 // The averaged model is stored last, since its step marks all models as complete.
-bool ResultWriter::store_model(std::int64_t node, const std::vector<double>& numbers) {
+bool ResultWriter::store_model_parts(std::int64_t node,
+                                     const std::vector<std::span<const double>>& parts) {
   if (!file_) return false;
   const results::QuietErrors quiet;
   try {
     require_uncut();
-    write_model(file_.id(), models_, node, numbers);
+    write_model_parts(file_.id(), models_, node, parts);
     if (node < 0) renew_step_of_models(file_.id(), totals_.steps_done);
   } catch (const Hdf5Error& error) {
     fail(error);

@@ -40,6 +40,7 @@
 #include <filesystem>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -147,7 +148,11 @@ class ResultWriter {
 
   /// Stores the concatenated tensors of a node's model, or of the averaged model if `node` is −1.
   /// Requires header.models, whose space was reserved when the file was created.
-  bool store_model(std::int64_t node, const std::vector<double>& numbers);
+  bool store_model(std::int64_t node, const std::vector<double>& numbers) {
+    return store_model_parts(node, {numbers});
+  }
+  /// Takes the concatenation in parts, each of which holds whole tensors.
+  bool store_model_parts(std::int64_t node, const std::vector<std::span<const double>>& parts);
 
   /// Writes the last rows and closes the file. After a failure, kComplete is stored as kFailed with
   /// that reason. Returns false if even that couldn't be written, or if the file is unreadable.

@@ -21,6 +21,7 @@ SETTINGS = {
     "delayed averages": ['algorithm={ kind = "streaming_diloco", period = 5, fragments = 2, delay = 3 }'],
     "relayed": ["algorithm.kind=relaysgd", "topology.family=path"],
     "asynchronous": [STRAGGLER, "algorithm.kind=ad_psgd"],
+    "few measurements": ["algorithm.kind=ad_psgd", "run.measure=recorded", "run.record_every_steps=50"],
     "quorum": [STRAGGLER, 'algorithm={ kind = "allreduce", quorum = 0.75 }'],
     "control": ['algorithm.control={ kind = "adaptive", fraction = 0.7 }'],
     "phases": ['phase=[{ until_epoch = 2, algorithm = { kind = "allreduce" } }, {}]'],

@@ -33,8 +33,8 @@ model = { name = "mlp", hidden = [1400, 1400] }
 """
 
 
-def limit_addresses():
-    resource.setrlimit(resource.RLIMIT_AS, (10**10, 10**10))
+def limit_addresses(size=10**10):
+    resource.setrlimit(resource.RLIMIT_AS, (size, size))
 
 
 class Memory(program.ProgramTest):
@@ -51,7 +51,12 @@ class Memory(program.ProgramTest):
 
     def test_the_need_that_a_rejection_states_is_within_a_fifth_of_the_peak(self):
         scenario = self.scenario(LARGE)
-        for keys in (["algorithm.period=2", "optimizer.kind=adamw"], ["algorithm={kind='gradient_tracking'}"]):
+        for keys in (
+            ["algorithm.period=2", "optimizer.kind=adamw"],
+            ["algorithm={kind='gradient_tracking'}"],
+            ["algorithm={kind='dsgd'}", "phase=[{until=0.5}, {optimizer={momentum=0.9}}]"],
+            ["algorithm={kind='dsgd'}", "cluster.attackers={kind='sign_flipping', fraction=0.4}"],
+        ):
             with self.subTest(keys):
                 words = [
                     scenario,
@@ -61,6 +66,13 @@ class Memory(program.ProgramTest):
                 need = 1e9 * float(message.split("needs about ")[1].split()[0])
                 self.assertAlmostEqual(need / self.peak(*words), 1, delta=0.2)
                 self.assertFalse((self.folder / "no.h5").exists())
+
+    def test_a_scratch_file_beyond_the_address_limit_is_rejected(self):
+        words = [self.scenario(LARGE), "--set", "topology.nodes=64", "--set", f"run.scratch={self.folder}"]
+        done = program.consim("run", *words, "--set", "optimizer.kind=adamw", "-o", self.folder / "no.h5",
+                              preexec_fn=lambda: limit_addresses(2 * 10**9))  # fmt: skip
+        self.assertEqual(done.returncode, 2, done.stderr)
+        self.assertIn("counts towards `ulimit -v`", done.stderr)
 
     def test_a_run_near_its_budget_gets_a_warning(self):
         words = [self.scenario(LARGE), "--set", "run.steps=2"]
@@ -73,9 +85,9 @@ class Memory(program.ProgramTest):
         scenario = self.scenario(TOO_LARGE)
         done = program.consim("run", scenario, "--threads", 2, cwd=self.folder, preexec_fn=limit_addresses)
         self.assertEqual(done.returncode, 2, done.stderr)
-        self.assertRegex(
-            done.stderr, r"run.memory: the run needs about \d\d\.\d GB .* may use (10|\d)\.\d GB.*run.scratch"
-        )
+        self.assertRegex(done.stderr, r"run.memory: the run needs about \d\d\.\d GB .* may use (10|\d)\.\d GB")
+        self.assertNotIn("run.scratch", done.stderr)  # mapped files count towards this limit
+        self.refused("run", scenario, "--set", "run.memory=10 GB", "-o", self.folder / "no.h5", says=["run.scratch"])
         done = program.consim("estimate", scenario, "--json", "--threads", 2, preexec_fn=limit_addresses)
         self.assertEqual(done.returncode, 0, done.stderr)
         parameters = 4096 * 4 * 1400 * 1400  # of the largest layer

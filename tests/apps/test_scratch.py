@@ -1,5 +1,7 @@
 """A scratch folder changes no result, and run.measure only what it says."""
 
+import os
+import pathlib
 import re
 import unittest
 
@@ -60,6 +62,24 @@ class Scratch(program.ProgramTest):
         self.assertEqual(list((self.folder / "scratch").iterdir()), [])
         self.run_ok("run", *words, "--resume")
         self.assertEqual(datasets(output), datasets(whole))
+
+    def test_the_state_is_mapped_from_the_folder(self):
+        words = ["run", self.scenario(SCENARIO), "--set", f"run.scratch={self.folder / 'scratch'}"]
+        process = program.start(*words, "-o", self.folder / "x.h5", env=program.with_moment("rename after 2 STOP"))
+        try:
+            os.waitpid(process.pid, os.WUNTRACED)
+            self.assertIn(str(self.folder / "scratch"), pathlib.Path(f"/proc/{process.pid}/maps").read_text())
+        finally:
+            process.kill()
+            process.wait()
+
+    def test_the_maximum_covers_only_measured_steps(self):
+        def maximum(*words):
+            with h5py.File(self.result("x.h5", "--set", "algorithm.period=7", *words)) as file:
+                return file["steps/max_consensus_distance"][:]
+
+        every, recorded = maximum(), maximum(*RECORDED)
+        self.assertTrue((recorded <= every).all() and (recorded < every).any())
 
     def test_a_folder_that_is_a_file_is_rejected(self):
         scenario = self.scenario(SCENARIO)

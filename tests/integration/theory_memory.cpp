@@ -107,11 +107,9 @@ BOOST_AUTO_TEST_CASE(at_most_three_rows_a_node_are_kept_on_undirected_graphs) {
                                         << rounds << " slowdown " << slowdown << " latency "
                                         << latency) {
               const Setting setting{topology, order, rounds, slowdown, latency};
-              // An update after mixing writes a new row, since the mixed one is being measured.
-              const int update = order == sim::Order::kCombineThenAdapt ? 1 : 0;
               for (const int threads : {1, 2})
                 BOOST_TEST(train(setting, threads).pool_rows <=
-                           static_cast<std::size_t>(3 * nodes(setting) + update));
+                           static_cast<std::size_t>(3 * nodes(setting)));
             }
 }
 

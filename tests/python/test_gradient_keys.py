@@ -88,6 +88,42 @@ class MicroBatches(unittest.TestCase):
         weighted = nn.CrossEntropyLoss(torch.tensor([1.0, 5.0, 0.2]))
         self.assert_equals_loop(nn.Linear(4, 3), weighted, DATA, BATCH, 1e-6)
 
+    def test_summed_cross_entropies_give_the_gradient_of_the_whole_batch(self):
+        def terms(logits, targets, reduction):
+            return F.cross_entropy(logits.flatten(0, 1), targets.flatten(), reduction=reduction)
+
+        for loss in (
+            lambda z, y: terms(z, y, "sum") / (y != -100).sum().clamp(min=1),
+            lambda z, y: terms(z, y, "none").sum() / (y != -100).sum().clamp(min=1),
+            lambda z, y: terms(z, y, "sum") / len(y),
+            lambda z, y: terms(z, y, "none").mean(),
+        ):
+            self.assert_equals_loop(nn.Embedding(7, 7), loss, (TOKENS, PADDED), BATCH, 1e-6)
+
+    def test_a_loss_with_a_second_term_is_weighted_by_samples(self):
+        def loss(logits, targets):
+            return F.cross_entropy(logits, targets, torch.tensor([1.0, 5.0, 0.2])) + logits.square().mean()
+
+        with self.assertWarnsRegex(UserWarning, "don't add up to the loss of the whole batch"):
+            self.assert_equals_loop(nn.Linear(4, 3), loss, DATA, 3, 1e-6)
+
+    def test_a_loss_that_is_no_weighted_mean_gets_a_note(self):
+        for loss, is_mean in (
+            (lambda z, y: F.cross_entropy(z, y, reduction="sum"), False),
+            (lambda z, y: (z @ z.T).logsumexp(1).mean(), False),
+            (lambda z, y: (z.square().sum(1) * (y > 0)).sum() / (y > 0).sum().clamp(min=1), False),
+            (lambda z, y: F.cross_entropy(z, y) + z.square().mean(), True),
+            (nn.CrossEntropyLoss(torch.tensor([1.0, 5.0, 0.2])), True),
+        ):
+            with warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                notes = " ".join(run(nn.Linear(4, 3), loss, DATA, MICRO).summary["notes"])
+            self.assertEqual("don't add up" not in notes, is_mean)
+
+    def test_large_gradients_are_those_of_the_loop(self):
+        model = nn.Sequential(nn.Linear(4, 1500), nn.Linear(1500, 1500), nn.Tanh(), nn.Linear(1500, 3))
+        self.assert_equals_loop(model, F.cross_entropy, DATA, 3, 1e-4)  # sums of 1,500 terms
+
     def test_a_model_that_computes_its_loss_is_weighted_by_tokens(self):
         data = [({"tokens": x, "labels": y, "names": "text"}, y) for x, y in zip(TOKENS, PADDED)]
         model = OwnLoss(nn.Embedding(7, 7))

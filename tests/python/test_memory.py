@@ -51,6 +51,23 @@ class Frozen(unittest.TestCase):
         copies[0][5] = 7
         self.assertEqual([float(one[5]) for one in (weight, *copies)], [1, 7, 1, 1, 1, 1, 1])
 
+    def test_eight_workers_and_the_estimate_count_a_frozen_weight_once(self):
+        arguments = task(nn.Sequential(nn.Linear(512, 1 << 16).requires_grad_(False), nn.Linear(1 << 16, 4)))
+        weight, sizes = 4 * 512 << 16, []
+
+        class Watches(consim.Rule):
+            def adapt(self, step, out):
+                sizes.append(proportional_bytes())
+                out.apply()
+
+        arguments.update(threads=8, set={"topology.nodes": 8, "run.evaluation_batch_size": 8})
+        consim.run(SCENARIO, **arguments)  # loads the libraries
+        before = proportional_bytes()
+        consim.run(SCENARIO, **arguments, rule=Watches)
+        # Besides one shared copy, the workers hold about two more copies' worth of rows and activations.
+        self.assertLess(max(sizes) - before, 4 * weight)
+        self.assertLess(consim.estimate(SCENARIO, **arguments).memory - max(sizes), 3 * weight)
+
     def test_workers_do_not_see_each_others_changes_to_a_frozen_weight(self):
         arguments = task(Merging())
         result = consim.run(SCENARIO, **arguments, threads=3, set={"run.evaluation_batch_size": 4})

@@ -7,6 +7,7 @@ import unittest
 import warnings
 
 import consim
+from consim import rule_state
 
 SCENARIO = {
     "topology": {"family": "ring", "nodes": 4},
@@ -99,10 +100,23 @@ class Attributes(unittest.TestCase):
             with self.assertRaisesRegex(consim.InputError, f"doesn't save {name}"):
                 run(rule, output=self.output, resume=True)
 
+    def test_a_version_overrides_the_refusal_with_a_note(self):
+        self.interrupt(run, Counts, output=self.output, version="1")
+        notes = run(Counts, output=self.output, resume=True, version="1").summary["notes"]
+        self.assertIn("resumed without the saved values of self.calls", " ".join(notes))
+
+    def test_a_cache_is_not_taken_for_a_counter(self):
+        class Caches(consim.Rule):
+            def adapt(self, step, out):
+                self.cache[step.number] = self.cache.get(step.number) or 0.99**step.number
+                out.combine(self.x, (self.x, self.cache[step.number]))
+
+        self.assertEqual(rule_state.accumulators(Caches), set())
+
     def test_each_run_of_a_sweep_starts_from_the_initial_state(self):
         options = {"axes": {"seed": [1, 2]}, "output_dir": self.folder, "rule": Grows(), "threads": 1}
         self.interrupt(consim.sweep, SCENARIO, **options)
-        with self.assertWarnsRegex(UserWarning, "self.history"):
+        with self.assertWarnsRegex(UserWarning, "started over.*self.history"):
             done = consim.sweep(SCENARIO, **options)
         for seed in (1, 2):
             alone = run(Grows, set={"seed": seed})

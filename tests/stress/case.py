@@ -41,7 +41,11 @@ class Case:
         self.seed, self.folder, self.disk = seed, folder, disk
         self.scenario = folder / "scenario.toml"
         feature = list(FEATURES)[seed // 3 % len(FEATURES)] if seed % 3 == 0 else None
-        self.scenario.write_text(random_scenario(draw, has_torch(), feature))
+        text = random_scenario(draw, has_torch(), feature)
+        if seed % 4 == 1:  # as for a large model
+            measure = "" if "control =" in text or seed % 8 == 1 else 'measure = "recorded"\n'
+            text = text.replace("[run]\n", f'[run]\nscratch = "{folder / "scratch"}"\n{measure}')
+        self.scenario.write_text(text)
         kinds = [kind for kind in ACTIONS if disk or "disk" not in kind]
         self.plan = [draw_interruption(draw, kinds) for _ in range(INTERRUPTIONS)]
         self.whole, self.older = folder / "undisturbed" / "run.h5", folder / "older" / "run.h5"

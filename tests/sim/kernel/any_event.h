@@ -9,15 +9,14 @@
 namespace consim::tests {
 
 inline sim::Event any_event(std::int64_t begin, std::int64_t end) {
-  return sim::Event{
-      .time = base::kStart + base::Duration{*rc::gen::inRange(begin, end)},
-      .target = *rc::gen::inRange(0, 3),
-      .source = *rc::gen::inRange(0, 3),
-      .sequence = *rc::gen::inRange<std::uint32_t>(0, 4),
-      .version = *rc::gen::inRange(-1, 2),
-      .tag = {*rc::gen::inRange<std::uint32_t>(0, 2), *rc::gen::inRange<std::uint32_t>(0, 2)},
-      .size_bytes = *rc::gen::inRange<std::uint64_t>(0, 3),
-      .event_class = static_cast<sim::EventClass>(*rc::gen::inRange(0, 4))};
+  return {.time = base::kStart + base::Duration{*rc::gen::inRange(begin, end)},
+          .target = *rc::gen::inRange(0, 3),
+          .source = *rc::gen::inRange(0, 3),
+          .sequence = *rc::gen::inRange<std::uint32_t>(0, 4),
+          .version = *rc::gen::inRange(-1, 2),
+          .tag = {*rc::gen::inRange<std::uint32_t>(0, 2), *rc::gen::inRange<std::uint32_t>(0, 2)},
+          .size_bytes = *rc::gen::inRange<std::uint64_t>(0, 3),
+          .event_class = static_cast<sim::EventClass>(*rc::gen::inRange(0, 4))};
 }
 
 inline std::vector<sim::Event> any_events(int most, std::int64_t begin, std::int64_t end) {

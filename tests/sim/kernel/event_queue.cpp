@@ -80,7 +80,7 @@ using Reference = std::multiset<Event, Earlier>;
 constexpr std::int64_t kLast = (std::int64_t{1} << 62) - 1;  // ns
 
 Event at(std::int64_t time, std::uint32_t sequence = 0) {
-  return Event{.time = base::kStart + base::Duration{time}, .sequence = sequence};
+  return {.time = base::kStart + base::Duration{time}, .sequence = sequence};
 }
 
 // Events that tie are equal in their keys, so keys are compared.

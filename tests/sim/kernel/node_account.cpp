@@ -86,12 +86,12 @@ Cluster cluster_with(const Loss& loss = {}) {
 }
 
 Event message(std::uint32_t sequence, NodeId target) {
-  return Event{.target = target,
-               .source = 0,
-               .sequence = sequence,
-               .tag = {sequence, 0},
-               .size_bytes = kSize,
-               .event_class = EventClass::kPacketArrived};
+  return {.target = target,
+          .source = 0,
+          .sequence = sequence,
+          .tag = {sequence, 0},
+          .size_bytes = kSize,
+          .event_class = EventClass::kPacketArrived};
 }
 
 // When each message has arrived, by sequence number.
