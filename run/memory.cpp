@@ -133,7 +133,7 @@ MemoryNeed need_with(const scenarios::Scenario& scenario, const Assembly& parts,
   need.scratch = scenario.run.scratch ? rows * row : 0;
   need.nodes = (scenario.run.scratch ? std::min(rows, 4 * busy) : rows) * row +
                n * layout.buffers * static_cast<std::int64_t>(sim::size_of(layout.scalar));
-  need.workers = learner.worker_rows(static_cast<int>(busy)) * row +
+  need.workers = learner.worker_rows(static_cast<int>(workers)) * row +
                  busy * activation_bytes(scenario, parts.machine.work, row);
   const std::int64_t gradient_sample = learner.gradient_parts() > 0 ? (workers + 1) * row : 0;
   need.metrics = (saves_memory ? 2 : 7) * mean + gradient_sample;

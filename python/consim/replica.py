@@ -75,14 +75,23 @@ class Replica:
     """Binds a model and a loss to rows. It takes over their tensors, and requires them to be on `device`."""
 
     def __init__(
-        self, model: nn.Module, loss: Any, device: torch.device, findings: Findings, contents: Contents
+        self,
+        parts: tuple[nn.Module, Any],
+        device: torch.device,
+        findings: Findings,
+        contents: Contents,
+        row: Tensor | None,
     ) -> None:
+        """`parts` are the model and the loss. `row` is used if it holds exactly their trained parameters."""
+        model, loss = parts
         self.model, self.loss, self.device, self.findings = model, loss, device, findings
         self.inside = reach.inside(model, loss)
         self.trained = self._trained_parameters()
         self._parameters = list(self.trained.values())
         self._trained_ids = set(map(id, self._parameters))
-        self.row = torch.cat([one.detach().reshape(-1) for one in self._parameters])
+        if row is None or not _holds(row, self._parameters):
+            row = torch.cat([one.detach().reshape(-1) for one in self._parameters])
+        self.row, self.is_large = row, len(row) >= _LARGE_ROW
         self._views = dict(zip(self.trained, self.split(self.row)))
         for name, parameter in self.trained.items():
             parameter.data, parameter.grad = self._views[name], None
@@ -191,7 +200,7 @@ class Replica:
     def moves_gradients(self) -> bool:
         """Whether `gradient_in` has an effect. The caller's own model gets no hooks."""
         has_hooks = self.device.type == "cpu" and hasattr(Tensor, "register_post_accumulate_grad_hook")
-        return has_hooks and not self.findings.needs_original and len(self.row) >= _LARGE_ROW
+        return has_hooks and not self.findings.needs_original and self.is_large
 
     @contextlib.contextmanager
     def gradient_in(self, out: numpy.ndarray) -> Iterator[None]:
@@ -210,7 +219,7 @@ class Replica:
         row = torch.from_numpy(out)
         if self.device.type != "cpu":
             row.copy_(torch.cat([_dense_gradient(one).reshape(-1) for one in self._parameters]))
-        elif len(row) < _LARGE_ROW:
+        elif not self.is_large:
             torch.cat([_dense_gradient(one).reshape(-1) for one in self._parameters], out=row)
         else:
             for parameter, part in zip(self._parameters, self.split(row)):
@@ -234,6 +243,13 @@ def replacement_error(name: str) -> Exception:
     return _engine.InputError(
         f"model: its forward pass creates, replaces or resizes the parameter {name}, so no optimizer would train it; "
         "create it in __init__, and change only its values, with `.data.copy_(…)`"
+    )
+
+
+def _holds(row: Tensor, parameters: list[Tensor]) -> bool:
+    sizes = [one.numel() for one in parameters]
+    return sum(sizes) == len(row) and all(
+        one.is_contiguous() and one.data_ptr() == part.data_ptr() for one, part in zip(parameters, row.split(sizes))
     )
 
 

@@ -102,26 +102,28 @@ class Replicas:
             self._borrowing = borrowing.pop_all()
         return replica
 
-    def _copies(self) -> tuple[nn.Module, Any]:
+    def _copies(self) -> tuple[nn.Module, Any, Tensor | None]:
+        """Returns copies of the model and the loss, and the row that holds the trained parameters if there is one."""
         is_module = reach.loss_module(self._loss) is not None
         # deepcopy clones a tensor's storage, which backends outside PyTorch may be unable to allocate.
         plain = (one for _, one in self._inside.tensors if type(one) is Tensor and not one.requires_grad)
         cloned = {id(one): one.clone() for one in plain if one.device.type not in ("cpu", "cuda")}
         for name, weight in self._frozen.copies().items():
             cloned[id(self._frozen.given[name])] = nn.Parameter(weight, requires_grad=False)
+        row = _copy_into_row(self._model, cloned) if self._device.type == "cpu" else None
         model, loss = copy.deepcopy((self._model, self._loss if is_module else None), cloned)
         for own, given in zip(model.parameters(), self._model.parameters()):
             own.detach_().requires_grad_(given.requires_grad)  # in TorchScript, copies are results of an operation
-        return model, loss if is_module else self._loss
+        return model, loss if is_module else self._loss, row
 
-    def _replica(self, model: nn.Module, loss: Any) -> Replica:
+    def _replica(self, model: nn.Module, loss: Any, row: Tensor | None = None) -> Replica:
         for module in (model, reach.loss_module(loss)):
             if module is not None:
                 _move(module, self._device)
         if not model.training:  # as from_pretrained returns it
             with contextlib.suppress(NotImplementedError):  # torch.export fixes the mode
                 model.train()
-        return Replica(model, loss, self._device, self.findings, self._contents)
+        return Replica((model, loss), self._device, self.findings, self._contents, row)
 
     def shared_changes(self) -> tuple[list[str], list[str]]:
         """The names of changed variables outside the model: numbers and tensors first, then containers that grew."""
@@ -189,6 +191,18 @@ _FOREIGN = (
     "loss: the gradient reaches {}, which belongs to neither the model nor the loss module; to train it, make it an "
     "attribute of one of them, and otherwise call requires_grad_(False) on it"
 )
+
+
+def _copy_into_row(model: nn.Module, memo: dict[int, Any]) -> Tensor | None:
+    """Copies the trained parameters for `deepcopy` into one row, which saves a replica from copying them again."""
+    trained = [one for one in model.parameters() if one.requires_grad]
+    if any(type(one) is not nn.Parameter or one.device.type != "cpu" for one in trained):
+        return None
+    row = torch.cat([one.detach().reshape(-1) for one in trained])
+    for one, part in zip(trained, row.split([one.numel() for one in trained])):
+        memo[id(one)] = nn.Parameter(row.new_empty(0))  # a view would share the row's version counter
+        memo[id(one)].data = part.view(one.shape)
+    return row
 
 
 def _initial_value(given: Tensor | None, parameter: Tensor) -> Tensor:

@@ -172,12 +172,14 @@ def execute(
 
             settings["device"] = prepare_pytorch()
             tasks.append(built_in.task(data, model, **settings, in_processes=_in_processes(work)))
+            tasks[-1].threads = work.workers
             return tasks[-1]
 
         rule, device = instance_of(work.rule), str(work.device)
         if work.model is not None:
             prepare_pytorch()
             tasks.append(task_of(work))
+            tasks[0].threads = work.workers
             kept.callback(tasks[0].close)
         task = tasks[0] if tasks else None
         if "marker" in arguments:  # a run of a sweep

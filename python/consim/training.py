@@ -41,6 +41,7 @@ class Task:
     """A model, its loss and its samples. The engine reads the attributes. Call `close` after the runs."""
 
     uncounted: tuple[str, ...] = ()  # operators whose work isn't charged
+    threads: int | None = None  # the cores of its runs, if known
 
     def __init__(
         self,
@@ -208,7 +209,9 @@ class Training:
         return batches[0], drew
 
     def _wants_processes(self) -> bool:
-        findings = self._task.findings
+        findings, threads = self._task.findings, self._task.threads
+        if threads is not None and threads < 2 * self.threads_per_gradient:  # one worker waits for no other
+            return False
         if not (findings.draws or self.replicas.is_borrowed) or not processes.can_train_in_forks():
             return False
         values, grown = self.replicas.shared_changes()

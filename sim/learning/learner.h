@@ -287,8 +287,13 @@ class Learner {
   virtual std::span<const double> optimum(NodeId) const { return {}; }
   /// Returns the number of threads that a worker uses for one gradient.
   virtual int threads_per_gradient() const { return 1; }
-  /// Returns the number of workers for a run with this many threads.
-  int workers_for(int threads) const { return std::max(1, threads / threads_per_gradient()); }
+  /// Returns the number of workers for a run with this many threads. Workers beyond one per node
+  /// only speed up evaluations, which isn't worth a copy of a model with 2^23 parameters or more.
+  int workers_for(int threads) const {
+    const int workers = std::max(1, threads / threads_per_gradient());
+    const bool is_costly = layout().dimension >= (1 << 23) && worker_rows(2) > 0;
+    return is_costly ? std::min(workers, nodes()) : workers;
+  }
   /// Returns the number of model-sized buffers that this many workers allocate, besides the rows
   /// that they are given.
   virtual std::int64_t worker_rows(int /*workers*/) const { return 0; }
