@@ -12,7 +12,7 @@ import numpy
 import torch
 from torch import Tensor, nn
 
-from consim import _engine, heap, hidden_state, micro_batches, scoring, torch_state
+from consim import _engine, hidden_state, micro_batches, scoring, torch_state
 from consim.batches import Batch, Batches, each, tensors_in
 from consim.criteria import Observer
 from consim.networks import Arranged
@@ -49,7 +49,6 @@ class Worker:
         self._generators = [*replica.inside.generators, *training.shared_generators]
         self._scorer = scoring.Scorer(replica.model, replica.loss)
         self._evaluates_with_gradients = False
-        self._trimmer = heap.Trimmer(slack=replica.row.numel()) if replica.is_large else None  # a quarter of a copy
         self._needs_plain_kernels: set[str] = set()  # the names of the derivatives that do
 
     def gradient(
@@ -75,8 +74,6 @@ class Worker:
                 "too; if training depends on it, make it an attribute of the model"
             )
         rows.state[:] = outcome.state
-        if self._trimmer is not None:
-            self._trimmer.after_step()
         return loss, outcome.idle, outcome.change
 
     def evaluate(self, arrays: Any, seed: int, samples: numpy.ndarray, of_training: bool) -> scoring.Score:

@@ -13,6 +13,7 @@ consim_add_module(learning
   PUBLIC consim::base consim::results Threads::Threads
   PRIVATE consim::description consim::topologies Eigen3::Eigen)
 # -ffp-contract=off: bitwise identical results on every machine; see vector_clones.h.
-set_source_files_properties(column_kernels.cpp cosine_blocks.cpp gram.cpp low_rank.cpp ${optimizers_sources} PROPERTIES COMPILE_OPTIONS "-O3;-ffp-contract=off")
+# -fno-math-errno: loops with a square root can be vectorized.
+set_source_files_properties(column_kernels.cpp cosine_blocks.cpp gram.cpp low_rank.cpp ${optimizers_sources} PROPERTIES COMPILE_OPTIONS "-O3;-ffp-contract=off;-fno-math-errno")
 consim_inline_more(consim_learning)
 consim_former_headers(sim/learning/tensor_work.h sim/learning/executor.h)

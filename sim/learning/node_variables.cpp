@@ -20,6 +20,11 @@ class JoinedRows {
   JoinedRows& operator=(const JoinedRows&) = delete;
 
   void add(const std::byte* data, std::size_t size) {
+    for (std::uint64_t word = 0; filled_ == 0 && size >= sizeof word;
+         data += sizeof word, size -= sizeof word) {
+      std::memcpy(&word, data, sizeof word);
+      hash_.add(word);
+    }
     while (size > 0) {
       const std::size_t part = std::min(size, sizeof word_ - filled_);
       std::memcpy(reinterpret_cast<std::byte*>(&word_) + filled_, data, part);
