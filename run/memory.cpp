@@ -67,11 +67,11 @@ std::int64_t rows_of_phase(const scenarios::Scenario& scenario, const Assembly& 
   sim::Cluster cluster = parts.machine.cluster;
   cluster.stays.clear();
   const sim::OptimizerChange* change = sim::in_force(parts.optimizer_changes, phase.start);
-  sim::Swarm::Config config{
-      .optimizer = change != nullptr ? change->optimizer : parts.optimizer,
-      .attack = scenario.cluster.attackers,
-      .attackers = sim::attackers(scenario.cluster.attackers, clients(scenario), scenario.seed),
-      .storage = {.saves_memory = saves_memory}};
+  sim::Swarm::Config config;
+  config.optimizer = change != nullptr ? change->optimizer : parts.optimizer;
+  config.attack = scenario.cluster.attackers;
+  config.attackers = sim::attackers(config.attack, clients(scenario), scenario.seed);
+  config.storage.saves_memory = saves_memory;
   if (parts.clients_take_turns) config.client = [](sim::NodeId node, std::int64_t) { return node; };
   auto rule = sim::make_rule(phase.algorithm.rule, config.variables);
   config.plan.steps =
