@@ -234,14 +234,14 @@ class Worker:
 
     def _accumulate(self, batch: Batch, share: tuple[int, int], scale: float, size: int) -> float:
         wanted, count = share
-        mean = micro_batches.Mean(wanted)
+        mean, computed_loss = micro_batches.Mean(wanted), self._findings.computes_loss
         for part, first, samples in micro_batches.split(batch, count, size):
             if first < wanted:
                 self._add_micro_batch(mean, self._placed(part), (min(samples, wanted - first), samples), scale)
         for parameter in self._replica.trained.values():
             if parameter.grad is not None and mean.correction != 1:
                 parameter.grad.mul_(mean.correction)
-        if not mean.is_exact:
+        if not mean.is_exact and computed_loss == self._findings.computes_loss:
             self._findings.note(micro_batches.INEXACT)
         return mean.loss
 

@@ -68,7 +68,7 @@ class Memory(program.ProgramTest):
                 self.assertFalse((self.folder / "no.h5").exists())
 
     def test_a_scratch_file_beyond_the_address_limit_is_rejected(self):
-        words = [self.scenario(LARGE), "--set", "topology.nodes=64", "--set", f"run.scratch={self.folder}"]
+        words = [self.scenario(LARGE), "--set", "topology.nodes=128", "--set", f"run.scratch={self.folder}"]
         done = program.consim("run", *words, "--set", "optimizer.kind=adamw", "-o", self.folder / "no.h5",
                               preexec_fn=lambda: limit_addresses(2 * 10**9))  # fmt: skip
         self.assertEqual(done.returncode, 2, done.stderr)
