@@ -10,6 +10,7 @@ import math
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+import torch
 from torch import Tensor
 
 from consim.batches import Batch, each
@@ -38,7 +39,7 @@ def _samples(value: Any, first: int, last: int) -> Any:
 
 INEXACT = (
     "workload.micro_batch_size: the weighted losses of the micro-batches don't add up to the loss of the whole batch, "
-    "so the key changes the gradient; this happens if the loss is a sum, compares samples, applies its own mask, or "
+    "so the key changes the gradient; this happens if the loss is a sum, compares samples, has its own weights, or "
     "adds other terms to a cross-entropy with `ignore_index` or class weights"
 )
 
@@ -66,9 +67,29 @@ def terms_of(loss: Tensor, criteria: Sequence[Criterion], targets: Any, samples:
         return Terms(samples, samples, terms if counted > 0 else 0)
     if counted == 0:
         return Terms(samples, 0, 0, "unknown")
+    if masked := _masked_terms(loss, head, samples):
+        return masked
     if terms != counted:
         return Terms(samples, terms, terms, "size")
     return Terms(samples, terms, terms, "" if counted in (samples, head.targets.numel()) else "targets")
+
+
+def _masked_terms(loss: Tensor, head: Criterion, samples: int) -> Terms | None:
+    """Finds a mask that the loss applies to an unreduced cross-entropy, from the derivative by its elements."""
+    if head.result.dim() == 0 or not (loss.requires_grad and head.result.requires_grad):
+        return None
+    (weights,) = torch.autograd.grad(loss, head.result, retain_graph=True, allow_unused=True)
+    if weights is None:
+        return None
+    if weights.isnan().all():  # 0/0
+        return Terms(samples, 0, 0)
+    used = weights[head.counted & (weights != 0)].float()
+    if len(used) == 0:
+        return Terms(samples, 0, 0, "unknown")
+    for terms, divisor in ((len(used), "targets"), (weights.numel(), "size"), (samples, "size")):
+        if len(used) < head.counted.sum() and ((used * terms - 1).abs() < 1e-5).all():
+            return Terms(samples, terms, terms, divisor)
+    return None
 
 
 def _has_other_terms(loss: Tensor, head: Criterion) -> bool:

@@ -43,6 +43,7 @@ class Findings:
     needs_original: bool = False  # a deep copy wouldn't behave like the caller's model
     draws: bool = False  # steps draw random numbers
     computes_loss: bool = False  # the model's outputs include its loss, as those of Hugging Face models do
+    output_bytes: int = 0  # of the model's outputs, per sample
     notes: list[str] = dataclasses.field(default_factory=list)
 
     def note(self, text: str) -> None:
@@ -208,7 +209,7 @@ class Replica:
         with contextlib.ExitStack() as hooks:
             if self.moves_gradients:
                 for parameter, part in zip(self._parameters, self.split(torch.from_numpy(out))):
-                    if parameter.numel() >= _LARGE_PARAMETER:
+                    if parameter.numel() >= _LARGE_PARAMETER and parameter.requires_grad:
                         move = functools.partial(_move_gradient, part)
                         handle = parameter.register_post_accumulate_grad_hook(move)  # type: ignore[attr-defined]
                         hooks.callback(handle.remove)

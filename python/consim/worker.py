@@ -185,18 +185,40 @@ class Worker:
         return loss, drew
 
     def check_micro_batches(self, rows: Rows, batch: Batch, count: int, size: int) -> None:
-        """Compares the loss of up to four micro-batches together with their weighted mean, in evaluation mode."""
+        """Compares up to four micro-batches together with their weighted mean, in evaluation mode.
+
+        At the initial parameters, most weightings give the same loss, so its gradient by the outputs is compared too."""
         count = min(count, 4 * size)
         batch, mean = next(micro_batches.split(batch, count, count))[0], micro_batches.Mean(count)
         with self._exclusive(0), contextlib.suppress(Exception):  # an evaluation reports its own errors
             with torch.no_grad():
-                whole = self._evaluated(rows, batch, lambda _, found: float(found.loss))
-                for part, _, samples in micro_batches.split(batch, count, size):
-                    placed, found = self._evaluated(rows, part, lambda *both: both)
-                    mean.add(float(found.loss), micro_batches.terms_of(found.loss, found.criteria, placed[1], samples))
-                drew = not math.isclose(whole, self._evaluated(rows, batch, lambda _, found: float(found.loss)))
-            if not drew and not math.isclose(whole, mean.loss, rel_tol=self._precision.tolerance):
+                whole, again = (self._evaluated(rows, batch, self._loss_and_norm) for _ in range(2))
+            square = 0.0
+            for part, _, samples in micro_batches.split(batch, count, size):
+
+                def add(placed: Batch, found: scoring.Forward, samples: int = samples) -> float:
+                    loss, norm = self._loss_and_norm(placed, found)
+                    weight = mean.add(loss, micro_batches.terms_of(found.loss, found.criteria, placed[1], samples))
+                    return (weight * norm) ** 2 if weight else 0.0
+
+                square += self._evaluated(rows, part, add)
+            pairs = zip(whole, (mean.loss, mean.correction * math.sqrt(square)))
+            tolerance = self._precision.tolerance
+            if whole == again and not all(math.isclose(one, other, rel_tol=tolerance) for one, other in pairs):
                 self._findings.note(micro_batches.INEXACT)
+
+    def _loss_and_norm(self, batch: Batch, found: scoring.Forward) -> tuple[float, float]:
+        """Returns the loss and the norm of its gradient by the outputs, or 0 if an output is a scalar."""
+        outputs = each(found.outputs, lambda one: one.detach().requires_grad_(one.is_floating_point()))
+        leaves = [one for one in tensors_in(outputs) if one.requires_grad]
+        if not leaves or any(one.dim() == 0 for one in leaves):
+            return float(found.loss.detach()), 0.0
+        with torch.enable_grad(), self._precision.forward():
+            loss = self._replica.loss(outputs, batch[1])
+            parts = torch.autograd.grad(loss, leaves, allow_unused=True)
+        return float(loss.detach()), math.hypot(
+            *(float(one.float().norm(dim=-1).double().norm()) for one in parts if one is not None)
+        )
 
     def train_step(self, rows: Rows, batch: Batch, share: tuple[int, int], thorough: bool) -> tuple[float, Outcome]:
         """Writes the gradient to `rows.out`. The loss is that of the first share[0] of share[1] samples."""
@@ -272,6 +294,8 @@ class Worker:
         model = self._replica.model
         inputs, targets = batch
         outputs = model(inputs)
+        if self._findings.output_bytes == 0:
+            self._findings.output_bytes = sum(one.numel() * one.element_size() for one in tensors_in(outputs)) // count
         if wanted == count:
             return outputs, targets
         parts = list(tensors_in(outputs))

@@ -296,14 +296,23 @@ void PythonLearner::use_layout_of(std::uint64_t fingerprint) {
 
 // A worker has the parameters, and the gradient of one of them at a time unless the model is
 // borrowed. A process also has parameters and gradients in shared memory. The parameters of the
-// first thread exist already.
+// first thread exist already. The outputs count too, since a language model's logits can exceed
+// the model: a step keeps about three tensors of their size, and an evaluation four.
 std::int64_t PythonLearner::worker_rows(int workers) const {
   const nb::gil_scoped_acquire lock;
   if (device_ != "cpu") return 0;
   const bool holds_gradients =
       !nb::cast<bool>(training_.attr("replicas").attr("first").attr("moves_gradients"));
   const int each = holds_gradients ? 2 : 1;
-  return nb::cast<bool>(task_.attr("in_processes")) ? (each + 2) * workers : each * workers - 1;
+  const auto trained = std::min(config().micro_batch_size.value_or(batch_size()), batch_size());
+  const auto evaluated = evaluation_parts(sim::Split::kTest) > 0
+                             ? std::ssize(samples().evaluation_samples(sim::Split::kTest, 0))
+                             : 0;
+  const auto output = nb::cast<std::int64_t>(task_.attr("findings").attr("output_bytes"));
+  const std::int64_t outputs =
+      workers * output * (3 * trained + 4 * evaluated) / (4 * layout().dimension);
+  return outputs +
+         (nb::cast<bool>(task_.attr("in_processes")) ? (each + 2) * workers : each * workers - 1);
 }
 
 sim::StepWork PythonLearner::work() const {

@@ -100,6 +100,28 @@ class MicroBatches(unittest.TestCase):
         ):
             self.assert_equals_loop(nn.Embedding(7, 7), loss, (TOKENS, PADDED), BATCH, 1e-6)
 
+    def test_an_own_mask_gives_the_gradient_of_the_whole_batch(self):
+        def masked(logits, targets):
+            return F.cross_entropy(logits.transpose(1, 2), targets.clamp(min=0), reduction="none") * (targets >= 0)
+
+        for loss in (
+            lambda z, y: masked(z, y).sum() / (y >= 0).sum(),
+            lambda z, y: masked(z, y).sum() / (y >= 0).sum().clamp(min=1),
+            lambda z, y: masked(z, y).mean(),
+        ):
+            self.assert_equals_loop(nn.Embedding(7, 7), loss, (TOKENS, PADDED), BATCH, 1e-6)
+
+    def test_a_large_weight_can_be_frozen_during_training(self):
+        class Freezes(nn.Sequential):
+            def forward(self, x):
+                self.steps += 1
+                self[1].weight.requires_grad_(bool(self.steps < 4))
+                return super().forward(x)
+
+        model = Freezes(nn.Linear(4, 1500), nn.Linear(1500, 1500), nn.Tanh(), nn.Linear(1500, 3))
+        model.register_buffer("steps", torch.zeros(()))
+        self.assert_equals_loop(model, F.cross_entropy, DATA, 3, 1e-4)  # sums of 1,500 terms
+
     def test_a_loss_with_a_second_term_is_weighted_by_samples(self):
         def loss(logits, targets):
             return F.cross_entropy(logits, targets, torch.tensor([1.0, 5.0, 0.2])) + logits.square().mean()
@@ -110,6 +132,7 @@ class MicroBatches(unittest.TestCase):
     def test_a_loss_that_is_no_weighted_mean_gets_a_note(self):
         for loss, is_mean in (
             (lambda z, y: F.cross_entropy(z, y, reduction="sum"), False),
+            (lambda z, y: 1 + (one := z.sum()) - one.detach(), False),  # only the gradient shows it
             (lambda z, y: (z @ z.T).logsumexp(1).mean(), False),
             (lambda z, y: (z.square().sum(1) * (y > 0)).sum() / (y > 0).sum().clamp(min=1), False),
             (lambda z, y: F.cross_entropy(z, y) + z.square().mean(), True),

@@ -103,6 +103,16 @@ class Estimate(unittest.TestCase):
         with self.assertRaisesRegex(consim.InputError, r"run.memory: the run needs about 5\d.\d GB .* is 8.0 GB"):
             consim.run(SCENARIO, **arguments, threads=2)
 
+    def test_the_logits_of_a_language_model_count_towards_the_budget(self):
+        tokens = torch.randint(20000, (16, 256))  # four of these give 82 MB of logits, from a model of 1 MB
+        arguments = {"model": nn.Sequential(nn.Embedding(20000, 4), nn.Linear(4, 20000)), "threads": 1}
+        arguments.update(train=(tokens, tokens), test=(tokens, tokens))
+        keys = {"workload.batch_size": 1, "run.memory": "1 MB"}
+        with self.assertRaises(consim.InputError) as caught:
+            consim.run(SCENARIO, loss=lambda z, y: F.cross_entropy(z.transpose(1, 2), y), **arguments, set=keys)
+        workers = float(str(caught.exception).split(" GB for the workers")[0].split()[-1])
+        self.assertGreater(workers, 2 * 0.082)  # the logits and their softmax
+
     def test_a_small_run_is_tried(self):
         needs = consim.estimate(SCENARIO, **task(nn.Linear(512, 4)))
         self.assertEqual(needs.steps, 4)
