@@ -55,7 +55,7 @@ class Terms(NamedTuple):
 
 def terms_of(loss: Tensor, criteria: Sequence[Criterion], targets: Any, samples: int) -> Terms:
     """Returns d_k, given the criteria that were called for the loss."""
-    heads = of_targets(criteria, loss, targets)
+    heads = criteria if len(criteria) == 1 else of_targets(criteria, loss, targets)
     if not heads or not heads[0].has_labels:
         return Terms(samples, samples)
     head, counted = heads[0], int(heads[0].counted.sum())

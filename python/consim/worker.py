@@ -187,7 +187,7 @@ class Worker:
     def check_micro_batches(self, rows: Rows, batch: Batch, count: int, size: int) -> None:
         """Compares up to four micro-batches together with their weighted mean, in evaluation mode.
 
-        At the initial parameters, most weightings give the same loss, so its gradient by the outputs is compared too."""
+        At the start, most weightings give the same loss, so its gradient by the outputs is compared too."""
         count = min(count, 4 * size)
         batch, mean = next(micro_batches.split(batch, count, count))[0], micro_batches.Mean(count)
         with self._exclusive(0), contextlib.suppress(Exception):  # an evaluation reports its own errors
