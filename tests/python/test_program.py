@@ -66,7 +66,7 @@ class Program(unittest.TestCase):
         done = self.run_program("export", "a.h5", "--model", "a.pt")
         if not hasattr(torch.jit, "trace"):  # the newest PyTorch has dropped it
             self.assertEqual(done.returncode, 2)
-            self.assertIn("can't write TorchScript; load the model with open_result(…).state_dict()", done.stderr)
+            self.assertIn("can't write TorchScript; export the parameters with --model NAME.npz", done.stderr)
             return
         self.assertEqual((done.returncode, done.stderr), (0, ""))
         outputs = torch.jit.load(str(self.folder / "a.pt"))(torch.zeros(3, 1, 8, 8))

@@ -12,7 +12,7 @@
 #include "topologies/spec.h"
 
 namespace sim = consim::sim;
-static_assert(std::is_copy_constructible_v<sim::Engine>);
+static_assert(std::is_move_constructible_v<sim::Engine>);
 static_assert(std::is_move_constructible_v<sim::Store>);
 static_assert(sim::kWithQuorum == 1);
 
