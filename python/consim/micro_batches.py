@@ -39,7 +39,7 @@ def _samples(value: Any, first: int, last: int) -> Any:
 
 INEXACT = (
     "workload.micro_batch_size: the weighted losses of the micro-batches don't add up to the loss of the whole batch, "
-    "so the key changes the gradient; this happens if the loss is a sum, compares samples, has its own weights, or "
+    "so the key changes the gradient; this happens if the loss is a sum, compares samples, weights its terms, or "
     "adds other terms to a cross-entropy with `ignore_index` or class weights"
 )
 
@@ -50,7 +50,7 @@ class Terms(NamedTuple):
     samples: int
     weight: float  # d_k
     exact: float = math.nan  # the d_k that its cross-entropy alone would need
-    divisor: str = ""  # of a summed cross-entropy: "targets", "size", or "unknown" if there are no targets
+    divisor: str = ""  # what divides a summed cross-entropy: "targets", "size", or "unknown" without targets
 
 
 def terms_of(loss: Tensor, criteria: Sequence[Criterion], targets: Any, samples: int) -> Terms:
@@ -75,7 +75,7 @@ def terms_of(loss: Tensor, criteria: Sequence[Criterion], targets: Any, samples:
 
 
 def _masked_terms(loss: Tensor, head: Criterion, samples: int) -> Terms | None:
-    """Finds a mask that the loss applies to an unreduced cross-entropy, from the derivative by its elements."""
+    """Finds a mask on an unreduced cross-entropy, from the derivative of the loss."""
     if head.result.dim() == 0 or not (loss.requires_grad and head.result.requires_grad):
         return None
     (weights,) = torch.autograd.grad(loss, head.result, retain_graph=True, allow_unused=True)
@@ -87,7 +87,7 @@ def _masked_terms(loss: Tensor, head: Criterion, samples: int) -> Terms | None:
     if len(used) == 0:
         return Terms(samples, 0, 0, "unknown")
     for terms, divisor in ((len(used), "targets"), (weights.numel(), "size"), (samples, "size")):
-        if len(used) < head.counted.sum() and ((used * terms - 1).abs() < 1e-5).all():
+        if len(used) < head.counted.sum() and ((used * terms - 1).abs() < 1e-5).all():  # float32 rounding
             return Terms(samples, terms, terms, divisor)
     return None
 

@@ -43,7 +43,7 @@ class Findings:
     needs_original: bool = False  # a deep copy wouldn't behave like the caller's model
     draws: bool = False  # steps draw random numbers
     computes_loss: bool = False  # the model's outputs include its loss, as those of Hugging Face models do
-    output_bytes: int = 0  # of the model's outputs, per sample
+    output_bytes: int = 0  # size of the model's outputs for one sample
     notes: list[str] = dataclasses.field(default_factory=list)
 
     def note(self, text: str) -> None:

@@ -187,7 +187,7 @@ class Worker:
     def check_micro_batches(self, rows: Rows, batch: Batch, count: int, size: int) -> None:
         """Compares up to four micro-batches together with their weighted mean, in evaluation mode.
 
-        At the start, most weightings give the same loss, so its gradient by the outputs is compared too."""
+        At initialization, most weightings give the same loss, so the gradients of the outputs are compared too."""
         count = min(count, 4 * size)
         batch, mean = next(micro_batches.split(batch, count, count))[0], micro_batches.Mean(count)
         with self._exclusive(0), contextlib.suppress(Exception):  # an evaluation reports its own errors
@@ -208,7 +208,7 @@ class Worker:
                 self._findings.note(micro_batches.INEXACT)
 
     def _loss_and_norm(self, batch: Batch, found: scoring.Forward) -> tuple[float, float]:
-        """Returns the loss and the norm of its gradient by the outputs, or 0 if an output is a scalar."""
+        """Returns the loss and the norm of its gradient with respect to the outputs, or 0 if an output is a scalar."""
         outputs = each(found.outputs, lambda one: one.detach().requires_grad_(one.is_floating_point()))
         leaves = [one for one in tensors_in(outputs) if one.requires_grad]
         if not leaves or any(one.dim() == 0 for one in leaves):
@@ -263,7 +263,8 @@ class Worker:
         for parameter in self._replica.trained.values():
             if parameter.grad is not None and mean.correction != 1:
                 parameter.grad.mul_(mean.correction)
-        if not mean.is_exact and computed_loss == self._findings.computes_loss:
+        is_first_trial = computed_loss != self._findings.computes_loss  # it missed the first micro-batch's criteria
+        if not mean.is_exact and not is_first_trial:
             self._findings.note(micro_batches.INEXACT)
         return mean.loss
 

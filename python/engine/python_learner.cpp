@@ -297,7 +297,8 @@ void PythonLearner::use_layout_of(std::uint64_t fingerprint) {
 // A worker has the parameters, and the gradient of one of them at a time unless the model is
 // borrowed. A process also has parameters and gradients in shared memory. The parameters of the
 // first thread exist already. The outputs count too, since a language model's logits can exceed
-// the model: a step keeps about three tensors of their size, and an evaluation four.
+// the model: three tensors of their size for a step and four for an evaluation, as fitted to the
+// peak of one such model.
 std::int64_t PythonLearner::worker_rows(int workers) const {
   const nb::gil_scoped_acquire lock;
   if (device_ != "cpu") return 0;

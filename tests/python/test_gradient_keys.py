@@ -100,7 +100,7 @@ class MicroBatches(unittest.TestCase):
         ):
             self.assert_equals_loop(nn.Embedding(7, 7), loss, (TOKENS, PADDED), BATCH, 1e-6)
 
-    def test_an_own_mask_gives_the_gradient_of_the_whole_batch(self):
+    def test_a_custom_mask_gives_the_gradient_of_the_whole_batch(self):
         def masked(logits, targets):
             return F.cross_entropy(logits.transpose(1, 2), targets.clamp(min=0), reduction="none") * (targets >= 0)
 
@@ -120,7 +120,7 @@ class MicroBatches(unittest.TestCase):
 
         model = Freezes(nn.Linear(4, 1500), nn.Linear(1500, 1500), nn.Tanh(), nn.Linear(1500, 3))
         model.register_buffer("steps", torch.zeros(()))
-        self.assert_equals_loop(model, F.cross_entropy, DATA, 3, 1e-4)  # sums of 1,500 terms
+        self.assert_equals_loop(model, F.cross_entropy, DATA, 3, 1e-4)  # float32 rounding in sums of 1,500 terms
 
     def test_a_loss_with_a_second_term_is_weighted_by_samples(self):
         def loss(logits, targets):
