@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <deque>
 #include <numeric>
 #include <optional>
 #include <utility>
@@ -99,9 +100,9 @@ std::vector<std::byte> narrow(Scalar scalar, const std::vector<double>& values) 
   return bytes;
 }
 
-void add_row(Scalar scalar, const std::vector<std::byte>& row, std::vector<double>& sum) {
+void add_row(Scalar scalar, const std::byte* row, std::vector<double>& sum) {
   with_type(scalar, [&]<class T>(T) {
-    const T* values = reinterpret_cast<const T*>(row.data());
+    const T* values = reinterpret_cast<const T*>(row);
     for (std::size_t c = 0; c < sum.size(); ++c) sum[c] += static_cast<double>(values[c]);
   });
 }
@@ -146,7 +147,8 @@ std::optional<std::vector<double>> recomputed_buffers(TensorWork& work, TensorWo
     tasks.push_back(work.submit(Statistics{&state, part}, {}));
   work.wait_for(lock, tasks);
   std::vector<double> sum(static_cast<std::size_t>(work.store.buffer_size));
-  for (const std::vector<std::byte>& one : state.statistics) add_row(work.store.scalar, one, sum);
+  for (const std::vector<std::byte>& one : state.statistics)
+    add_row(work.store.scalar, one.data(), sum);
   for (double& value : sum) value /= static_cast<double>(parts);
   return sum;
 }
@@ -158,11 +160,7 @@ std::vector<double> mean_over_sample(TensorWork& work, TensorWork::Lock& lock,
   const std::int64_t parts = work.learner.gradient_parts();
   std::vector<double> sum(static_cast<std::size_t>(work.store.dimension));
   std::int64_t samples = 0;
-  const std::int64_t at_once =
-      std::min<std::int64_t>(parts, work.store.saves_memory ? work.threads() : 16);
-  state.gradients.resize(static_cast<std::size_t>(at_once));
-  for (std::vector<std::byte>& one : state.gradients) one.resize(work.store.pool.row_bytes());
-  state.gradient_samples.assign(state.gradients.size(), 0);
+  const std::int64_t at_once = std::ssize(state.gradient_samples);
   for (std::int64_t first = 0; first < parts && !work.is_stopped(); first += at_once) {
     const auto count = static_cast<std::size_t>(std::min(at_once, parts - first));
     std::vector<TaskRef> tasks;
@@ -172,7 +170,7 @@ std::vector<double> mean_over_sample(TensorWork& work, TensorWork::Lock& lock,
     work.wait_for(lock, tasks);
     for (std::size_t slot = 0; slot < count; ++slot) {
       samples += state.gradient_samples[slot];
-      add_row(work.store.scalar, state.gradients[slot], sum);
+      add_row(work.store.scalar, state.gradient(slot), sum);
     }
   }
   for (double& value : sum) value /= static_cast<double>(samples);
@@ -196,6 +194,23 @@ void add_sharpness(TensorWork& work, TensorWork::Lock& lock, EvaluationState& st
   row.hessian_trace_error = found.trace_error;
 }
 
+// To save memory, the model and its gradients take rows that training has freed. Returns those.
+std::deque<TemporaryRow> allocate(TensorWork& work, EvaluationState& state) {
+  Store& store = work.store;
+  const auto at_once = static_cast<std::size_t>(std::min<std::int64_t>(
+      work.learner.gradient_parts(), store.saves_memory ? work.threads() : 16));
+  state.gradient_samples.resize(at_once);
+  std::deque<TemporaryRow> rows;
+  if (store.saves_memory) {
+    while (rows.size() <= at_once)
+      state.pooled.push_back(rows.emplace_back(store.pool.temporary()).data());
+  } else {
+    state.parameters.resize(store.pool.row_bytes());
+    state.gradients.assign(at_once, state.parameters);
+  }
+  return rows;
+}
+
 void score_splits(TensorWork& work, TensorWork::Lock& lock, EvaluationState& state) {
   std::vector<TaskRef> tasks;
   for (const Split split : {Split::kTrain, Split::kTest}) {
@@ -213,12 +228,8 @@ std::optional<Evaluation> evaluate(TensorWork& work, TensorWork::Lock& lock,
                                    const AveragedModel& model, std::vector<double>& buffers) {
   CONSIM_ASSERT(std::ssize(buffers) == work.store.buffer_size, buffers.size(),
                 work.store.buffer_size);
-  TemporaryRow row = work.store.pool.temporary();  // reuses the memory of a gradient
   EvaluationState state{.parameters = {}, .buffers = narrow(work.store.scalar, buffers)};
-  if (work.store.saves_memory)
-    state.pooled = row.data();
-  else
-    state.parameters.resize(work.store.pool.row_bytes());
+  const std::deque<TemporaryRow> rows = allocate(work, state);
   narrow(work.store.scalar, model.parameters, state.model());
   auto recomputed = recomputed_buffers(work, lock, state);
   if (recomputed) state.buffers = narrow(work.store.scalar, *recomputed);
@@ -265,12 +276,11 @@ void SampleGradient::run(Store& store, Workspace& workspace) const {
   LearnerWorker& worker = *workspace.worker;
   const Row x = Row(store.scalar, evaluation->model(), store.dimension);
   const Row buffers = store.buffers_in(evaluation->buffers);
-  std::vector<std::byte>& out = evaluation->gradients[slot];
-  const bool of_hessian = !evaluation->direction.empty();
-  if (of_hessian) out = evaluation->direction;
-  evaluation->gradient_samples[slot] =
-      of_hessian ? worker.hessian_product(part, x, buffers, store.row_in(out))
-                 : worker.sample_gradient(part, x, buffers, store.row_in(out));
+  const Row out(store.scalar, evaluation->gradient(slot), store.dimension);
+  std::ranges::copy(evaluation->direction, evaluation->gradient(slot));
+  evaluation->gradient_samples[slot] = evaluation->direction.empty()
+                                           ? worker.sample_gradient(part, x, buffers, out)
+                                           : worker.hessian_product(part, x, buffers, out);
 }
 
 void EvaluateNode::run(Store& store, Workspace& workspace) const {

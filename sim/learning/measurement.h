@@ -159,9 +159,13 @@ struct EvaluationState {
   std::vector<std::vector<std::byte>> gradients = {};
   std::vector<std::byte> direction = {};  ///< if set, Hessian-vector products replace gradients
   std::vector<std::int64_t> gradient_samples = {};  ///< sample count for each of `gradients`
-  std::byte* pooled = nullptr;                      ///< if set, it holds the parameters instead
+  /// If not empty, these rows of the pool hold the parameters and then the gradients instead.
+  std::vector<std::byte*> pooled = {};
 
-  std::byte* model() { return pooled != nullptr ? pooled : parameters.data(); }
+  std::byte* model() { return pooled.empty() ? parameters.data() : pooled.front(); }
+  std::byte* gradient(std::size_t slot) {
+    return pooled.empty() ? gradients[slot].data() : pooled[1 + slot];
+  }
   std::vector<WeightedScore>& scores(Split split) { return split == Split::kTrain ? train : test; }
 };
 

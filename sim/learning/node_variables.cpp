@@ -173,18 +173,24 @@ NodeGradient NodeVariables::pending_gradient(Lock& lock, NodeId id) {
   return gradient;
 }
 
-// A node's gradients run sequentially, because they update its buffers.
+// A node's gradients run sequentially, because they update its buffers. To save memory, there are
+// no more measured gradients than workers: another one waits until the oldest has been released.
 TaskRef NodeVariables::submit_gradient(const NodeGradient& gradient, TensorTask&& task) {
   Store& store = work_.store;
   Store::BufferTasks& buffers = store.buffer_tasks(gradient.node);
   after_.insert(after_.end(),
                 {store.writer(gradient.point), buffers.writer, buffers.fold, buffers.evaluation});
+  if (std::ssize(folds_) == work_.threads()) {
+    after_.push_back(folds_.front());
+    folds_.pop_front();
+  }
   ++gradient.moments->pending;
   const TaskRef ref = work_.submit(std::move(task), after_);
   buffers.writer = ref;
   if (gradient.copy == kNoRow) return ref;
   store.writer(gradient.copy) = ref;
-  measures_.fold(*gradient.moments, gradient.moments->gradient, gradient.copy);
+  const TaskRef fold = measures_.fold(*gradient.moments, gradient.moments->gradient, gradient.copy);
+  if (store.saves_memory) folds_.push_back(fold);
   store.pool.release(gradient.copy);
   return ref;
 }
@@ -467,6 +473,7 @@ void NodeVariables::resume() {
   for (const NodeEffects& effects : work_.store.effects)
     effects.require_fit(work_.learner.layout());
   work_.store.forget_tasks();
+  folds_.clear();
   common_.unmark_all();
   for (const RowId row : versions_.rows_in_use())
     if (work_.store.pool.uses(row) > 1) common_.mark(row);

@@ -18,6 +18,7 @@
 // All functions require the lock of the TensorWork.
 #pragma once
 
+#include <deque>
 #include <span>
 #include <vector>
 
@@ -114,6 +115,7 @@ class NodeVariables {
   CommonRows common_;
   std::vector<Node> nodes_;
   std::vector<TaskRef> after_;  ///< dependencies of the next task
+  std::deque<TaskRef> folds_;   ///< the tasks that release the last measured gradients
 };
 
 }  // namespace consim::sim

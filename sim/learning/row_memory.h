@@ -15,6 +15,7 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace consim::sim {
@@ -54,7 +55,8 @@ class TemporaryRow {
   ~TemporaryRow() {
     if (data_ != nullptr) memory_.give_back(data_);
   }
-  TemporaryRow(const TemporaryRow&) = delete;
+  TemporaryRow(TemporaryRow&& other) noexcept
+      : memory_(other.memory_), data_(std::exchange(other.data_, nullptr)) {}
   TemporaryRow& operator=(const TemporaryRow&) = delete;
 
   /// Takes the memory on first use.
