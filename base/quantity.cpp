@@ -19,9 +19,11 @@ struct Unit {
   double factor;
 };
 
+// Sizes are printed in the first unit that divides them, so those after B are only read.
 constexpr std::array kByteUnits = {
     Unit{"GiB", 1073741824.0}, Unit{"MiB", 1048576.0}, Unit{"KiB", 1024.0}, Unit{"GB", 1e9},
-    Unit{"MB", 1e6},           Unit{"kB", 1e3},        Unit{"B", 1.0}};
+    Unit{"MB", 1e6},           Unit{"kB", 1e3},        Unit{"B", 1.0},      Unit{"TiB", 0x1p40},
+    Unit{"TB", 1e12}};
 constexpr std::array kBandwidthUnits = {
     Unit{"Gbit/s", 1.25e8}, Unit{"Mbit/s", 1.25e5}, Unit{"kbit/s", 125.0}, Unit{"GB/s", 1e9},
     Unit{"MB/s", 1e6},      Unit{"kB/s", 1e3},      Unit{"bit/s", 0.125},  Unit{"B/s", 1.0}};

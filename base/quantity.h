@@ -37,7 +37,7 @@ struct FlopRate {
 };
 
 inline constexpr std::string_view kBytesSyntax =
-    "a number and a unit (B, kB, MB, GB, KiB, MiB or GiB), such as \"4 MiB\"";
+    "a number and a unit (B, kB, MB, GB, TB, KiB, MiB, GiB or TiB), such as \"4 MiB\"";
 /// Gbps, Mbps and kbps are also accepted.
 inline constexpr std::string_view kBandwidthSyntax =
     "a number and a unit (kbit/s, Mbit/s, Gbit/s, kB/s, MB/s or GB/s), such as \"10 Gbit/s\"";

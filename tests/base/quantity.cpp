@@ -26,11 +26,20 @@ std::ostream& operator<<(std::ostream& out, const Written<Value>& written) {
   return out << written.text;
 }
 
-const Written<std::int64_t> kSizes[] = {
-    {"4 MiB", 4'194'304},     {"1500 B", 1500}, {"1.5KiB", 1536},
-    {"2 GB", 2'000'000'000},  {"0 B", 0},       {"1e3 kB", 1'000'000},
-    {"1.001 kB", 1001},       {"0.1 kB", 100},  {"9007199254740993 B", 9'007'199'254'740'993},
-    {"8 GiB", 8'589'934'592}, {"4 KB", 4000},   {"12 bytes", 12}};
+const Written<std::int64_t> kSizes[] = {{"4 MiB", 4'194'304},
+                                        {"1500 B", 1500},
+                                        {"1.5KiB", 1536},
+                                        {"2 GB", 2'000'000'000},
+                                        {"1.5 TB", 1'500'000'000'000},
+                                        {"2 TiB", 2'199'023'255'552},
+                                        {"0 B", 0},
+                                        {"1e3 kB", 1'000'000},
+                                        {"1.001 kB", 1001},
+                                        {"0.1 kB", 100},
+                                        {"9007199254740993 B", 9'007'199'254'740'993},
+                                        {"8 GiB", 8'589'934'592},
+                                        {"4 KB", 4000},
+                                        {"12 bytes", 12}};
 
 BOOST_DATA_TEST_CASE(written_sizes_are_read, data::make(kSizes), written) {
   const auto size = parse_bytes(written.text);

@@ -74,11 +74,11 @@ const Wrong kWrongValues[] = {
      "f.toml:7:13: cluster.step_time: found \"0 s\"; " DURATION ", above 0, at most 1000 h"},
     {"[cluster]\nmessage_size = '4 Mbit'",
      "f.toml:7:16: cluster.message_size: found \"4 Mbit\"; expected a number and a unit (B, kB, "
-     "MB, GB, KiB, MiB or GiB), "
+     "MB, GB, TB, KiB, MiB, GiB or TiB), "
      "such as \"4 MiB\", at most 1024 GiB"},
     {"[cluster]\nmessage_size = '1099511627777 B'",
      "f.toml:7:16: cluster.message_size: found \"1099511627777 B\"; expected a number and a unit "
-     "(B, kB, MB, GB, KiB, MiB or GiB), such as \"4 MiB\", at most 1024 GiB"},
+     "(B, kB, MB, GB, TB, KiB, MiB, GiB or TiB), such as \"4 MiB\", at most 1024 GiB"},
     {"[cluster.network]\nlatency = '1001 h'\nbandwidth = '10 Gpbs'",
      "f.toml:7:11: cluster.network.latency: found \"1001 h\"; " DURATION ", at most 1000 h\n"
      "f.toml:8:13: cluster.network.bandwidth: found \"10 Gpbs\"; " BANDWIDTH},
