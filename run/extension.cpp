@@ -79,8 +79,6 @@ bool is_extended(const fs::path& output, const Scenario& scenario) {
 
 }  // namespace
 
-fs::path extension_path(const fs::path& output) { return output.string() + ".end.checkpoint"; }
-
 std::string obstacle_to_extension(const Scenario& scenario) {
   for (const std::string& found :
        {obstacle_in("optimizer.learning_rate", scenario.optimizer.learning_rate),

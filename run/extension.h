@@ -25,8 +25,7 @@
 
 namespace consim::run {
 
-/// Returns `<output>.end.checkpoint`.
-std::filesystem::path extension_path(const std::filesystem::path& output);
+using record::extension_path;
 
 /// Returns why the steps of a run depend on its length, or an empty string if they don't.
 std::string obstacle_to_extension(const scenarios::Scenario& scenario);

@@ -201,7 +201,7 @@ std::string check_memory(const scenarios::Scenario& scenario, const Assembly& pa
   if (!scenario.run.scratch && need.in_ram() - need.nodes < budget &&
       need.in_ram() < base::address_limit())
     advice += "keep the nodes on disk with run.scratch, ";
-  if (need.resident > budget) advice = "use less data, ";
+  if (need.resident > budget) advice = "this process holds more than that already; free memory, ";
   throw base::InputError({.key = "run.memory",
                           .what = what,
                           .allowed = advice + "or set a larger run.memory to try anyway"});

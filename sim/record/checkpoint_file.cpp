@@ -134,6 +134,10 @@ std::filesystem::path checkpoint_path(const std::filesystem::path& output) {
   return output.string() + ".checkpoint";
 }
 
+std::filesystem::path extension_path(const std::filesystem::path& output) {
+  return output.string() + ".end.checkpoint";
+}
+
 namespace {
 
 std::uint64_t size_of(const std::filesystem::path& path, std::ifstream& file) {

@@ -54,6 +54,8 @@ using CheckpointTexts = std::vector<CheckpointText>;
 
 /// Returns `<output>.checkpoint`.
 std::filesystem::path checkpoint_path(const std::filesystem::path& output);
+/// Returns `<output>.end.checkpoint`, from which a finished run is extended.
+std::filesystem::path extension_path(const std::filesystem::path& output);
 
 /// A checkpoint that is being written next to the existing one. All functions throw InputError if
 /// the file can't be written; the existing checkpoint is then untouched.

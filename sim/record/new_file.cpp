@@ -56,9 +56,11 @@ void require_writable(const std::filesystem::path& path, bool overwrite) {
   if (!std::filesystem::is_regular_file(status))
     base::refuse_file(path, "exists and is not a regular file");
   if (overwrite) return;
-  base::refuse_file(path, resumable
-                              ? "already exists; --resume continues it, --overwrite replaces it"
-                              : "already exists; --overwrite replaces it");
+  if (resumable)
+    base::refuse_file(path, "already exists; --resume continues it, --overwrite replaces it");
+  if (std::filesystem::exists(extension_path(path), error))
+    base::refuse_file(path, "already exists; --resume extends it, --overwrite replaces it");
+  base::refuse_file(path, "already exists; --overwrite replaces it");
 }
 
 results::LockFile lock_output(const std::filesystem::path& path, bool overwrite) {

@@ -86,6 +86,11 @@ class Extension(program.ProgramTest):
         self.run_ok(*self.words(output, stop), "--overwrite")
         self.refused(*self.words(output, stop, "run.steps=60"), "--resume", says=["ended early"])
 
+    def test_the_error_for_an_existing_result_says_that_it_can_be_extended(self):
+        output = self.folder / "run.h5"
+        self.run_ok(*self.words(output))
+        self.refused(*self.words(output, "run.steps=60"), says=["--resume extends it"])
+
     def test_without_the_key_no_state_is_kept_and_the_error_names_it(self):
         output = self.folder / "run.h5"
         self.run_ok(*self.words(output))
