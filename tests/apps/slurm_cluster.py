@@ -97,6 +97,11 @@ class SlurmCluster:
     def say(self, *command):
         return subprocess.run(command, env=self.environment, capture_output=True, text=True, check=False).stdout
 
+    def has_ended(self, job):
+        """Whether the job has left the queue. A busy controller that doesn't answer is no sign of that."""
+        states = self.say("squeue", "--noheader", "--states=all", "--format=%T", f"--jobs={job}").split()
+        return bool(states) and set(states) <= {"COMPLETED", "FAILED", "CANCELLED"}
+
     def tasks_on(self, machine):
         """How many programs srun has started there."""
         return (self.folder / f"{machine}.log").read_text().count("launch task")

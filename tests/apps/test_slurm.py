@@ -51,7 +51,8 @@ class Slurm(program.ProgramTest):
         return done.stdout.strip()
 
     def assert_all_complete(self, job):
-        self.cluster.wait_for(lambda: not self.cluster.say("squeue", "--noheader", f"--jobs={job}"), 100)
+        self.cluster.wait_for(lambda: self.cluster.has_ended(job), 100)
+        self.assertIn(": 4 complete", (self.folder / "job.log").read_text())
         self.assertEqual(len(self.expected), 4)
         for file in self.expected:
             self.assert_same_result(self.results / file.name, file)
@@ -96,7 +97,7 @@ class Slurm(program.ProgramTest):
         job = self.submit()
         self.cluster.wait_for(lambda: len(list(self.results.glob("*.h5"))) >= 2)
         self.cluster.say("scancel", job)
-        self.cluster.wait_for(lambda: not self.cluster.say("squeue", "--noheader", f"--jobs={job}"))
+        self.cluster.wait_for(lambda: self.cluster.has_ended(job))
         self.assertIn("JobState=CANCELLED", self.cluster.say("scontrol", "show", "job", job))
 
     def test_a_run_that_dies_is_the_only_one_lost(self):
@@ -105,7 +106,7 @@ class Slurm(program.ProgramTest):
         run = r"(^consim|main\(\)\)) run .*results/sweep/"  # pip's command starts Python with -c
         victim = self.cluster.wait_for(lambda: self.cluster.say("pgrep", "--full", run)).split()[0]
         subprocess.run(["kill", f"-{signal.SIGKILL.value}", victim], check=True)
-        self.cluster.wait_for(lambda: not self.cluster.say("squeue", "--noheader", f"--jobs={job}"), 100)
+        self.cluster.wait_for(lambda: self.cluster.has_ended(job), 100)
         self.assertRegex((self.folder / "job.log").read_text(), "[34] complete")  # the first batch continues the other one's
         self.assert_all_complete(self.submit())
 
