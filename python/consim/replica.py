@@ -16,6 +16,7 @@ import torch
 from torch import Tensor, nn
 
 from consim import _engine, reach
+from consim.frozen import constant_buffers
 from consim.node_state import Form, NodeState
 from consim.snapshot import Change, Contents, Snapshot, position, same_bits
 from consim.state_dicts import LOSS
@@ -112,7 +113,9 @@ class Replica:
 
     def _kept_slots(self) -> Iterator[tuple[reach.Slot, Form]]:
         kept = self.findings.kept
+        constants = dict(constant_buffers(self.model, kept))
         buffers = [name for name, one in self.model.named_buffers() if name in kept or one.dtype == torch.float32]
+        buffers = [name for name in buffers if name not in constants]
         known = {slot.name: slot for slot, _ in reversed(self.inside.tensors) if slot.container.is_registry}
         for name in [*buffers, *sorted(kept.keys() - {*buffers, *self.trained})]:
             slot = known.get(name) or self.inside.slot(name)

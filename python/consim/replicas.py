@@ -19,7 +19,7 @@ import torch
 from torch import Tensor, nn
 
 from consim import _engine, reach
-from consim.frozen import FrozenWeights
+from consim.frozen import FrozenWeights, constant_buffers
 from consim.replica import Discovery, Findings, Replica, replacement_error
 from consim.snapshot import Containers, Contents, are_same, position
 from consim.state_dicts import LOSS
@@ -52,7 +52,8 @@ class Replicas:
             given = {slot.name: one for slot, one in self._inside.tensors} | dict(model.named_parameters())
             given = {name: one.detach() for name, one in given.items() if one.requires_grad}
             is_shared = device.type == "cpu" and not findings.needs_original
-            self._frozen = FrozenWeights(model.named_parameters() if is_shared else ())
+            constants = [*model.named_parameters(), *constant_buffers(model, findings.kept)] if is_shared else []
+            self._frozen = FrozenWeights(constants, (one for _, one in self._inside.tensors))
             self._contents = Contents(self._frozen.copies())
             self.first = self._first()
             self._initial = [_initial_value(given.get(name), one) for name, one in self.first.trained.items()]
@@ -109,7 +110,8 @@ class Replicas:
         plain = (one for _, one in self._inside.tensors if type(one) is Tensor and not one.requires_grad)
         cloned = {id(one): one.clone() for one in plain if one.device.type not in ("cpu", "cuda")}
         for name, weight in self._frozen.copies().items():
-            cloned[id(self._frozen.given[name])] = nn.Parameter(weight, requires_grad=False)
+            shared = self._frozen.given[name]
+            cloned[id(shared)] = nn.Parameter(weight, False) if isinstance(shared, nn.Parameter) else weight
         row = _copy_into_row(self._model, cloned) if self._device.type == "cpu" else None
         model, loss = copy.deepcopy((self._model, self._loss if is_module else None), cloned)
         for own, given in zip(model.parameters(), self._model.parameters()):

@@ -78,6 +78,10 @@ class Task:
                 return Training(self, Settings(**settings))
             except Discovery as discovery:
                 self.learn(discovery)
+            except RuntimeError as error:
+                if self.findings.needs_original or "not resizable" not in str(error):
+                    raise
+                self.learn(Discovery({}, needs_original=True))  # the copies in frozen.py can't grow
 
     def keep_state(self, shapes: Mapping[str, Sequence[int]]) -> None:
         """Makes nodes keep the state that a result file has arrays for."""

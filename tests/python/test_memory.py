@@ -2,13 +2,19 @@
 
 import copy
 import pathlib
+import signal
+import tempfile
 import unittest
+from types import SimpleNamespace
+from unittest import mock
 
+import reference
 import torch
 import torch.nn.functional as F
 from torch import nn
 
 import consim
+from consim import frozen, worker
 from consim.frozen import FrozenWeights
 
 SCENARIO = {"topology": {"family": "ring", "nodes": 4}, "workload": {"batch_size": 8}, "run": {"steps": 4}}
@@ -41,11 +47,72 @@ class Merging(nn.Module):
         return self.base(x) + (F.linear(x, self.adapter) if self.training else 0)
 
 
+class Table(nn.Linear):
+    """Has a buffer of 2 MiB. `change(table, step)` is called in each training step."""
+
+    def __init__(self, persistent=False, change=None):
+        super().__init__(512, 4)
+        self.register_buffer("table", torch.randn(1024, 512), persistent=persistent)
+        self.steps, self.change = 0, change
+
+    def forward(self, x):
+        if self.training and self.change:
+            self.steps += 1
+            self.change(self.table, self.steps)
+        return super().forward(x + self.table[-1])
+
+
+class ConstantBuffers(unittest.TestCase):
+    def test_nodes_do_not_keep_one_and_the_model_is_the_same(self):
+        arguments = task(Table())
+        saved = Table(persistent=True)
+        saved.load_state_dict({**arguments["model"].state_dict(), "table": arguments["model"].table})
+        shared, kept = consim.run(SCENARIO, **arguments), consim.run(SCENARIO, **{**arguments, "model": saved})
+        self.assertEqual(set(shared.model_shapes()), {"weight", "bias"})
+        self.assertTrue(torch.equal(shared.state_dict()["weight"], kept.state_dict()["weight"]))
+        saved.load_state_dict(consim.open_result(kept.path).state_dict())  # a file has all of the state dict
+
+    def test_one_that_changes_trains_as_in_pytorch(self):
+        changes = {
+            "at once": lambda table, step: table[-1].mul_(0.5),
+            "late, through .data": lambda table, step: step == 3 and table.data[-1].zero_(),
+            "resized": lambda table, step: table.resize_(2048, 512).resize_(1024, 512).mul_(0.5),
+        }
+        for name, change in changes.items():
+
+            def make(change=change):
+                torch.manual_seed(0)
+                inputs, targets = torch.randn(64, 512), torch.arange(64) % 4
+                return SimpleNamespace(model=Table(change=change), loss=F.cross_entropy, inputs=inputs, targets=targets)
+
+            with self.subTest(name):
+                reference.compare(make, reference.Setup(steps=4), 2e-5)  # the tolerance of test_reference.py
+
+    def test_a_checkpoint_in_which_nodes_keep_it_resumes(self):
+        arguments, gradient = {**task(Table()), "threads": 1}, worker.Worker.gradient
+
+        def interrupting(self, arrays, seed, samples, place, wanted):
+            if place == (0, 2):
+                signal.raise_signal(signal.SIGINT)
+            return gradient(self, arrays, seed, samples, place, wanted)
+
+        for models in ("averaged", "none"):
+            with self.subTest(models), tempfile.TemporaryDirectory() as folder:
+                keys = {"set": {"output.models": models, "run.steps": 400}}
+                output = pathlib.Path(folder, "run.h5")
+                with mock.patch.object(frozen, "_MIN_BUFFER_BYTES", 1 << 30):  # as in version 0.1.0
+                    whole = consim.run(SCENARIO, **arguments, **keys)
+                    with mock.patch.object(worker.Worker, "gradient", interrupting):
+                        self.assertRaises(KeyboardInterrupt, consim.run, SCENARIO, **arguments, **keys, output=output)
+                resumed = consim.run(SCENARIO, **arguments, **keys, output=output, resume=True)
+                self.assertEqual(resumed.summary["trajectory_hash"], whole.summary["trajectory_hash"])
+
+
 class Frozen(unittest.TestCase):
     def test_copies_share_their_memory_until_one_is_changed(self):
         weight = nn.Parameter(torch.ones(1 << 23), requires_grad=False)
-        frozen, before = FrozenWeights([("w", weight)]), proportional_bytes()
-        copies = [frozen.copies()["w"] for _ in range(6)]
+        shared, before = FrozenWeights([("w", weight)]), proportional_bytes()
+        copies = [shared.copies()["w"] for _ in range(6)]
         self.assertTrue(all(torch.equal(one, weight) for one in copies))
         self.assertLess(proportional_bytes() - before, 2 * 4 * weight.numel())
         copies[0][5] = 7
