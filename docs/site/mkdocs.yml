@@ -82,6 +82,7 @@ nav:
           - TorchScript models: own-networks.md
           - Non-IID data: non-iid.md
           - Language models and translation: text.md
+          - Step functions and data formats: step-functions.md
           - Fine-tuning with Hugging Face and LoRA: fine-tuning.md
           - Trained models: trained-models.md
           - Mixed precision: mixed-precision.md

@@ -2,19 +2,42 @@
 
 from __future__ import annotations
 
-import copy
 import dataclasses
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 import numpy
 import torch
 from torch import Tensor
 
-from consim import _engine
-from consim.samples import Arrays, Items, Place, Samples, Selection
+from consim import _engine, collation
+from consim.nested import cloned
+from consim.samples import Arrays, Columns, Items, Place, Samples, Selection
 
-Batch = tuple[Any, Any]  # inputs and targets
+_NO_IMAGES = "the inputs aren't images of channels × height × width"
+
+
+@dataclasses.dataclass(frozen=True)
+class Batch:
+    """The samples of a mini-batch. A custom `collate` is applied to each part, since a graph can't be sliced."""
+
+    content: Any  # the stacked samples, or with `collate` their list
+    size: int
+    collate: Callable[[list[Any]], Any] | None = None
+
+    def collated(self) -> Any:
+        return self.content if self.collate is None else self.collate(self.content)
+
+    def copy(self) -> Batch:
+        return Batch(cloned(self.content), self.size, self.collate)
+
+    def part(self, first: int, last: int) -> Batch:
+        last = min(last, self.size)
+        content = collation.part_of(self.content, first, last) if self.collate is None else self.content[first:last]
+        return Batch(content, last - first, self.collate)
+
+    def split(self, size: int) -> Iterator[Batch]:
+        return (self.part(first, first + size) for first in range(0, self.size, size))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -53,65 +76,44 @@ class Batches:
             raise _engine.InputError(
                 'cluster.attackers.kind: "label_flipping" needs one class for each sample; expected another kind'
             )
-        # A custom loss may count classes from 1.
-        self._first_class = int(train.labels.min()) if self._flipped and isinstance(train, (Arrays, Items)) else 0
+        is_custom = isinstance(train, (Arrays, Columns, Items))  # its loss may count classes from 1
+        self._first_class = int(train.labels.min()) if self._flipped and is_custom else 0
         self._augments = settings.augment and not train.augments
         shape = self.inputs.shape
         if self._augments and not (len(shape) == 3 and shape[0] <= min(shape[1:])):
             self._augments = False
-            note("workload.augment has no effect, since the inputs aren't images of channels × height × width")
+            cause = "collate_fn forms the batches" if train.collate else _NO_IMAGES
+            note(f"workload.augment has no effect, since {cause}")
 
     def training(self, indices: numpy.ndarray, place: Place) -> Batch:
-        inputs, targets = self.train.batch(torch.from_numpy(indices), place)
+        content, collate = self.train.read(torch.from_numpy(indices), place), self.train.collate
         if self._augments:
-            images = inputs.to("cpu", torch.float32, copy=True).contiguous()
+            images = content[0].to("cpu", torch.float32, copy=True).contiguous()
             _engine.augment(images.numpy(), self._seed, place)
-            inputs = torch.empty_like(inputs).copy_(images)
-        if place[0] in self._flipped:
-            is_one_hot = targets.dim() == 2 and targets.shape[1] > 1
-            targets = targets.flip(1) if is_one_hot else self._first_class + self.inputs.outputs - 1 - targets
-        return inputs, targets
+            content = torch.empty_like(content[0]).copy_(images), content[1]
+        if place[0] not in self._flipped:
+            return Batch(content, len(indices), collate)
+        if collate is None:
+            return Batch(self._flip(content), len(indices))
+        return Batch(content, len(indices), lambda samples: self._flip(collate(samples)))
+
+    def _flip(self, batch: Any) -> Any:
+        targets = collation.targets_of(batch)
+        if not isinstance(targets, Tensor):
+            raise _engine.InputError(
+                'cluster.attackers.kind: "label_flipping" finds no tensor of labels in a batch; expected another kind'
+            )
+        is_one_hot = targets.dim() == 2 and targets.shape[1] > 1
+        flipped = targets.flip(1) if is_one_hot else self._first_class + self.inputs.outputs - 1 - targets
+        return collation.with_targets(batch, flipped)
 
     def plain(self, indices: numpy.ndarray, of_training: bool) -> Batch:
         """Returns a batch without augmentation or label flipping, as for an evaluation."""
-        return (self.train if of_training else self.test).batch(torch.from_numpy(indices))
+        samples = self.train if of_training else self.test
+        return Batch(samples.read(torch.from_numpy(indices)), len(indices), samples.collate)
 
     def trial(self, size: int, number: int) -> numpy.ndarray:
         """The indices of the `number`-th batch for trial steps, spread over the training samples."""
         count = len(self.train)
         size = min(size, count)
         return (numpy.arange(size) * (count // size) + number * max(1, count // size // 2)) % count
-
-
-def each(value: Any, work: Callable[[Tensor], Tensor]) -> Any:
-    """Applies `work` to a tensor, or to the tensors in nested dicts, lists, tuples and dataclasses."""
-    if isinstance(value, Tensor):
-        return work(value)
-    if isinstance(value, Mapping):
-        make: Any = type(value)
-        return make({key: each(part, work) for key, part in value.items()})
-    if isinstance(value, (tuple, list)):
-        parts = [each(part, work) for part in value]
-        return type(value)(*parts) if hasattr(value, "_fields") else type(value)(parts)
-    if fields := _fields(value):
-        value = copy.copy(value)
-        for name, part in fields.items():
-            object.__setattr__(value, name, each(part, work))
-    return value
-
-
-def tensors_in(value: Any) -> Iterator[Tensor]:
-    """The tensors that `each` visits."""
-    if isinstance(value, Tensor):
-        yield value
-    elif isinstance(value, (Mapping, tuple, list)):
-        for part in value.values() if isinstance(value, Mapping) else value:
-            yield from tensors_in(part)
-    elif fields := _fields(value):
-        yield from tensors_in(fields)
-
-
-def _fields(value: Any) -> dict[str, Any]:
-    if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        return {field.name: getattr(value, field.name, None) for field in dataclasses.fields(value)}
-    return {"logits": value.logits} if "logits" in getattr(value, "__dict__", ()) else {}

@@ -13,14 +13,15 @@ from torch import Tensor, nn
 from torch.nn import functional as F
 
 from consim import _engine, networks, torch_state
-from consim.samples import NO_TARGET, Inputs, Place, Samples, samples_of
+from consim.given_data import samples_of
+from consim.samples import NO_TARGET, Inputs, Place, Samples
 from consim.training import Task
 
 if TYPE_CHECKING:
     from numpy.typing import ArrayLike
-    from torch.utils.data import Dataset
+    from torch.utils.data import DataLoader, Dataset
 
-    Data = Union[tuple[ArrayLike, ArrayLike], Dataset[Any], "Split"]
+    Data = Union[ArrayLike, tuple[ArrayLike, ...], Mapping[str, ArrayLike], Dataset[Any], DataLoader[Any], "Split"]
 
 
 def dataset(name: str, *, augment: bool = False, seed: int = 1, **keys: Any) -> tuple[Split, Split]:

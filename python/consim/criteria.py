@@ -12,7 +12,7 @@ from torch import Tensor
 from torch.nn import functional as F
 from torch.overrides import TorchFunctionMode
 
-from consim.batches import tensors_in
+from consim.nested import tensors_in
 
 THRESHOLDS = {F.binary_cross_entropy_with_logits: 0.0, F.binary_cross_entropy: 0.5}  # between the two classes
 _FUNCTIONS = {F.cross_entropy, F.nll_loss, *THRESHOLDS}

@@ -46,8 +46,10 @@ def estimate(
     *,
     model: nn.Module | None = None,
     loss: Callable[..., Tensor] | None = None,
+    step: Callable[[nn.Module, Any], Any] | None = None,
     train: Data | None = None,
     test: Data | None = None,
+    collate_fn: Callable[[list[Any]], Any] | None = None,
     rule: type[Rule] | Rule | None = None,
     set: Mapping[str, Any] | None = None,
     threads: int | None = None,
@@ -62,10 +64,12 @@ def estimate(
 
     Args:
         scenario: A scenario file, the name of an example, or a dict of scenario keys.
-        model: A custom model; requires `loss`, `train` and `test`.
+        model: A custom model; requires `loss` or `step`, `train` and `test`.
         loss: A function of (outputs, targets) that returns the mean loss of a batch.
+        step: Instead of `loss`, a function of (model, batch) that returns the mean loss.
         train: The samples to partition among the nodes.
         test: The samples on which the averaged model is evaluated.
+        collate_fn: A function that turns a list of samples into a batch.
         rule: A custom algorithm.
         set: Scenario keys to override.
         threads: The number of threads that compute gradients; by default one per available core.
@@ -84,7 +88,7 @@ def estimate(
         True
     """
     given, file = runs.read(scenario)
-    work = runs.Work(model, loss, train, test, rule, threads, processes, device)
+    work = runs.Work(model, loss, train, test, rule, threads, processes, device, step=step, collate_fn=collate_fn)
     what = {"scenario": given, "file": file, "set": runs.with_graphs(set or {}), "output": "unused.h5", "resume": False}
     found = runs.execute(work, what, True, _engine.estimate)
     for note in found["notes"]:

@@ -1,4 +1,4 @@
-"""Gradient accumulation: splits a mini-batch into micro-batches, and weights their losses.
+"""Gradient accumulation: weights the losses of the micro-batches of a mini-batch.
 
 If the loss L_k of micro-batch k is a mean over d_k terms, the mini-batch's loss is Σ d_k L_k / Σ d_k. Usually d_k is
 the number of samples. If the loss consists of one cross_entropy or nll_loss, it is their own denominator, which leaves
@@ -7,35 +7,13 @@ out `ignore_index` and sums class weights. Evaluations combine their batches in 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 import torch
 from torch import Tensor
 
-from consim.batches import Batch, each
 from consim.criteria import Criterion, of_targets
-
-
-def split(batch: Batch, count: int, size: int) -> Iterator[tuple[Batch, int, int]]:
-    """Yields the micro-batches of `count` samples, each with the index of its first sample and its size."""
-    for first in range(0, count, size):
-        last = min(first + size, count)
-        yield _samples(batch, first, last), first, last - first
-
-
-def _samples(value: Any, first: int, last: int) -> Any:
-    """Selects samples of a collated batch, in which strings form a list, and everything else is a tensor."""
-    if isinstance(value, Mapping):
-        make: Any = type(value)
-        return make({key: _samples(part, first, last) for key, part in value.items()})
-    if isinstance(value, (tuple, list)):
-        if all(isinstance(one, (str, bytes)) for one in value):
-            return value[first:last]
-        parts = [_samples(part, first, last) for part in value]
-        return type(value)(*parts) if hasattr(value, "_fields") else type(value)(parts)
-    return each(value, lambda one: one.narrow_copy(0, first, last - first) if one.is_sparse else one[first:last])
-
 
 INEXACT = (
     "workload.micro_batch_size: the weighted losses of the micro-batches don't add up to the loss of the whole batch, "

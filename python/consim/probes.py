@@ -16,13 +16,14 @@ import torch
 from torch import Tensor
 
 from consim import reach, torch_state
-from consim.batches import each, tensors_in
 from consim.description import TOLERANCE, describe
 from consim.evidence import Signal, Sketch
+from consim.nested import cloned, opened, placed, tensors_in
+from consim.objectives import Objective
 from consim.precision import autocast_type
 from consim.replica import Findings, Replica, Rows
 from consim.replicas import Replicas, lock_of
-from consim.samples import Arrays, Items, Samples
+from consim.samples import Arrays, Columns, Items, Samples
 from consim.snapshot import Containers, Contents, Snapshot
 from consim.source import short_hash
 from consim.state_dicts import LOSS
@@ -94,7 +95,9 @@ def _trained(task: Task) -> dict[str, Tensor]:
 def _content(samples: Samples) -> Any:
     if isinstance(samples, Arrays):
         return samples.inputs, samples.targets
-    return (samples.dataset, len(samples), samples.labels) if isinstance(samples, Items) else samples
+    if isinstance(samples, Items):
+        return samples.dataset, len(samples), samples.labels, *([samples.collate_fn] if samples.collate else [])
+    return samples.columns if isinstance(samples, Columns) else samples
 
 
 def _sketch(tensors: Iterable[Tensor], tolerance: float) -> Signal:
@@ -107,7 +110,7 @@ def _sketch(tensors: Iterable[Tensor], tolerance: float) -> Signal:
 @contextlib.contextmanager
 def _reading(samples: Samples) -> Iterator[None]:
     """Seeds a dataset's random transforms, and afterwards undoes what reading has changed, such as its cache."""
-    containers = reach.of_dataset(samples.dataset).containers if isinstance(samples, Items) else []
+    containers = reach.of_dataset(samples.dataset, samples.collate_fn).containers if isinstance(samples, Items) else []
     # Restoring only some of them could leave a cache inconsistent.
     is_watchable = all(len(one.holder) <= reach.MAX_ITEMS for one in containers)
     generators = samples.generators
@@ -126,19 +129,19 @@ def _spread(samples: Samples, count: int) -> Tensor:
 
 def _batch(samples: Samples) -> Any:
     with _reading(samples):
-        return each(samples.batch(_spread(samples, _BATCH_SIZE)), lambda tensor: tensor.to(_CPU, copy=True))
+        return cloned(placed(samples.batch(_spread(samples, _BATCH_SIZE)), _CPU))
 
 
 def _is_repeatable(samples: Samples) -> bool:
-    first, second = (_sketch(tensors_in(_batch(samples)), 0) for _ in range(2))
+    first, second = (_sketch(tensors_in(opened(_batch(samples))), 0) for _ in range(2))
     return first == second
 
 
 def _some_samples(samples: Samples) -> Signal:
-    elements = sum(one.numel() for one in tensors_in(_batch(samples))) // _BATCH_SIZE
+    elements = sum(one.numel() for one in tensors_in(opened(_batch(samples)))) // _BATCH_SIZE
     count = min(max(_MAX_ELEMENTS // max(elements, 1), 16), _MAX_SAMPLES)
     with _reading(samples):
-        return _sketch(tensors_in(samples.batch(_spread(samples, count))), _SAMPLE_TOLERANCE)
+        return _sketch(tensors_in(opened(samples.batch(_spread(samples, count)))), _SAMPLE_TOLERANCE)
 
 
 def _at_fixed_point(task: Task) -> dict[str, Signal]:
@@ -148,7 +151,9 @@ def _at_fixed_point(task: Task) -> dict[str, Signal]:
         findings = Findings(kept={name: None for name in _trained(task) if name.startswith(LOSS)})
         replicas = Replicas(task.model, task.loss, _CPU, findings)
         with contextlib.closing(replicas):
-            first, nearby = (_evaluate(replicas, batch, _fixed_point(replicas.first, shift)) for shift in (0, 1e-4))
+            objective = task.objective(replicas.first.model, replicas.first.loss)
+            points = (_fixed_point(replicas.first, shift) for shift in (0, 1e-4))
+            first, nearby = (_evaluate(replicas, objective, batch, point) for point in points)
     is_coarse = any(one.dtype in (torch.float16, torch.bfloat16) for _, one in replicas.first.inside.tensors)
     tolerances = {key: max(0.1 if is_coarse else 1e-3, 10 * one.distance(nearby[key])) for key, one in first.items()}
     return {key: dataclasses.replace(first[key], tolerance=one) for key, one in tolerances.items() if one < 1}
@@ -166,7 +171,7 @@ def _fixed_point(replica: Replica, shift: float) -> numpy.ndarray:
     return row
 
 
-def _evaluate(replicas: Replicas, batch: Any, parameters: numpy.ndarray) -> dict[str, Signal]:
+def _evaluate(replicas: Replicas, objective: Objective, batch: Any, parameters: numpy.ndarray) -> dict[str, Signal]:
     """Runs in evaluation mode, since the masks of dropout differ between CPUs."""
     replica, outside = replicas.first, replicas.outside
     shared = [outside, *(reach.inside(one, None) for one in outside.modules.values())]
@@ -179,10 +184,10 @@ def _evaluate(replicas: Replicas, batch: Any, parameters: numpy.ndarray) -> dict
         try:
             with replica.loaded(Rows(parameters, replica.state.initial, parameters)), torch.no_grad():
                 replica.model.eval()
-                inputs, targets = each(batch, Tensor.clone)
-                outputs = replica.model(inputs)
+                inputs, targets = objective.pair(cloned(batch))
+                outputs = objective.outputs(inputs)
                 found = {"outputs": _sketch((one for one in tensors_in(outputs) if one.is_floating_point()), 0)}
-                loss = float(replica.loss(outputs, targets))
+                loss = float(objective.loss(outputs, targets))
         finally:
             snapshot.restore(snapshot.changes(thorough=True))
         if torch_state.generator_states() != before:

@@ -296,9 +296,10 @@ def outside(state: Reach, loss: Any) -> Reach:
     return found
 
 
-def of_dataset(dataset: Any) -> Reach:
+def of_dataset(dataset: Any, collate_fn: Any = None) -> Reach:
     """A dataset's attributes, and what its code refers to."""
     found = Reach(Reach())
+    found.add(collate_fn, _unnamed("collate_fn"))
     pending = [dataset]
     for one in pending:  # through the wrappers of torch.utils.data and torchvision's Compose
         found.add(one, _unnamed("dataset"))

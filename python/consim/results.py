@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import operator
 import os
 import pathlib
 import shutil
@@ -192,20 +193,23 @@ class Result:
         """The table with one row per evaluation of the averaged model."""
         return self.table("evaluations")
 
-    def state_dict(self) -> dict[str, Tensor]:
-        """Returns the average of the nodes' final models, for `load_state_dict`.
+    def state_dict(self, node: int | None = None) -> dict[str, Tensor]:
+        """Returns the average of the nodes' final models, or the final model of one node, for `load_state_dict`.
 
         A file opened with `consim.open_result` holds only the tensors that training changes. Load them with
         `strict=False` if the model also has frozen parameters.
 
-        Raises:
-            ValueError: The run hasn't ended yet, or stores no model (see `output.models`).
-        """
-        return state_dicts.of_model(self._stored_arrays(), self._template)
+        Args:
+            node: The number of a node, from 0. The run needs `output.models = "all"`.
 
-    def loss_state_dict(self) -> dict[str, Tensor]:
-        """Returns the averaged parameters and buffers of a trained loss module, such as an ArcFace head."""
-        return state_dicts.of_loss(self._stored_arrays())
+        Raises:
+            ValueError: The run hasn't ended yet, has no such node, or doesn't store the model (see `output.models`).
+        """
+        return state_dicts.of_model(self._stored_arrays(node), self._template)
+
+    def loss_state_dict(self, node: int | None = None) -> dict[str, Tensor]:
+        """Like `state_dict`, for the parameters and buffers of a trained loss module, such as an ArcFace head."""
+        return state_dicts.of_loss(self._stored_arrays(node))
 
     def scenario_text(self) -> str:
         """Returns the run's scenario as TOML, with all defaults filled in."""
@@ -215,8 +219,14 @@ class Result:
         """Returns the shape of each tensor of the stored model, by name. Works before the run has ended."""
         return self._read(lambda file: {name: file["model"][name].shape for name in _arrays(file["model"])})
 
-    def _stored_arrays(self) -> dict[str, Any]:
-        step, arrays = self._read(_model)
+    def _stored_arrays(self, node: int | None) -> dict[str, Any]:
+        if node is not None:
+            node, nodes = operator.index(node), self._read(_stored_nodes)
+            if nodes == 0:
+                raise ValueError(f'{self.path} has no models of single nodes; set output.models = "all"')
+            if not 0 <= node < nodes:
+                raise ValueError(f"node: found {node}; expected 0 to {nodes - 1}")
+        step, arrays = self._read(lambda file: _model(file, node))
         if step is None:
             raise ValueError(f'{self.path} has no model; set output.models = "averaged"')
         if not step:
@@ -297,12 +307,18 @@ def _whole_rows(group: h5py.Group) -> int | None:
     return min(map(len, growing), default=None)
 
 
-def _model(file: h5py.File) -> tuple[int | None, dict[str, Any]]:
-    """Returns the step at which the model was stored (0: not yet; None: never), and its arrays."""
+def _model(file: h5py.File, node: int | None) -> tuple[int | None, dict[str, Any]]:
+    """Returns the step at which the models were stored (0: not yet; None: never), and the arrays of one."""
     if "model" not in file:
         return None, {}
-    model = file["model"]
-    return int(model.attrs["step"]), {name: numpy.asarray(model[name][()]) for name in _arrays(model)}
+    group, index = (file["model"], ()) if node is None else (file["node_models"], node)
+    return int(file["model"].attrs["step"]), {
+        name: numpy.asarray(group[name][index]) for name in _arrays(file["model"])
+    }
+
+
+def _stored_nodes(file: h5py.File) -> int:
+    return len(file["node_models"][_arrays(file["model"])[0]]) if "node_models" in file else 0
 
 
 def _arrays(model: h5py.Group) -> list[str]:

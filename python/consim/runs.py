@@ -33,8 +33,10 @@ def run(
     *,
     model: nn.Module | None = None,
     loss: Callable[..., Tensor] | None = None,
+    step: Callable[[nn.Module, Any], Any] | None = None,
     train: Data | None = None,
     test: Data | None = None,
+    collate_fn: Callable[[list[Any]], Any] | None = None,
     rule: type[Rule] | Rule | None = None,
     set: Mapping[str, Any] | None = None,
     output: str | os.PathLike[str] | None = None,
@@ -54,12 +56,17 @@ def run(
     Args:
         scenario: A scenario file, the name of an example such as `"quickstart"`, or a dict of scenario keys such as
             `{"topology": {"family": "ring", "nodes": 16}}`.
-        model: A custom model; requires `loss`, `train` and `test`. By default, the scenario selects a built-in model.
+        model: A custom model; requires `loss` or `step`, `train` and `test`. By default, the scenario selects a
+            built-in model.
         loss: A function of (outputs, targets) that returns the mean loss of a batch. Parameters of a loss module are
             trained with the model.
-        train: The samples to partition among the nodes: a pair (inputs, targets) of tensors, arrays or DataFrames, or
-            a Dataset of (input, target) pairs.
+        step: Instead of `loss`, a function of (model, batch) that returns the mean loss, or a dict with "loss" and
+            optionally "logits". It gets a node's model, in evaluation mode for evaluations.
+        train: The samples to partition among the nodes: a pair (inputs, targets) of tensors, arrays or DataFrames, a
+            Dataset of (input, target) pairs, or a DataLoader. With `step`, samples can have any form, and an array, a
+            DataFrame, or a dict or tuple of arrays works too.
         test: The samples on which the averaged model is evaluated. Columns of DataFrames are matched by name.
+        collate_fn: A function that turns a list of samples into a batch, as for a DataLoader.
         rule: A custom algorithm: a subclass of consim.Rule, or an instance of one.
         set: Scenario keys to override, such as `{"topology.nodes": 32}`.
         output: Path of the result file. By default, a temporary file that is deleted with the returned object.
@@ -93,7 +100,7 @@ def run(
     given, file = read(scenario)
     folder = None if output is not None else tempfile.mkdtemp(prefix="consim-")
     output = output or os.path.join(str(folder), "result.h5")
-    work = Work(model, loss, train, test, rule, threads, processes, device, version)
+    work = Work(model, loss, train, test, rule, threads, processes, device, version, step, collate_fn)
     what = {"scenario": given, "file": file, "set": with_graphs(set or {}), "output": os.fspath(output)}
     try:
         with progress_bar.Bar(progress) as bar:
@@ -144,6 +151,8 @@ class Work:
     processes: int | None
     device: str
     version: str | None = None
+    step: Any = None
+    collate_fn: Any = None
 
     @property
     def workers(self) -> int:
@@ -154,8 +163,8 @@ def execute(
     work: Work, what: Mapping[str, Any], is_temporary: bool = False, call: Any = _engine.run, **more: Any
 ) -> dict[str, Any]:
     """Calls a function of the engine with the keyword arguments in `what` and `more`, and returns its summary."""
-    if work.model is None and not (work.loss is work.train is work.test is None):
-        raise _engine.InputError("model: missing; loss, train and test require a custom model")
+    if work.model is None:
+        task_of(work)
     arguments = {"keep_phases": [], "begin_from": [], "progress": None, **what, **more}
     with contextlib.ExitStack() as kept:
         tasks: list[Any] = []
@@ -209,26 +218,38 @@ def execute(
 def task_of(work: Work) -> Task | None:
     """Validates a custom model and its data, and wraps them for the engine. Returns None without a custom model."""
     if work.model is None:
+        if any(one is not None for one in (work.loss, work.step, work.train, work.test, work.collate_fn)):
+            raise _engine.InputError("model: missing; loss, step, train, test and collate_fn require a custom model")
         return None
-    from consim import samples, training  # imports PyTorch, which other runs don't need
+    from consim import given_data, objectives, training  # imports PyTorch, which other runs don't need
 
-    for name, value in {"model": work.model, "loss": work.loss}.items():
+    for name, value in {"model": work.model, "loss": work.loss, "step": work.step}.items():
         if isinstance(value, type):
             raise _engine.InputError(
                 f"{name}: found the class {value.__name__}; expected an object: {value.__name__}(…)"
             )
-    for name, value in {"loss": work.loss, "train": work.train, "test": work.test}.items():
+    if work.loss is not None and work.step is not None:
+        raise _engine.InputError("step: found loss too; expected only one of them, since a step computes its loss")
+    has_step = work.step is not None
+    function = work.step if has_step else work.loss
+    for name, value in {"loss": function, "train": work.train, "test": work.test}.items():
         if value is None:
-            raise _engine.InputError(f"{name}: missing; a model needs loss, train and test")
-    if not callable(work.loss):
+            raise _engine.InputError(f"{name}: missing; a model needs loss or step, train and test")
+    if has_step:
+        objectives.check_step(work.step, work.model)
+    elif not callable(work.loss):
         raise _engine.InputError(f"loss: found {work.loss!r}; expected a function of (outputs, targets)")
     if getattr(work.loss, "reduction", "mean") != "mean":
         raise _engine.InputError(f'loss: found reduction = "{work.loss.reduction}"; expected the mean of the samples')
-    train = samples.samples_of(work.train, "train")
-    test = samples.samples_of(samples.with_columns_of(work.train, work.test), "test")
-    return training.Task(
-        work.model, work.loss, train, test, torch_state.device_named(str(work.device)), _in_processes(work)
-    )
+    if work.collate_fn is not None and not callable(work.collate_fn):
+        raise _engine.InputError(f"collate_fn: found {work.collate_fn!r}; expected a function of a list of samples")
+    given = {"train": work.train, "test": given_data.with_columns_of(work.train, work.test)}
+    train, test = (given_data.samples_of(data, name, work.collate_fn, not has_step) for name, data in given.items())
+    device = torch_state.device_named(str(work.device))
+    task = training.Task(work.model, function, train, test, device, _in_processes(work))
+    task.objective = objectives.StepObjective if has_step else objectives.Objective
+    task.loader_batch_size = given_data.batch_size_of(work.train)
+    return task
 
 
 def _in_processes(work: Work) -> bool | None:

@@ -7,7 +7,7 @@ import dataclasses
 import functools
 import threading
 from abc import ABC, abstractmethod
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
 import numpy
@@ -15,7 +15,8 @@ import torch
 from torch import Tensor
 from torch.utils import data as torch_data
 
-from consim import _engine, reach
+from consim import _engine, collation, reach
+from consim.nested import each
 
 
 @dataclasses.dataclass(frozen=True)
@@ -35,7 +36,6 @@ NO_TARGET = -100  # cross_entropy's ignore_index, used for padding
 
 
 _NO_LABELS = numpy.zeros(0, numpy.int32)
-_PAIRS = "expected a pair (inputs, targets) of tensors, arrays or DataFrames, or a Dataset of (input, target) pairs"
 
 
 class Samples(ABC):
@@ -44,16 +44,22 @@ class Samples(ABC):
     labels: numpy.ndarray  # the class of each sample; empty without classes
     augments = False  # whether training batches already have the augmentation of `workload.augment`
     generators: Sequence[Any] = ()  # the dataset's own random generators, which the run seeds
+    collate: Callable[[list[Any]], Any] | None = None  # if set, `read` returns single samples for it
 
     @abstractmethod
     def __len__(self) -> int: ...
 
     @abstractmethod
-    def batch(self, indices: Tensor, place: Place | None = None) -> tuple[Any, Any]:
-        """Returns (inputs, targets). `place` is given for training batches, and seeds their augmentation."""
+    def batch(self, indices: Tensor, place: Place | None = None) -> Any:
+        """Returns the collated samples. `place` is given for training batches, and seeds their augmentation."""
+
+    def read(self, indices: Tensor, place: Place | None = None) -> Any:
+        """Returns the batch, or with `collate` the list of its samples."""
+        return self.batch(indices, place)
 
     def model_inputs(self) -> Inputs:
-        first, _ = self.batch(torch.zeros(1, dtype=torch.int64))
+        batch = self.batch(torch.zeros(1, dtype=torch.int64)) if self.collate is None else None
+        first = batch[0] if batch is not None and collation.is_pair(batch) else None
         classes = int(self.labels.max()) + 1 if len(self.labels) else 0
         return Inputs(list(first.shape[1:]) if isinstance(first, Tensor) else [], classes)
 
@@ -83,17 +89,43 @@ class Arrays(Samples):
     def batch(self, indices: Tensor, place: Place | None = None) -> tuple[Tensor, Tensor]:
         if self.inputs.is_sparse:
             return self.inputs.index_select(0, indices.to(self.inputs.device)), self.targets[indices]
-        return self.inputs[indices].contiguous(memory_format=self._format), self.targets[indices]
+        inputs, targets = _rows(self.inputs, indices), _rows(self.targets, indices)
+        return inputs.contiguous(memory_format=self._format), targets
 
     def find_labels(self) -> None:
         self.labels = _labels(_as_classes(self.targets))
 
 
+class Columns(Samples):
+    """An array, or a tuple or dict of arrays, with samples along the first dimension. A batch has the same form."""
+
+    def __init__(self, columns: Any, size: int) -> None:
+        """A column is a tensor, or a NumPy array of other objects such as strings."""
+        self.columns, self._size = columns, size
+        self.labels = _labels(collation.targets_of(columns))
+
+    def __len__(self) -> int:
+        return self._size
+
+    def batch(self, indices: Tensor, place: Place | None = None) -> Any:
+        return each(
+            self.columns,
+            lambda column: collation.usual_type(_rows(column, indices)),
+            lambda column: column[indices.numpy()].tolist(),
+        )
+
+    def find_labels(self) -> None:
+        if isinstance(targets := collation.targets_of(self.columns), Tensor):
+            self.labels = _labels(_as_classes(collation.signed(targets)))
+
+
 class Items(Samples):
     """A map-style Dataset, whose transforms run each time a sample is read."""
 
-    def __init__(self, dataset: Any, argument: str) -> None:
-        self.dataset, self._argument = dataset, argument
+    def __init__(self, dataset: Any, argument: str, collate_fn: Any = None, needs_pairs: bool = True) -> None:
+        self.dataset, self.collate_fn = dataset, collate_fn
+        self._argument, self._needs_pairs = argument, needs_pairs
+        self.collate = None if collate_fn is None else self._collate
         targets = _targets_of(dataset)
         self.labels = _labels(targets) if targets is not None and len(targets) == len(dataset) else _NO_LABELS
         self._one_reads = threading.Lock()  # few datasets are thread-safe
@@ -104,24 +136,47 @@ class Items(Samples):
 
     @functools.cached_property
     def _reach(self) -> reach.Reach:
-        return reach.of_dataset(self.dataset)
+        return reach.of_dataset(self.dataset, self.collate_fn)
 
     @property
     def generators(self) -> Sequence[Any]:  # type: ignore[override]
         return self._reach.generators
 
-    def batch(self, indices: Tensor, place: Place | None = None) -> tuple[Any, Any]:
-        with self._one_reads:
-            items = [self.dataset[i] for i in indices.tolist()]
-        _check_item(items[0], self._argument)
+    def batch(self, indices: Tensor, place: Place | None = None) -> Any:
+        items = self._items(indices)
+        if self.collate is not None:
+            return self.collate(items)
+        self._check_pair(items[0], f"{self._argument}: a sample is")
         try:
-            inputs, targets = torch_data.default_collate(items)
-        except (TypeError, RuntimeError) as error:
+            return collation.stacked(items)
+        except (TypeError, ValueError, RuntimeError, KeyError) as error:
             raise _engine.InputError(
                 f"{self._argument}: its samples can't be stacked into a batch ({str(error).splitlines()[0]}); expected "
-                "tensors, arrays or numbers, padded to the same shape"
+                "tensors, arrays or numbers, padded to the same shape, or else a collate_fn"
             ) from None
-        return inputs, targets
+
+    def read(self, indices: Tensor, place: Place | None = None) -> Any:
+        return self.batch(indices) if self.collate is None else self._items(indices)
+
+    def _items(self, indices: Tensor) -> list[Any]:
+        with self._one_reads:
+            return [self.dataset[i] for i in indices.tolist()]
+
+    def _collate(self, items: list[Any]) -> Any:
+        own = [dict(one) if type(one) is dict else one for one in items]  # some collators pop the labels
+        with self._one_reads:
+            batch = self.collate_fn(own)
+        self._check_pair(batch, "collate_fn: it returned")
+        return batch
+
+    def _check_pair(self, value: Any, subject: str) -> None:
+        if not self._needs_pairs or collation.is_pair(value):
+            return
+        found = f"a {type(value).__name__}" + (f" of {len(value)} values" if isinstance(value, (tuple, list)) else "")
+        found = f"a dict with the keys {', '.join(map(str, value))}" if isinstance(value, Mapping) else found
+        raise _engine.InputError(
+            f"{subject} {found}; expected a pair (input, target), or step=lambda model, batch: … instead of loss="
+        )
 
     def find_labels(self) -> None:
         """A `targets` attribute is trusted if some samples confirm it: a transform may change the labels."""
@@ -135,7 +190,13 @@ class Items(Samples):
         self._has_checked_labels = True
 
     def _read_labels(self, indices: Tensor) -> numpy.ndarray:
-        targets = self.batch(indices)[1]
+        if self.collate is None:
+            targets = collation.targets_of(self.batch(indices))
+        else:  # it may pad or mix the labels
+            try:
+                targets = torch.stack([torch.as_tensor(collation.targets_of(one)) for one in self._items(indices)])
+            except (TypeError, ValueError, RuntimeError):  # no numbers, or sequences of different lengths
+                return _NO_LABELS
         return _labels(_as_classes(targets)) if isinstance(targets, Tensor) else _NO_LABELS
 
     @contextlib.contextmanager
@@ -156,12 +217,20 @@ class Selection(Samples):
     def __init__(self, whole: Samples, indices: numpy.ndarray) -> None:
         self._whole, self._indices = whole, torch.from_numpy(indices)
         self.labels = whole.labels[indices] if len(whole.labels) else _NO_LABELS
+        self.collate = whole.collate
 
     def __len__(self) -> int:
         return len(self._indices)
 
-    def batch(self, indices: Tensor, place: Place | None = None) -> tuple[Any, Any]:
+    def batch(self, indices: Tensor, place: Place | None = None) -> Any:
         return self._whole.batch(self._indices[indices], place)
+
+    def read(self, indices: Tensor, place: Place | None = None) -> Any:
+        return self._whole.read(self._indices[indices], place)
+
+
+def _rows(tensor: Tensor, indices: Tensor) -> Tensor:
+    return collation.signed(tensor[indices])
 
 
 def _is_handle(value: Any) -> bool:
@@ -172,7 +241,7 @@ def _is_handle(value: Any) -> bool:
 def _targets_of(dataset: Any) -> Any:
     """Returns a dataset's targets without reading its samples, or None if it doesn't list them."""
     if isinstance(dataset, torch_data.TensorDataset):
-        return dataset.tensors[-1].cpu()
+        return dataset.tensors[1].cpu() if len(dataset.tensors) == 2 else None
     if isinstance(dataset, torch_data.Subset):
         whole = _targets_of(dataset.dataset)
         labels = _NO_LABELS if whole is None else _labels(whole)
@@ -199,106 +268,6 @@ def _labels(targets: Any) -> numpy.ndarray:
         return _NO_LABELS
     is_class = targets.ndim == 1 and targets.dtype.kind in "biu" and len(targets) > 0 and targets.min() >= 0
     return targets.astype(numpy.int32) if is_class else _NO_LABELS
-
-
-def samples_of(data: Any, argument: str) -> Samples:
-    """Validates and wraps the data that the caller passed as `argument`."""
-    if isinstance(data, Samples):
-        return data
-    if problem := _problem_with(data):
-        raise _engine.InputError(f"{argument}: {problem}")
-    if isinstance(data, (tuple, list)) and len(data) == 2:
-        inputs, targets = (
-            _tensor_of(part, f"{argument}: its {name}") for part, name in zip(data, ("inputs", "targets"))
-        )
-        if len(inputs) != len(targets):
-            raise _engine.InputError(f"{argument}: {len(inputs)} inputs, but {len(targets)} targets")
-        samples: Samples = Arrays(inputs, targets)
-    else:
-        samples = Items(data, argument)
-    if len(samples) == 0:
-        raise _engine.InputError(f"{argument}: has no samples")
-    return samples
-
-
-def with_columns_of(train: Any, test: Any) -> Any:
-    """Returns the test data with the columns of its DataFrames in the order of the training data's."""
-    if not all(isinstance(data, (tuple, list)) and len(data) == 2 for data in (train, test)):
-        return test
-    return tuple(_aligned(*parts) for parts in zip(train, test, ("inputs", "targets")))
-
-
-def _aligned(train: Any, test: Any, name: str) -> Any:
-    if not (hasattr(train, "columns") and hasattr(test, "columns")):
-        return test
-    wanted, found = list(train.columns), list(test.columns)
-    if wanted == found:
-        return test
-    if set(wanted) == set(found) and len(wanted) == len(found) == len(set(found)):
-        return test[wanted]
-    missing, extra = [one for one in wanted if one not in found], [one for one in found if one not in wanted]
-    problems = [f"{verb} {names[:5]}" for verb, names in (("lack", missing), ("also have", extra)) if names]
-    raise _engine.InputError(
-        f"test: its {name} {' and '.join(problems) or 'repeat a name in another order'}; expected the columns of "
-        "train, or an array from .to_numpy() to match them by position"
-    )
-
-
-def _problem_with(data: Any) -> str:
-    if isinstance(data, torch_data.DataLoader):
-        return "found a DataLoader; pass its .dataset, and set workload.batch_size"
-    if isinstance(data, torch_data.IterableDataset):
-        return "found an IterableDataset; expected samples with an index, which can be partitioned: list(dataset)"
-    if isinstance(data, (tuple, list)) and len(data) > 0 and all(isinstance(one, torch_data.Dataset) for one in data):
-        return (
-            "found a list of datasets; expected one dataset, such as ConcatDataset(datasets); workload.partition = "
-            '{kind = "file", …} assigns its samples to nodes'
-        )
-    if isinstance(data, tuple) and len(data) != 2 and all(hasattr(one, "shape") for one in data):
-        return f"found {len(data)} arrays; {_PAIRS}"
-    is_table = hasattr(data, "__array__") or isinstance(data, (Mapping, str))
-    if is_table or not (hasattr(data, "__getitem__") and hasattr(data, "__len__")):
-        return f"found {type(data).__name__}; {_PAIRS}"
-    return ""
-
-
-def _check_item(item: Any, argument: str) -> None:
-    if isinstance(item, Mapping):
-        found = f"a dict with the keys {', '.join(map(str, item))}"
-    elif not isinstance(item, (tuple, list)):
-        found = f"a {type(item).__name__}"
-    elif len(item) != 2:
-        found = f"a {type(item).__name__} of {len(item)} values"
-    else:
-        return
-    raise _engine.InputError(
-        f"{argument}: a sample is {found}; expected a pair (input, target), where the input may be a dict or a tuple "
-        "of tensors, which the model gets as one argument"
-    )
-
-
-def _tensor_of(values: Any, subject: str) -> Tensor:
-    """Converts values to a tensor. Rows of pandas objects are taken by position, regardless of their index."""
-    kind = type(values).__name__
-    try:
-        if hasattr(values, "columns") and len(set(values.dtypes)) > 1:
-            values = values.to_numpy(dtype=numpy.float32)
-        elif hasattr(values, "to_numpy"):
-            values = numpy.array(values.to_numpy())
-        elif hasattr(values, "toarray"):  # SciPy's sparse matrices
-            raise TypeError("it is sparse: call .toarray()")
-        elif isinstance(values, numpy.ndarray) and min(values.strides, default=0) < 0:
-            values = values.copy()
-        elif isinstance(values, (list, tuple)) and len(values) > 0 and isinstance(values[0], Tensor):
-            values = torch.stack(list(values))
-        tensor = torch.as_tensor(values)
-        len(tensor)
-    except (TypeError, ValueError, RuntimeError, KeyError) as error:
-        reason = str(error).splitlines()[0].partition(". ")[0]
-        raise _engine.InputError(
-            f"{subject}, of type {kind}, aren't an array of numbers ({reason}); {_PAIRS}"
-        ) from None
-    return tensor.detach()
 
 
 def _single(tensor: Tensor) -> Tensor:

@@ -18,8 +18,9 @@ import torch
 from torch import Tensor
 from torch.nn import functional as F
 
-from consim.batches import each, tensors_in
 from consim.criteria import THRESHOLDS, Criterion, Observer, influences, is_close, main_head, of_targets
+from consim.nested import cloned, each, tensors_in
+from consim.objectives import Objective
 
 NO_ACCURACY = (
     "accuracy is NaN, since the loss doesn't show which scores predict which labels; it is measured for one class per "
@@ -43,6 +44,8 @@ class Score(NamedTuple):
 class Forward(NamedTuple):
     """The results of an observed forward pass."""
 
+    inputs: Any
+    targets: Any
     outputs: Any
     loss: Tensor
     criteria: list[Criterion]
@@ -57,29 +60,41 @@ class _Answers(NamedTuple):
 class Scorer:
     """Evaluates batches with one model and its loss."""
 
-    def __init__(self, model: Callable[[Any], Any], loss: Callable[[Any, Any], Tensor]) -> None:
-        self._model, self._loss = model, loss
-        self._observes_model = False  # it computes its own loss, as Hugging Face models do
+    def __init__(self, objective: Objective) -> None:
+        self._objective, self._loss = objective, objective.loss
+        self._is_step = objective.argument == "step"
+        self._observes_model = self._is_step  # it computes its own loss, as Hugging Face models do
 
-    def forward(self, inputs: Any, targets: Any) -> Forward | None:
+    def forward(self, batch: Any) -> Forward | None:
         """The outputs, the loss and its criteria. None: the call must be repeated, now observing the model too."""
-        in_model, in_loss = Observer(), Observer()
+        inputs, targets = self._objective.pair(batch)
+        in_model, in_loss, own = Observer(), Observer(), cloned(inputs)
         with in_model if self._observes_model else contextlib.nullcontext():
-            outputs = self._model(inputs)
+            outputs = self._objective.outputs(own)
         with in_loss:
             loss = self._loss(outputs, targets)
         if in_loss.criteria or not any(one.dim() == 0 for one in tensors_in(outputs)):
-            return Forward(outputs, loss, in_loss.criteria)
+            return Forward(inputs, targets, outputs, loss, in_loss.criteria)
         if self._observes_model:
-            return Forward(outputs, loss, in_model.criteria)
+            return Forward(inputs, targets, outputs, loss, in_model.criteria)
         self._observes_model = True
         return None
 
-    def score(self, batch: tuple[Any, Any], samples: int, found: Forward) -> Score:
+    def _again(self, found: Forward) -> Callable[[], Tensor]:
+        """Returns a function that calls the loss's criteria again, unless a step with random numbers calls them."""
+
+        def step() -> Any:
+            return self._loss(self._objective.outputs(cloned(found.inputs)), found.targets)
+
+        if self._is_step and is_close(step(), found.loss):
+            return step
+        return functools.partial(self._loss, found.outputs, found.targets)
+
+    def score(self, samples: int, found: Forward) -> Score:
         """Scores what `forward` has found."""
-        (inputs, targets), (outputs, loss, criteria) = batch, found
+        inputs, targets, outputs, loss, criteria = found
         heads = of_targets(criteria, loss, targets)
-        main = main_head(heads, criteria, functools.partial(self._loss, outputs, targets))
+        main = main_head(heads, criteria, self._again(found)) if len(heads) > 1 else next(iter(heads), None)
         if main is not None:
             answers = self._answers(main, found, targets)
         else:
@@ -90,6 +105,8 @@ class Scorer:
         if answers is None:
             return Score(total, weight, math.nan, math.nan, count, math.nan)
         is_binary = main is not None and main.function in THRESHOLDS
+        if self._is_step:  # the largest tensor is the input
+            inputs, targets = max(tensors_in(targets), key=Tensor.numel, default=None), None
         log_loss = math.nan if is_binary else _log_loss(answers, inputs, targets, samples)
         return Score(total, weight, *_hits(answers), count, log_loss)
 
@@ -98,19 +115,19 @@ class Scorer:
         if answers is None:
             return self._probe_outputs(found.outputs, targets)
         if main.result.dim() > 0 and not is_close(main.result.mean(), found.loss):
-            answers = self._masked(answers, main, found, targets)
+            answers = self._masked(answers, main, found)
         given = list(_candidates(found.outputs))
         if answers is None or main.function in THRESHOLDS or any(main.scores is one for one in given):
             return answers
         # The loss may shift the logits by a prior or a margin. Predictions are made without that.
-        for scores in given:
-            if scores.shape == main.scores.shape and self._probe(found.outputs, scores, targets) is not None:
+        for scores in (one for one in given if one.shape == main.scores.shape):
+            if (self._is_step and scores.dim() == 2) or self._probe(found.outputs, scores, targets) is not None:
                 return answers._replace(scores=scores)
         return self._without_margin(answers, main, found, targets)
 
-    def _masked(self, answers: _Answers, main: Criterion, found: Forward, targets: Any) -> _Answers | None:
+    def _masked(self, answers: _Answers, main: Criterion, found: Forward) -> _Answers | None:
         """Applies the mask that the loss puts on targets after reduction="none". Hard-example mining masks none."""
-        loss, place = functools.partial(self._loss, found.outputs, targets), found.criteria.index(main)
+        loss, place = self._again(found), found.criteria.index(main)
         first, second = (influences(loss, len(found.criteria), order) for order in (1, -1))
         if first is None or second is None:
             return None
@@ -175,9 +192,9 @@ def _compete(scores: Tensor, gradient: Tensor, axis: int, counted: Tensor) -> bo
     return any(bool(((total[counted] - 1).abs() < 0.02).all()) for total in totals)  # bfloat16 has 8 bits
 
 
-def weight_of(found: Forward, targets: Any, samples: int) -> int:
+def weight_of(found: Forward, samples: int) -> int:
     """The number of targets that a batch's loss is a mean over."""
-    heads = of_targets(found.criteria, found.loss, targets)
+    heads = of_targets(found.criteria, found.loss, found.targets)
     return int(heads[0].counted.sum()) if heads and heads[0].has_labels else samples
 
 

@@ -72,8 +72,10 @@ def sweep(
     overwrite: bool = False,
     model: nn.Module | None = None,
     loss: Callable[..., Tensor] | None = None,
+    step: Callable[[nn.Module, Any], Any] | None = None,
     train: runs.Data | None = None,
     test: runs.Data | None = None,
+    collate_fn: Callable[[list[Any]], Any] | None = None,
     rule: type[Rule] | Rule | None = None,
     threads: int | None = None,
     processes: int | None = None,
@@ -96,8 +98,10 @@ def sweep(
         overwrite: Replace results in the folder that come from other settings or other input files.
         model: A custom model, as for `consim.run`.
         loss: Its loss function.
+        step: Its step function, instead of `loss`.
         train: Its training samples.
         test: Its test samples.
+        collate_fn: A function that turns a list of samples into a batch.
         rule: A custom algorithm, as for `consim.run`.
         threads: The number of workers per run.
         processes: The number of worker processes per run.
@@ -115,7 +119,7 @@ def sweep(
         >>> done = consim.sweep("quadratic-ring", axes={"seed": [1, 2]}, tune=tune, output_dir="results")
         >>> best = done.tuned[""]["optimizer.learning_rate"]
     """
-    work = runs.Work(model, loss, train, test, rule, threads, processes, device, version)
+    work = runs.Work(model, loss, train, test, rule, threads, processes, device, version, step, collate_fn)
     folder = pathlib.Path(output_dir).absolute()
     source = _source(scenario, axes, tune)
     how: dict[str, Any] = {"set": runs.with_graphs(set or {}), "retry_failed": retry_failed, "overwrite": overwrite}

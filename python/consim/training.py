@@ -6,6 +6,7 @@ rejected with the cause. The parts that keep it:
     Task, Training   the model with its loss and data, and one run of it, which starts with trial steps
     Replicas         copies of the model, or the model itself where copies would differ (replicas.py)
     Replica          binds a model to a node's rows for one step, and checks what the step changes (replica.py)
+    Objective        the loss of a batch, from `loss=` or `step=` (objectives.py)
     hidden_state     distinguishes state that a node must keep from temporary values
     micro_batches    gradient accumulation
     Worker           gradients and evaluations for one thread (worker.py) or process (processes.py)
@@ -25,7 +26,9 @@ from torch import Tensor, nn
 from torch.nn import functional as F
 
 from consim import _engine, legacy_identity, node_state, processes, reach, torch_state
-from consim.batches import Batches, Settings, each, tensors_in
+from consim.batches import Batch, Batches, Settings
+from consim.nested import opened, tensors_in
+from consim.objectives import Objective
 from consim.operators import Call
 from consim.precision import Precision
 from consim.processes import ProcessWorker
@@ -42,6 +45,8 @@ class Task:
 
     uncounted: tuple[str, ...] = ()  # operators whose work isn't charged
     threads: int | None = None  # the cores of its runs, if known
+    objective: type[Objective] = Objective  # how `loss` is called; it may be a step function
+    loader_batch_size: int | None = None  # that of a DataLoader that was passed as `train`
 
     def __init__(
         self,
@@ -79,6 +84,8 @@ class Task:
             except Discovery as discovery:
                 self.learn(discovery)
             except RuntimeError as error:
+                if self.objective.argument == "step" and "through the graph a second time" in str(error):
+                    raise _engine.InputError(_SECOND_BACKWARD) from error
                 if self.findings.needs_original or "not resizable" not in str(error):
                     raise
                 self.learn(Discovery({}, needs_original=True))  # the copies in frozen.py can't grow
@@ -122,7 +129,12 @@ class Training:
     def __init__(self, task: Task, settings: Settings) -> None:
         self._task, findings = task, task.findings
         self.precision = Precision(settings.precision, torch.device(task.device), findings.note)
-        self.micro_batch_size = settings.micro_batch_size
+        self.objective, self.micro_batch_size = task.objective, settings.micro_batch_size
+        if task.loader_batch_size not in (None, settings.batch_size):
+            findings.note(
+                f"train: the DataLoader's batch_size of {task.loader_batch_size} has no effect, since each node takes "
+                f"workload.batch_size = {settings.batch_size} samples"
+            )
         self.threads_per_gradient = settings.threads_per_gradient if task.device == "cpu" else 1
         with self.precision.step():
             processes.start_autograd()
@@ -131,7 +143,7 @@ class Training:
             with torch_state.seeded(0), task.train.unopened():
                 self.batches = Batches(task.train, task.test, settings, findings.note)
             is_first = task.replicas is None
-            self.replicas = task.replicas_for(_loss_for(task.loss, settings, findings.note))
+            self.replicas = task.replicas_for(_loss_for(task, settings))
         self.shared_generators = task.shared_generators()
         replica = self.replicas.first
         self.parameters = [(name, list(one.shape)) for name, one in replica.trained.items()]
@@ -176,17 +188,17 @@ class Training:
         worker, rows = Worker(self, replica), self._initial_rows()
         batch, reading_draws = self._try_reading(size)
         if self.micro_batch_size is not None:
-            worker.trial_step(rows, 1, batch, size)  # finds where the loss is computed, on which the weights depend
-            worker.check_micro_batches(rows, each(batch, Tensor.clone), size, self.micro_batch_size)
-        first, drew = worker.trial_step(rows, 1, batch, size)
+            worker.trial_step(rows, 1, batch)  # finds where the loss is computed, on which the weights depend
+            worker.check_micro_batches(rows, batch.copy(), self.micro_batch_size)
+        first, drew = worker.trial_step(rows, 1, batch)
         has_generators = bool(replica.inside.generators or self.shared_generators)
         findings.draws |= drew or reading_draws or has_generators or replica.device.type != "cpu"
-        is_repeatable = _is_same(first, worker.trial_step(rows, 1, batch, size)[0])
+        is_repeatable = _is_same(first, worker.trial_step(rows, 1, batch)[0])
         if not findings.draws:  # within torch.random.fork_rng, draws leave no trace
-            findings.draws = not _is_same(first, worker.trial_step(rows, 2, batch, size)[0])
+            findings.draws = not _is_same(first, worker.trial_step(rows, 2, batch)[0])
         # An EMA teacher starts as a copy of the student, so it changes only once the parameters have moved.
         numpy.add(numpy.multiply(rows.parameters, 1.01, out=rows.parameters), 1e-3, out=rows.parameters)
-        worker.trial_step(rows, 1, batch, size)
+        worker.trial_step(rows, 1, batch)
         findings.is_layout_stored = False
         values, grown = self.replicas.shared_changes()
         if not is_repeatable and values + grown:
@@ -199,18 +211,18 @@ class Training:
         if not is_repeatable:
             findings.note(_UNREPEATABLE.format("model: the same step gives different losses"))
 
-    def _try_reading(self, size: int) -> tuple[Any, bool]:
+    def _try_reading(self, size: int) -> tuple[Batch, bool]:
         """Returns a batch, and whether reading it drew random numbers."""
-        batches = []
+        contents = []
         for _ in range(2):
             with self.precision.step(), torch_state.seeded(1, generators=self.shared_generators):
                 before = torch_state.generator_states()
-                batches.append(self.batches.plain(self.batches.trial(size, 0), True))
+                batch = self.batches.plain(self.batches.trial(size, 0), True)
+                contents.append([bytes(bytes_of(one)) for one in tensors_in(opened(batch.copy().collated()))])
                 drew = torch_state.generator_states() != before
-        first, second = ([bytes(bytes_of(one)) for one in tensors_in(batch)] for batch in batches)
-        if first != second:
+        if contents[0] != contents[1]:
             self._task.findings.note(_UNREPEATABLE.format("train: the same index gives different samples"))
-        return batches[0], drew
+        return batch, drew
 
     def _wants_processes(self) -> bool:
         findings, threads = self._task.findings, self._task.threads
@@ -228,6 +240,10 @@ class Training:
         return True
 
 
+_SECOND_BACKWARD = (
+    "step: it calls backward() on the loss that it returns; expected only the forward pass, since consim computes the "
+    "gradient and updates the parameters"
+)
 _UNREPEATABLE = (
     "{}, so the run isn't reproducible; draw random numbers from the global generators of PyTorch, NumPy or Python, "
     "which consim seeds"
@@ -267,15 +283,16 @@ def _check_parameters(model: Any) -> None:
         raise _engine.InputError("model: has no parameters to train")
 
 
-def _loss_for(loss: Loss, settings: Settings, note: Callable[[str], None]) -> Loss:
+def _loss_for(task: Task, settings: Settings) -> Loss:
     """`workload.loss` can add label smoothing to a plain cross-entropy, but can't replace the caller's loss."""
+    loss = task.loss
     if settings.loss is None:
         return loss
     name, smoothing = settings.loss
     function, kind = (F.cross_entropy, nn.CrossEntropyLoss) if name == "cross_entropy" else (F.mse_loss, nn.MSELoss)
     module: Any = reach.loss_module(loss)
     if loss is not function and (type(module) is not kind or getattr(module, "label_smoothing", 0) != 0):
-        note("workload.loss has no effect, since loss= replaces it")
+        task.findings.note(f"workload.loss has no effect, since {task.objective.argument}= replaces it")
         return loss
     if smoothing == 0:
         return loss

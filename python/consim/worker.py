@@ -13,9 +13,11 @@ import torch
 from torch import Tensor, nn
 
 from consim import _engine, hidden_state, micro_batches, scoring, torch_state
-from consim.batches import Batch, Batches, each, tensors_in
+from consim.batches import Batch, Batches
 from consim.criteria import Observer
+from consim.nested import each, placed, tensors_in
 from consim.networks import Arranged
+from consim.objectives import Objective, output_bytes
 from consim.operators import Counter
 from consim.precision import Precision
 from consim.replica import Outcome, Replica, Rows
@@ -34,6 +36,7 @@ class Setup(Protocol):
 
     replicas: Replicas
     batches: Batches
+    objective: type[Objective]
     precision: Precision
     shared_generators: list[Any]
     micro_batch_size: int | None
@@ -47,7 +50,8 @@ class Worker:
         self._batches, self._precision = training.batches, training.precision
         self._micro_batch_size = training.micro_batch_size
         self._generators = [*replica.inside.generators, *training.shared_generators]
-        self._scorer = scoring.Scorer(replica.model, replica.loss)
+        self._objective = training.objective(replica.model, replica.loss)
+        self._scorer = scoring.Scorer(self._objective)
         self._evaluates_with_gradients = False
         self._needs_plain_kernels: set[str] = set()  # the names of the derivatives that do
 
@@ -65,7 +69,7 @@ class Worker:
         def batch() -> Batch:
             return self._batches.training(samples, place)
 
-        loss, outcome = self._run(seed, lambda: self.train_step(rows, batch(), (wanted, len(samples)), is_audit))
+        loss, outcome = self._run(seed, lambda: self.train_step(rows, batch(), wanted, is_audit))
         if outcome.unexplained or (is_audit and self._findings.scratch):
             self.examine(rows, seed, batch, len(samples))
         for name in self._replicas.shared_changes()[0]:
@@ -77,10 +81,10 @@ class Worker:
         return loss, outcome.idle, outcome.change
 
     def evaluate(self, arrays: Any, seed: int, samples: numpy.ndarray, of_training: bool) -> scoring.Score:
-        def score(batch: Batch, found: scoring.Forward) -> scoring.Score:
+        def score(found: scoring.Forward) -> scoring.Score:
             with self._precision.forward(), torch.no_grad():
-                score = self._scorer.score(batch, len(samples), found)
-            if math.isnan(score.correct) and scoring.looks_like_classes(batch[1], found.criteria):
+                score = self._scorer.score(len(samples), found)
+            if math.isnan(score.correct) and scoring.looks_like_classes(found.targets, found.criteria):
                 self._findings.note(scoring.NO_ACCURACY)
             return score
 
@@ -103,7 +107,7 @@ class Worker:
 
         def work() -> Tensor:
             with self._replica.loaded(Rows(*arrays)), torch.no_grad(), self._precision.forward():
-                return model.eval().translate(self._placed(self._batches.plain(samples, False))[0][:count, 0])
+                return model.eval().translate(self._pair(self._batches.plain(samples, False))[0][:count, 0])
 
         found = self._run(seed, work).cpu()
         is_table = found.dim() == 2 and len(found) == count and found.dtype == torch.int64
@@ -128,7 +132,7 @@ class Worker:
                 for norm in norms.values():
                     norm.reset_running_stats()
                     norm.momentum = 1.0
-                replica.model(self._placed(self._batches.plain(samples, True))[0])
+                self._objective.outputs(self._pair(self._batches.plain(samples, True))[0])
                 return replica.state.current(replica.snapshot.changes())
 
         if norms:
@@ -165,40 +169,40 @@ class Worker:
                 if isinstance(module, Arranged):
                     module.pixels_together = False
             batch, size = self._batches.plain(samples, True), self._micro_batch_size
-            parts = [batch] if size is None else [one[0] for one in micro_batches.split(batch, len(samples), size)]
-            parts = each(self._placed(parts), _contiguous)
+            parts = [self._pair(one) for one in ([batch] if size is None else batch.split(size))]
+            parts = each(parts, _contiguous)
             with Counter(replica.model) as counter:
                 for inputs, targets in parts:
                     with self._precision.forward(is_counted=True):
-                        loss = replica.loss(replica.model(inputs), targets)
+                        loss = self._objective.loss(self._objective.outputs(inputs), targets)
                     loss.backward()
         return counter
 
-    def trial_step(self, rows: Rows, seed: int, batch: Batch, size: int) -> tuple[float, bool]:
+    def trial_step(self, rows: Rows, seed: int, batch: Batch) -> tuple[float, bool]:
         """Runs and examines a step whose results aren't kept. Returns its loss, and whether it drew random numbers."""
         with self._exclusive(seed):
             before = torch_state.generator_states()
-            loss, outcome = self.train_step(rows, each(batch, Tensor.clone), (size, size), thorough=True)
+            loss, outcome = self.train_step(rows, batch.copy(), batch.size, thorough=True)
             drew = torch_state.generator_states() != before
         if outcome.unexplained:
-            self.examine(rows, seed, lambda: each(batch, Tensor.clone), size)
+            self.examine(rows, seed, batch.copy, batch.size)
         return loss, drew
 
-    def check_micro_batches(self, rows: Rows, batch: Batch, count: int, size: int) -> None:
+    def check_micro_batches(self, rows: Rows, batch: Batch, size: int) -> None:
         """Compares up to four micro-batches together with their weighted mean, in evaluation mode.
 
         At initialization, most weightings give the same loss, so the gradients of the outputs are compared too."""
-        count = min(count, 4 * size)
-        batch, mean = next(micro_batches.split(batch, count, count))[0], micro_batches.Mean(count)
+        batch = batch.part(0, 4 * size)
+        mean = micro_batches.Mean(batch.size)
         with self._exclusive(0), contextlib.suppress(Exception):  # an evaluation reports its own errors
             with torch.no_grad():
                 whole, again = (self._evaluated(rows, batch, self._loss_and_norm) for _ in range(2))
             square = 0.0
-            for part, _, samples in micro_batches.split(batch, count, size):
+            for part in batch.split(size):
 
-                def add(placed: Batch, found: scoring.Forward, samples: int = samples) -> float:
-                    loss, norm = self._loss_and_norm(placed, found)
-                    weight = mean.add(loss, micro_batches.terms_of(found.loss, found.criteria, placed[1], samples))
+                def add(found: scoring.Forward, samples: int = part.size) -> float:
+                    loss, norm = self._loss_and_norm(found)
+                    weight = mean.add(loss, micro_batches.terms_of(found.loss, found.criteria, found.targets, samples))
                     return (weight * norm) ** 2 if weight else 0.0
 
                 square += self._evaluated(rows, part, add)
@@ -207,26 +211,26 @@ class Worker:
             if whole == again and not all(math.isclose(one, other, rel_tol=tolerance) for one, other in pairs):
                 self._findings.note(micro_batches.INEXACT)
 
-    def _loss_and_norm(self, batch: Batch, found: scoring.Forward) -> tuple[float, float]:
+    def _loss_and_norm(self, found: scoring.Forward) -> tuple[float, float]:
         """Returns the loss and the norm of its gradient with respect to the outputs, or 0 if an output is a scalar."""
         outputs = each(found.outputs, lambda one: one.detach().requires_grad_(one.is_floating_point()))
         leaves = [one for one in tensors_in(outputs) if one.requires_grad]
         if not leaves or any(one.dim() == 0 for one in leaves):
             return float(found.loss.detach()), 0.0
         with torch.enable_grad(), self._precision.forward():
-            loss = self._replica.loss(outputs, batch[1])
+            loss = self._objective.loss(outputs, found.targets)
             parts = torch.autograd.grad(loss, leaves, allow_unused=True)
         return float(loss.detach()), math.hypot(
             *(float(one.float().norm(dim=-1).double().norm()) for one in parts if one is not None)
         )
 
-    def train_step(self, rows: Rows, batch: Batch, share: tuple[int, int], thorough: bool) -> tuple[float, Outcome]:
-        """Writes the gradient to `rows.out`. The loss is that of the first share[0] of share[1] samples."""
+    def train_step(self, rows: Rows, batch: Batch, wanted: int, thorough: bool) -> tuple[float, Outcome]:
+        """Writes the gradient to `rows.out`. The loss is that of the first `wanted` samples."""
         replica, scales = self._replica, self._precision.loss_scales
         for scale in scales:
             with replica.loaded(rows):
                 with replica.gradient_in(rows.out):
-                    loss = self._backward(batch if scale == scales[-1] else each(batch, Tensor.clone), share, scale)
+                    loss = self._backward(batch if scale == scales[-1] else batch.copy(), wanted, scale)
                 replica.take_gradient(rows.out)
                 outcome = replica.outcome(thorough)
             if scale == 1 or not math.isfinite(loss) or numpy.isfinite(rows.out).all():
@@ -241,25 +245,24 @@ class Worker:
         def step(own_seed: int, make: Callable[[], Batch]) -> float:
             torch_state.seed_all(own_seed, self._replica.device, self._generators)
             torch.clear_autocast_cache()
-            return self._backward(make(), (size, size), 1.0)
+            return self._backward(make(), size, 1.0)
 
         with self._exclusive(seed):
             hidden_state.examine(self._replica, rows, lambda: step(seed, batch), lambda: step(seed + 1, other))
 
-    def _backward(self, batch: Batch, share: tuple[int, int], scale: float) -> float:
+    def _backward(self, batch: Batch, wanted: int, scale: float) -> float:
         if self._micro_batch_size is not None:
-            return self._accumulate(batch, share, scale, self._micro_batch_size)
+            return self._accumulate(batch, wanted, scale, self._micro_batch_size)
+        pair = self._pair(batch)
         with self._precision.forward():
-            loss = self._checked(self._replica.loss(*self._outputs_of_first(self._placed(batch), *share)))
+            loss = self._checked(self._objective.loss(*self._outputs_of_first(pair, batch, wanted)))
         (loss if scale == 1 else scale * loss).backward()
         return float(loss.detach())
 
-    def _accumulate(self, batch: Batch, share: tuple[int, int], scale: float, size: int) -> float:
-        wanted, count = share
+    def _accumulate(self, batch: Batch, wanted: int, scale: float, size: int) -> float:
         mean, computed_loss = micro_batches.Mean(wanted), self._findings.computes_loss
-        for part, first, samples in micro_batches.split(batch, count, size):
-            if first < wanted:
-                self._add_micro_batch(mean, self._placed(part), (min(samples, wanted - first), samples), scale)
+        for first, part in zip(range(0, wanted, size), batch.split(size)):
+            self._add_micro_batch(mean, part, min(part.size, wanted - first), scale)
         for parameter in self._replica.trained.values():
             if parameter.grad is not None and mean.correction != 1:
                 parameter.grad.mul_(mean.correction)
@@ -268,59 +271,56 @@ class Worker:
             self._findings.note(micro_batches.INEXACT)
         return mean.loss
 
-    def _add_micro_batch(self, mean: micro_batches.Mean, batch: Batch, share: tuple[int, int], scale: float) -> None:
-        in_model, in_loss = Observer(), Observer()
+    def _add_micro_batch(self, mean: micro_batches.Mean, batch: Batch, wanted: int, scale: float) -> None:
+        in_model, in_loss, pair = Observer(), Observer(), self._pair(batch)
         with self._precision.forward():
             with in_model if self._findings.computes_loss else contextlib.nullcontext():
-                outputs, targets = self._outputs_of_first(batch, *share)
+                outputs, targets = self._outputs_of_first(pair, batch, wanted)
             with in_loss:
-                loss = self._replica.loss(outputs, targets)
+                loss = self._objective.loss(outputs, targets)
         self._checked(loss)
         if not in_loss.criteria and any(one.dim() == 0 for one in tensors_in(outputs)):
             self._findings.computes_loss = True  # found in a trial step
-        terms = micro_batches.terms_of(loss, in_loss.criteria or in_model.criteria, targets, share[0])
+        terms = micro_batches.terms_of(loss, in_loss.criteria or in_model.criteria, targets, wanted)
         del outputs, in_model, in_loss  # the backward pass frees the logits as it goes
         if weight := mean.add(float(loss.detach()), terms):
             (scale * weight * loss).backward()
 
     def _checked(self, loss: Any) -> Tensor:
-        if not isinstance(loss, Tensor) or loss.numel() != 1:
-            found = f"a tensor of shape {list(loss.shape)}" if isinstance(loss, Tensor) else type(loss).__name__
-            raise _engine.InputError(f"loss: it returned {found}; expected the batch's mean loss as a scalar tensor")
-        self._replicas.check_leaves(self._replica, loss)
-        return loss
+        checked = self._objective.checked(loss)
+        self._replicas.check_leaves(self._replica, checked)
+        return checked
 
-    def _outputs_of_first(self, batch: Batch, wanted: int, count: int) -> tuple[Any, Any]:
+    def _outputs_of_first(self, pair: tuple[Any, Any], batch: Batch, wanted: int) -> tuple[Any, Any]:
         """Returns outputs and targets. Batch statistics stay those of the whole batch, if the outputs can be split."""
-        model = self._replica.model
-        inputs, targets = batch
-        outputs = model(inputs)
+        inputs, targets = pair
+        outputs = self._objective.outputs(inputs)
         if self._findings.output_bytes == 0:
-            self._findings.output_bytes = sum(one.numel() * one.element_size() for one in tensors_in(outputs)) // count
-        if wanted == count:
+            self._findings.output_bytes = max(1, output_bytes(outputs) // batch.size)
+        if wanted == batch.size:
             return outputs, targets
         parts = list(tensors_in(outputs))
-        is_by_sample = len(parts) > 0 and all(one.shape[:1] == (count,) for one in parts)
+        is_by_sample = batch.collate is None and len(parts) > 0 and all(one.shape[:1] == (batch.size,) for one in parts)
         if is_by_sample and not self._replicas.is_borrowed:  # a loss that refers to the model may read more from it
             return each((outputs, targets), lambda tensor: tensor[:wanted])
-        inputs, targets = each(batch, lambda tensor: tensor[:wanted] if tensor.shape[:1] == (count,) else tensor)
-        return model(inputs), targets
+        inputs, targets = self._pair(batch.part(0, wanted))
+        return self._objective.outputs(inputs), targets
 
-    def _evaluated(self, rows: Rows, batch: Batch, use: Callable[[Batch, scoring.Forward], Value]) -> Value:
+    def _evaluated(self, rows: Rows, batch: Batch, use: Callable[[scoring.Forward], Value]) -> Value:
         """Calls `use` with a forward pass in evaluation mode."""
-        batch = self._placed(batch)
+        collated = placed(batch.collated(), self._replica.device)
         while True:
             with self._replica.loaded(rows):
                 with contextlib.suppress(NotImplementedError):  # torch.export fixes the mode
                     self._replica.model.eval()
                 with self._precision.forward():
-                    found = self._scorer.forward(each(batch[0], Tensor.clone), batch[1])
+                    found = self._scorer.forward(collated)
                 if found is not None:
-                    return use(batch, found)
+                    return use(found)
 
     def _of_summed_loss(self, rows: Rows, seed: int, samples: numpy.ndarray, backward: Callable[..., Any]) -> int:
-        def differentiate(batch: Batch, found: scoring.Forward) -> int:
-            count = scoring.weight_of(found, batch[1], len(samples))
+        def differentiate(found: scoring.Forward) -> int:
+            count = scoring.weight_of(found, len(samples))
             if count > 0:
                 backward(count * found.loss)
             self._replica.take_gradient(rows.out)
@@ -357,8 +357,8 @@ class Worker:
             with torch_state.seeded(seed, self._replica.device, self._generators):
                 yield
 
-    def _placed(self, batch: Value) -> Value:
-        return each(batch, lambda tensor: tensor.to(self._replica.device))
+    def _pair(self, batch: Batch) -> tuple[Any, Any]:
+        return self._objective.pair(placed(batch.collated(), self._replica.device))
 
 
 def _differentiate(loss: Tensor) -> None:

@@ -62,6 +62,7 @@ class Data(unittest.TestCase):
             "lists of tensors": (list(X), list(Y)),
             "list of pairs": list(zip(X, Y)),
             "concatenated": data.Subset(WHOLE, range(20)) + data.Subset(WHOLE, range(20, 64)),
+            "DataLoader": data.DataLoader(WHOLE, Setup().batch_size),
             "target_transform": Relabeled(),
         }
         expected = hash_of((X, Y), set=NON_IID)
@@ -84,7 +85,6 @@ class Data(unittest.TestCase):
 
         forms = {
             "a list of datasets; expected one dataset": data.random_split(WHOLE, [32, 32]),
-            "a DataLoader; pass its .dataset": data.DataLoader(WHOLE),
             "an IterableDataset": Stream(),
             "a dict with the keys image, label; expected a pair": [{"image": x, "label": y} for x, y in WHOLE],
             "a tuple of 3 values": data.TensorDataset(X, X, Y),

@@ -7,6 +7,7 @@ import unittest
 
 import idioms
 import reference
+import test_steps
 import torch
 from environment import IS_CURRENT
 from torch import nn
@@ -54,6 +55,19 @@ class Devices(unittest.TestCase):
                 case = idioms.build(*names)
                 self.assert_alike(run(case), run(idioms.build(*names), device="cpu"))
                 self.assertEqual({one.device.type for one in case.model.state_dict().values()}, {"cpu"})
+
+    def test_a_step_gets_its_graphs_on_the_device(self):
+        found, expected = (
+            test_steps.run(
+                test_steps.linear(),
+                test_steps.classify_graphs,
+                test_steps.GRAPHS,
+                collate_fn=test_steps.Graphs,
+                device=device,
+            )
+            for device in (DEVICE, "cpu")
+        )
+        self.assert_alike(found, expected)
 
     def test_models_losses_and_data_may_be_on_either_device(self):
         def case_on(model, loss):

@@ -32,6 +32,10 @@ class Documentation(unittest.TestCase):
         needs = run_examples(DOCS / "large-models.md", {})["needs"]
         self.assertTrue(0 < needs.memory < needs.budget)
 
+    def test_the_guide_to_step_functions_trains_a_language_model(self):
+        perplexity = run_examples(DOCS / "step-functions.md", {})["result"].evaluations.test_perplexity
+        self.assertLess(perplexity.iloc[-1], 0.5 * perplexity.iloc[0])
+
     def test_the_notebook_runs_and_says_what_it_shows(self):
         notebook = json.loads((DOCS / "first-steps.ipynb").read_text(encoding="utf-8"))
         names = {}

@@ -137,10 +137,7 @@ class OtherTools(unittest.TestCase):
         full, lora, model = names["full"], names["lora"], names["model"].eval()
         # The mean model, as transformers itself evaluates it.
         with torch.no_grad():
-            tokens = {key: value[:100] for key, value in names["tokens"].items()}
-            again = DistilBertForSequenceClassification.forward(
-                model, **tokens, labels=torch.as_tensor(names["labels"][:100])
-            )
+            again = model(**names["data"]["collate_fn"](names["samples"][:100]))
         # Sums of float32 numbers in another order.
         self.assertAlmostEqual(float(again.loss), full.evaluations.test_loss.iloc[-1], places=5)
 

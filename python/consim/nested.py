@@ -1,0 +1,73 @@
+"""Visits the tensors in batches and outputs: nested dicts, lists, tuples and dataclasses."""
+
+from __future__ import annotations
+
+import copy
+import dataclasses
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any
+
+import torch
+from torch import Tensor
+
+
+def each(value: Any, work: Callable[[Tensor], Any], other: Callable[[Any], Any] = lambda one: one) -> Any:
+    """Applies `work` to each tensor, and `other` to each value that is neither a tensor nor a container."""
+    if isinstance(value, Tensor):
+        return work(value)
+    if isinstance(value, Mapping):
+        return rebuilt(value, {key: each(part, work, other) for key, part in value.items()})
+    if isinstance(value, (tuple, list)):
+        return rebuilt(value, [each(part, work, other) for part in value])
+    if not (fields := _fields(value)):
+        return other(value)
+    value = copy.copy(value)
+    for name, part in fields.items():
+        object.__setattr__(value, name, each(part, work, other))
+    return value
+
+
+def tensors_in(value: Any) -> Iterator[Tensor]:
+    """The tensors that `each` visits."""
+    if isinstance(value, Tensor):
+        yield value
+    elif isinstance(value, (Mapping, tuple, list)):
+        for part in value.values() if isinstance(value, Mapping) else value:
+            yield from tensors_in(part)
+    elif fields := _fields(value):
+        yield from tensors_in(fields)
+
+
+def rebuilt(container: Any, parts: Any) -> Any:
+    """Returns a container of the same type with other parts."""
+    return type(container)(*parts) if hasattr(container, "_fields") else type(container)(parts)
+
+
+def cloned(value: Any) -> Any:
+    """Returns a copy that a step may change, including other objects such as graphs."""
+    return each(value, Tensor.clone, copy.deepcopy)
+
+
+def placed(value: Any, device: torch.device) -> Any:
+    """Moves tensors to a device, and other objects with their own `to` method."""
+
+    def move(one: Any) -> Any:
+        return copy.copy(one).to(device) if device.type != "cpu" and hasattr(one, "to") else one
+
+    return each(value, lambda tensor: tensor.to(device), move)
+
+
+def opened(value: Any) -> Any:
+    """Returns the same tensors in new containers, with dicts in place of other objects such as graphs."""
+
+    def attributes(one: Any) -> Any:
+        found = one.to_dict() if hasattr(one, "to_dict") else getattr(one, "__dict__", None)
+        return dict(found) if isinstance(found, Mapping) else one
+
+    return each(value, lambda tensor: tensor, attributes)
+
+
+def _fields(value: Any) -> dict[str, Any]:
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        return {field.name: getattr(value, field.name, None) for field in dataclasses.fields(value)}
+    return {"logits": value.logits} if "logits" in getattr(value, "__dict__", ()) else {}

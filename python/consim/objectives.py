@@ -1,0 +1,112 @@
+"""The two ways to compute the loss of a batch: `loss(model(inputs), targets)`, or `step(model, batch)`."""
+
+from __future__ import annotations
+
+import inspect
+import types
+from collections.abc import Mapping
+from typing import Any
+
+from torch import Tensor, nn
+
+from consim import _engine
+from consim.nested import opened, tensors_in
+
+
+class Objective:
+    """Computes the loss of a pair (inputs, targets) with `loss=`."""
+
+    argument = "loss"
+
+    def __init__(self, model: nn.Module, function: Any) -> None:
+        self._model, self._function = model, function
+
+    def pair(self, batch: Any) -> tuple[Any, Any]:
+        """Returns the argument of `outputs`, and the targets."""
+        inputs, targets = batch
+        return inputs, targets
+
+    def outputs(self, inputs: Any) -> Any:
+        return self._model(inputs)
+
+    def loss(self, outputs: Any, targets: Any) -> Any:
+        return self._function(outputs, targets)
+
+    def checked(self, loss: Any) -> Tensor:
+        if isinstance(loss, Tensor) and loss.numel() == 1:
+            return loss
+        raise _engine.InputError(f"loss: it returned {_kind(loss)}; expected the batch's mean loss as a scalar tensor")
+
+
+class StepObjective(Objective):
+    """Computes the loss of any batch with `step=`. It acts like a model whose outputs include the loss.
+
+    Any tensor of the batch may be a target. The criteria that the step calls show which ones are (criteria.py)."""
+
+    argument = "step"
+
+    def pair(self, batch: Any) -> tuple[Any, Any]:
+        return batch, opened(batch)  # the step may pop its labels
+
+    def outputs(self, inputs: Any) -> dict[str, Any]:
+        found = self._function(self._model, inputs)
+        loss, rest = found if isinstance(found, tuple) and len(found) == 2 else (_part(found, "loss", found), found)
+        if not isinstance(loss, Tensor) or loss.numel() != 1:
+            raise _engine.InputError(
+                f"step: it returned {_kind(loss)}; expected the batch's mean loss as a scalar tensor, or a dict that "
+                'has it under "loss"'
+            )
+        return {"loss": loss.reshape(()), "logits": _part(rest, "logits", None)}
+
+    def loss(self, outputs: Any, targets: Any) -> Any:
+        return outputs["loss"]
+
+
+def check_step(step: Any, model: Any) -> None:
+    """Raises InputError unless `step` can be called with a model and a batch."""
+    expected = "expected a function of (model, batch)"
+    if not callable(step):
+        raise _engine.InputError(f"step: found {step!r}; {expected}")
+    if isinstance(step, types.MethodType) and step.__self__ is model:
+        example = f"lambda model, batch: model.{step.__name__}(batch)"
+        raise _engine.InputError(f"step: found a method of the model; {expected}, such as {example}")
+    try:
+        signature = inspect.signature(step.forward if isinstance(step, nn.Module) else step)
+    except (TypeError, ValueError):  # it is compiled
+        return
+    try:
+        signature.bind(model, None)
+    except TypeError:
+        raise _engine.InputError(f"step: found a function of ({', '.join(signature.parameters)}); {expected}") from None
+
+
+def output_bytes(outputs: Any) -> int:
+    """Returns the size of the outputs, or of the logits that their loss has saved for the backward pass."""
+    tensors = list(tensors_in(outputs))
+    pending = [one.grad_fn for one in tensors if one.dim() == 0 and one.grad_fn is not None]
+    seen: set[Any] = {None, *pending}
+    saved = 0
+    for node in pending:
+        if type(node).__name__.startswith("LogSoftmaxBackward"):
+            saved += _bytes(node._saved_result)  # type: ignore[attr-defined]
+        else:
+            following = {one for one, _ in node.next_functions} - seen
+            seen |= following
+            pending += following
+    return max(saved, sum(map(_bytes, tensors)))
+
+
+def _bytes(tensor: Tensor) -> int:
+    return tensor.numel() * tensor.element_size()
+
+
+def _part(value: Any, name: str, default: Any) -> Any:
+    if isinstance(value, Mapping):
+        return value.get(name, default)
+    return default if isinstance(value, Tensor) else getattr(value, name, default)
+
+
+def _kind(value: Any) -> str:
+    if isinstance(value, Mapping):
+        return f"a dict with the keys {', '.join(map(str, value))}"
+    return f"a tensor of shape {list(value.shape)}" if isinstance(value, Tensor) else type(value).__name__
