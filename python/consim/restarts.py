@@ -12,9 +12,7 @@ import pathlib
 from collections.abc import Callable, Mapping
 from typing import Any
 
-import torch
-
-from consim import _engine, frozen, identity, node_state, results
+from consim import identity, node_state, results
 from consim.replica import Discovery
 from consim.training import Task
 
@@ -27,22 +25,6 @@ def run(task: Task, engine: Callable[..., dict[str, Any]], arguments: Mapping[st
         with contextlib.suppress(Exception):  # the engine reports what is wrong with the file
             task.findings.kept.update(node_state.forms_in(results.Result(path).model_shapes()))
             task.findings.is_layout_stored = True
-    is_layout_unknown = arguments["resume"] and output.exists() and not task.findings.is_layout_stored
-    try:
-        return _until_nothing_is_discovered(task, engine, arguments)
-    except _engine.InputError:
-        # In a run of version 0.1.0, nodes kept all float32 buffers. A file without a model doesn't show that.
-        constants = frozen.constant_buffers(task.model, task.findings.kept) if is_layout_unknown else ()
-        if kept := dict.fromkeys(name for name, one in constants if one.dtype == torch.float32):
-            task.learn(Discovery(kept))
-            with contextlib.suppress(_engine.InputError):
-                return _until_nothing_is_discovered(task, engine, arguments)
-        raise
-
-
-def _until_nothing_is_discovered(
-    task: Task, engine: Callable[..., dict[str, Any]], arguments: Mapping[str, Any]
-) -> dict[str, Any]:
     while True:
         try:
             summary = engine(**arguments)

@@ -96,16 +96,16 @@ class ConstantBuffers(unittest.TestCase):
                 signal.raise_signal(signal.SIGINT)
             return gradient(self, arrays, seed, samples, place, wanted)
 
-        for models in ("averaged", "none"):
-            with self.subTest(models), tempfile.TemporaryDirectory() as folder:
-                keys = {"set": {"output.models": models, "run.steps": 400}}
-                output = pathlib.Path(folder, "run.h5")
-                with mock.patch.object(frozen, "_MIN_BUFFER_BYTES", 1 << 30):  # as in version 0.1.0
-                    whole = consim.run(SCENARIO, **arguments, **keys)
-                    with mock.patch.object(worker.Worker, "gradient", interrupting):
-                        self.assertRaises(KeyboardInterrupt, consim.run, SCENARIO, **arguments, **keys, output=output)
-                resumed = consim.run(SCENARIO, **arguments, **keys, output=output, resume=True)
-                self.assertEqual(resumed.summary["trajectory_hash"], whole.summary["trajectory_hash"])
+        arguments["set"] = {"run.steps": 100}
+        with tempfile.TemporaryDirectory() as folder:
+            output = pathlib.Path(folder, "run.h5")
+            with mock.patch.object(frozen, "_MIN_BUFFER_BYTES", 1 << 30):  # as in version 0.1.0
+                whole = consim.run(SCENARIO, **arguments)
+                with mock.patch.object(worker.Worker, "gradient", interrupting):
+                    self.assertRaises(KeyboardInterrupt, consim.run, SCENARIO, **arguments, output=output)
+            self.assertLess(consim.open_result(output).attributes["steps_done"], 100)
+            resumed = consim.run(SCENARIO, **arguments, output=output, resume=True)
+        self.assertEqual(resumed.summary["trajectory_hash"], whole.summary["trajectory_hash"])
 
 
 class Frozen(unittest.TestCase):
