@@ -21,7 +21,7 @@ _WIDE_UNSIGNED = ("torch.uint16", "torch.uint32", "torch.uint64")  # few operato
 def stacked(samples: Sequence[Any]) -> Any:
     """Collates like a DataLoader. In a dict, though, a list of numbers becomes a row, and float64 becomes float32."""
     if not isinstance(samples[0], Mapping):
-        return torch_data.default_collate(list(samples))
+        return each(torch_data.default_collate(list(samples)), signed)
     columns = {key: torch_data.default_collate([_as_row(one[key]) for one in samples]) for key in samples[0]}
     return each(columns, usual_type)
 

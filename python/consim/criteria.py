@@ -105,6 +105,15 @@ def main_head(
     return first if weights[first] > 1.001 * weights[second] else None
 
 
+def outweighs_other_tasks(
+    head: Criterion, others: Sequence[Criterion], criteria: Sequence[Criterion], loss: Callable[[], Tensor]
+) -> bool:
+    """Whether the loss weights `head` more than each of `others`."""
+    found = influences(loss, len(criteria))
+    weights = {} if found is None else {one: float(influence.sum()) for one, influence in zip(criteria, found)}
+    return found is not None and all(weights[head] > 1.001 * weights[one] for one in others)
+
+
 def _are_targets(used: Tensor, given: Tensor) -> bool:
     """Whether a criterion got the batch's targets: as they are, shifted by one token, or as the classes of one-hots."""
     if used.numel() == given.numel() and bool((used.reshape(-1) == given.reshape(-1)).all()):

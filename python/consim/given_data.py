@@ -12,7 +12,7 @@ from torch import Tensor
 from torch.utils import data as torch_data
 
 from consim import _engine
-from consim.collation import is_pair
+from consim.collation import is_pair, stacked
 from consim.samples import Arrays, Columns, Items, Samples
 
 _PAIRS = "expected a pair (inputs, targets) of tensors, arrays or DataFrames, or a Dataset of (input, target) pairs"
@@ -20,7 +20,8 @@ _PAIRS = "expected a pair (inputs, targets) of tensors, arrays or DataFrames, or
 
 def samples_of(data: Any, argument: str, collate_fn: Any = None, needs_pairs: bool = True) -> Samples:
     """Wraps the data that the caller passed as `argument`. Only `step=` can take other batches than pairs."""
-    if isinstance(data, torch_data.DataLoader):
+    is_loader = isinstance(data, torch_data.DataLoader)
+    if is_loader:
         data, collate_fn = _dataset_of(data, argument), _collate_fn_of(data, argument, collate_fn)
     if isinstance(data, Samples) and collate_fn is None:
         return data
@@ -40,8 +41,10 @@ def samples_of(data: Any, argument: str, collate_fn: Any = None, needs_pairs: bo
         if len(inputs) != len(targets):
             raise _engine.InputError(f"{argument}: {len(inputs)} inputs, but {len(targets)} targets")
         samples = Arrays(inputs, targets)
+    elif is_table:
+        samples = _columns_of(data, argument)
     else:
-        samples = _columns_of(data, argument) if is_table else Items(data, argument, collate_fn, needs_pairs)
+        samples = Items(data, argument, collate_fn, needs_pairs, torch_data.default_collate if is_loader else stacked)
     if len(samples) == 0:
         raise _engine.InputError(f"{argument}: has no samples")
     return samples
@@ -55,7 +58,7 @@ def _is_table(data: Any) -> bool:
 
 def _columns_of(data: Any, argument: str) -> Columns:
     def column(values: Any, name: Any) -> Any:
-        if isinstance(next(iter(values), None) if hasattr(values, "__iter__") else None, str):
+        if hasattr(values, "__iter__") and not hasattr(values, "columns") and isinstance(next(iter(values), None), str):
             return numpy.array(list(values), dtype=object)
         if getattr(values, "dtype", None) == numpy.dtype(object):  # a column of lists or arrays
             values = [numpy.asarray(one).tolist() for one in values]
@@ -115,9 +118,13 @@ def _collate_fn_of(loader: Any, argument: str, given: Any) -> Any:
 
 def with_columns_of(train: Any, test: Any) -> Any:
     """Returns the test data with the columns of its DataFrames in the order of the training data's."""
-    if not (is_pair(train) and is_pair(test)):
-        return test
-    return tuple(_aligned(*parts) for parts in zip(train, test, ("inputs", "targets")))
+    if isinstance(train, dict) and isinstance(test, dict) and train.keys() == test.keys():
+        return {key: _aligned(train[key], test[key], f'values of "{key}"') for key in train}
+    if is_pair(train) and is_pair(test):
+        return tuple(_aligned(*parts) for parts in zip(train, test, ("inputs", "targets")))
+    if isinstance(train, tuple) and isinstance(test, tuple) and len(train) == len(test):
+        return tuple(_aligned(*parts, "arrays") for parts in zip(train, test))
+    return _aligned(train, test, "rows")
 
 
 def _aligned(train: Any, test: Any, name: str) -> Any:

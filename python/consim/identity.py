@@ -42,6 +42,8 @@ _SUBJECTS = {
     "test": "the test data",
     "test.code": "the test dataset's code",
     "test.samples": "the test data",
+    "collate_fn": "the values that collate_fn uses",
+    "collate_fn.code": "the code of collate_fn",
     "autocast": "the torch.autocast around the run",
     "rule": "the rule's attributes or the global variables that it reads",
     "rule.code": "the rule's code",

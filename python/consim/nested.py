@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import collections
 import copy
 import dataclasses
 from collections.abc import Callable, Iterator, Mapping
@@ -40,6 +41,8 @@ def tensors_in(value: Any) -> Iterator[Tensor]:
 
 def rebuilt(container: Any, parts: Any) -> Any:
     """Returns a container of the same type with other parts."""
+    if isinstance(container, collections.defaultdict):
+        return collections.defaultdict(container.default_factory, parts)
     return type(container)(*parts) if hasattr(container, "_fields") else type(container)(parts)
 
 

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import inspect
 import types
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from torch import Tensor, nn
 
-from consim import _engine
+from consim import _engine, reach
 from consim.nested import opened, tensors_in
 
 
@@ -32,6 +33,13 @@ class Objective:
     def loss(self, outputs: Any, targets: Any) -> Any:
         return self._function(outputs, targets)
 
+    @contextlib.contextmanager
+    def evaluating(self) -> Iterator[None]:
+        """Switches to evaluation mode. The replica undoes that."""
+        with contextlib.suppress(NotImplementedError):  # torch.export fixes the mode
+            self._model.eval()
+        yield
+
     def checked(self, loss: Any) -> Tensor:
         if isinstance(loss, Tensor) and loss.numel() == 1:
             return loss
@@ -50,16 +58,29 @@ class StepObjective(Objective):
 
     def outputs(self, inputs: Any) -> dict[str, Any]:
         found = self._function(self._model, inputs)
-        loss, rest = found if isinstance(found, tuple) and len(found) == 2 else (_part(found, "loss", found), found)
+        loss = _part(found, "loss", found)
         if not isinstance(loss, Tensor) or loss.numel() != 1:
             raise _engine.InputError(
                 f"step: it returned {_kind(loss)}; expected the batch's mean loss as a scalar tensor, or a dict that "
                 'has it under "loss"'
             )
-        return {"loss": loss.reshape(()), "logits": _part(rest, "logits", None)}
+        return {"loss": loss.reshape(()), "logits": _part(found, "logits", None)}
 
     def loss(self, outputs: Any, targets: Any) -> Any:
         return outputs["loss"]
+
+    @contextlib.contextmanager
+    def evaluating(self) -> Iterator[None]:
+        if (module := reach.loss_module(self._function)) is not None:
+            module.eval()
+        with super().evaluating():
+            was_training = self._model.training
+            yield
+        if self._model.training and not was_training:
+            raise _engine.InputError(
+                "step: it calls model.train(), so evaluations would run in training mode; remove the call, or restore "
+                "the mode that model.training had before"
+            )
 
 
 def check_step(step: Any, model: Any) -> None:

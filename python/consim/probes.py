@@ -49,6 +49,7 @@ def structure(task: Task) -> dict[str, Signal]:
         # A run switches a model that is in evaluation mode as a whole to training mode.
         modes = [one.training or (not model.training and id(one) in known) for one in modules]
     parts.update(train=describe(_content(task.train), known), test=describe(_content(task.test), known))
+    parts["collate_fn"] = describe([getattr(one, "collate_fn", None) for one in (task.train, task.test)], known)
     signals = {
         "parameters": Signal(short_hash(f"{name}{list(one.shape)}" for name, one in trained.items())),
         "modes": Signal(short_hash(map(str, modes))),
@@ -96,7 +97,7 @@ def _content(samples: Samples) -> Any:
     if isinstance(samples, Arrays):
         return samples.inputs, samples.targets
     if isinstance(samples, Items):
-        return samples.dataset, len(samples), samples.labels, *([samples.collate_fn] if samples.collate else [])
+        return samples.dataset, len(samples), samples.labels
     return samples.columns if isinstance(samples, Columns) else samples
 
 
@@ -183,9 +184,9 @@ def _evaluate(replicas: Replicas, objective: Objective, batch: Any, parameters: 
         before = torch_state.generator_states()
         try:
             with replica.loaded(Rows(parameters, replica.state.initial, parameters)), torch.no_grad():
-                replica.model.eval()
                 inputs, targets = objective.pair(cloned(batch))
-                outputs = objective.outputs(inputs)
+                with objective.evaluating():
+                    outputs = objective.outputs(inputs)
                 found = {"outputs": _sketch((one for one in tensors_in(outputs) if one.is_floating_point()), 0)}
                 loss = float(objective.loss(outputs, targets))
         finally:

@@ -112,6 +112,8 @@ class Replicas:
         for name, weight in self._frozen.copies().items():
             shared = self._frozen.given[name]
             cloned[id(shared)] = nn.Parameter(weight, False) if isinstance(shared, nn.Parameter) else weight
+            if not isinstance(shared, nn.Parameter):  # as in a deep copy
+                vars(weight).update(copy.deepcopy(vars(shared)))
         row = _copy_into_row(self._model, cloned) if self._device.type == "cpu" else None
         model, loss = copy.deepcopy((self._model, self._loss if is_module else None), cloned)
         for own, given in zip(model.parameters(), self._model.parameters()):

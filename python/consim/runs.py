@@ -249,6 +249,9 @@ def task_of(work: Work) -> Task | None:
     task = training.Task(work.model, function, train, test, device, _in_processes(work))
     task.objective = objectives.StepObjective if has_step else objectives.Objective
     task.loader_batch_size = given_data.batch_size_of(work.train)
+    if bool(train.collate) != bool(test.collate):
+        one, other = ("train", "test") if train.collate else ("test", "train")
+        task.findings.note(f"{other}: the collate_fn of {one} isn't applied to it; collate_fn= applies to both")
     return task
 
 

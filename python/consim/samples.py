@@ -122,8 +122,11 @@ class Columns(Samples):
 class Items(Samples):
     """A map-style Dataset, whose transforms run each time a sample is read."""
 
-    def __init__(self, dataset: Any, argument: str, collate_fn: Any = None, needs_pairs: bool = True) -> None:
-        self.dataset, self.collate_fn = dataset, collate_fn
+    def __init__(
+        self, dataset: Any, argument: str, collate_fn: Any, needs_pairs: bool, stack: Callable[[Any], Any]
+    ) -> None:
+        """`stack` forms the batches if there is no `collate_fn`."""
+        self.dataset, self.collate_fn, self._stack = dataset, collate_fn, stack
         self._argument, self._needs_pairs = argument, needs_pairs
         self.collate = None if collate_fn is None else self._collate
         targets = _targets_of(dataset)
@@ -148,7 +151,7 @@ class Items(Samples):
             return self.collate(items)
         self._check_pair(items[0], f"{self._argument}: a sample is")
         try:
-            return collation.stacked(items)
+            return self._stack(items)
         except (TypeError, ValueError, RuntimeError, KeyError) as error:
             raise _engine.InputError(
                 f"{self._argument}: its samples can't be stacked into a batch ({str(error).splitlines()[0]}); expected "

@@ -18,7 +18,16 @@ import torch
 from torch import Tensor
 from torch.nn import functional as F
 
-from consim.criteria import THRESHOLDS, Criterion, Observer, influences, is_close, main_head, of_targets
+from consim.criteria import (
+    THRESHOLDS,
+    Criterion,
+    Observer,
+    influences,
+    is_close,
+    main_head,
+    of_targets,
+    outweighs_other_tasks,
+)
 from consim.nested import cloned, each, tensors_in
 from consim.objectives import Objective
 
@@ -86,15 +95,16 @@ class Scorer:
         def step() -> Any:
             return self._loss(self._objective.outputs(cloned(found.inputs)), found.targets)
 
-        if self._is_step and is_close(step(), found.loss):
-            return step
+        with contextlib.suppress(RuntimeError):  # it calls autograd itself
+            if self._is_step and is_close(step(), found.loss):
+                return step
         return functools.partial(self._loss, found.outputs, found.targets)
 
     def score(self, samples: int, found: Forward) -> Score:
         """Scores what `forward` has found."""
         inputs, targets, outputs, loss, criteria = found
         heads = of_targets(criteria, loss, targets)
-        main = main_head(heads, criteria, self._again(found)) if len(heads) > 1 else next(iter(heads), None)
+        main = self._main(heads, found)
         if main is not None:
             answers = self._answers(main, found, targets)
         else:
@@ -105,10 +115,19 @@ class Scorer:
         if answers is None:
             return Score(total, weight, math.nan, math.nan, count, math.nan)
         is_binary = main is not None and main.function in THRESHOLDS
-        if self._is_step:  # the largest tensor is the input
-            inputs, targets = max(tensors_in(targets), key=Tensor.numel, default=None), None
+        if self._is_step:  # the input is the largest tensor with a row for each sample
+            rows = (one for one in tensors_in(targets) if one.shape[:1] == (samples,))
+            inputs, targets = max(rows, key=lambda one: (one.numel(), not one.is_floating_point()), default=None), None
         log_loss = math.nan if is_binary else _log_loss(answers, inputs, targets, samples)
         return Score(total, weight, *_hits(answers), count, log_loss)
+
+    def _main(self, heads: list[Criterion], found: Forward) -> Criterion | None:
+        """A step may derive the labels of its main task, and take those of an auxiliary task from the batch."""
+        main = main_head(heads, found.criteria, self._again(found)) if len(heads) > 1 else next(iter(heads), None)
+        others = [one for one in found.criteria if one not in heads and (one.has_labels or one.function in THRESHOLDS)]
+        if main is None or not (self._is_step and others):
+            return main
+        return main if outweighs_other_tasks(main, others, found.criteria, self._again(found)) else None
 
     def _answers(self, main: Criterion, found: Forward, targets: Any) -> _Answers | None:
         answers = _observed_answers(main)
@@ -116,12 +135,14 @@ class Scorer:
             return self._probe_outputs(found.outputs, targets)
         if main.result.dim() > 0 and not is_close(main.result.mean(), found.loss):
             answers = self._masked(answers, main, found)
+        if self._is_step:
+            return answers and _with_returned(answers, main, found.outputs["logits"])
         given = list(_candidates(found.outputs))
         if answers is None or main.function in THRESHOLDS or any(main.scores is one for one in given):
             return answers
         # The loss may shift the logits by a prior or a margin. Predictions are made without that.
-        for scores in (one for one in given if one.shape == main.scores.shape):
-            if (self._is_step and scores.dim() == 2) or self._probe(found.outputs, scores, targets) is not None:
+        for scores in given:
+            if scores.shape == main.scores.shape and self._probe(found.outputs, scores, targets) is not None:
                 return answers._replace(scores=scores)
         return self._without_margin(answers, main, found, targets)
 
@@ -173,6 +194,16 @@ class Scorer:
             if is_empty or (is_along_labels and _compete(scores, gradient, axis, counted)):
                 return _Answers(scores.movedim(axis, 1), labels, counted)
         return None
+
+
+def _with_returned(answers: _Answers, main: Criterion, logits: Any) -> _Answers:
+    """Scores the logits that a step returns, if they clearly correspond to those of the criterion."""
+    if not isinstance(logits, Tensor):
+        return answers
+    if main.function in THRESHOLDS and logits.numel() == main.scores.numel():
+        return answers._replace(scores=torch.stack([torch.zeros_like(logits).reshape(-1), logits.reshape(-1)], 1))
+    may_be_transposed = logits.dim() > 2 and logits.shape[1] == logits.shape[-1]
+    return answers._replace(scores=logits) if logits.shape == main.scores.shape and not may_be_transposed else answers
 
 
 def _has_no_targets(loss_at: Callable[[Tensor], Tensor], scores: Tensor) -> bool:

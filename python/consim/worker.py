@@ -121,6 +121,7 @@ class Worker:
     def statistics(self, arrays: Any, seed: int, samples: numpy.ndarray) -> None:
         """Replaces the running statistics of the batch norms that aren't frozen by those of these samples."""
         rows, replica = Rows(*arrays), self._replica
+        is_step = self._objective.argument == "step"  # it may call autograd, and the model several times
         norms = {
             name: module
             for name, module in replica.model.named_modules()
@@ -128,10 +129,10 @@ class Worker:
         }
 
         def work() -> numpy.ndarray:
-            with replica.loaded(rows), torch.no_grad(), self._precision.forward():
+            with replica.loaded(rows), torch.set_grad_enabled(is_step), self._precision.forward():
                 for norm in norms.values():
                     norm.reset_running_stats()
-                    norm.momentum = 1.0
+                    norm.momentum = None if is_step else 1.0  # type: ignore[assignment]
                 self._objective.outputs(self._pair(self._batches.plain(samples, True))[0])
                 return replica.state.current(replica.snapshot.changes())
 
@@ -311,9 +312,7 @@ class Worker:
         collated = placed(batch.collated(), self._replica.device)
         while True:
             with self._replica.loaded(rows):
-                with contextlib.suppress(NotImplementedError):  # torch.export fixes the mode
-                    self._replica.model.eval()
-                with self._precision.forward():
+                with self._objective.evaluating(), self._precision.forward():
                     found = self._scorer.forward(collated)
                 if found is not None:
                     return use(found)

@@ -17,6 +17,7 @@ from torch.nn import functional as F
 from torch.utils import data
 
 import consim
+from consim import given_data
 
 TOLERANCE = {"rtol": 2e-5, "atol": 2e-5}  # as in test_reference.py
 SETUP = reference.Setup(optimizer="adamw")
@@ -204,15 +205,51 @@ class Steps(unittest.TestCase):
         self.assertNotEqual(float(found.loss_state_dict()["scale"]), 1)
         torch.testing.assert_close(found.loss_state_dict(), expected.loss_state_dict(), rtol=0, atol=0)
 
+    def assert_accuracy(self, step, predict, train=(X, Y), labels=Y):
+        result, model = run(linear(), step, train), linear()
+        model.load_state_dict(result.state_dict())
+        expected = (predict(model(X)) == labels).double().mean().item()
+        self.assertAlmostEqual(result.evaluations.test_accuracy.iloc[-1], expected)
+
     def test_returned_logits_are_scored_instead_of_those_in_the_loss(self):
         def with_margin(model, batch):
             logits = model(batch[0])
             return {"loss": F.cross_entropy(logits - 5 * F.one_hot(batch[1], 3), batch[1]), "logits": logits}
 
-        result, model = run(linear(), with_margin, (X, Y)), linear()
-        model.load_state_dict(result.state_dict())
-        expected = (model(X).argmax(1) == Y).double().mean().item()
-        self.assertAlmostEqual(result.evaluations.test_accuracy.iloc[-1], expected)
+        def binary(model, batch):
+            logits, y = model(batch[0])[:, 0], batch[1].float()
+            return {"loss": F.binary_cross_entropy_with_logits(logits - 5 * (2 * y - 1), y), "logits": logits}
+
+        self.assert_accuracy(with_margin, lambda logits: logits.argmax(1))
+        self.assert_accuracy(binary, lambda logits: logits[:, 0] > 0, (X, Y % 2), Y % 2)
+
+    def test_an_auxiliary_task_does_not_provide_the_accuracy(self):
+        def two_tasks(weight):
+            def step(model, batch):
+                logits = model(batch["x"])
+                return weight * F.cross_entropy(-logits, batch["rank"] - 1) + F.cross_entropy(logits, batch["label"])
+
+            return step
+
+        train = {"x": X, "label": Y, "rank": 1 + Y.flip(0)}
+        self.assert_accuracy(two_tasks(0.1), lambda logits: logits.argmax(1), train)
+        self.assertTrue(run(linear(), two_tasks(10), train).evaluations.test_accuracy.isna().all())
+
+    def test_adversarial_training_calls_autograd_itself(self):
+        def step(model, batch):
+            x, y = batch
+            (gradient,) = torch.autograd.grad(F.cross_entropy(model(x.requires_grad_()), y), x)
+            return F.cross_entropy(model(x.detach() + 0.1 * gradient.sign()), y)
+
+        keys = {"run.batch_norm_statistics": "recompute", "run.train_samples_evaluated": 16}
+        self.assertTrue(run(mlp(), step, (X, Y), set=keys).evaluations.test_loss.notna().all())
+
+    def test_a_step_module_is_evaluated_in_evaluation_mode(self):
+        class Dropping(nn.Dropout):
+            def forward(self, model, batch):
+                return F.cross_entropy(super().forward(model(batch[0])), batch[1])
+
+        self.assert_accuracy(Dropping(0.9), lambda logits: logits.argmax(1))
 
     def test_a_hand_written_criterion_has_no_accuracy_and_says_so(self):
         result = run(linear(), lambda model, b: -model(b[0]).log_softmax(1).gather(1, b[1][:, None]).mean(), (X, Y))
@@ -254,6 +291,8 @@ class Steps(unittest.TestCase):
             (r"step: it returned a tensor of shape \[4, 3\]", lambda model, batch: model(batch[0]), {}),
             ("step: it returned a dict with the keys total", lambda *a: {"total": classify(*a)}, {}),
             (r"step: it calls backward\(\)", with_backward, {}),
+            (r"step: it calls model.train\(\)", lambda model, batch: classify(model.train(), batch), {}),
+            ("step: it returned tuple", lambda *a: (classify(*a), classify(*a)), {}),
             ("step: found loss too", classify, {"loss": F.cross_entropy}),
             ("collate_fn: train consists of arrays", classify, {"collate_fn": padded}),
             ("collate_fn: found 3", classify, {"collate_fn": 3}),
@@ -323,6 +362,24 @@ class Forms(unittest.TestCase):
                     result = run(mlp(), step, train, set=keys)
                     self.assertEqual((result.summary["trajectory_hash"], result.notes), (expected, []))
 
+    def test_test_columns_are_matched_by_name(self):
+        def by_position(model, batch):
+            label = batch.pop("label")
+            return F.cross_entropy(model(torch.stack(list(batch.values()), 1)), label)
+
+        def by_key(model, batch):
+            return F.cross_entropy(model(batch["x"]), batch["y"])
+
+        frame = pandas.DataFrame(X.numpy(), columns=list("abcdefgh"))
+        expected = run(mlp(), classify, (X, Y)).evaluations.test_loss
+        for step, form in [
+            (by_position, lambda frame: frame.assign(label=Y.numpy())),
+            (by_key, lambda frame: {"x": frame, "y": Y}),
+            (classify, lambda frame: (frame, Y, Y)),
+        ]:
+            found = run(mlp(), step, form(frame), test=form(frame[frame.columns[::-1]])).evaluations.test_loss
+            numpy.testing.assert_allclose(found, expected, rtol=1e-6)  # float32, in another memory layout
+
     def test_a_loader_provides_the_samples_of_its_sampler(self):
         whole, some = data.TensorDataset(X, Y), range(10, 50)
         result = run(mlp(), classify, data.DataLoader(whole, 16, sampler=data.SubsetRandomSampler(some)))
@@ -343,6 +400,7 @@ class Forms(unittest.TestCase):
             path = pathlib.Path(folder, "train.bin")
             tokens.numpy().astype("uint16").tofile(path)
             rows = numpy.memmap(path, "uint16", "r").reshape(-1, 9)
+            self.assertEqual(given_data.samples_of(rows, "train", None, False).columns.data_ptr(), rows.ctypes.data)
             result = run(language_model(), step, rows)
             self.assertEqual((result.summary["trajectory_hash"], result.notes), (expected, []))
             self.assertEqual(hash_of(language_model(), None, (rows[:, :-1], rows[:, 1:]), loss=loss), expected)
