@@ -294,6 +294,8 @@ class _Walk:
             return kind.__name__
         if kind.__module__ == "torch" and kind.__name__ == "device":
             return "device"
+        if kind.__module__ == "datasets.arrow_dataset":  # Hugging Face hashes the rows and each later transform
+            return f"{kind.__name__}{getattr(value, '_fingerprint', '')}"
         if not hasattr(value, "__dict__"):
             text = repr(value)
             return kind.__name__ if " at 0x" in text else text
