@@ -133,7 +133,8 @@ class Frozen(unittest.TestCase):
         consim.run(SCENARIO, **arguments, rule=Watches)
         # Besides one shared copy, the workers hold about two more copies' worth of rows and activations.
         self.assertLess(max(sizes) - before, 4 * weight)
-        self.assertLess(consim.estimate(SCENARIO, **arguments).memory - max(sizes), 3 * weight)
+        # The estimate includes its trial's peak, which these samples may miss. A weight per worker would add seven.
+        self.assertLess(consim.estimate(SCENARIO, **arguments).memory - max(sizes), 5 * weight)
 
     def test_workers_do_not_see_each_others_changes_to_a_frozen_weight(self):
         arguments = task(Merging())
