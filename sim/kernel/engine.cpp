@@ -1,6 +1,8 @@
 #include "sim/kernel/engine.h"
 
 #include <algorithm>
+#include <bit>
+#include <cstring>
 #include <utility>
 
 #include "base/check.h"
@@ -18,6 +20,17 @@ std::uint64_t digest(const Event& event) {
   const std::uint64_t order = static_cast<std::uint64_t>(event.sequence) * 8 +
                               static_cast<std::uint64_t>(event.event_class);
   return time * 0x9e3779b97f4a7c15u ^ nodes * 0xc2b2ae3d27d4eb4fu ^ order * 0x165667b19e3779f9u;
+}
+
+// Sets the bit-fields, which fill the last word. The compiler would write them one by one, and the
+// next copy of the event would then wait for those stores, which costs a tenth of the engine's
+// speed.
+void set_fields(Event& event, std::uint64_t size, EventClass event_class, EventKind kind) {
+  static_assert(std::endian::native == std::endian::little && sizeof(Event) == 40);
+  const std::uint64_t word =
+      size | std::uint64_t{event_class} << kSizeBits | std::uint64_t{kind} << (kSizeBits + 4);
+  std::memcpy(reinterpret_cast<std::byte*>(&event) + sizeof(Event) - sizeof word, &word,
+              sizeof word);
 }
 
 bool is_modelled(base::Duration duration) {
@@ -153,9 +166,8 @@ void Engine::packet_arrived(const Event& event) {
   if (flows_) return flows_->begin(event);
   const base::Time time = network_.arrive(event.target, now_, event.size());
   if (!reaches(time)) return;
-  Event received = event;
-  received.time = time;
-  received.event_class = EventClass::kMessageReceived;
+  Event received{time, event.target, event.source, event.sequence, event.version, event.tag};
+  set_fields(received, event.size_bytes, EventClass::kMessageReceived, event.kind);
   queue_.push(received);
 }
 
@@ -294,15 +306,10 @@ void Engine::send(NodeId id, const Send& intent) {
   const auto size_bytes = static_cast<std::uint64_t>(size.count);
   CONSIM_ASSERT(size_bytes >> kSizeBits == 0, id, intent.to, size.count);
   NodeAccount& node = at(id);
-  Event message{.target = intent.to,
-                .source = id,
-                .sequence = node.sequence,
-                .tag = intent.tag,
-                .size_bytes = size_bytes,
-                .event_class = cluster_.link.sharing == Sharing::kNone
-                                   ? EventClass::kMessageReceived
-                                   : EventClass::kPacketArrived,
-                .kind = intent.kind};
+  const bool is_direct = cluster_.link.sharing == Sharing::kNone;
+  Event message{.target = intent.to, .source = id, .sequence = node.sequence, .tag = intent.tag};
+  set_fields(message, size_bytes,
+             is_direct ? EventClass::kMessageReceived : EventClass::kPacketArrived, intent.kind);
   const Loss& loss = cluster_.loss;
   const std::int64_t copies = sim::copies(loss, cluster_.seed, place_of(message));
   message.time = arrival(message, copies);

@@ -20,8 +20,15 @@ constexpr std::size_t kMinBuckets = 16;
 constexpr std::size_t kMaxBuckets = 1024;
 constexpr std::size_t kSamples = 512;
 
+// Equals earlier(). Were ties inlined, the compiler would take an event's bit-fields apart, and
+// reassemble them for each move.
+[[gnu::noinline]] bool wins_tie(const Event& a, const Event& b) { return earlier(a, b); }
+bool precedes(const Event& a, const Event& b) {
+  return a.time != b.time ? a.time < b.time : wins_tie(a, b);
+}
+
 struct Later {
-  bool operator()(const Event& a, const Event& b) const { return earlier(b, a); }
+  bool operator()(const Event& a, const Event& b) const { return precedes(b, a); }
 };
 
 // Returns the median time of about kSamples evenly spaced events.
@@ -38,10 +45,10 @@ std::int64_t sampled_median(const std::vector<Event>& events) {
 
 void EventQueue::push_late(Event event) {
   const std::size_t last = current_.size() - std::min(current_.size(), kMaxShifted);
-  if (last == 0 || earlier(event, current_[last])) {
+  if (last == 0 || precedes(event, current_[last])) {
     current_.push_back(event);
     auto place = current_.end() - 1;
-    for (; place != current_.begin() && earlier(place[-1], event); --place) *place = place[-1];
+    for (; place != current_.begin() && precedes(place[-1], event); --place) *place = place[-1];
     *place = event;
     return;
   }
@@ -54,7 +61,7 @@ Event EventQueue::pop() {
   --size_;
   coming_ = {};
   if (current_.empty() && late_.empty()) advance();
-  if (current_.empty() || (!late_.empty() && earlier(late_.front(), current_.back()))) {
+  if (current_.empty() || (!late_.empty() && precedes(late_.front(), current_.back()))) {
     std::pop_heap(late_.begin(), late_.end(), Later{});
     const Event event = late_.back();
     late_.pop_back();
@@ -69,7 +76,7 @@ const Event& EventQueue::next() {
   CONSIM_ASSERT(size_ > 0);
   if (current_.empty() && late_.empty()) advance();
   const bool is_late =
-      current_.empty() || (!late_.empty() && earlier(late_.front(), current_.back()));
+      current_.empty() || (!late_.empty() && precedes(late_.front(), current_.back()));
   return is_late ? late_.front() : current_.back();
 }
 
