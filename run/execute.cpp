@@ -222,6 +222,7 @@ class Run::Session final : public record::RowSink {
 
   Status simulate() {
     using enum sim::Engine::Outcome;
+    std::int64_t saved_step = -1;  // the engine pauses twice in a step if there are two reasons
     while (recorder_.stop_reason().empty()) {
       if (has_reached_until()) {
         save_checkpoint();
@@ -247,7 +248,9 @@ class Run::Session final : public record::RowSink {
         return Status::kComplete;
       }
       const bool stopped = in_evaluation || stopped_by(run_.options_.stop)();
-      if (stopped || recorder_.checkpoint_due() || checkpoint_overdue()) save_checkpoint();
+      const std::int64_t step = recorder_.steps_done();
+      const bool is_due = recorder_.checkpoint_due() && std::exchange(saved_step, step) != step;
+      if (stopped || is_due || checkpoint_overdue()) save_checkpoint();
       if (recorder_.branch_due()) keep_branch();
       if (failure()) return fail();
       if (stopped) return Status::kInterrupted;
