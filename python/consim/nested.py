@@ -48,7 +48,11 @@ def rebuilt(container: Any, parts: Any) -> Any:
 
 def cloned(value: Any) -> Any:
     """Returns a copy that a step may change, including other objects such as graphs."""
-    return each(value, Tensor.clone, copy.deepcopy)
+
+    def deep_copy(one: Any) -> Any:  # by itself, deepcopy clones storages, which some backends can't allocate
+        return copy.deepcopy(one, {id(tensor): tensor.clone() for tensor in tensors_in(opened(one))})
+
+    return each(value, Tensor.clone, deep_copy)
 
 
 def placed(value: Any, device: torch.device) -> Any:
