@@ -111,8 +111,8 @@ def run(
         elif isinstance(error, KeyboardInterrupt):
             raise KeyboardInterrupt(f"to continue {output}, pass resume=True") from None
         raise
-    if summary["status"] == "diverged":
-        warnings.warn(f"the run diverged after {summary['steps']} steps: {summary['reason']}", stacklevel=2)
+    if summary["status"] in ("diverged", "failed"):
+        warnings.warn(f"the run {summary['status']} after {summary['steps']} steps: {summary['reason']}", stacklevel=2)
     notes = [*summary["notes"], *_unused_workers(work, summary)]
     if folder is not None:
         flags = {"resume": resume, "overwrite": overwrite}

@@ -226,6 +226,11 @@ class Runs(unittest.TestCase):
             result = consim.run(steep)
         self.assertEqual(result.status, "diverged")
 
+    def test_a_run_that_fails_warns(self):
+        endless = {"cluster.step_time": "1000 h", "run": {"steps": 2000, "timing_only": True}}
+        with self.assertWarnsRegex(UserWarning, "the run failed after .*146 years"):
+            consim.run("quadratic-ring", set=endless)
+
 
 if __name__ == "__main__":
     unittest.main()
