@@ -43,7 +43,8 @@ class Case:
         feature = list(FEATURES)[seed // 3 % len(FEATURES)] if seed % 3 == 0 else None
         text = random_scenario(draw, has_torch(), feature)
         if seed % 4 == 1:  # as for a large model
-            measure = "" if "control =" in text or seed % 8 == 1 else 'measure = "recorded"\n'
+            needs_all = "control =" in text or 'estimates = "always"' in text
+            measure = "" if needs_all or seed % 8 == 1 else 'measure = "recorded"\n'
             text = text.replace("[run]\n", f'[run]\nscratch = "{folder / "scratch"}"\n{measure}')
         self.scenario.write_text(text)
         kinds = [kind for kind in ACTIONS if disk or "disk" not in kind]
