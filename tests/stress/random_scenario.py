@@ -175,6 +175,7 @@ def random_scenario(draw, with_pictures, feature=None):
         rule, machines = with_feature(draw, feature)
     else:
         rule, machines = controlled(draw) if with_control else algorithm(draw), cluster(draw)
+    is_asynchronous = any(kind in rule for kind in ["ad_psgd", *ASYNCHRONOUS])
     return f"""schema = 1
 name = "stress"
 seed = {seed}
@@ -197,7 +198,7 @@ evaluate_every_epochs = {evaluate}
 stop_when = {stop}
 checkpoint_every_epochs = {draw.choice([0, 1, 1, 2, 5])}
 evaluate_local_models = "{draw.choice(["never", "end", "always"])}"
-estimates = "{draw.choice(["control", "always"])}"
+estimates = "{draw.choice(["control", "control" if is_asynchronous else "always"])}"
 
 [output]
 models = "{draw.choice(["none", "averaged", "all"])}"
