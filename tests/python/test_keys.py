@@ -408,10 +408,13 @@ class Arguments(unittest.TestCase):
         "loss": lambda outputs, targets: nn.functional.cross_entropy(outputs.tanh(), targets),
         "train": (X[8:], Y[8:]),
         "test": (X[:8], Y[:8]),
+        "step": lambda model, batch: nn.functional.cross_entropy(model(batch[0]) + model(batch[0]), batch[1]),
+        "collate_fn": lambda samples: torch.utils.data.default_collate(samples + samples[:1]),
         "rule": rules.AllReduce,
         "set": {"topology.nodes": 3},
         "threads": 3,
     }
+    REQUIRED_BY: ClassVar = {"step": {"loss": None}, "collate_fn": dict.fromkeys(("train", "test"), list(zip(X, Y)))}
     # These don't change the result, and have tests of their own below.
     TESTED_APART = ("scenario", "output", "processes", "device", "resume", "overwrite", "version", "progress")
 
@@ -423,9 +426,12 @@ class Arguments(unittest.TestCase):
                 if run == "timing only" and name in ("train", "test"):
                     continue  # a model requires both, and only the shape of a batch affects the time
                 with self.subTest(run=run, argument=name):
-                    after = Outcome(scenario, **{**arguments, "threads": 1, name: self.OTHER[name]})
-                    if name in CUSTOM and not arguments:  # the four go together
+                    common = {**arguments, **(self.REQUIRED_BY.get(name, {}) if arguments else {}), "threads": 1}
+                    after = Outcome(scenario, **{**common, name: self.OTHER[name]})
+                    if name in (*CUSTOM, *self.REQUIRED_BY) and not arguments:  # they go together
                         self.assertIn("missing", after.error)
+                    elif name == "collate_fn":
+                        self.assertTrue(after.differs_from(Outcome(scenario, **common)))
                     else:
                         self.assertTrue(after.warns_of(name) or after.differs_from(before))
 
