@@ -43,6 +43,7 @@ PYTHON_BLOCKS = {
     "python": (5, "tests/python/test_documentation.py"),
     "python-algorithms": (2, "tests/python/test_documentation.py"),
     "result-file": (5, "tests/sim/record/test_reading.py"),
+    "step-functions": (1, "tests/python/test_documentation.py"),
     "text": (1, "tests/apps/test_text.py"),
     "trained-models": (1, "tests/apps/test_trained_models.py"),
     "tutorial-python": (5, "tests/python/test_documentation.py"),
