@@ -23,8 +23,7 @@ std::uint64_t digest(const Event& event) {
 }
 
 // Sets the bit-fields, which fill the last word. The compiler would write them one by one, and the
-// next copy of the event would then wait for those stores, which costs a tenth of the engine's
-// speed.
+// next copy of the event would then wait for those stores.
 void set_fields(Event& event, std::uint64_t size, EventClass event_class, EventKind kind) {
   static_assert(std::endian::native == std::endian::little && sizeof(Event) == 40);
   const std::uint64_t word =
