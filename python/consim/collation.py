@@ -35,7 +35,11 @@ def _as_row(value: Any) -> Any:
 
 def usual_type(tensor: Tensor) -> Tensor:
     """Converts float64, which is NumPy's default, to float32, and the unsigned integers of token files to int64."""
-    return tensor.float() if tensor.dtype == torch.float64 else signed(tensor)
+    return signed(single_precision(tensor))
+
+
+def single_precision(tensor: Tensor) -> Tensor:
+    return tensor.float() if tensor.dtype == torch.float64 else tensor
 
 
 def signed(tensor: Tensor) -> Tensor:

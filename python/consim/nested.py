@@ -50,12 +50,12 @@ def cloned(value: Any) -> Any:
     """Returns a copy that a step may change, including other objects such as graphs."""
 
     def deep_copy(one: Any) -> Any:  # by itself, deepcopy clones storages, which some backends can't allocate
-        return copy.deepcopy(one, {id(tensor): tensor.clone() for tensor in tensors_in(opened(one))})
+        return copy.deepcopy(one, {id(tensor): tensor.clone() for tensor in tensors_in(as_containers(one))})
 
     return each(value, Tensor.clone, deep_copy)
 
 
-def placed(value: Any, device: torch.device) -> Any:
+def to_device(value: Any, device: torch.device) -> Any:
     """Moves tensors to a device, and other objects with their own `to` method."""
 
     def move(one: Any) -> Any:
@@ -64,8 +64,8 @@ def placed(value: Any, device: torch.device) -> Any:
     return each(value, lambda tensor: tensor.to(device), move)
 
 
-def opened(value: Any) -> Any:
-    """Returns the same tensors in new containers, with dicts in place of other objects such as graphs."""
+def as_containers(value: Any) -> Any:
+    """Copies the containers but not the tensors, and converts other objects, such as graphs, to dicts."""
 
     def attributes(one: Any) -> Any:
         found = one.to_dict() if hasattr(one, "to_dict") else getattr(one, "__dict__", None)

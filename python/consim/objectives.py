@@ -11,7 +11,7 @@ from typing import Any
 from torch import Tensor, nn
 
 from consim import _engine, reach
-from consim.nested import opened, tensors_in
+from consim.nested import as_containers, tensors_in
 
 
 class Objective:
@@ -54,7 +54,7 @@ class StepObjective(Objective):
     argument = "step"
 
     def pair(self, batch: Any) -> tuple[Any, Any]:
-        return batch, opened(batch)  # the step may pop its labels
+        return batch, as_containers(batch)  # the step may pop its labels
 
     def outputs(self, inputs: Any) -> dict[str, Any]:
         found = self._function(self._model, inputs)

@@ -18,7 +18,7 @@ from torch import Tensor
 from consim import reach, torch_state
 from consim.description import TOLERANCE, describe
 from consim.evidence import Signal, Sketch
-from consim.nested import cloned, opened, placed, tensors_in
+from consim.nested import as_containers, cloned, tensors_in, to_device
 from consim.objectives import Objective
 from consim.precision import autocast_type
 from consim.replica import Findings, Replica, Rows
@@ -130,19 +130,19 @@ def _spread(samples: Samples, count: int) -> Tensor:
 
 def _batch(samples: Samples) -> Any:
     with _reading(samples):
-        return cloned(placed(samples.batch(_spread(samples, _BATCH_SIZE)), _CPU))
+        return cloned(to_device(samples.batch(_spread(samples, _BATCH_SIZE)), _CPU))
 
 
 def _is_repeatable(samples: Samples) -> bool:
-    first, second = (_sketch(tensors_in(opened(_batch(samples))), 0) for _ in range(2))
+    first, second = (_sketch(tensors_in(as_containers(_batch(samples))), 0) for _ in range(2))
     return first == second
 
 
 def _some_samples(samples: Samples) -> Signal:
-    elements = sum(one.numel() for one in tensors_in(opened(_batch(samples)))) // _BATCH_SIZE
+    elements = sum(one.numel() for one in tensors_in(as_containers(_batch(samples)))) // _BATCH_SIZE
     count = min(max(_MAX_ELEMENTS // max(elements, 1), 16), _MAX_SAMPLES)
     with _reading(samples):
-        return _sketch(tensors_in(opened(samples.batch(_spread(samples, count)))), _SAMPLE_TOLERANCE)
+        return _sketch(tensors_in(as_containers(samples.batch(_spread(samples, count)))), _SAMPLE_TOLERANCE)
 
 
 def _at_fixed_point(task: Task) -> dict[str, Signal]:

@@ -75,7 +75,7 @@ class Arrays(Samples):
     """Inputs and targets in memory, with samples along the first dimension."""
 
     def __init__(self, inputs: Tensor, targets: Tensor) -> None:
-        self.inputs, self.targets = _single(inputs), _single(targets)
+        self.inputs, self.targets = map(collation.single_precision, (inputs, targets))
         self.labels = _labels(self.targets)
         if len(self.labels) and self.targets.dim() == 1:
             self.targets = self.targets.long()
@@ -271,11 +271,6 @@ def _labels(targets: Any) -> numpy.ndarray:
         return _NO_LABELS
     is_class = targets.ndim == 1 and targets.dtype.kind in "biu" and len(targets) > 0 and targets.min() >= 0
     return targets.astype(numpy.int32) if is_class else _NO_LABELS
-
-
-def _single(tensor: Tensor) -> Tensor:
-    """Converts float64, which is NumPy's default, to float32."""
-    return tensor.float() if tensor.dtype == torch.float64 else tensor
 
 
 def bytes_of(tensor: Tensor) -> Any:

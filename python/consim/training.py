@@ -27,7 +27,7 @@ from torch.nn import functional as F
 
 from consim import _engine, legacy_identity, node_state, processes, reach, torch_state
 from consim.batches import Batch, Batches, Settings
-from consim.nested import opened, tensors_in
+from consim.nested import as_containers, tensors_in
 from consim.objectives import Objective
 from consim.operators import Call
 from consim.precision import Precision
@@ -218,7 +218,7 @@ class Training:
             with self.precision.step(), torch_state.seeded(1, generators=self.shared_generators):
                 before = torch_state.generator_states()
                 batch = self.batches.plain(self.batches.trial(size, 0), True)
-                contents.append([bytes(bytes_of(one)) for one in tensors_in(opened(batch.copy().collated()))])
+                contents.append([bytes(bytes_of(one)) for one in tensors_in(as_containers(batch.copy().collated()))])
                 drew = torch_state.generator_states() != before
         if contents[0] != contents[1]:
             self._task.findings.note(_UNREPEATABLE.format("train: the same index gives different samples"))

@@ -15,7 +15,7 @@ from torch import Tensor, nn
 from consim import _engine, hidden_state, micro_batches, scoring, torch_state
 from consim.batches import Batch, Batches
 from consim.criteria import Observer
-from consim.nested import each, placed, tensors_in
+from consim.nested import each, tensors_in, to_device
 from consim.networks import Arranged
 from consim.objectives import Objective, output_bytes
 from consim.operators import Counter
@@ -309,7 +309,7 @@ class Worker:
 
     def _evaluated(self, rows: Rows, batch: Batch, use: Callable[[scoring.Forward], Value]) -> Value:
         """Calls `use` with a forward pass in evaluation mode."""
-        collated = placed(batch.collated(), self._replica.device)
+        collated = to_device(batch.collated(), self._replica.device)
         while True:
             with self._replica.loaded(rows):
                 with self._objective.evaluating(), self._precision.forward():
@@ -357,7 +357,7 @@ class Worker:
                 yield
 
     def _pair(self, batch: Batch) -> tuple[Any, Any]:
-        return self._objective.pair(placed(batch.collated(), self._replica.device))
+        return self._objective.pair(to_device(batch.collated(), self._replica.device))
 
 
 def _differentiate(loss: Tensor) -> None:

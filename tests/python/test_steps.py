@@ -430,7 +430,7 @@ class Forms(unittest.TestCase):
         pandas.testing.assert_frame_equal(
             found.steps.drop(columns="host_time", errors="ignore"),
             expected.steps.drop(columns="host_time", errors="ignore"),
-            rtol=1e-3,
+            rtol=1e-4,  # the estimates are differences of gradients, which amplify float32 rounding
         )
 
 
