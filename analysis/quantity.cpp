@@ -180,7 +180,8 @@ double number_in(const results::Column<Row>& column, const Row& row, const std::
 
 // Returns the first step at which the goal is reached, or -1.
 std::int64_t step_of_goal(const ResultFile& file, const Goal& goal) {
-  const Course course = course_of(file, {.group = goal.group, .column = goal.column});
+  const Course course =
+      course_of(file, {.group = goal.group, .column = goal.column, .which = goal.which});
   for (std::size_t i = 0; i < course.steps.size(); ++i)
     if (goal.rises ? course.values[i] >= goal.value : course.values[i] <= goal.value)
       return course.steps[i];
@@ -245,18 +246,19 @@ std::optional<Goal> parse_goal(std::string_view text) {
   double value = 0;
   const auto [end, error] = std::from_chars(number.data(), number.data() + number.size(), value);
   const std::string_view rest = number.substr(static_cast<std::size_t>(end - number.data()));
-  const std::size_t slash = name.find('/');
-  const bool has_group = slash != std::string_view::npos;
-  const auto found = find_column(has_group ? name.substr(0, slash) : "",
-                                 has_group ? name.substr(slash + 1) : name, false);
-  if (error != std::errc() || (!rest.empty() && rest != "%") || !found || found->wide ||
-      (found->group != "steps" && found->group != "evaluations"))
+  const Text parts = split(name);
+  const auto found = find_column(parts.group, parts.column, parts.has_which);
+  const bool is_metric = found && found->group == "metrics" && !parts.which.empty();
+  const bool is_scalar = found && !found->wide && !parts.has_which &&
+                         (found->group == "steps" || found->group == "evaluations");
+  if (error != std::errc() || (!rest.empty() && rest != "%") || parts.has_how ||
+      !(is_metric || is_scalar))
     refuse(text, "is not a valid target",
            "a column of /steps or /evaluations, >= or <=, and a number, such "
            "as test_accuracy>=80% or train_loss<=0.5",
            found ? "" : nearest_quantity(name));
-  Goal goal{found->group, std::string(has_group ? name.substr(slash + 1) : name), text[sign] == '>',
-            rest.empty() ? value : value / 100};
+  Goal goal{found->group, std::string(parts.column), text[sign] == '>',
+            rest.empty() ? value : value / 100, std::string(parts.which)};
   if (goal.value > 1 && is_fraction({.column = goal.column}))
     refuse(text, "is more than 100 %", "a fraction up to 1, or percent, such as >=80%");
   return goal;
@@ -265,7 +267,7 @@ std::optional<Goal> parse_goal(std::string_view text) {
 // Parses the budget and removes it from the end of `text`.
 std::optional<Budget> parse_budget(std::string_view& text) {
   const std::size_t at = text.rfind('@');
-  if (at == std::string_view::npos || text.find(']', at) != std::string_view::npos) return {};
+  if (at == std::string_view::npos || text.find(']', at) < text.find('[', at)) return {};
   const std::string_view budget = text.substr(at + 1),
                          whole = std::exchange(text, text.substr(0, at));
   if (const auto time = base::parse_duration(budget)) return *time;
@@ -279,8 +281,8 @@ void require_which(std::string_view text, const Text& parts, bool wide) {
   const std::string_view name = text.substr(0, text.find_first_of("[:"));
   if (wide && parts.which.empty())
     refuse(text, "has several values per row",
-           fmt::format("{}[WHICH], a layer name, a layer or node index from 0, or {}", name,
-                       fmt::join(kAcross, ", ")));
+           fmt::format("{}[WHICH], a layer or metric name, a layer or node index from 0, or {}",
+                       name, fmt::join(kAcross, ", ")));
   if (!wide && parts.has_which)
     refuse(text, "has one value per row, so [WHICH] doesn't apply",
            fmt::format("{}, or {}:HOW to choose a row", name, name));
@@ -337,6 +339,7 @@ std::vector<Quantity> parse_quantities(const std::vector<std::string>& texts) {
 std::vector<std::string> parts_of_rows(const ResultFile& file, const Quantity& quantity) {
   std::vector<std::string> parts;
   if (quantity.which.empty()) return parts;
+  if (quantity.group == "metrics") return file.metrics;
   if (quantity.group == "layers")
     for (const results::LayerRecord& layer : file.layers) parts.push_back(layer.name);
   else if (!file.node_evaluations.empty())
@@ -349,7 +352,8 @@ bool has_part(const ResultFile& file, const Quantity& quantity) {
   if (quantity.which.empty()) return true;
   const std::vector<std::string> parts = parts_of_rows(file, quantity);
   return place_of(quantity.which, parts) ||
-         (!parts.empty() && std::ranges::find(kAcross, quantity.which) != std::end(kAcross));
+         (!parts.empty() && quantity.group != "metrics" &&
+          std::ranges::find(kAcross, quantity.which) != std::end(kAcross));
 }
 
 std::size_t rows_of(const ResultFile& file, const Quantity& quantity) {
@@ -424,7 +428,7 @@ std::string label(const Quantity& quantity, bool with_group) {
   if (is_fraction(quantity)) label += " [%]";
   const auto* goal = quantity.within ? std::get_if<Goal>(&*quantity.within) : nullptr;
   if (goal == nullptr) return label;
-  const Quantity reached{.group = goal->group, .column = goal->column};
+  const Quantity reached{.group = goal->group, .column = goal->column, .which = goal->which};
   return fmt::format("{} until {} {} {:g}{}", label, in_words(reached, with_group),
                      goal->rises ? "≥" : "≤", shown_factor(reached) * goal->value,
                      is_fraction(reached) ? " %" : "");

@@ -2,15 +2,16 @@
 //
 //   [GROUP/]COLUMN["["WHICH"]"][:HOW][@BUDGET]
 //
-// GROUP is steps, evaluations, phases, nodes, layers or node_evaluations. Without it, the name
-// refers to the first of evaluations, steps and phases that has the column, or to a run total:
+// GROUP is steps, evaluations, phases, nodes, layers, node_evaluations or metrics. Without it, the
+// name refers to the first of evaluations, steps and phases that has the column, or to a run total:
 // steps_done, simulated_seconds, host_seconds or seed. HOW is last (the default), first, min, max,
 // mean, sum, or a zero-based row index (phases/mean_rounds:0). NaN rows are ignored.
 //
 // Columns of layers and node_evaluations have several values per row, and WHICH selects among them:
 // a layer name (layers/consensus_distance[fc.weight]), a zero-based layer or node index
 // (node_evaluations/distance[3]), or min, max, mean or sum, ignoring NaN. For example,
-// distance[max]:mean is the distance of the farthest node, averaged over evaluations.
+// distance[max]:mean is the distance of the farthest node, averaged over evaluations. In
+// metrics, WHICH is the name of a custom metric: test[f1].
 //
 // A BUDGET of simulated time or bytes, such as "60 s" or "2 GB", keeps only the rows up to that
 // point: test_accuracy@60s is the accuracy at the last evaluation in the first 60 seconds. BUDGET
@@ -45,6 +46,7 @@ struct Goal {
   std::string group, column;
   bool rises = true;  ///< true: column >= value; false: column <= value
   double value = 0;
+  std::string which = {};  ///< the name of a custom metric
   bool operator==(const Goal&) const = default;
 };
 

@@ -234,13 +234,15 @@ bool is_absent(const results::Column<Row>& column, const Row& row) {
 // Returns the column's CSV header: one name per element for a vector column.
 template <class Row>
 std::string names_of(const results::Column<Row>& column, const Row& row,
-                     const std::vector<results::LayerRecord>& layers) {
+                     const results::ResultFile& file) {
   const auto* wide = std::get_if<std::vector<double> Row::*>(&column.member);
   if (wide == nullptr) return std::string(column.name);
   std::string names;
   for (std::size_t i = 0; i < (row.**wide).size(); ++i) {
-    const bool is_layer = std::is_same_v<Row, results::LayerRow> && i < layers.size();
-    const std::string part = is_layer ? layers[i].name : fmt::format("{}", i);
+    std::string part = fmt::format("{}", i);
+    if (std::is_same_v<Row, results::LayerRow> && i < file.layers.size())
+      part = file.layers[i].name;
+    if (std::is_same_v<Row, results::MetricRow> && i < file.metrics.size()) part = file.metrics[i];
     names += (i > 0 ? "," : "") + csv_field(fmt::format("{}[{}]", column.name, part));
   }
   return names;
@@ -248,14 +250,14 @@ std::string names_of(const results::Column<Row>& column, const Row& row,
 
 // Appends a table as CSV, omitting vector columns that have no elements.
 template <class Row>
-void add_table(const std::vector<Row>& rows, const std::vector<results::LayerRecord>& layers,
+void add_table(const std::vector<Row>& rows, const results::ResultFile& file,
                std::vector<CsvTable>& tables) {
   if (rows.empty()) return;
   const results::Table<Row> table = results::table_of<Row>();
   std::vector<results::Column<Row>> columns;
   CsvTable& csv = tables.emplace_back(CsvTable{std::string(table.group), {}, {}});
   for (const results::Column<Row>& column : table.columns) {
-    const std::string names = names_of(column, rows.front(), layers);
+    const std::string names = names_of(column, rows.front(), file);
     if (names.empty()) continue;
     csv.names += (columns.empty() ? "" : ",") + names;
     columns.push_back(column);
@@ -275,8 +277,8 @@ void add_table(const std::vector<Row>& rows, const std::vector<results::LayerRec
 
 std::vector<CsvTable> csv_tables(const results::ResultFile& file) {
   std::vector<CsvTable> tables;
-  results::for_each_table([&](auto rows) { add_table(file.*rows, file.layers, tables); });
-  add_table(file.events, file.layers, tables);
+  results::for_each_table([&](auto rows) { add_table(file.*rows, file, tables); });
+  add_table(file.events, file, tables);
   return tables;
 }
 

@@ -177,7 +177,8 @@ Command table_command(CLI::App& program) {
       "60s, 2GB or test_accuracy>=80%. Only rows up to that point count, so\n"
       "simulated_time@test_accuracy>=80% is the time to that accuracy. layers and\n"
       "node_evaluations have several values per row: select with COLUMN[WHICH], where WHICH is a\n"
-      "layer name, a layer or node index, or min, max, mean or sum.\n\n"
+      "layer name, a layer or node index, or min, max, mean or sum. test[NAME] is a custom "
+      "metric.\n\n"
       "Example:\n"
       "  consim table results/ --rows name --value test_accuracy --value simulated_seconds");
   return {app, [options] { return run(*options); }};

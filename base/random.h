@@ -66,6 +66,7 @@ enum class Purpose : std::uint32_t {
   kClients = 23,
   kMembers = 24,
   kAttackers = 25,
+  kOptimizer = 26,
   kTest = 100,
 };
 

@@ -96,6 +96,13 @@ class ClientLearner final : public sim::Learner, public EarlierReleases {
   std::int64_t evaluation_parts(sim::Split split) const override {
     return learner_->evaluation_parts(split);
   }
+  sim::PartRange local_parts(BatchPlace place) const override {
+    return learner_->local_parts({sampler_.client(place), place.step});
+  }
+  std::vector<std::string> metric_names() const override { return learner_->metric_names(); }
+  const sim::CustomOptimizer* custom_optimizer() const override {
+    return learner_->custom_optimizer();
+  }
   std::int64_t gradient_parts() const override { return learner_->gradient_parts(); }
   std::int64_t statistics_parts() const override { return learner_->statistics_parts(); }
   bool predicts_text() const override { return learner_->predicts_text(); }

@@ -81,7 +81,7 @@ class ModelLearner : public sim::Learner, public EarlierReleases {
   };
   /// Describes a custom dataset, whose samples only the workers can read.
   struct CustomData {
-    PartitionInput partition_input;  ///< its labels must outlive the learner
+    PartitionInput partition_input;  ///< its labels and sizes must outlive the learner
     std::int64_t test_samples = 0;
     sim::ModelInputs inputs = {};
     std::uint64_t fingerprint = 0;

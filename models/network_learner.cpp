@@ -92,7 +92,8 @@ PartitionConfig partition_config(const NetworkLearnerConfig& config, std::int64_
           .nodes = config.nodes,
           .samples = samples,
           .batch_size = config.batch_size,
-          .reshuffled = iid == nullptr || iid->reshuffled};
+          .reshuffled = iid == nullptr || iid->reshuffled,
+          .has_small_shards = std::holds_alternative<GivenPartition>(config.partition)};
 }
 
 PartitionInput partition_input(const NetworkLearnerConfig& config, const Dataset& data) {

@@ -28,7 +28,7 @@ std::vector<base::Problem> check(const PartitionConfig& config) {
   base::require_between(problems, "batch_size", config.batch_size, {1});
   if (!problems.empty()) return problems;
   const std::int64_t shard = config.samples / config.nodes;
-  if (config.batch_size > shard)
+  if (config.batch_size > shard && !config.has_small_shards)
     problems.push_back(
         {.key = "batch_size",
          .what = fmt::format("{} samples are more than a node's shard ({} samples over {} nodes)",
@@ -53,7 +53,7 @@ struct EpochPlace {
 };
 
 EpochPlace place_in_epoch(std::int64_t shard_size, std::int64_t batch_size, std::int64_t step) {
-  const std::int64_t steps = shard_size / batch_size;
+  const std::int64_t steps = std::max<std::int64_t>(1, shard_size / batch_size);
   return {static_cast<std::uint64_t>(step / steps),
           static_cast<std::uint64_t>(step % steps * batch_size)};
 }
@@ -97,7 +97,7 @@ AssignedPartition::AssignedPartition(const PartitionConfig& config, SampleAssign
   CONSIM_ASSERT(shards_.nodes() == config.nodes, shards_.nodes(), config.nodes);
   const auto size = [&](base::NodeId node) { return std::ssize(shards_.of(node)); };
   const auto smallest = std::ranges::min(std::views::iota(0, config.nodes), {}, size);
-  if (size(smallest) < config.batch_size)
+  if (size(smallest) < (config.has_small_shards ? 1 : config.batch_size))
     throw base::InputError(
         {.key = "batch_size",
          .what = fmt::format("{} samples are more than node {} has", config.batch_size, smallest),
@@ -111,7 +111,7 @@ void AssignedPartition::batch(sim::BatchPlace place, std::span<std::int64_t> ind
   const auto node = static_cast<std::uint64_t>(place.node);
   const KeyedPermutation within(shard.size(),
                                 {config_.seed, base::Purpose::kShuffle, {node, epoch}});
-  for (std::int64_t& index : indices) index = shard[within(position++)];
+  for (std::int64_t& index : indices) index = shard[within(position++ % shard.size())];
 }
 
 }  // namespace consim::models

@@ -25,6 +25,7 @@
 //   partition.batch({.node = 3, .step = 100}, batch);
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <span>
 #include <variant>
@@ -34,6 +35,7 @@
 #include "base/errors.h"
 #include "models/partitions/by_label.h"
 #include "models/partitions/dirichlet.h"
+#include "models/partitions/given.h"
 #include "models/partitions/partition_file.h"
 #include "models/partitions/unequal.h"
 #include "sim/learning/learner.h"
@@ -48,8 +50,8 @@ struct Iid {
 };
 
 /// The method that partitions the training samples over the nodes.
-using PartitionKind =
-    std::variant<Iid, Dirichlet, DirichletByClass, ByLabel, Shards, Unequal, PartitionFile>;
+using PartitionKind = std::variant<Iid, Dirichlet, DirichletByClass, ByLabel, Shards, Unequal,
+                                   PartitionFile, GivenPartition>;
 using Dealing = PartitionKind;  // former name
 
 struct PartitionConfig {
@@ -58,9 +60,12 @@ struct PartitionConfig {
   std::int64_t samples = 0;     ///< N; the samples are 0, …, N − 1
   std::int64_t batch_size = 1;  ///< per node
   bool reshuffled = true;
+  bool has_small_shards = false;  ///< whether a shard may be smaller than a mini-batch
 
   std::int64_t shard_size() const { return samples / nodes; }
-  std::int64_t steps_per_epoch() const { return shard_size() / batch_size; }
+  std::int64_t steps_per_epoch() const {
+    return std::max<std::int64_t>(1, shard_size() / batch_size);
+  }
 };
 
 /// Returns all problems of the configuration. Keys are scenario keys without the table name.
@@ -92,7 +97,8 @@ class AssignedPartition {
   const PartitionConfig& config() const { return config_; }
   const SampleAssignment& shards() const { return shards_; }
 
-  /// Writes the sample indices of a node's mini-batch. Requires indices.size() == batch_size.
+  /// Writes the sample indices of a node's mini-batch. Requires indices.size() == batch_size. A
+  /// smaller shard is repeated to fill it.
   void batch(sim::BatchPlace place, std::span<std::int64_t> indices) const;
 
  private:

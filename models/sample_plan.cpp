@@ -45,6 +45,12 @@ void SamplePlan::batch(sim::BatchPlace place, std::span<std::int64_t> indices) c
   std::visit([&](const auto& assignment) { assignment.batch(place, indices); }, partition_);
 }
 
+std::int64_t SamplePlan::batch_size(sim::NodeId node) const {
+  const auto* assigned = std::get_if<AssignedPartition>(&partition_);
+  if (assigned == nullptr) return std::get<IidPartition>(partition_).config().batch_size;
+  return std::min(assigned->config().batch_size, std::ssize(assigned->shards().of(node)));
+}
+
 std::int64_t SamplePlan::evaluated(sim::Split split) const {
   if (split == sim::Split::kTrain) return std::ssize(evaluated_train_);
   return split == sim::Split::kTest ? test_samples_ : local_samples_;

@@ -16,6 +16,7 @@
 #include "sim/algorithms/async_gossip.h"
 #include "sim/algorithms/gossip.h"
 #include "sim/kernel/phases.h"
+#include "sim/learning/custom_optimizer.h"
 
 namespace consim::run {
 
@@ -40,6 +41,14 @@ std::vector<sim::OptimizerChange> optimizer_changes(const Scenario& scenario,
     changes.back().learning_rate.run = length;
   }
   return changes;
+}
+
+// Returns the learning rates from the caller's scheduler, or null if there is none.
+std::shared_ptr<const std::vector<double>> scheduled_rates(const Machine& machine,
+                                                           std::int64_t steps) {
+  if (!machine.learner || machine.learner->custom_optimizer() == nullptr) return nullptr;
+  std::vector<double> rates = machine.learner->custom_optimizer()->learning_rates(steps);
+  return rates.empty() ? nullptr : std::make_shared<std::vector<double>>(std::move(rates));
 }
 
 std::int64_t planned_steps(const RunConfig& run, std::int64_t steps_per_epoch) {
@@ -116,6 +125,8 @@ Assembly assemble(const Scenario& scenario, const std::vector<SharedTopology>& t
       scenario.run.checkpoint_every_epochs * machine.steps_per_epoch);
   sim::LearningRate rate = scenario.optimizer.learning_rate;
   rate.run = length;
+  rate.given = scheduled_rates(machine, length.steps);
+  for (sim::OptimizerChange& change : changes) change.learning_rate.given = rate.given;
   Assembly parts{.machine = std::move(machine),
                  .plan = plan,
                  .phases = std::move(phases),

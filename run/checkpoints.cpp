@@ -304,6 +304,7 @@ void cut(BranchRows& rows, const record::ResumePoint& point) {
   cut_one(rows.layers, point.layers);
   cut_one(rows.nodes, point.node_evaluations);
   cut_one(rows.events, point.events);
+  cut_one(rows.metrics, point.evaluations);
 }
 
 // Parses the stored scenario before comparing, since versions serialize it differently.
@@ -320,14 +321,15 @@ fs::path branch_path(const fs::path& output, std::size_t phase) {
 
 BranchRows stored_rows(const fs::path& output, const record::ResumePoint& point) {
   results::ResultFile old = results::read_result(output);
-  BranchRows rows{std::move(old.steps), std::move(old.evaluations), std::move(old.layer_rows),
-                  std::move(old.node_evaluations), std::move(old.events)};
+  BranchRows rows{std::move(old.steps),      std::move(old.evaluations),
+                  std::move(old.layer_rows), std::move(old.node_evaluations),
+                  std::move(old.events),     std::move(old.metric_rows)};
   cut(rows, point);
   return rows;
 }
 
 void append_rows(record::ResultWriter& writer, const BranchRows& rows) {
-  results::in_run_order({rows.steps, rows.evaluations, rows.layers, rows.nodes},
+  results::in_run_order({rows.steps, rows.evaluations, rows.layers, rows.nodes, rows.metrics},
                         [&](const auto& row) { writer.append(row); });
   for (const results::EventRow& row : rows.events) writer.append(row);
 }
@@ -486,6 +488,10 @@ void BranchWriter::append(const results::EvaluationRow& row) {
 
 void BranchWriter::append(const results::EventRow& row) {
   if (is_waiting()) rows_.events.push_back(row);
+}
+
+void BranchWriter::append(const results::MetricRow& row) {
+  if (is_waiting()) rows_.metrics.push_back(row);
 }
 
 void BranchWriter::append_spread(const results::LayerRow& layers,

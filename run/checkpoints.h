@@ -91,10 +91,12 @@ struct BranchRows {
   std::vector<results::LayerRow> layers;          ///< one per evaluation, or empty
   std::vector<results::NodeEvaluationRow> nodes;  ///< one per evaluation, or empty
   std::vector<results::EventRow> events;          ///< empty without a trace
+  std::vector<results::MetricRow> metrics = {};   ///< one per evaluation, or empty
 
   template <class Archive>
   void persist(Archive& archive) {
     archive(steps, evaluations, layers, nodes, events);
+    archive.since(11, metrics);
   }
 };
 
@@ -163,6 +165,7 @@ class BranchWriter {
   void append(const results::StepRow& row);
   void append(const results::EvaluationRow& row);
   void append(const results::EventRow& row);
+  void append(const results::MetricRow& row);
   void append_spread(const results::LayerRow& layers, const results::NodeEvaluationRow& nodes);
 
   /// Saves the state if it may be the last one before a pending phase. Call it at the end of a

@@ -54,35 +54,6 @@ void require_other_start(const Scenario& scenario, const fs::path& output) {
 
 }  // namespace
 
-std::optional<RunSummary> check_before_pilots(const Scenario& scenario, const RunOptions& options,
-                                              std::optional<Task> task) {
-  const fs::path& output = options.output;
-  record::require_writable(output, options.overwrite || options.resume);
-  base::AllProblems problems;
-  // First check for arms and references to the output itself, then for consistency between
-  // references.
-  for (const ControlReference& reference : control_references(scenario))
-    if (!reference.is_pilot()) problems.of([&] { read_reference(scenario, reference, output); });
-  problems.of([&] { read_references(scenario, std::nullopt); });
-  problems.throw_if_any();
-  const Assembly parts =
-      task ? assemble(scenario, std::nullopt, std::move(*task)) : assemble(scenario);
-  const BranchWriter kept(scenario, parts, {.output = output, .phases = options.keep_phases});
-  if (options.resume) {
-    if (const auto file = final_result(output, scenario)) {
-      if (!is_tidy(file->summary)) tidy_up(output, record::lock_output(output, true));
-      return summary_of(*file, scenario, parts.plan.steps);
-    }
-    if (own_checkpoint(output, scenario)) return std::nullopt;
-  }
-  require_other_output(options);
-  if (!options.needs_branch) return std::nullopt;
-  const fs::path& from = options.begin_from.front();
-  for (std::size_t phase = parts.phases.size(); phase-- > 1;)
-    if (is_kept_for(scenario, phase, branch_path(from, phase))) return std::nullopt;
-  throw base::InputError(branch_problems(from, scenario));
-}
-
 fs::path output_path(const Scenario& scenario, const std::string& given) {
   if (!given.empty()) return given;
   if (scenario.output.path) return *scenario.output.path;
@@ -119,7 +90,9 @@ class Run::Session final : public record::RowSink {
                    .branch_at = branches_.steps(),
                    .phases = recorded_phases(parts_),
                    .nodes = parts_.machine.cluster.nodes,
-                   .stop_when = run.scenario_.run.stop_when},
+                   .stop_when = run.scenario_.run.stop_when,
+                   .metrics = swarm_ ? parts_.machine.learner->metric_names()
+                                     : std::vector<std::string>()},
                   swarm_.get(), *this),
         tracer_(run.scenario_.output.trace
                     ? std::make_unique<record::Tracer>(parts_.machine.cluster, *this)
@@ -134,6 +107,7 @@ class Run::Session final : public record::RowSink {
   void begin(results::LockFile lock) {
     open(std::move(lock));
     if (message_recorder_) message_recorder_->start_over();
+    if (watcher_ != nullptr) watcher_->on_start({}, {});
     engine_.start();
   }
 
@@ -141,8 +115,8 @@ class Run::Session final : public record::RowSink {
     const fs::path file = record::checkpoint_path(run_.options_.output);
     const Progress progress = load_state(checkpoint.state(), file, "start over with --overwrite");
     record_program(file, checkpoint.texts());
-    if (branches_.is_waiting())
-      branches_.begin_with(stored_rows(run_.options_.output, progress.position), programs_);
+    const BranchRows rows = stored_rows(run_.options_.output, progress.position);
+    if (branches_.is_waiting()) branches_.begin_with(rows, programs_);
     board_ = tensorboard_log(run_.scenario_, run_.options_.output, steps_before_);
     record::ResultHeader header = make_header();
     const results::RootAttributes began = results::read_summary(run_.options_.output).attributes;
@@ -151,6 +125,7 @@ class Run::Session final : public record::RowSink {
     header.attributes.libtorch_version = began.libtorch_version;
     header.attributes.created = began.created;
     writer_.emplace(record::ResultWriter::resume(header, progress.position, std::move(lock)));
+    if (watcher_ != nullptr) watcher_->on_start(rows.evaluations, rows.metrics);
   }
 
   void branch(const BranchStart& start, results::LockFile lock) {
@@ -161,6 +136,7 @@ class Run::Session final : public record::RowSink {
     if (board_) board_->append(start.rows.steps, start.rows.evaluations);
     writer_->set_totals(progress.position.totals);
     branches_.begin_with(start.rows, programs_);
+    if (watcher_ != nullptr) watcher_->on_start(start.rows.evaluations, start.rows.metrics);
     branched_seconds_ = progress.host_seconds;
     try {
       keep_branch_of(start, run_.options_);
@@ -200,6 +176,14 @@ class Run::Session final : public record::RowSink {
     branches_.append_spread(layers, nodes);
     writer_->append(layers);
     if (!writer_->append(nodes)) engine_.request_pause();
+  }
+  void append_metrics(const results::MetricRow& row) override {
+    branches_.append(row);
+    writer_->append(row);
+    if (watcher_ != nullptr) watcher_->append_metrics(row);
+  }
+  std::string stop_request() override {
+    return watcher_ != nullptr ? watcher_->stop_request() : "";
   }
   void on_step_end() override {
     if (watcher_ != nullptr) watcher_->on_step_end();
@@ -406,6 +390,7 @@ class Run::Session final : public record::RowSink {
     if (status == Status::kDiverged)
       return "the training loss or the consensus distance isn't finite";
     if (unreachable_) return unreachable_reason(engine_);
+    if (recorder_.is_stopped_by_sink()) return recorder_.stop_reason();
     if (!recorder_.stop_reason().empty()) return "run.stop_when: " + recorder_.stop_reason();
     if (status == Status::kFailed)
       return "simulated time has reached its limit of 2^62 ns (146 years)";

@@ -21,6 +21,7 @@ namespace {
 
 std::string obstacle_in(const std::string& key, const sim::LearningRate& rate) {
   if (rate.schedule == sim::Decay::kCosine) return key + " is a cosine over the whole run";
+  if (rate.has_end()) return key + " decays until the end of the run";
   return rate.decay_at.empty() ? "" : key + ".decay_at has fractions of the run";
 }
 

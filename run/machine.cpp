@@ -1,6 +1,7 @@
 #include "run/machine.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>
@@ -11,6 +12,7 @@
 #include "models/quadratic.h"
 #include "scenarios/scenario.h"
 #include "sim/cluster/profiles.h"
+#include "sim/learning/custom_optimizer.h"
 #include "sim/results/reader.h"
 
 namespace consim::run {
@@ -125,6 +127,24 @@ double share_of_last_micro_batch(const WorkloadConfig& workload) {
   if (network == nullptr || !network->micro_batch_size) return 1;
   const std::int64_t last = (network->batch_size - 1) % *network->micro_batch_size + 1;
   return static_cast<double>(last) / static_cast<double>(network->batch_size);
+}
+
+// Throws InputError if the scenario refers to an optimizer or a metric that the caller hasn't
+// passed.
+void require_custom_parts(const Scenario& scenario, const sim::Learner& learner) {
+  if (std::holds_alternative<sim::GivenOptimizer>(scenario.optimizer.rule) &&
+      learner.custom_optimizer() == nullptr)
+    throw base::InputError({.key = "optimizer.kind",
+                            .what = "this optimizer was passed from Python",
+                            .allowed = "start the run from Python: consim.run(…, optimizer=…)"});
+  const std::vector<std::string> names = learner.metric_names();
+  const std::optional<std::string>& metric = scenario.run.stop_when.metric;
+  if (metric && std::ranges::count(names, *metric) == 0)
+    throw base::InputError(
+        {.key = "run.stop_when.metric",
+         .what = fmt::format("\"{}\" isn't a custom metric", *metric),
+         .allowed = names.empty() ? "pass it in Python: consim.run(…, metrics=…)"
+                                  : fmt::format("expected one of {}", fmt::join(names, ", "))});
 }
 
 sim::Fabric fabric_of(const NetworkConfig& network, int nodes) {
@@ -259,8 +279,12 @@ Machine make_machine(const Scenario& scenario, Task task) {
   }
   const sim::ParameterLayout& layout = task.learner->layout();
   sim::StepWork work = task.learner->work();
+  require_custom_parts(scenario, *task.learner);
+  const sim::CustomOptimizer* custom = task.learner->custom_optimizer();
+  const bool foreach = scenario.optimizer.foreach;
   for (sim::OperatorWork& one :
-       optimizer_work(layout, costliest_optimizer(scenario), scenario.optimizer.foreach))
+       custom ? custom->work(foreach)
+              : optimizer_work(layout, costliest_optimizer(scenario), foreach))
     work.operators.push_back(std::move(one));
   const auto size = static_cast<std::int64_t>(sim::size_of(layout.scalar));
   sim::Cluster cluster = make_cluster(scenario, work, {layout.dimension * size});

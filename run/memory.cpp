@@ -72,6 +72,7 @@ std::int64_t rows_of_phase(const scenarios::Scenario& scenario, const Assembly& 
   config.attack = scenario.cluster.attackers;
   config.attackers = sim::attackers(config.attack, clients(scenario), scenario.seed);
   config.storage.saves_memory = saves_memory;
+  config.calls_functions = false;
   if (parts.clients_take_turns) config.client = [](sim::NodeId node, std::int64_t) { return node; };
   auto rule = sim::make_rule(phase.algorithm.rule, config.variables);
   config.plan.steps =
@@ -133,6 +134,8 @@ MemoryNeed need_with(const scenarios::Scenario& scenario, const Assembly& parts,
   need.scratch = scenario.run.scratch ? rows * row : 0;
   need.nodes = (scenario.run.scratch ? std::min(rows, 4 * busy) : rows) * row +
                n * layout.buffers * static_cast<std::int64_t>(sim::size_of(layout.scalar));
+  if (const sim::CustomOptimizer* custom = learner.custom_optimizer())
+    need.nodes += n * custom->state_bytes() + busy * row;  // with a copy of each gradient
   need.workers = learner.worker_rows(static_cast<int>(workers)) * row +
                  busy * activation_bytes(scenario, parts.machine.work, row);
   const std::int64_t gradient_sample = learner.gradient_parts() > 0 ? (workers + 1) * row : 0;

@@ -149,6 +149,7 @@ record::ResultHeader result_header(const Scenario& scenario, const Assembly& par
     for (const sim::ParameterBlock& block : parts.machine.learner->layout().blocks)
       header.layers.push_back({block.name, block.offset, block.size});
     header.evaluated_nodes = parts.machine.cluster.nodes;
+    header.metrics = parts.machine.learner->metric_names();
     header.samples = samples_record(*parts.machine.learner);
     header.models = model_record(scenario.output.models, *parts.machine.learner);
   }

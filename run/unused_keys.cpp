@@ -162,6 +162,9 @@ class UnusedKeys {
           {{"decay_norms_and_biases", !optimizer.decay_norms_and_biases},
            {"foreach", !optimizer.foreach}},
           "a quadratic objective has no layers");
+    if (std::holds_alternative<sim::GivenOptimizer>(optimizer.rule))
+      add("optimizer.", {{"decay_norms_and_biases", !optimizer.decay_norms_and_biases}},
+          "a custom optimizer applies its own weight decay");
     if (!any_optimizer([](const auto& one) { return one.weight_decay > 0; }))
       add("optimizer.", {{"decay_norms_and_biases", !optimizer.decay_norms_and_biases}},
           "optimizer.weight_decay is 0");

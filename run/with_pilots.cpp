@@ -8,7 +8,10 @@
 #include "base/errors.h"
 #include "run/checkpoints.h"
 #include "run/ending.h"
+#include "run/extension.h"
+#include "run/reference_run.h"
 #include "scenarios/control_references.h"
+#include "sim/record/new_file.h"
 #include "sim/results/file_access.h"
 #include "sim/results/reader.h"
 
@@ -78,6 +81,35 @@ std::vector<PilotFile> pilots_of(const std::vector<PlannedRun>& runs) {
 }
 
 }  // namespace
+
+std::optional<RunSummary> check_before_pilots(const Scenario& scenario, const RunOptions& options,
+                                              std::optional<Task> task) {
+  const std::filesystem::path& output = options.output;
+  record::require_writable(output, options.overwrite || options.resume);
+  base::AllProblems problems;
+  // First check for arms and references to the output itself, then for consistency between
+  // references.
+  for (const scenarios::ControlReference& reference : control_references(scenario))
+    if (!reference.is_pilot()) problems.of([&] { read_reference(scenario, reference, output); });
+  problems.of([&] { read_references(scenario, std::nullopt); });
+  problems.throw_if_any();
+  const Assembly parts =
+      task ? assemble(scenario, std::nullopt, std::move(*task)) : assemble(scenario);
+  const BranchWriter kept(scenario, parts, {.output = output, .phases = options.keep_phases});
+  if (options.resume) {
+    if (const auto file = final_result(output, scenario)) {
+      if (!is_tidy(file->summary)) tidy_up(output, record::lock_output(output, true));
+      return summary_of(*file, scenario, parts.plan.steps);
+    }
+    if (own_checkpoint(output, scenario)) return std::nullopt;
+  }
+  require_other_output(options);
+  if (!options.needs_branch) return std::nullopt;
+  const std::filesystem::path& from = options.begin_from.front();
+  for (std::size_t phase = parts.phases.size(); phase-- > 1;)
+    if (is_kept_for(scenario, phase, branch_path(from, phase))) return std::nullopt;
+  throw base::InputError(branch_problems(from, scenario));
+}
 
 Outcome execute_with_pilots(const Scenario& scenario, RunOptions options,
                             const Executor& executor) {

@@ -555,7 +555,10 @@ Trials load_trials(const SweepRequest& request) {
   Trials trials{expansion->points(), trial.directory, tuning->value, tuning->highest,
                 tuning->halving};
   if (tuning->halving.has_stages()) require_stages(trials, request.file, tuning->halving_place);
-  if (tuning->value.find("test_") == std::string::npos) return trials;
+  const auto mentions = [&](const char* text) {
+    return tuning->value.find(text) != std::string::npos;
+  };
+  if (!mentions("test_") && !mentions("test[")) return trials;
   for (const SweepPoint& point : trials.points) {
     const std::string held_out = value_of(point.scenario, "workload.validation_samples");
     if (held_out != "0" && held_out != kNotGiven) continue;

@@ -83,6 +83,8 @@ nav:
           - Non-IID data: non-iid.md
           - Language models and translation: text.md
           - Step functions and data formats: step-functions.md
+          - Custom optimizers and schedulers: optimizers.md
+          - Custom metrics and callbacks: metrics.md
           - Fine-tuning with Hugging Face and LoRA: fine-tuning.md
           - Trained models: trained-models.md
           - Mixed precision: mixed-precision.md

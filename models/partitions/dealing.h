@@ -40,7 +40,8 @@ struct PartitionInput {
   std::int64_t samples = 0;                   ///< N
   std::span<const std::int32_t> labels = {};  ///< one per sample, below `classes`; may be empty
   int classes = 0;
-  std::int64_t least = 1;  ///< minimum number of samples per node
+  std::int64_t least = 1;                    ///< minimum number of samples per node
+  std::span<const std::int64_t> sizes = {};  ///< each node's sample count, if the caller gives them
 
   /// Returns ⌊N/n⌋, the shard size if all shards are equal.
   std::int64_t share() const { return samples / nodes; }

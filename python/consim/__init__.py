@@ -15,6 +15,7 @@ from consim._engine import InputError, __version__
 
 if TYPE_CHECKING:
     from consim.built_in import dataset, network
+    from consim.callbacks import Callback, EarlyStopping
     from consim.estimates import Estimate, estimate
     from consim.results import Result, open_result
     from consim.rule import Exchange, Message, Outbox, Rule, Step, Variable
@@ -23,6 +24,8 @@ if TYPE_CHECKING:
     from consim.topologies import Topology, topology
 
 __all__ = [
+    "Callback",
+    "EarlyStopping",
     "Estimate",
     "Exchange",
     "InputError",
@@ -49,6 +52,7 @@ __all__ = [
 # Submodules are imported on first use, because they import PyTorch, h5py and other large packages.
 _MODULES = {
     "built_in": ("dataset", "network"),
+    "callbacks": ("Callback", "EarlyStopping"),
     "estimates": ("Estimate", "estimate"),
     "results": ("Result", "open_result"),
     "rule": ("Exchange", "Message", "Outbox", "Rule", "Step", "Variable"),

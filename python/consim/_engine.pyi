@@ -1,6 +1,6 @@
 """Type stubs of the C++ extension module, which python/engine/module.cpp defines."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 import numpy
@@ -76,23 +76,47 @@ class Message:
     place: int
     """Former name of `index`."""
     def term(self, variable: Variable, weight: float = 1) -> Term:
-        """Returns the sender's `variable` times `weight`, as a term for `Outbox.combine`."""
+        """Returns the sender's `variable` times `weight`, for `Outbox.combine` or `Outbox.call`."""
 
 class Outbox:
     """Queue of operations on one node's variables, which the engine later executes in order."""
 
     def apply(self, direction: Variable = ...) -> None:
         """Takes an optimizer step on `x`, with `direction` as the gradient; by default `Rule.gradient`."""
-    def combine(self, out: Variable, *terms: Variable | tuple[Variable, float] | Term) -> None:
+    def combine(
+        self, out: Variable, *terms: Variable | tuple[Variable, float] | Term, fragment: tuple[int, int] | None = None
+    ) -> None:
         """Sets `out` to a linear combination: `combine(v, (v, 0.9), gradient)` is v ← 0.9 v + g.
 
         Args:
             out: The variable to write. It may also be among the terms.
             *terms: Variables, pairs of a variable and its weight, or terms of a message.
+            fragment: (k, count) writes only the k-th of `count` equal fragments of `out`, from 0.
 
         Raises:
             ValueError: If `out` is the gradient, which is read-only.
             TypeError: If a term has another type.
+        """
+    def call(
+        self,
+        function: Callable[..., Any],
+        reads: Sequence[Variable | Term] = (),
+        writes: Sequence[Variable] = (),
+        by_name: bool = False,
+    ) -> None:
+        """Calls `function(step, *reads, *writes)` with a flat tensor for each variable. It changes `writes` in place.
+
+        The function runs later and on any thread, so it must depend only on its arguments. Its random numbers are
+        seeded for each node, step and call. It takes no simulated time.
+
+        Args:
+            function: Ordinary tensor code.
+            reads: Variables, or terms of messages, that it only reads.
+            writes: The variables that it changes. Their tensors start with the current values.
+            by_name: Pass a dict from parameter names to tensors of their shapes, instead of each flat tensor.
+
+        Raises:
+            InputError: The function changes one of `reads`, or replaces or returns a tensor instead of changing it.
         """
     def zero(self, variable: Variable) -> None:
         """Sets `variable` to zero and releases its memory."""
@@ -140,6 +164,7 @@ def run(
     resume: bool,
     overwrite: bool,
     progress: Callable[[int, int], None] | None,
+    callbacks: Any,
     keep_phases: list[int],
     begin_from: list[str],
     until: float = 1.0,

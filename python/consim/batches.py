@@ -12,7 +12,8 @@ from torch import Tensor
 
 from consim import _engine, collation
 from consim.nested import cloned
-from consim.samples import Arrays, Columns, Items, Place, Samples, Selection
+from consim.node_data import PerNode
+from consim.samples import Arrays, Columns, Place, Samples, Selection, UserSamples
 
 _NO_IMAGES = "the inputs aren't images of channels × height × width"
 
@@ -55,28 +56,74 @@ class Settings:
     loss: tuple[str, float] | None = None  # its name and label smoothing
     micro_batch_size: int | None = None  # below batch_size
     threads_per_gradient: int = 1
+    local_samples: int | None = None  # the first so many of a node's test set are used
+
+
+@dataclasses.dataclass(frozen=True)
+class Data:
+    """The samples of a task."""
+
+    train: Samples
+    test: Samples
+    local_test: PerNode | None = None
+    partition: Sequence[numpy.ndarray] | None = None  # each node's indices into `train`
+
+    @property
+    def sets(self) -> dict[str, Samples]:
+        """The sets of samples, by the name of their argument."""
+        return {"train": self.train, "test": self.test, **({"local_test": self.local_test} if self.local_test else {})}
+
+    @property
+    def node_samples(self) -> numpy.ndarray:
+        """The number of training samples of each node; empty if the scenario partitions them."""
+        if isinstance(self.train, PerNode):
+            return self.train.sizes
+        return numpy.array([len(one) for one in self.partition or ()], numpy.int64)
+
+    def use_nodes(self, nodes: int) -> int:
+        """Sets the number of nodes or clients. Returns the number of training samples."""
+        for samples in self.sets.values():
+            if isinstance(samples, PerNode):
+                samples.use_nodes(nodes)
+        if self.partition is not None and len(self.partition) != nodes:
+            raise _engine.InputError(
+                f"partition: has {len(self.partition)} entries for {nodes} nodes; expected one for each of "
+                "topology.nodes, or of cluster.clients"
+            )
+        return int(self.node_samples.sum()) or len(self.train)
 
 
 class Batches:
-    """The training and test batches of one run."""
+    """The training and test batches of one run.
 
-    def __init__(self, train: Samples, test: Samples, settings: Settings, note: Callable[[str], None]) -> None:
+    Attributes:
+        node_samples: The number of training samples of each node; empty if the scenario partitions them.
+    """
+
+    def __init__(self, data: Data, settings: Settings, note: Callable[[str], None]) -> None:
+        train, test, self.node_samples = data.train, data.test, data.node_samples
         if settings.needs_classes or settings.flipped_nodes:
             train.find_labels()
         self.inputs = train.model_inputs()
-        used = numpy.arange(settings.train_samples or len(train))
+        used = (
+            numpy.concatenate(data.partition) if data.partition else numpy.arange(settings.train_samples or len(train))
+        )
         if settings.held_out:
             held_out = numpy.asarray(settings.held_out)
             used, test = used[~held_out], Selection(train, used[held_out])
-        self.train = train if len(used) == len(train) else Selection(train, used)
+            self.node_samples = _sizes_without(self.node_samples, held_out)
+        self.train = train if len(used) == len(train) and not data.partition else Selection(train, used)
         self.test = test
+        self._sets = {**data.sets, "train": self.train, "test": test}
+        if data.local_test and 0 < (settings.local_samples or 0) < data.local_test.sizes.max():
+            note(f"local_test: only the first run.local_samples = {settings.local_samples} samples of a node are used")
         self._seed = settings.seed
         self._flipped = frozenset(settings.flipped_nodes)
         if self._flipped and len(train.labels) == 0:
             raise _engine.InputError(
                 'cluster.attackers.kind: "label_flipping" needs one class for each sample; expected another kind'
             )
-        is_custom = isinstance(train, (Arrays, Columns, Items))  # its loss may count classes from 1
+        is_custom = isinstance(train, (Arrays, Columns, UserSamples))  # its loss may count classes from 1
         self._first_class = int(train.labels.min()) if self._flipped and is_custom else 0
         self._augments = settings.augment and not train.augments
         shape = self.inputs.shape
@@ -107,9 +154,9 @@ class Batches:
         flipped = targets.flip(1) if is_one_hot else self._first_class + self.inputs.outputs - 1 - targets
         return collation.with_targets(batch, flipped)
 
-    def plain(self, indices: numpy.ndarray, of_training: bool) -> Batch:
-        """Returns a batch without augmentation or label flipping, as for an evaluation."""
-        samples = self.train if of_training else self.test
+    def plain(self, indices: numpy.ndarray, source: str = "train") -> Batch:
+        """Returns a batch of "train", "test" or "local_test" without augmentation or label flipping."""
+        samples = self._sets[source]
         return Batch(samples.read(torch.from_numpy(indices)), len(indices), samples.collate)
 
     def trial(self, size: int, number: int) -> numpy.ndarray:
@@ -117,3 +164,12 @@ class Batches:
         count = len(self.train)
         size = min(size, count)
         return (numpy.arange(size) * (count // size) + number * max(1, count // size // 2)) % count
+
+
+def _sizes_without(sizes: numpy.ndarray, held_out: numpy.ndarray) -> numpy.ndarray:
+    if len(sizes) == 0:
+        return sizes
+    left = numpy.bincount(numpy.repeat(numpy.arange(len(sizes)), sizes)[~held_out], minlength=len(sizes))
+    if left.min() == 0:
+        raise _engine.InputError(f"workload.validation_samples: takes all samples of node {left.argmin()}; use fewer")
+    return left

@@ -12,7 +12,7 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional as F
 
-from consim import _engine, networks, torch_state
+from consim import _engine, batches, networks, torch_state
 from consim.given_data import samples_of
 from consim.samples import NO_TARGET, Inputs, Place, Samples
 from consim.training import Task
@@ -161,7 +161,7 @@ class BuiltInTask(Task):
     uncounted = ("aten::masked_fill_", "aten::index_put_")  # of label smoothing; the native build leaves them out too
 
     def __init__(self, model: nn.Module, loss: Loss, train: Split, test: Split, *options: Any) -> None:
-        super().__init__(model, loss, train, test, *options)
+        super().__init__(model, loss, batches.Data(train, test), *options)
         self.trial_size = 2  # enough for batch norm
         inputs = train.model_inputs()
         self.translates = inputs.text and len(inputs.shape) == 2 and hasattr(model, "translate")

@@ -1,4 +1,4 @@
-"""Stacks samples into a batch, takes a part of a batch, and finds its labels."""
+"""Stacks samples into a batch, splits and joins batches, and finds their labels."""
 
 from __future__ import annotations
 
@@ -55,6 +55,23 @@ def part_of(batch: Any, first: int, last: int) -> Any:
             return batch[first:last]
         return rebuilt(batch, [part_of(part, first, last) for part in batch])
     return each(batch, lambda one: one.narrow_copy(0, first, last - first) if one.is_sparse else one[first:last])
+
+
+def joined(batches: Sequence[Any]) -> Any:
+    """Concatenates stacked batches. Raises ValueError if they have different forms."""
+    first = batches[0]
+    if len(batches) == 1 or first is None:
+        return first
+    try:
+        if isinstance(first, Tensor):
+            return torch.cat(list(batches))
+        if isinstance(first, Mapping):
+            return rebuilt(first, {key: joined([one[key] for one in batches]) for key in first})
+        if all(isinstance(one, (str, bytes)) for one in first):
+            return [text for one in batches for text in one]
+        return rebuilt(first, [joined([one[i] for one in batches]) for i in range(len(first))])
+    except (RuntimeError, TypeError, LookupError) as error:
+        raise ValueError(str(error).splitlines()[0]) from None
 
 
 def is_pair(value: Any) -> bool:

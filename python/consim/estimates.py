@@ -10,9 +10,10 @@ from typing import TYPE_CHECKING, Any
 from consim import _engine, runs
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
 
     from torch import Tensor, nn
+    from torch.optim import Optimizer
 
     from consim.built_in import Data
     from consim.rule import Rule
@@ -47,9 +48,14 @@ def estimate(
     model: nn.Module | None = None,
     loss: Callable[..., Tensor] | None = None,
     step: Callable[[nn.Module, Any], Any] | None = None,
-    train: Data | None = None,
+    train: Data | runs.NodeData | None = None,
     test: Data | None = None,
     collate_fn: Callable[[list[Any]], Any] | None = None,
+    local_test: runs.NodeData | None = None,
+    partition: runs.Partition | None = None,
+    optimizer: Callable[..., Optimizer | Sequence[Optimizer]] | None = None,
+    scheduler: Callable[[Optimizer], Any] | None = None,
+    metrics: Mapping[str, Any] | None = None,
     rule: type[Rule] | Rule | None = None,
     set: Mapping[str, Any] | None = None,
     threads: int | None = None,
@@ -70,6 +76,11 @@ def estimate(
         train: The samples to partition among the nodes.
         test: The samples on which the averaged model is evaluated.
         collate_fn: A function that turns a list of samples into a batch.
+        local_test: A test set for each node.
+        partition: The sample indices of each node.
+        optimizer: A function of the model that returns a `torch.optim` optimizer.
+        scheduler: A function of the optimizer that returns a learning rate scheduler.
+        metrics: Custom metrics by name.
         rule: A custom algorithm.
         set: Scenario keys to override.
         threads: The number of threads that compute gradients; by default one per available core.
@@ -87,8 +98,8 @@ def estimate(
         >>> needs.memory < needs.budget
         True
     """
+    work = runs.Work.of(locals())
     given, file = runs.read(scenario)
-    work = runs.Work(model, loss, train, test, rule, threads, processes, device, step=step, collate_fn=collate_fn)
     what = {"scenario": given, "file": file, "set": runs.with_graphs(set or {}), "output": "unused.h5", "resume": False}
     found = runs.execute(work, what, True, _engine.estimate)
     for note in found["notes"]:

@@ -50,6 +50,13 @@ def samples_of(data: Any, argument: str, collate_fn: Any = None, needs_pairs: bo
     return samples
 
 
+def is_per_node(data: Any) -> bool:
+    """Whether it is a list of datasets, or a function of the node's index."""
+    if isinstance(data, (tuple, list)):
+        return len(data) > 0 and all(_is_dataset(one) or isinstance(one, torch_data.DataLoader) for one in data)
+    return callable(data) and not isinstance(data, type) and not hasattr(data, "__len__")
+
+
 def _is_table(data: Any) -> bool:
     """Whether the data is an array, a DataFrame, or a dict or tuple of arrays."""
     is_arrays = isinstance(data, tuple) and len(data) > 0 and all(hasattr(one, "shape") for one in data)
@@ -106,6 +113,7 @@ def _dataset_of(loader: Any, argument: str) -> Any:
 
 
 def batch_size_of(data: Any) -> int | None:
+    data = data[0] if is_per_node(data) and not callable(data) else data
     return data.batch_size if isinstance(data, torch_data.DataLoader) else None
 
 
@@ -146,13 +154,11 @@ def _aligned(train: Any, test: Any, name: str) -> Any:
 def _problem_with(data: Any, is_table: bool, needs_pairs: bool) -> str:
     if isinstance(data, torch_data.IterableDataset):
         return "found an IterableDataset; expected samples with an index, which can be partitioned: list(dataset)"
-    if isinstance(data, (tuple, list)) and len(data) > 0 and all(map(_is_dataset, data)):
-        return (
-            "found a list of datasets; expected one dataset, such as ConcatDataset(datasets); workload.partition = "
-            '{kind = "file", …} assigns its samples to nodes'
-        )
+    if is_per_node(data):
+        return "found a dataset for each node; expected one dataset here; local_test= takes a test set for each node"
     if isinstance(data, Mapping) and any(_is_dataset(one) for one in data.values()):
-        return f"found a dict of datasets; expected one of them: {', '.join(map(repr, data))}"
+        some = ", ".join(map(repr, list(data)[:5]))
+        return f"found a dict of datasets; expected one of them ({some}), or a list with one for each node"
     if is_table and needs_pairs and not is_pair(data):
         found = f"{len(data)} arrays" if isinstance(data, tuple) else type(data).__name__
         return f"found {found}; {_PAIRS}; other data needs step= instead of loss="

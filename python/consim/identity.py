@@ -44,10 +44,19 @@ _SUBJECTS = {
     "test.samples": "the test data",
     "collate_fn": "the values that collate_fn uses",
     "collate_fn.code": "the code of collate_fn",
+    "local_test": "local_test",
+    "local_test.code": "the code of local_test",
+    "local_test.samples": "local_test",
+    "partition": "the partition",
+    "optimizer": "the optimizer or the scheduler",
+    "optimizer.code": "the code of the optimizer or the scheduler",
+    "metrics": "the metrics",
+    "metrics.code": "the code of the metrics",
     "autocast": "the torch.autocast around the run",
     "rule": "the rule's attributes or the global variables that it reads",
     "rule.code": "the rule's code",
 }
+OPTIONAL = ("optimizer", "metrics", "local_test", "partition")  # signals that exist only if their argument is given
 _WARNINGS = {
     "initial": "the initial parameters differ from those of the stored results, which are reused anyway, since an "
     "unseeded model differs on every start; to train from the new weights, choose another output or output_dir, or "
@@ -90,7 +99,8 @@ class _Part:
         if not identity:
             return [] if name == self.legacy_name else ["legacy"]
         stored = evidence.from_text(identity)
-        return [key for key, one in self.signals.items() if key in stored and not one.matches(stored[key])]
+        added = [key for key in OPTIONAL if (key in stored) != (key in self.signals)]
+        return added + [key for key, one in self.signals.items() if key in stored and not one.matches(stored[key])]
 
 
 class Identity:

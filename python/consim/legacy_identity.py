@@ -25,8 +25,16 @@ def rule_name(rule: Any) -> str:
 
 def model_name(task: Any) -> str:
     model = task.model
-    if task.objective.argument != "loss" or task.train.collate or task.test.collate:
-        return ""  # that release had neither
+    newer = (
+        task.train.collate,
+        task.test.collate,
+        task.has_partition,
+        task.data.local_test,
+        task.optimizer,
+        task.metrics,
+    )
+    if task.objective.argument != "loss" or any(newer):
+        return ""  # that release had no such arguments
     code = [f"{name} {described(module)}" for name, module in model.named_modules()]
     parameters = [(name, list(p.shape)) for name, p in model.named_parameters() if p.requires_grad]
     parts = [*code, described(task.loss), str(parameters), str(fingerprint(task))]

@@ -10,7 +10,7 @@ from typing import Any
 
 from torch import Tensor, nn
 
-from consim import _engine, reach
+from consim import _engine, collation, reach
 from consim.nested import as_containers, tensors_in
 
 
@@ -32,6 +32,10 @@ class Objective:
 
     def loss(self, outputs: Any, targets: Any) -> Any:
         return self._function(outputs, targets)
+
+    def prediction(self, outputs: Any, targets: Any) -> tuple[Any, Any]:
+        """Returns the arguments of a custom metric."""
+        return outputs, targets
 
     @contextlib.contextmanager
     def evaluating(self) -> Iterator[None]:
@@ -64,10 +68,19 @@ class StepObjective(Objective):
                 f"step: it returned {_kind(loss)}; expected the batch's mean loss as a scalar tensor, or a dict that "
                 'has it under "loss"'
             )
-        return {"loss": loss.reshape(()), "logits": _part(found, "logits", None)}
+        return {"loss": loss.reshape(()), **{name: _part(found, name, None) for name in ("logits", "targets")}}
 
     def loss(self, outputs: Any, targets: Any) -> Any:
         return outputs["loss"]
+
+    def prediction(self, outputs: Any, targets: Any) -> tuple[Any, Any]:
+        targets = collation.targets_of(targets) if outputs["targets"] is None else outputs["targets"]
+        if outputs["logits"] is None or targets is None:
+            raise _engine.InputError(
+                'metrics: step must return a dict with "loss" and "logits", and with "targets" unless the batch is a '
+                'pair or has a key such as "labels"'
+            )
+        return outputs["logits"], targets
 
     @contextlib.contextmanager
     def evaluating(self) -> Iterator[None]:

@@ -19,11 +19,12 @@ from consim import reach, torch_state
 from consim.description import TOLERANCE, describe
 from consim.evidence import Signal, Sketch
 from consim.nested import as_containers, cloned, tensors_in, to_device
+from consim.node_data import PerNode
 from consim.objectives import Objective
 from consim.precision import autocast_type
 from consim.replica import Findings, Replica, Rows
 from consim.replicas import Replicas, lock_of
-from consim.samples import Arrays, Columns, Items, Samples
+from consim.samples import Arrays, Columns, Items, Samples, UserSamples
 from consim.snapshot import Containers, Contents, Snapshot
 from consim.source import short_hash
 from consim.state_dicts import LOSS
@@ -49,7 +50,15 @@ def structure(task: Task) -> dict[str, Signal]:
         # A run switches a model that is in evaluation mode as a whole to training mode.
         modes = [one.training or (not model.training and id(one) in known) for one in modules]
     parts.update(train=describe(_content(task.train), known), test=describe(_content(task.test), known))
-    parts["collate_fn"] = describe([getattr(one, "collate_fn", None) for one in (task.train, task.test)], known)
+    parts["collate_fn"] = describe([_collate_fn(one) for one in (task.train, task.test)], known)
+    recipe, data = task.optimizer, task.data
+    optional = {  # identity.OPTIONAL
+        "optimizer": recipe and [recipe.optimizer, recipe.scheduler],
+        "metrics": task.metrics,
+        "local_test": data.local_test and [_content(data.local_test)],
+        "partition": data.partition,
+    }
+    parts.update({name: describe(one, known) for name, one in optional.items() if one})
     signals = {
         "parameters": Signal(short_hash(f"{name}{list(one.shape)}" for name, one in trained.items())),
         "modes": Signal(short_hash(map(str, modes))),
@@ -67,9 +76,9 @@ def behavior(task: Task) -> dict[str, Signal]:
     with contextlib.ExitStack() as modes:
         modes.enter_context(torch.inference_mode(False))
         modes.enter_context(torch.autocast("cpu", enabled=False))
-        for name, samples in {"train": task.train, "test": task.test}.items():
+        for name, samples in task.data.sets.items():
             with contextlib.suppress(Exception):  # the run reports it
-                if isinstance(samples, Items) and _is_repeatable(samples):
+                if isinstance(samples, UserSamples) and _is_repeatable(samples):
                     signals[f"{name}.samples"] = _some_samples(samples)
         with contextlib.suppress(Exception):
             if _is_repeatable(task.train):
@@ -93,7 +102,17 @@ def _trained(task: Task) -> dict[str, Tensor]:
     return trained
 
 
+def _collate_fn(samples: Samples) -> Any:
+    return getattr(samples.of_node(0) if isinstance(samples, PerNode) else samples, "collate_fn", None)
+
+
 def _content(samples: Samples) -> Any:
+    if isinstance(samples, PerNode):
+        return (
+            samples.source
+            if callable(samples.source)
+            else [_content(samples.of_node(i)) for i in range(len(samples.sizes))]
+        )
     if isinstance(samples, Arrays):
         return samples.inputs, samples.targets
     if isinstance(samples, Items):
@@ -111,7 +130,7 @@ def _sketch(tensors: Iterable[Tensor], tolerance: float) -> Signal:
 @contextlib.contextmanager
 def _reading(samples: Samples) -> Iterator[None]:
     """Seeds a dataset's random transforms, and afterwards undoes what reading has changed, such as its cache."""
-    containers = reach.of_dataset(samples.dataset, samples.collate_fn).containers if isinstance(samples, Items) else []
+    containers = samples.reach.containers if isinstance(samples, UserSamples) else []
     # Restoring only some of them could leave a cache inconsistent.
     is_watchable = all(len(one.holder) <= reach.MAX_ITEMS for one in containers)
     generators = samples.generators

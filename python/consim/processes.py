@@ -111,6 +111,9 @@ class ProcessWorker:
     def evaluate(self, arrays: Any, *arguments: Any) -> Any:
         return self._call("evaluate", Rows(*arrays), arguments)
 
+    def metrics(self, seed: int) -> Any:
+        return self._call("metrics", None, (seed,))
+
     def translate(self, arrays: Any, *arguments: Any) -> Any:
         return self._call("translate", Rows(*arrays), arguments)
 
@@ -126,13 +129,14 @@ class ProcessWorker:
 
     def verify(self) -> None:
         if not self._connection.closed:
-            self._call("verify", self._rows, None)
+            self._call("verify", None, ())
 
-    def _call(self, method: str, rows: Rows, arguments: tuple[Any, ...] | None) -> Any:
-        self._rows.parameters[:] = rows.parameters
-        self._rows.state[:] = rows.state
+    def _call(self, method: str, rows: Rows | None, arguments: tuple[Any, ...]) -> Any:
+        if rows is not None:
+            self._rows.parameters[:] = rows.parameters
+            self._rows.state[:] = rows.state
         try:
-            self._connection.send((method, arguments))
+            self._connection.send((method, rows is not None, arguments))
             answer, error, notes = self._connection.recv()
         except (EOFError, OSError):
             self._process.join(5)
@@ -145,9 +149,9 @@ class ProcessWorker:
         if error is not None:
             self.close()  # the error keeps this object alive
             raise error
-        if rows.out.size > 0:
+        if rows is not None and rows.out.size > 0:
             rows.out[:] = self._rows.out
-        if method in ("gradient", "statistics"):
+        if rows is not None and method in ("gradient", "statistics"):
             rows.state[:] = self._rows.state
         return answer
 
@@ -171,10 +175,10 @@ def _answer_calls(training: Training, connection: Connection, rows: Rows) -> Non
     worker, notes = training.make_local_worker(), training.replicas.findings.notes
     while True:
         try:
-            method, arguments = connection.recv()
+            method, has_rows, arguments = connection.recv()
         except (EOFError, OSError):
             return
-        known, arguments = len(notes), () if arguments is None else (rows, *arguments)
+        known, arguments = len(notes), (rows, *arguments) if has_rows else arguments
         try:
             reply: tuple[Any, Exception | None] = (getattr(worker, method)(*arguments), None)
         except Exception as error:

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import h5py
 import numpy
 
-from consim import _engine, display, state_dicts
+from consim import _engine, display, metric_names, state_dicts
 
 if TYPE_CHECKING:
     import pandas
@@ -190,8 +190,13 @@ class Result:
 
     @property
     def evaluations(self) -> pandas.DataFrame:
-        """The table with one row per evaluation of the averaged model."""
+        """The table with one row per evaluation of the averaged model, including the custom metrics."""
         return self.table("evaluations")
+
+    @property
+    def metrics(self) -> list[str]:
+        """The names of the run's custom metrics."""
+        return self._read(_metrics)
 
     def state_dict(self, node: int | None = None) -> dict[str, Tensor]:
         """Returns the average of the nodes' final models, or the final model of one node, for `load_state_dict`.
@@ -297,7 +302,15 @@ def _columns(file: h5py.File, name: str) -> tuple[list[str], dict[str, Any]]:
     if name not in tables:
         return tables, {}
     table, rows = file[name], _whole_rows(file[name])
-    return tables, {key: table[key][:rows] for key in _engine.columns[name] if key in table}
+    columns = {key: table[key][:rows] for key in _engine.columns[name] if key in table}
+    if name == "evaluations" and "metrics" in file:  # they are written first
+        values = {key: file["metrics"][key][:rows].T for key in metric_names.COLUMNS}
+        columns.update(metric_names.columns(_metrics(file), values))
+    return tables, columns
+
+
+def _metrics(file: h5py.File) -> list[str]:
+    return [name.decode() for name in file["metrics"]["name"][()]] if "metrics" in file else []
 
 
 def _whole_rows(group: h5py.Group) -> int | None:

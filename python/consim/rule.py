@@ -16,7 +16,7 @@ from consim._engine import Message, Outbox, Step, Variable
 
 __all__ = ["Exchange", "Message", "Outbox", "Rule", "Step", "Variable"]
 
-Settings = Mapping[str, Union[str, float, bool]]  # a table of scenario keys, such as {"kind": "top_k", "fraction": 0.1}
+Settings = Mapping[str, Union[str, float, bool, Sequence[str]]]  # keys such as {"kind": "top_k", "fraction": 0.1}
 
 # The only names that a rule can't use for its own variables and methods. Never add to them: existing rules may use any
 # other name, which must win over attributes that Rule gains.
@@ -27,7 +27,7 @@ _RESERVED = (
 )
 # Hooks added since. Each resembles a reserved name so closely that Rule.__init_subclass__ has always rejected it as a
 # typo, so no existing subclass has such a method for another purpose.
-_NEW_HOOKS = ("skip_exchanges",)
+_NEW_HOOKS = ("skip_exchanges", "receive_all")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -42,6 +42,10 @@ class Exchange:
         exact: Whether to average over all nodes with an all-reduce instead of gossiping.
         late: The subset of `variables` to mix with the mixing matrices of the previous step. This matters only for
             time-varying topologies.
+        fragments: For an exact average, charges one of this many equal fragments of each variable. The rule zeroes
+            the rest of the variable, and fills the fragment with `Outbox.combine(..., fragment=(k, fragments))`.
+        delay: For an exact average, the number of steps for which nodes keep training. The variables then receive the
+            mean and `Rule.mixed` runs, at the end of that later step or of the phase.
 
     Example:
         >>> import consim
@@ -55,6 +59,8 @@ class Exchange:
     order: str = "adapt_then_combine"
     exact: bool = False
     late: Sequence[Variable] = ()
+    fragments: int = 1
+    delay: int = 0
 
 
 class Rule:
@@ -71,6 +77,8 @@ class Rule:
         variables: Names of additional per-node buffers, each of the size of the parameters and initially zero. Each
             name becomes an attribute. A dict also gives the compressor that `Outbox.compress` applies to a variable,
             with the keys of `algorithm.compression`: `{"change": {"kind": "top_k", "fraction": 0.01}, "sum": None}`.
+            The kind `"declared"` states the size on the wire of a variable that the rule compresses itself: `ratio`
+            times the size of the parameters that match the patterns in `include` but not `exclude`, plus `bytes`.
         period: Every `period`-th step is periodic; see `exchanges` and `Step.periodic`.
         mixing: How a node combines its variables with those it receives. `"weights"`: v_i ← Σ_j w_ij v_j.
             `"push_sum"`: for directed graphs, with the push-sum weight in `Step.weight`. `"relay_sums"`: RelaySum over
@@ -183,14 +191,24 @@ class Rule:
     def receive(self, step: Step, message: Message, out: Outbox) -> None:
         """Combines one neighbor's message with the node's variables. Overriding it replaces `mixing`.
 
-        It is called for each neighbor in ascending order, and must use `message.term(variable, weight)` exactly once.
-        A rule that overrides it must set `fixed_exchanges`.
+        It is called for each neighbor in ascending order. A rule that overrides it must set `fixed_exchanges`.
 
         Args:
             step: The node's current step.
             message: The neighbor's message.
             out: The queue of operations on the node's variables.
         """
+
+    def receive_all(self, step: Step, messages: Sequence[Message], out: Outbox) -> None:
+        """Like `receive`, but gets the messages of all neighbors at once, as robust aggregation needs them.
+
+        Args:
+            step: The node's current step.
+            messages: The neighbors' messages, in ascending order.
+            out: The queue of operations on the node's variables.
+        """
+        for message in messages:
+            self.receive(step, message, out)
 
     def mixed(self, step: Step, exchange: int, out: Outbox) -> None:
         """Runs after the variables of an exchange have been mixed.
@@ -228,6 +246,12 @@ class Rule:
         simple = {key: value for key, value in vars(self).items() if isinstance(value, (int, float, str))}
         settings = ", ".join(f"{key}={value}" for key, value in simple.items())
         return type(self).__name__ + (f"({settings})" if settings else "")
+
+
+def _receives_all(rule: Rule) -> bool:
+    """Whether a subclass of Rule overrides `receive_all`. A mixin's method of that name is not a hook."""
+    kinds = [kind for kind in type(rule).__mro__ if issubclass(kind, Rule) and kind is not Rule]
+    return any(callable(vars(kind).get("receive_all")) for kind in kinds)
 
 
 def _skip_hook(rule: Rule) -> Callable[[Step], bool] | None:

@@ -20,7 +20,7 @@ from typing import Any
 from consim import _engine
 from consim.rule import Rule
 
-_HOOKS = {"skip_exchanges", "leaves_out", "prepare", "adapt", "receive", "mixed"}
+_HOOKS = {"skip_exchanges", "leaves_out", "prepare", "adapt", "receive", "receive_all", "mixed"}
 _GROWING = {"append", "appendleft", "extend", "insert"}
 _ADVICE = "keep a node's state in Rule.variables, and use step.number for schedules and step.random() for randomness"
 

@@ -7,25 +7,42 @@ import dataclasses
 import functools
 import os
 import shutil
+import sys
 import tempfile
 import warnings
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Union
 
 from consim import _engine, identity, rule_state, topologies, torch_state
 from consim import progress as progress_bar
+from consim.callbacks import Callback, Dispatcher, check_callbacks
 from consim.results import Result
 from consim.rule import Rule
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from torch import Tensor, nn
+    from torch.optim import Optimizer
 
     from consim.built_in import Data
     from consim.training import Task
 
 Scenario = Union[str, os.PathLike[str], Mapping[str, Any]]
+NodeData = Union[Sequence["Data"], Callable[[int], "Data"]]
+Partition = Union[Sequence[Sequence[int]], Mapping[Any, Sequence[int]]]
+
+# The arguments that only a custom model can have.
+_OF_MODEL = (
+    "loss",
+    "step",
+    "train",
+    "test",
+    "collate_fn",
+    "local_test",
+    "partition",
+    "optimizer",
+    "scheduler",
+    "metrics",
+)
 
 
 def run(
@@ -34,9 +51,15 @@ def run(
     model: nn.Module | None = None,
     loss: Callable[..., Tensor] | None = None,
     step: Callable[[nn.Module, Any], Any] | None = None,
-    train: Data | None = None,
+    train: Data | NodeData | None = None,
     test: Data | None = None,
     collate_fn: Callable[[list[Any]], Any] | None = None,
+    local_test: NodeData | None = None,
+    partition: Partition | None = None,
+    optimizer: Callable[..., Optimizer | Sequence[Optimizer]] | None = None,
+    scheduler: Callable[[Optimizer], Any] | None = None,
+    metrics: Mapping[str, Any] | None = None,
+    callbacks: Sequence[Callback | Callable[[Mapping[str, float]], bool | None]] | None = None,
     rule: type[Rule] | Rule | None = None,
     set: Mapping[str, Any] | None = None,
     output: str | os.PathLike[str] | None = None,
@@ -61,12 +84,25 @@ def run(
         loss: A function of (outputs, targets) that returns the mean loss of a batch. Parameters of a loss module are
             trained with the model.
         step: Instead of `loss`, a function of (model, batch) that returns the mean loss, or a dict with "loss" and
-            optionally "logits". It gets a node's model, in evaluation mode for evaluations.
+            optionally "logits" and "targets". It gets a node's model, in evaluation mode for evaluations.
         train: The samples to partition among the nodes: a pair (inputs, targets) of tensors, arrays or DataFrames, a
             Dataset of (input, target) pairs, or a DataLoader. With `step`, samples can have any form, and an array, a
-            DataFrame, or a dict or tuple of arrays works too.
+            DataFrame, or a dict or tuple of arrays works too. For a dataset per node or client, pass a list of
+            Datasets, or a function of the index that loads one on demand.
         test: The samples on which the averaged model is evaluated. Columns of DataFrames are matched by name.
         collate_fn: A function that turns a list of samples into a batch, as for a DataLoader.
+        local_test: A test set for each node's local model: a list of Datasets, or a function of the index. Without
+            `test`, the averaged model is evaluated on all of them.
+        partition: The indices into `train` of each node's samples, as a list or a dict. It replaces
+            `workload.partition`.
+        optimizer: A function of the model that returns a `torch.optim` optimizer, or a list of them. It is called for
+            each node, and replaces the scenario's optimizer. If it has a parameter `lr` without a default, it gets
+            `optimizer.learning_rate`.
+        scheduler: A function of the optimizer that returns a learning rate scheduler, which advances once per step.
+        metrics: Custom metrics by name: functions of (outputs, targets) of a whole test set, or objects as in
+            torchmetrics. The metric "f1" adds the columns `test_f1` and `local_test_f1_mean` to the evaluations.
+        callbacks: Functions that get the row of each evaluation, or instances of `consim.Callback`. A callback stops
+            the run by returning True.
         rule: A custom algorithm: a subclass of consim.Rule, or an instance of one.
         set: Scenario keys to override, such as `{"topology.nodes": 32}`.
         output: Path of the result file. By default, a temporary file that is deleted with the returned object.
@@ -97,10 +133,10 @@ def run(
         >>> consim.run(scenario, model=model, loss=loss, train=data, test=data).status
         'complete'
     """
+    work = Work.of(locals())
     given, file = read(scenario)
     folder = None if output is not None else tempfile.mkdtemp(prefix="consim-")
     output = output or os.path.join(str(folder), "result.h5")
-    work = Work(model, loss, train, test, rule, threads, processes, device, version, step, collate_fn)
     what = {"scenario": given, "file": file, "set": with_graphs(set or {}), "output": os.fspath(output)}
     try:
         with progress_bar.Bar(progress) as bar:
@@ -153,6 +189,18 @@ class Work:
     version: str | None = None
     step: Any = None
     collate_fn: Any = None
+    local_test: Any = None
+    partition: Any = None
+    optimizer: Any = None
+    scheduler: Any = None
+    metrics: Any = None
+    callbacks: Any = None
+
+    @staticmethod
+    def of(arguments: Mapping[str, Any]) -> Work:
+        """Selects its fields from the arguments of `run`, `sweep` or `estimate`."""
+        check_callbacks(arguments.get("callbacks"))
+        return Work(**{field.name: arguments.get(field.name) for field in dataclasses.fields(Work)})  # type: ignore[arg-type]
 
     @property
     def workers(self) -> int:
@@ -184,12 +232,17 @@ def execute(
             tasks[-1].threads = work.workers
             return tasks[-1]
 
+        def alone(seed: int) -> contextlib.AbstractContextManager[None]:
+            return torch_state.seeded(seed) if torch_state.state.runs > 0 else contextlib.nullcontext()
+
         rule, device = instance_of(work.rule), str(work.device)
         if work.model is not None:
             prepare_pytorch()
             tasks.append(task_of(work))
             tasks[0].threads = work.workers
             kept.callback(tasks[0].close)
+        elif rule is not None and "torch" in sys.modules:  # for `Outbox.call`
+            kept.enter_context(torch_state.state.kept())
         task = tasks[0] if tasks else None
         if "marker" in arguments:  # a run of a sweep
             labels, notes = identity.of_planned(task, rule, what["scenario"], bool(arguments["marker"]))
@@ -200,14 +253,18 @@ def execute(
             instances, arguments = rule_state.for_run(rule, arguments, is_trusted=work.version is not None)
         given: dict[str, Any] = {"task": task, "rule": instances, "make_task": make_task, "labels": lambda _: labels}
         given.update(threads=work.workers, counts_workers=bool(work.processes))
-        engine = functools.partial(call, **given, device=device)
-        if task is None:
-            summary = engine(**arguments)
-        else:
-            from consim import restarts
+        hooks = Dispatcher(work.callbacks or [], arguments["output"], alone)
+        engine = functools.partial(call, **given, device=device, callbacks=hooks if work.callbacks else None)
+        with hooks:
+            if task is None:
+                summary = engine(**arguments)
+            else:
+                from consim import restarts
 
-            task.fingerprint = 0 if labels.model_identity else task.fingerprint
-            summary = restarts.run(task, engine, arguments)
+                task.fingerprint = 0 if labels.model_identity else task.fingerprint
+                summary = restarts.run(task, engine, arguments)
+            hooks.status = summary.get("status", "")
+    notes += _unused_arguments(work, summary)
     notes = [*notes, *summary["notes"], *(note for task in tasks for note in task.findings.notes)]
     notes += instances.notes() if instances else []
     if work.threads and work.processes:
@@ -215,44 +272,28 @@ def execute(
     return {**summary, "notes": list(dict.fromkeys(notes))}
 
 
-def task_of(work: Work) -> Task | None:
-    """Validates a custom model and its data, and wraps them for the engine. Returns None without a custom model."""
-    if work.model is None:
-        if any(one is not None for one in (work.loss, work.step, work.train, work.test, work.collate_fn)):
-            raise _engine.InputError("model: missing; loss, step, train, test and collate_fn require a custom model")
-        return None
-    from consim import given_data, objectives, training  # imports PyTorch, which other runs don't need
+def _unused_arguments(work: Work, summary: Mapping[str, Any]) -> list[str]:
+    """Returns notes on the arguments that the scenario leaves without effect."""
+    causes = {}
+    if summary.get("timing_only"):
+        names = ["local_test", "scheduler", "metrics", "callbacks"]
+        if any(type(one).on_step is not Callback.on_step for one in work.callbacks or () if isinstance(one, Callback)):
+            names.remove("callbacks")
+        causes = dict.fromkeys(names, "a timing-only run doesn't train or evaluate")
+    elif not summary.get("evaluates_local_models", True):
+        causes["local_test"] = "the run doesn't evaluate local models" if work.test is not None else ""
+    return [f"{name} has no effect, since {cause}" for name, cause in causes.items() if cause and getattr(work, name)]
 
-    for name, value in {"model": work.model, "loss": work.loss, "step": work.step}.items():
-        if isinstance(value, type):
-            raise _engine.InputError(
-                f"{name}: found the class {value.__name__}; expected an object: {value.__name__}(…)"
-            )
-    if work.loss is not None and work.step is not None:
-        raise _engine.InputError("step: found loss too; expected only one of them, since a step computes its loss")
-    has_step = work.step is not None
-    function = work.step if has_step else work.loss
-    for name, value in {"loss": function, "train": work.train, "test": work.test}.items():
-        if value is None:
-            raise _engine.InputError(f"{name}: missing; a model needs loss or step, train and test")
-    if has_step:
-        objectives.check_step(work.step, work.model)
-    elif not callable(work.loss):
-        raise _engine.InputError(f"loss: found {work.loss!r}; expected a function of (outputs, targets)")
-    if getattr(work.loss, "reduction", "mean") != "mean":
-        raise _engine.InputError(f'loss: found reduction = "{work.loss.reduction}"; expected the mean of the samples')
-    if work.collate_fn is not None and not callable(work.collate_fn):
-        raise _engine.InputError(f"collate_fn: found {work.collate_fn!r}; expected a function of a list of samples")
-    given = {"train": work.train, "test": given_data.with_columns_of(work.train, work.test)}
-    train, test = (given_data.samples_of(data, name, work.collate_fn, not has_step) for name, data in given.items())
-    device = torch_state.device_named(str(work.device))
-    task = training.Task(work.model, function, train, test, device, _in_processes(work))
-    task.objective = objectives.StepObjective if has_step else objectives.Objective
-    task.loader_batch_size = given_data.batch_size_of(work.train)
-    if bool(train.collate) != bool(test.collate):
-        one, other = ("train", "test") if train.collate else ("test", "train")
-        task.findings.note(f"{other}: the collate_fn of {one} isn't applied to it; collate_fn= applies to both")
-    return task
+
+def task_of(work: Work) -> Task | None:
+    """Validates a custom model and what goes with it, and wraps them for the engine. Returns None without one."""
+    if work.model is None:
+        if given := [name for name in _OF_MODEL if getattr(work, name) is not None]:
+            raise _engine.InputError(f"model: missing; {given[0]} requires a custom model")
+        return None
+    from consim import given_task  # imports PyTorch, which other runs don't need
+
+    return given_task.make(work, torch_state.device_named(str(work.device)), _in_processes(work))
 
 
 def _in_processes(work: Work) -> bool | None:

@@ -35,7 +35,7 @@ Place = tuple[int, int]  # a node and its step
 NO_TARGET = -100  # cross_entropy's ignore_index, used for padding
 
 
-_NO_LABELS = numpy.zeros(0, numpy.int32)
+NO_LABELS = numpy.zeros(0, numpy.int32)
 
 
 class Samples(ABC):
@@ -119,7 +119,31 @@ class Columns(Samples):
             self.labels = _labels(_as_classes(collation.signed(targets)))
 
 
-class Items(Samples):
+class UserSamples(Samples):
+    """Samples that the caller's code reads, which may draw random numbers and open files."""
+
+    @property
+    @abstractmethod
+    def reach(self) -> reach.Reach:
+        """The objects that this code can change."""
+
+    @property
+    def generators(self) -> Sequence[Any]:  # type: ignore[override]
+        return self.reach.generators
+
+    @contextlib.contextmanager
+    def unopened(self) -> Iterator[None]:
+        holders = [(one.holder, dict(one.holder)) for one in self.reach.containers if type(one.holder) is dict]
+        try:
+            yield
+        finally:
+            for holder, before in holders:
+                if any(before.get(key) is None and _is_handle(value) for key, value in holder.items()):
+                    holder.clear()
+                    holder.update(before)
+
+
+class Items(UserSamples):
     """A map-style Dataset, whose transforms run each time a sample is read."""
 
     def __init__(
@@ -130,7 +154,7 @@ class Items(Samples):
         self._argument, self._needs_pairs = argument, needs_pairs
         self.collate = None if collate_fn is None else self._collate
         targets = _targets_of(dataset)
-        self.labels = _labels(targets) if targets is not None and len(targets) == len(dataset) else _NO_LABELS
+        self.labels = _labels(targets) if targets is not None and len(targets) == len(dataset) else NO_LABELS
         self._one_reads = threading.Lock()  # few datasets are thread-safe
         self._has_checked_labels = False
 
@@ -138,12 +162,8 @@ class Items(Samples):
         return len(self.dataset)
 
     @functools.cached_property
-    def _reach(self) -> reach.Reach:
+    def reach(self) -> reach.Reach:
         return reach.of_dataset(self.dataset, self.collate_fn)
-
-    @property
-    def generators(self) -> Sequence[Any]:  # type: ignore[override]
-        return self._reach.generators
 
     def batch(self, indices: Tensor, place: Place | None = None) -> Any:
         items = self._items(indices)
@@ -189,7 +209,7 @@ class Items(Samples):
         found = self._read_labels(some)
         if len(found) and not (len(self.labels) and numpy.array_equal(found, self.labels[some.numpy()])):
             parts = [self._read_labels(part) for part in torch.arange(len(self)).split(256)]
-            self.labels = numpy.concatenate(parts) if all(map(len, parts)) else _NO_LABELS
+            self.labels = numpy.concatenate(parts) if all(map(len, parts)) else NO_LABELS
         self._has_checked_labels = True
 
     def _read_labels(self, indices: Tensor) -> numpy.ndarray:
@@ -199,19 +219,8 @@ class Items(Samples):
             try:
                 targets = torch.stack([torch.as_tensor(collation.targets_of(one)) for one in self._items(indices)])
             except (TypeError, ValueError, RuntimeError):  # no numbers, or sequences of different lengths
-                return _NO_LABELS
-        return _labels(_as_classes(targets)) if isinstance(targets, Tensor) else _NO_LABELS
-
-    @contextlib.contextmanager
-    def unopened(self) -> Iterator[None]:
-        holders = [(one.holder, dict(one.holder)) for one in self._reach.containers if type(one.holder) is dict]
-        try:
-            yield
-        finally:
-            for holder, before in holders:
-                if any(before.get(key) is None and _is_handle(value) for key, value in holder.items()):
-                    holder.clear()
-                    holder.update(before)
+                return NO_LABELS
+        return _labels(_as_classes(targets)) if isinstance(targets, Tensor) else NO_LABELS
 
 
 class Selection(Samples):
@@ -219,7 +228,7 @@ class Selection(Samples):
 
     def __init__(self, whole: Samples, indices: numpy.ndarray) -> None:
         self._whole, self._indices = whole, torch.from_numpy(indices)
-        self.labels = whole.labels[indices] if len(whole.labels) else _NO_LABELS
+        self.labels = whole.labels[indices] if len(whole.labels) else NO_LABELS
         self.collate = whole.collate
 
     def __len__(self) -> int:
@@ -247,8 +256,8 @@ def _targets_of(dataset: Any) -> Any:
         return dataset.tensors[1].cpu() if len(dataset.tensors) == 2 else None
     if isinstance(dataset, torch_data.Subset):
         whole = _targets_of(dataset.dataset)
-        labels = _NO_LABELS if whole is None else _labels(whole)
-        return labels[numpy.asarray(dataset.indices)] if len(labels) == len(dataset.dataset) else None  # type: ignore[arg-type]
+        labels = NO_LABELS if whole is None else _labels(whole)
+        return labels[numpy.asarray(dataset.indices, numpy.int64)] if len(labels) == len(dataset.dataset) else None  # type: ignore[arg-type]
     targets = getattr(dataset, "targets", getattr(dataset, "labels", None))
     return targets if hasattr(targets, "__len__") else None
 
@@ -268,9 +277,9 @@ def _labels(targets: Any) -> numpy.ndarray:
     try:
         targets = targets.detach().cpu().numpy() if isinstance(targets, Tensor) else numpy.asarray(targets)
     except (TypeError, ValueError):  # bfloat16, or sequences of different lengths
-        return _NO_LABELS
+        return NO_LABELS
     is_class = targets.ndim == 1 and targets.dtype.kind in "biu" and len(targets) > 0 and targets.min() >= 0
-    return targets.astype(numpy.int32) if is_class else _NO_LABELS
+    return targets.astype(numpy.int32) if is_class else NO_LABELS
 
 
 def bytes_of(tensor: Tensor) -> Any:

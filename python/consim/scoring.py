@@ -33,7 +33,7 @@ from consim.objectives import Objective
 
 NO_ACCURACY = (
     "accuracy is NaN, since the loss doesn't show which scores predict which labels; it is measured for one class per "
-    "sample, token or pixel, so compute other metrics from result.state_dict()"
+    "sample, token or pixel, so pass metrics= for others"
 )
 
 _MAX_PROBED = 4  # outputs of a model that may be its scores

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import os
 import pathlib
 import re
@@ -32,6 +33,9 @@ class Execution:
         self.marker = folder / f".sweep-{uuid.uuid4().hex}"
         self.all = planned.begin_stage()
         self.waiting = {i for i, run in enumerate(self.all) if run["will_run"]}
+        self.reuses_results = (
+            any(not run["will_run"] and not run["is_pilot"] for run in self.all) and not planned.is_tuning
+        )
         self.running: dict[int, Any] = {}
         self.failed: set[int] = set()
         self.failures: dict[str, str] = {
@@ -60,6 +64,11 @@ class Execution:
 
     def run(self) -> Iterator[str]:
         """Yields the notes of the runs as they end."""
+        if self.work.callbacks and self.reuses_results:
+            yield (
+                "callbacks aren't called for the results that are reused, and aren't compared with theirs; if they "
+                "would stop a run at another step, choose another output_dir"
+            )
         while self.waiting or self.running:
             ready = [i for i in sorted(self.waiting) if not self._before(i) & (self.waiting | self.running.keys())]
             for i in ready:
@@ -85,9 +94,10 @@ class Execution:
         elif run["copy_of"] is None or not self.planned.copy(i):
             begins_after = run["begins_after"]
             begin_from = [] if begins_after is None else [self.all[begins_after]["output"]]
+            work = dataclasses.replace(self.work, callbacks=None) if run["is_pilot"] else self.work
             if self.executor is None:
-                return self._end(i, lambda: _make(run, begin_from, self.work))
-            self.running[i] = self.executor.submit(_make, run, begin_from, self.work, str(self.marker))
+                return self._end(i, lambda: _make(run, begin_from, work))
+            self.running[i] = self.executor.submit(_make, run, begin_from, work, str(self.marker))
         return []
 
     def _end(self, i: int, result: Callable[[], Outcome]) -> list[str]:

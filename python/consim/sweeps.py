@@ -1,7 +1,7 @@
 """Runs sweeps over scenario keys, and compares their results.
 
     runs = consim.sweep(scenario, axes={"topology.nodes": [8, 16, 32], "seed": [1, 2, 3]}, output_dir="results")
-    runs.table("test_accuracy", "simulated_seconds").groupby("topology.nodes").mean()
+    runs.table("test_accuracy", "simulated_seconds", over_seeds=True)
 
 An executor distributes the runs over a cluster. Those of `concurrent.futures`, Dask, submitit and mpi4py have the
 required interface. Every machine must have access to `output_dir`."""
@@ -16,7 +16,7 @@ import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from consim import _engine, identity, rule_state, runs, torch_state
+from consim import _engine, identity, metric_names, rule_state, runs, torch_state
 from consim.results import Result
 from consim.sweep_execution import Execution
 
@@ -26,7 +26,9 @@ if TYPE_CHECKING:
 
     import pandas
     from torch import Tensor, nn
+    from torch.optim import Optimizer
 
+    from consim.callbacks import Callback
     from consim.rule import Rule
 
 # File names for the TOML texts generated from arguments. Stored results have the second as their scenario's name.
@@ -50,9 +52,9 @@ class Sweep:
         self.tuned: dict[str, dict[str, Any]] = {}
         self.trials: dict[str, Result] = {}
 
-    def table(self, *values: str) -> pandas.DataFrame:
-        """Compares the sweep's results; see `consim.table` for `values` and the returned DataFrame."""
-        return table([result.path for result in self.results.values()], *values)
+    def table(self, *values: str, over_seeds: bool = False) -> pandas.DataFrame:
+        """Compares the sweep's results; see `consim.table` for the arguments and the returned DataFrame."""
+        return table([result.path for result in self.results.values()], *values, over_seeds=over_seeds)
 
     def __repr__(self) -> str:
         lines = [f"<consim.Sweep of {len(self.results.keys() | self.failures.keys())} runs>"]
@@ -73,9 +75,15 @@ def sweep(
     model: nn.Module | None = None,
     loss: Callable[..., Tensor] | None = None,
     step: Callable[[nn.Module, Any], Any] | None = None,
-    train: runs.Data | None = None,
+    train: runs.Data | runs.NodeData | None = None,
     test: runs.Data | None = None,
     collate_fn: Callable[[list[Any]], Any] | None = None,
+    local_test: runs.NodeData | None = None,
+    partition: runs.Partition | None = None,
+    optimizer: Callable[..., Optimizer | Sequence[Optimizer]] | None = None,
+    scheduler: Callable[[Optimizer], Any] | None = None,
+    metrics: Mapping[str, Any] | None = None,
+    callbacks: Sequence[Callback | Callable[[Mapping[str, float]], bool | None]] | None = None,
     rule: type[Rule] | Rule | None = None,
     threads: int | None = None,
     processes: int | None = None,
@@ -102,6 +110,13 @@ def sweep(
         train: Its training samples.
         test: Its test samples.
         collate_fn: A function that turns a list of samples into a batch.
+        local_test: A test set for each node.
+        partition: The sample indices of each node.
+        optimizer: A function of the model that returns a `torch.optim` optimizer. To vary `optimizer.learning_rate`,
+            give it a parameter `lr`.
+        scheduler: A function of the optimizer that returns a learning rate scheduler.
+        metrics: Custom metrics by name. `tune` can select by them, as in `{"highest": "test_f1"}`.
+        callbacks: Callbacks for each run, including trials. They don't decide whether a result is reused.
         rule: A custom algorithm, as for `consim.run`.
         threads: The number of workers per run.
         processes: The number of worker processes per run.
@@ -119,9 +134,9 @@ def sweep(
         >>> done = consim.sweep("quadratic-ring", axes={"seed": [1, 2]}, tune=tune, output_dir="results")
         >>> best = done.tuned[""]["optimizer.learning_rate"]
     """
-    work = runs.Work(model, loss, train, test, rule, threads, processes, device, version, step, collate_fn)
+    work = runs.Work.of(locals())
     folder = pathlib.Path(output_dir).absolute()
-    source = _source(scenario, axes, tune)
+    source = _source(scenario, axes, tune and _with_metrics(tune, metrics))
     how: dict[str, Any] = {"set": runs.with_graphs(set or {}), "retry_failed": retry_failed, "overwrite": overwrite}
     warned: dict[str, None] = {}
 
@@ -132,6 +147,8 @@ def sweep(
                 warned[text] = None
                 warnings.warn(text, stacklevel=3)
 
+    if local_test is not None and "local_test" in repr(tune):
+        warn(["tune: trials are compared on local_test, which validation samples don't replace; pass validation sets"])
     with _planning(work, source) as notes:
         task, rule = runs.task_of(work), runs.instance_of(rule)
         outputs = identity.of_sweep(identity.Identity(task, rule, version), folder, [scenario, axes, set], overwrite)
@@ -152,16 +169,21 @@ def sweep(
     return done
 
 
-def table(results: str | os.PathLike[str] | Sequence[str | os.PathLike[str]], *values: str) -> pandas.DataFrame:
+def table(
+    results: str | os.PathLike[str] | Sequence[str | os.PathLike[str]], *values: str, over_seeds: bool = False
+) -> pandas.DataFrame:
     """Compares results in a table. Warns about incomplete runs and about incompatible numerics versions.
 
     Args:
         results: Result files, or folders of them.
         *values: Quantities as for `consim table --value`, such as "test_accuracy", "steps/consensus_distance:max" or
-            "simulated_time@test_accuracy>=80%". The default is the last test accuracy.
+            "simulated_time@test_accuracy>=80%". The default is the last test accuracy. A custom metric is "test_NAME".
+        over_seeds: Group the runs that differ only in their seeds, as the `consim table` command does.
 
     Returns:
         A pandas.DataFrame with a row for each run: the keys in which the scenarios differ, the values, and the status.
+        With `over_seeds`, a row for each group: the keys, each value's mean and its sample standard deviation as
+        "VALUE_std", and the number of complete "runs", which are the only ones that count.
 
     Raises:
         InputError: A file isn't a result, a folder has none, or a quantity is unknown.
@@ -180,11 +202,16 @@ def table(results: str | os.PathLike[str] | Sequence[str | os.PathLike[str]], *v
         if not inside:
             raise _engine.InputError(f"{one}: has no result file (*.h5)")
         paths += inside
-    rows = _engine.compare([str(path) for path in paths], list(values or ["test_accuracy"]))
+    metrics: list[str] = []
+    for path in paths:
+        with contextlib.suppress(Exception):  # the engine reports what is wrong with the file
+            metrics += Result(path).metrics
+    spelled = {metric_names.as_quantity(text, metrics): text for text in values or ["test_accuracy"]}
+    rows = _engine.compare([str(path) for path in paths], list(spelled))
     names = [path.stem for path in paths]
     if len(set(names)) < len(names):
         names = [f"{path.parent.name}/{path.stem}" for path in paths]
-    frame = pandas.DataFrame(rows, index=pandas.Index(names, name="run"))
+    frame = pandas.DataFrame(rows, index=pandas.Index(names, name="run")).rename(columns=spelled)
     for column in frame.columns:
         try:
             frame[column] = pandas.to_numeric(frame[column])
@@ -198,7 +225,20 @@ def table(results: str | os.PathLike[str] | Sequence[str | os.PathLike[str]], *v
         warnings.warn(f"{len(early)} of {len(rows)} rows are from incomplete runs: {some}", stacklevel=2)
     if note := _engine.mixed_numerics([str(path) for path in paths]):
         warnings.warn(note, stacklevel=2)
-    return frame
+    return _over_seeds(frame, list(spelled.values())) if over_seeds else frame
+
+
+def _over_seeds(frame: pandas.DataFrame, values: list[str]) -> pandas.DataFrame:
+    import pandas
+
+    keys = [key for key in frame if key not in (*values, "status") and key.rpartition(".")[2] != "seed"]
+    rows = []
+    for _, group in frame.groupby(keys, dropna=False) if keys else [((), frame)]:
+        row, complete = {key: group[key].iloc[0] for key in keys}, group[group["status"] == "complete"]
+        for value in values:  # a run without a value, such as one that missed a target, leaves the group without one
+            row.update({value: complete[value].mean(skipna=False), f"{value}_std": complete[value].std(skipna=False)})
+        rows.append({**row, "runs": len(complete)})
+    return pandas.DataFrame(rows)
 
 
 def _source(
@@ -217,6 +257,13 @@ def _source(
         if isinstance(tune.get("seeds"), range):
             keys["tune"]["seeds"] = list(tune["seeds"])
     return {"file": _ARGUMENTS, "text": _engine.toml(keys), "base_text": base_text}
+
+
+def _with_metrics(tune: Mapping[str, Any], metrics: Any) -> dict[str, Any]:
+    """Respells the custom metric by which trials are compared."""
+    names = list(metrics.keys()) if hasattr(metrics, "keys") else []
+    goals = {key: tune[key] for key in ("highest", "lowest") if isinstance(tune.get(key), str)}
+    return {**tune, **{key: metric_names.as_quantity(text, names) for key, text in goals.items()}}
 
 
 def _axes(axes: Mapping[str, Sequence[Any]]) -> dict[str, list[Any]]:

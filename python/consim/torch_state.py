@@ -130,6 +130,21 @@ def generators_kept(generators: Sequence[Any]) -> Iterator[None]:
 
 
 @contextlib.contextmanager
+def plain_modes(threads: int) -> Iterator[None]:
+    """Gives any of the engine's threads, which include the caller's, the same modes and intra-op threads."""
+    import torch
+
+    with contextlib.ExitStack() as modes:
+        if (before := torch.get_num_threads()) != threads:
+            modes.callback(torch.set_num_threads, before)
+            torch.set_num_threads(threads)
+        if torch.is_inference_mode_enabled():
+            modes.enter_context(torch.inference_mode(False))
+        modes.enter_context(torch.autocast("cpu", enabled=False))
+        yield
+
+
+@contextlib.contextmanager
 def plain_kernels() -> Iterator[None]:
     """Turns off the fused kernels that lack some derivatives. Requires a `seeded` block, since it is global."""
     import torch

@@ -9,6 +9,7 @@ rejected with the cause. The parts that keep it:
     Objective        the loss of a batch, from `loss=` or `step=` (objectives.py)
     hidden_state     distinguishes state that a node must keep from temporary values
     micro_batches    gradient accumulation
+    Optimizer        a `torch.optim` optimizer for each node, from `optimizer=` (optimizers.py)
     Worker           gradients and evaluations for one thread (worker.py) or process (processes.py)
 """
 
@@ -26,15 +27,16 @@ from torch import Tensor, nn
 from torch.nn import functional as F
 
 from consim import _engine, legacy_identity, node_state, processes, reach, torch_state
-from consim.batches import Batch, Batches, Settings
+from consim.batches import Batch, Batches, Data, Settings
 from consim.nested import as_containers, tensors_in
 from consim.objectives import Objective
 from consim.operators import Call
+from consim.optimizers import Optimizer, Recipe
 from consim.precision import Precision
 from consim.processes import ProcessWorker
 from consim.replica import Discovery, Findings, Rows, iterator_error
 from consim.replicas import Replicas, lock_of
-from consim.samples import Samples, bytes_of
+from consim.samples import bytes_of
 from consim.worker import Worker
 
 Loss = Callable[[Any, Any], Tensor]
@@ -47,21 +49,17 @@ class Task:
     threads: int | None = None  # the cores of its runs, if known
     objective: type[Objective] = Objective  # how `loss` is called; it may be a step function
     loader_batch_size: int | None = None  # that of a DataLoader that was passed as `train`
+    optimizer: Recipe | None = None  # by default, the scenario's
+    learning_rate = 0.0  # the scenario's peak, which the engine sets
 
-    def __init__(
-        self,
-        model: nn.Module,
-        loss: Loss,
-        train: Samples,
-        test: Samples,
-        device: str,
-        in_processes: bool | None = None,
-    ) -> None:
+    def __init__(self, model: nn.Module, loss: Loss, data: Data, device: str, in_processes: bool | None = None) -> None:
         """`in_processes` says whether workers are processes; None chooses them if threads would be serialized."""
-        self.model, self.loss, self.train, self.test, self.device = model, loss, train, test, device
+        self.model, self.loss, self.data, self.device = model, loss, data, device
+        self.train, self.test, self.use_nodes = data.train, data.test, data.use_nodes
+        self.has_partition = len(data.node_samples) > 0
+        self.metrics: dict[str, Any] = {}
         self.in_processes = in_processes
         self.library = torch.__version__
-        self.train_samples = len(train)
         self.findings = Findings()
         self.has_step_time = False  # the scenario sets a step time, so counted work is unused
         self.trial_size: int | None = None  # samples per trial step; None: a whole batch
@@ -75,6 +73,10 @@ class Task:
     def fingerprint(self) -> int:
         """The hash that checkpoints store. It is set to 0 if the scenario has a full identity (identity.py)."""
         return legacy_identity.fingerprint(self)
+
+    @property
+    def metric_names(self) -> list[str]:
+        return list(self.metrics)
 
     def start(self, **settings: Any) -> Training:
         """Prepares a run. The runs of one task, such as pilots, share its replicas."""
@@ -114,7 +116,10 @@ class Task:
     def shared_generators(self) -> list[Any]:
         """The random generators that the code or the datasets have made themselves."""
         assert self.replicas is not None
-        return [*self.replicas.outside.generators, *self.train.generators, *self.test.generators]
+        return [
+            *self.replicas.outside.generators,
+            *(one for part in self.data.sets.values() for one in part.generators),
+        ]
 
     def close(self) -> None:
         """Restores the caller's model."""
@@ -130,6 +135,7 @@ class Training:
         self._task, findings = task, task.findings
         self.precision = Precision(settings.precision, torch.device(task.device), findings.note)
         self.objective, self.micro_batch_size = task.objective, settings.micro_batch_size
+        self.metrics = task.metrics
         if task.loader_batch_size not in (None, settings.batch_size):
             findings.note(
                 f"train: the DataLoader's batch_size of {task.loader_batch_size} has no effect, since each node takes "
@@ -141,7 +147,7 @@ class Training:
             if self.threads_per_gradient > 1:  # some CPU kernels would add in the order in which their threads arrive
                 torch_state.state.make_deterministic()
             with torch_state.seeded(0), task.train.unopened():
-                self.batches = Batches(task.train, task.test, settings, findings.note)
+                self.batches = Batches(task.data, settings, findings.note)
             is_first = task.replicas is None
             self.replicas = task.replicas_for(_loss_for(task, settings))
         self.shared_generators = task.shared_generators()
@@ -150,12 +156,15 @@ class Training:
         self.buffers = replica.state.blocks
         self.initial_buffers = replica.state.initial
         self.train_samples, self.test_samples = len(self.batches.train), len(self.batches.test)
+        self.node_samples = self.batches.node_samples
+        self.local_samples = task.data.local_test.sizes if task.data.local_test else numpy.zeros(0, numpy.int64)
         self.labels, self.inputs = self.batches.train.labels, self.batches.inputs
         self.classes = self.inputs.outputs if len(self.labels) else 0
         if is_first:
             with task.train.unopened():
                 self._try_steps(min(task.trial_size or settings.batch_size, self.train_samples))
             task.in_processes = self._wants_processes() if task.in_processes is None else task.in_processes
+        self.optimizer = task.optimizer and self._make_optimizer(task.optimizer)
 
     def make_worker(self) -> Worker | ProcessWorker:
         worker = ProcessWorker(self) if self._task.in_processes else self.make_local_worker()
@@ -176,6 +185,15 @@ class Training:
         for note in [] if self._task.has_step_time else counter.notes:
             self._task.findings.note(note)
         return [call for call in counter.calls if call.name not in self._task.uncounted]
+
+    def _make_optimizer(self, recipe: Recipe) -> Optimizer:
+        task, initial = self._task, self._initial_rows().parameters
+        made = Optimizer(
+            recipe, self.parameters, initial, task.learning_rate, self.threads_per_gradient, task.findings.note
+        )
+        for note in [] if task.has_step_time else made.unknown:
+            task.findings.note(note)
+        return made
 
     def _initial_rows(self) -> Rows:
         parameters, out = (numpy.empty(len(self.replicas.first.row), numpy.float32) for _ in range(2))
@@ -217,7 +235,7 @@ class Training:
         for _ in range(2):
             with self.precision.step(), torch_state.seeded(1, generators=self.shared_generators):
                 before = torch_state.generator_states()
-                batch = self.batches.plain(self.batches.trial(size, 0), True)
+                batch = self.batches.plain(self.batches.trial(size, 0))
                 contents.append([bytes(bytes_of(one)) for one in tensors_in(as_containers(batch.copy().collated()))])
                 drew = torch_state.generator_states() != before
         if contents[0] != contents[1]:

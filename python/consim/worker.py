@@ -15,6 +15,7 @@ from torch import Tensor, nn
 from consim import _engine, hidden_state, micro_batches, scoring, torch_state
 from consim.batches import Batch, Batches
 from consim.criteria import Observer
+from consim.custom_metrics import Meter
 from consim.nested import each, tensors_in, to_device
 from consim.networks import Arranged
 from consim.objectives import Objective, output_bytes
@@ -40,6 +41,7 @@ class Setup(Protocol):
     precision: Precision
     shared_generators: list[Any]
     micro_batch_size: int | None
+    metrics: dict[str, Any]
 
 
 class Worker:
@@ -52,6 +54,7 @@ class Worker:
         self._generators = [*replica.inside.generators, *training.shared_generators]
         self._objective = training.objective(replica.model, replica.loss)
         self._scorer = scoring.Scorer(self._objective)
+        self._meter = Meter(training.metrics) if training.metrics else None
         self._evaluates_with_gradients = False
         self._needs_plain_kernels: set[str] = set()  # the names of the derivatives that do
 
@@ -80,25 +83,44 @@ class Worker:
         rows.state[:] = outcome.state
         return loss, outcome.idle, outcome.change
 
-    def evaluate(self, arrays: Any, seed: int, samples: numpy.ndarray, of_training: bool) -> scoring.Score:
-        def score(found: scoring.Forward) -> scoring.Score:
+    def evaluate(self, arrays: Any, seed: int, samples: numpy.ndarray, source: str, is_first: bool) -> scoring.Score:
+        """Scores a batch of `source` (Batches.plain). The first batch of a test set resets the custom metrics."""
+        meter = None if source == "train" else self._meter
+
+        def score(found: scoring.Forward) -> tuple[scoring.Score, Any]:
             with self._precision.forward(), torch.no_grad():
                 score = self._scorer.score(len(samples), found)
-            if math.isnan(score.correct) and scoring.looks_like_classes(found.targets, found.criteria):
+            if (
+                math.isnan(score.correct)
+                and not self._meter
+                and scoring.looks_like_classes(found.targets, found.criteria)
+            ):
                 self._findings.note(scoring.NO_ACCURACY)
-            return score
+            return score, meter and each(self._objective.prediction(found.outputs, found.targets), _copy)
 
-        def work() -> scoring.Score:
+        def work() -> tuple[scoring.Score, Any]:
             with torch.set_grad_enabled(self._evaluates_with_gradients):
-                return self._evaluated(Rows(*arrays), self._batches.plain(samples, of_training), score)
+                return self._evaluated(Rows(*arrays), self._batches.plain(samples, source), score)
 
         try:
-            return self._run(seed, work)
+            result, prediction = self._run(seed, work)
         except RuntimeError as error:
             if self._evaluates_with_gradients or "does not require grad" not in str(error):
                 raise
-        self._evaluates_with_gradients = True  # it calls autograd itself, as for a gradient penalty
-        return self._run(seed, work)
+            self._evaluates_with_gradients = True  # it calls autograd itself, as for a gradient penalty
+            result, prediction = self._run(seed, work)
+        if meter is not None:
+            with self._exclusive(seed):  # an update can't be repeated if it turns out to draw random numbers
+                if is_first:
+                    meter.reset()
+                meter.update(*prediction)
+        return result
+
+    def metrics(self, seed: int) -> list[float]:
+        """Returns the custom metrics of the test set whose batches it has just evaluated."""
+        assert self._meter is not None
+        with self._exclusive(seed):
+            return self._meter.compute()
 
     def translate(self, arrays: Any, seed: int, samples: numpy.ndarray, count: int) -> numpy.ndarray:
         """Translates the first `count` of these test samples with a built-in model. Returns all rows of tokens."""
@@ -107,7 +129,7 @@ class Worker:
 
         def work() -> Tensor:
             with self._replica.loaded(Rows(*arrays)), torch.no_grad(), self._precision.forward():
-                return model.eval().translate(self._pair(self._batches.plain(samples, False))[0][:count, 0])
+                return model.eval().translate(self._pair(self._batches.plain(samples, "test"))[0][:count, 0])
 
         found = self._run(seed, work).cpu()
         is_table = found.dim() == 2 and len(found) == count and found.dtype == torch.int64
@@ -133,7 +155,7 @@ class Worker:
                 for norm in norms.values():
                     norm.reset_running_stats()
                     norm.momentum = None if is_step else 1.0  # type: ignore[assignment]
-                self._objective.outputs(self._pair(self._batches.plain(samples, True))[0])
+                self._objective.outputs(self._pair(self._batches.plain(samples))[0])
                 return replica.state.current(replica.snapshot.changes())
 
         if norms:
@@ -169,7 +191,7 @@ class Worker:
             for module in replica.model.modules():
                 if isinstance(module, Arranged):
                     module.pixels_together = False
-            batch, size = self._batches.plain(samples, True), self._micro_batch_size
+            batch, size = self._batches.plain(samples), self._micro_batch_size
             parts = [self._pair(one) for one in ([batch] if size is None else batch.split(size))]
             parts = each(parts, _contiguous)
             with Counter(replica.model) as counter:
@@ -241,7 +263,7 @@ class Worker:
         return loss, outcome
 
     def examine(self, rows: Rows, seed: int, batch: Callable[[], Batch], size: int) -> None:
-        other = functools.partial(self._batches.plain, self._batches.trial(size, 1), True)
+        other = functools.partial(self._batches.plain, self._batches.trial(size, 1))
 
         def step(own_seed: int, make: Callable[[], Batch]) -> float:
             torch_state.seed_all(own_seed, self._replica.device, self._generators)
@@ -326,7 +348,7 @@ class Worker:
             return count
 
         def work() -> int:
-            return self._evaluated(rows, self._batches.plain(samples, True), differentiate)
+            return self._evaluated(rows, self._batches.plain(samples), differentiate)
 
         if backward.__name__ not in self._needs_plain_kernels:
             try:
@@ -362,6 +384,11 @@ class Worker:
 
 def _differentiate(loss: Tensor) -> None:
     loss.backward()
+
+
+def _copy(tensor: Tensor) -> Tensor:
+    """An output may be a view of the replica's parameters or buffers."""
+    return tensor.detach().clone()
 
 
 def _contiguous(tensor: Tensor) -> Tensor:

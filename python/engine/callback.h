@@ -35,6 +35,24 @@ class CallbackError final : public base::CallerError {
   std::shared_ptr<nb::python_error> error_;
 };
 
+/// A reference to a Python object that may be dropped without holding the GIL.
+class HeldObject {
+ public:
+  explicit HeldObject(nb::object object) : object_(std::move(object)) {}
+  ~HeldObject() {
+    const nb::gil_scoped_acquire lock;
+    object_.reset();
+  }
+  HeldObject(const HeldObject&) = delete;
+  HeldObject& operator=(const HeldObject&) = delete;
+
+  const nb::object& operator*() const { return object_; }
+  const nb::object* operator->() const { return &object_; }
+
+ private:
+  nb::object object_;
+};
+
 /// Calls `function`, and wraps a Python exception in CallbackError. Requires the GIL.
 template <class... Arguments>
 nb::object call(const nb::object& function, const Arguments&... arguments) {

@@ -14,6 +14,7 @@
 #include "base/description/report.h"
 #include "python/engine/data.h"
 #include "python/engine/python_learner.h"
+#include "python/engine/python_optimizer.h"
 #include "python/engine/python_rule.h"
 #include "run/unused_keys.h"
 #include "scenarios/load.h"
@@ -68,6 +69,18 @@ models::GivenData given_data(const NetworkWorkload& workload, std::int64_t all) 
     warn(fmt::format("workload.train_samples: {} has no effect, since train has only {}", requested,
                      all));
   return {std::min(requested, all)};
+}
+
+// Selects the caller's own partition, of which all samples are used.
+void put_partition(NetworkWorkload& workload, std::int64_t all) {
+  if (workload.partition != models::PartitionKind{} &&
+      !std::holds_alternative<models::GivenPartition>(workload.partition))
+    warn("workload.partition has no effect, since the call assigns the samples to the nodes");
+  const auto* data = std::get_if<models::GivenData>(&workload.dataset);
+  if (data != nullptr && data->train_samples.value_or(all) != all)
+    warn("workload.train_samples has no effect, since the call assigns the samples to the nodes");
+  workload.partition = models::GivenPartition{};
+  workload.dataset = models::GivenData{all};
 }
 
 constexpr const char* kModelIsReplaced = "workload.model has no effect, since model= replaces it";
@@ -161,8 +174,13 @@ void put(const Given& given, Scenario& scenario) {
   if (!given.task.is_none()) {
     auto& workload = std::get<NetworkWorkload>(scenario.workload);
     drop_replaced(workload);
-    workload.dataset =
-        given_data(workload, nb::cast<std::int64_t>(given.task.attr("train_samples")));
+    const auto samples = nb::cast<std::int64_t>(given.task.attr("use_nodes")(clients(scenario)));
+    if (nb::cast<bool>(given.task.attr("has_partition")))
+      put_partition(workload, samples);
+    else
+      workload.dataset = given_data(workload, samples);
+    if (const nb::object recipe = given.task.attr("optimizer"); !recipe.is_none())
+      for (const std::string& note : put_optimizer(recipe, scenario)) warn(note);
     workload.model = models::GivenNetwork{labels[0], labels[1]};
     if (scenario.output.models == scenarios::StoredModels::kNone && !scenario.run.timing_only)
       scenario.output.models = scenarios::StoredModels::kAveraged;  // for state_dict()
@@ -184,6 +202,7 @@ run::Task task_of(const Scenario& scenario, const Given& given, const std::strin
   const nb::gil_scoped_acquire lock;
   const auto& workload = std::get<NetworkWorkload>(scenario.workload);
   given.task.attr("has_step_time") = scenario.cluster.step_time.has_value();
+  given.task.attr("learning_rate") = scenario.optimizer.learning_rate.peak;
   try {
     return {.learner = std::make_unique<PythonLearner>(
                 given.task, run::network_learner_config(scenario, workload))};

@@ -7,7 +7,6 @@
 #include <nanobind/stl/vector.h>
 
 #include <atomic>
-#include <chrono>
 #include <filesystem>
 #include <memory>
 #include <optional>
@@ -32,6 +31,7 @@
 #include "python/engine/sweep.h"
 #include "python/engine/topology.h"
 #include "python/engine/values.h"
+#include "python/engine/watcher.h"
 #include "run/execute.h"
 #include "run/forecast.h"
 #include "run/numerics.h"
@@ -50,31 +50,6 @@ std::string text_of(nb::handle scenario) {
   if (nb::isinstance<nb::str>(scenario)) return nb::cast<std::string>(scenario);
   return description::print_document(*value_of(scenario).get<description::Table>());
 }
-
-/// Reports the progress of a run to a Python callback.
-class ProgressSink final : public record::RowSink {
- public:
-  /// `progress` is None, or is called a few times per second with the finished and the total steps.
-  explicit ProgressSink(nb::object progress) : progress_(std::move(progress)) {}
-
-  void expect(std::int64_t steps) { steps_ = steps; }
-
-  void append(const results::StepRow& row) override { step_ = row.step; }
-  void append(const results::EvaluationRow&) override {}
-  void on_step_end() override {
-    constexpr std::chrono::milliseconds kBetweenCalls{200};
-    const auto now = std::chrono::steady_clock::now();
-    if (progress_.is_none() || now - called_ < kBetweenCalls) return;
-    called_ = now;
-    const nb::gil_scoped_acquire lock;
-    progress_(step_, steps_);
-  }
-
- private:
-  nb::object progress_;
-  std::int64_t step_ = 0, steps_ = 0;
-  std::chrono::steady_clock::time_point called_ = std::chrono::steady_clock::now();
-};
 
 nb::dict to_dict(const run::RunSummary& summary) {
   nb::dict result;
@@ -96,18 +71,18 @@ int threads_of(const Scenario& scenario, int workers) {
 }
 
 // With `counts_workers`, options.threads is the number of workers instead of all their threads.
-nb::dict run_scenario(const RunRequest& request, run::RunOptions options, nb::object progress,
+nb::dict run_scenario(const RunRequest& request, run::RunOptions options, Watcher watcher,
                       const std::string& marker, bool counts_workers) try {
   const Scenario scenario = scenario_of(request);
   if (counts_workers) options.threads = threads_of(scenario, options.threads);
   const std::string device = options.device;
-  ProgressSink watcher(std::move(progress));
+  const std::filesystem::path output = options.output;
   std::vector<std::string> notes;
   options.note = [&](const std::string& note) { notes.push_back(note); };
   const auto task = [&] { return task_of(scenario, request.given, device); };
   const auto execute = [&](const Scenario& one, const run::RunOptions& its) {
     run::Run run(one, its, task_of(one, request.given, device));
-    watcher.expect(run.parts().plan.steps);
+    watcher.expect(run.parts(), its.output != output);
     for (const std::string& note : notes_on(one, run.parts())) notes.push_back(note);
     return run.execute(&watcher);
   };
@@ -125,6 +100,9 @@ nb::dict run_scenario(const RunRequest& request, run::RunOptions options, nb::ob
   nb::dict result = to_dict(summary);
   result["notes"] = notes;
   result["timing_only"] = scenario.run.timing_only;
+  result["evaluates_local_models"] =
+      scenario.run.evaluate_local_models != sim::LocalModels::kNever &&
+      scenario.run.local_samples > 0;
   result["is_quadratic"] = std::holds_alternative<models::QuadraticConfig>(scenario.workload);
   result["output_path"] = scenario.output.path.value_or("");
   return result;
@@ -207,8 +185,9 @@ NB_MODULE(_engine, module) {
       [](const nb::object& given, std::string file, const nb::dict& set, const std::string& output,
          nb::object task, nb::object rule, nb::object make_task, nb::object labels, int threads,
          const std::string& device, bool resume, bool overwrite, nb::object progress,
-         std::vector<std::size_t> keep_phases, std::vector<std::string> begin_from, double until,
-         const std::string& marker, bool counts_workers) {
+         nb::object callbacks, std::vector<std::size_t> keep_phases,
+         std::vector<std::string> begin_from, double until, const std::string& marker,
+         bool counts_workers) {
         return run_scenario(
             {text_of(given),
              std::move(file),
@@ -222,10 +201,10 @@ NB_MODULE(_engine, module) {
              .until = until,
              .keep_phases = std::move(keep_phases),
              .begin_from = {begin_from.begin(), begin_from.end()}},
-            std::move(progress), marker, counts_workers);
+            Watcher(std::move(progress), std::move(callbacks)), marker, counts_workers);
       },
       "scenario"_a, "file"_a, "set"_a, "output"_a, "task"_a.none(), "rule"_a.none(), "make_task"_a,
       "labels"_a, "threads"_a, "device"_a, "resume"_a, "overwrite"_a, "progress"_a.none(),
-      "keep_phases"_a, "begin_from"_a, "until"_a = 1.0, "marker"_a = "",
+      "callbacks"_a.none(), "keep_phases"_a, "begin_from"_a, "until"_a = 1.0, "marker"_a = "",
       "counts_workers"_a = false);
 }

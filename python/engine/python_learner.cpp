@@ -1,30 +1,25 @@
 #include "python/engine/python_learner.h"
 
-#include <nanobind/ndarray.h>
 #include <nanobind/stl/array.h>
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
 
+#include <algorithm>
 #include <array>
+#include <numeric>
 #include <utility>
 #include <variant>
 
 #include "base/numerics_version.h"
 #include "base/random.h"
 #include "models/partition.h"
+#include "python/engine/arrays.h"
 #include "python/engine/callback.h"
 #include "python/engine/counted_work.h"
 #include "python/engine/values.h"
 
 namespace consim::python {
 namespace {
-
-template <class T>
-std::vector<T> numbers(nb::handle array) {
-  const auto view =
-      nb::cast<nb::ndarray<const T, nb::ndim<1>, nb::c_contig, nb::device::cpu>>(array);
-  return {view.data(), view.data() + view.size()};
-}
 
 // Converts (name, shape) pairs to the layout of a flat parameter vector.
 std::vector<sim::ParameterBlock> blocks_of(nb::handle tensors) {
@@ -47,23 +42,6 @@ sim::ModelInputs custom_inputs(nb::handle inputs) {
           .deviation = nb::cast<std::vector<double>>(inputs.attr("deviation"))};
 }
 
-// Wraps memory as a NumPy array. NumPy checks every copy's size, so a model can't write beyond it.
-template <class T>
-nb::object view_of(const T* data, std::size_t size) {
-  static T nothing{};  // NumPy would allocate for a null pointer
-  return nb::cast(nb::ndarray<nb::numpy, T>(size == 0 ? &nothing : const_cast<T*>(data), 1, &size,
-                                            nb::handle()),
-                  nb::rv_policy::reference);
-}
-
-nb::object view_of(sim::ConstRow row) {
-  return view_of(row.as<float>().data(), static_cast<std::size_t>(row.size()));
-}
-
-nb::object view_of(const std::vector<std::int64_t>& samples) {
-  return view_of(samples.data(), samples.size());
-}
-
 bool is_custom(const models::NetworkLearnerConfig& config) {
   return std::holds_alternative<models::GivenNetwork>(config.network);
 }
@@ -83,6 +61,7 @@ nb::dict python_keys(const models::NetworkLearnerConfig& config) {
                  config.partition);
   const auto* data = std::get_if<models::GivenData>(&config.dataset);
   if (data == nullptr) return settings;  // the engine has applied the rest to its own data
+  settings["local_samples"] = config.local_samples;
   settings["train_samples"] = data->train_samples.value();
   if (config.validation_samples > 0)
     settings["held_out"] = models::held_out(*data->train_samples, config.validation_samples);
@@ -113,14 +92,15 @@ class PythonWorker final : public sim::LearnerWorker {
         gradient_(worker.attr("gradient")),
         evaluate_(worker.attr("evaluate")),
         translate_(worker.attr("translate")),
+        metrics_(worker.attr("metrics")),
         statistics_(worker.attr("statistics")),
         sample_gradient_(worker.attr("sample_gradient")),
         hessian_product_(worker.attr("hessian_product")),
         batch_(static_cast<std::size_t>(learner.batch_size())) {}
   ~PythonWorker() override {
     const nb::gil_scoped_acquire lock;
-    for (nb::object* method :
-         {&gradient_, &evaluate_, &translate_, &statistics_, &sample_gradient_, &hessian_product_})
+    for (nb::object* method : {&gradient_, &evaluate_, &translate_, &metrics_, &statistics_,
+                               &sample_gradient_, &hessian_product_})
       method->reset();
   }
   PythonWorker(const PythonWorker&) = delete;
@@ -128,11 +108,16 @@ class PythonWorker final : public sim::LearnerWorker {
 
   double loss_and_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
                            sim::Row gradient) override {
-    return train(place, learner_.batch_size(), {parameters, buffers, gradient});
+    return train(place, learner_.samples().batch_size(place.node), {parameters, buffers, gradient});
   }
   sim::StepEffects effects() override { return std::move(effects_); }
   void half_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
                      sim::Row gradient) override {
+    if (learner_.samples().batch_size(place.node) < learner_.batch_size())
+      throw base::InputError({.key = "workload.batch_size",
+                              .what = "exceeds the samples of node " + std::to_string(place.node) +
+                                      ", but estimates of the gradient noise need whole batches",
+                              .allowed = "expected a smaller one, or run.estimates = \"never\""});
     train(place, learner_.half_batch_size(), {parameters, buffers, gradient});
   }
   void statistics(std::int64_t part, sim::ConstRow parameters, sim::Row buffers) override {
@@ -146,13 +131,17 @@ class PythonWorker final : public sim::LearnerWorker {
   }
   sim::WeightedScore evaluate_weighted(sim::Split split, std::int64_t part,
                                        sim::ConstRow parameters, sim::ConstRow buffers) override {
-    const auto samples = learner_.samples().evaluation_samples(split, part);
+    const PythonLearner::Part found = learner_.part_of(split, part);
+    const std::vector<std::int64_t>& samples = found.samples;
     const bool of_training = split == sim::Split::kTrain;
     const Rows rows{parameters, buffers, {}};
     const std::uint64_t own_seed = seed({of_training ? 0 : 1, part}, base::Purpose::kValidation);
     const nb::gil_scoped_acquire lock;
     const auto [loss, weight, correct, among_5, scored, log_loss] = nb::cast<std::array<double, 6>>(
-        invoke_method(evaluate_, rows, own_seed, view_of(samples), of_training));
+        invoke_method(evaluate_, rows, own_seed, view_of(samples), found.source, found.is_first));
+    std::vector<double> metrics;
+    if (!of_training && found.is_last && !learner_.metric_names().empty())
+      metrics = nb::cast<std::vector<double>>(call(metrics_, own_seed));
     base::BleuCounts translations;
     if (const auto count = learner_.translated(part); split == sim::Split::kTest && count > 0)
       translations = learner_.compare_translations(
@@ -162,7 +151,8 @@ class PythonWorker final : public sim::LearnerWorker {
                       .correct = correct,
                       .among_5 = among_5,
                       .samples = static_cast<std::int64_t>(scored),
-                      .translations = translations},
+                      .translations = translations,
+                      .metrics = std::move(metrics)},
             .weight = weight,
             .log_loss = log_loss};
   }
@@ -199,8 +189,10 @@ class PythonWorker final : public sim::LearnerWorker {
   double train(sim::BatchPlace place, std::int64_t count, const Rows& rows) {
     learner_.samples().batch(place, batch_);
     const nb::gil_scoped_acquire lock;
-    const nb::object step = invoke_method(gradient_, rows, seed(place), view_of(batch_),
-                                          nb::make_tuple(place.node, place.step), count);
+    const auto size = static_cast<std::size_t>(learner_.samples().batch_size(place.node));
+    const nb::object step =
+        invoke_method(gradient_, rows, seed(place), view_of(batch_.data(), size),
+                      nb::make_tuple(place.node, place.step), count);
     const nb::object change = step[2];
     effects_ = {.idle = nb::cast<std::vector<std::int32_t>>(step[1])};
     if (!change.is_none()) effects_.change = numbers<float>(change);
@@ -216,7 +208,8 @@ class PythonWorker final : public sim::LearnerWorker {
   }
 
   const PythonLearner& learner_;
-  nb::object gradient_, evaluate_, translate_, statistics_, sample_gradient_, hessian_product_;
+  nb::object gradient_, evaluate_, translate_, metrics_, statistics_, sample_gradient_,
+      hessian_product_;
   std::vector<std::int64_t> batch_;
   sim::StepEffects effects_;
 };
@@ -237,19 +230,55 @@ PythonLearner::PythonLearner(nb::object task, models::NetworkLearnerConfig confi
     counting_fingerprint_ = nb::cast<std::uint64_t>(task_.attr("counting_fingerprint"));
   } else {
     labels_ = numbers<std::int32_t>(training_.attr("labels"));
+    sizes_ = numbers<std::int64_t>(training_.attr("node_samples"));
+    metric_names_ = nb::cast<std::vector<std::string>>(task_.attr("metric_names"));
     const CustomData custom{
         .partition_input = {.seed = this->config().seed,
                             .nodes = nodes(),
                             .samples = nb::cast<std::int64_t>(training_.attr("train_samples")),
                             .labels = labels_,
                             .classes = nb::cast<int>(training_.attr("classes")),
-                            .least = batch_size()},
+                            .least = batch_size(),
+                            .sizes = sizes_},
         .test_samples = nb::cast<std::int64_t>(training_.attr("test_samples")),
         .inputs = custom_inputs(training_.attr("inputs")),
         .fingerprint = nb::cast<std::uint64_t>(task_.attr("fingerprint"))};
     use_custom_data(custom);
+    split_local_tests(numbers<std::int64_t>(training_.attr("local_samples")));
   }
   start_at(initial_model());
+  if (const nb::object optimizer = training_.attr("optimizer"); !optimizer.is_none())
+    optimizer_.emplace(optimizer, layout(), this->config().seed);
+}
+
+// Each node's test set is split into parts of its own.
+void PythonLearner::split_local_tests(const std::vector<std::int64_t>& sizes) {
+  const std::int64_t batch = samples().evaluation_part();
+  std::int64_t first = 0;
+  for (const std::int64_t size : sizes) {
+    const std::int64_t used = std::min(size, config().local_samples);
+    local_ranges_.push_back({std::ssize(local_parts_), (used + batch - 1) / batch});
+    for (std::int64_t done = 0; done < used; done += batch)
+      local_parts_.push_back(
+          {first + done, std::min(batch, used - done), done == 0, done + batch >= used});
+    first += size;
+  }
+}
+
+sim::PartRange PythonLearner::local_parts(sim::BatchPlace place) const {
+  return local_ranges_.empty() ? ModelLearner::local_parts(place)
+                               : local_ranges_[static_cast<std::size_t>(place.node)];
+}
+
+PythonLearner::Part PythonLearner::part_of(sim::Split split, std::int64_t part) const {
+  if (split != sim::Split::kLocalTest || local_ranges_.empty())
+    return {split == sim::Split::kTrain ? "train" : "test",
+            samples().evaluation_samples(split, part), part == 0,
+            part + 1 == evaluation_parts(split)};
+  const LocalPart& local = local_parts_[static_cast<std::size_t>(part)];
+  std::vector<std::int64_t> indices(static_cast<std::size_t>(local.count));
+  std::iota(indices.begin(), indices.end(), local.first);
+  return {"local_test", std::move(indices), local.is_first, local.is_last};
 }
 
 PythonLearner::~PythonLearner() {

@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "models/model_learner.h"
+#include "python/engine/python_optimizer.h"
 
 namespace consim::python {
 
@@ -48,13 +49,37 @@ class PythonLearner final : public models::ModelLearner {
   sim::Library library() const override { return library_; }
   std::string device() const override { return device_; }
   std::unique_ptr<sim::LearnerWorker> make_worker() const override;
+  sim::PartRange local_parts(sim::BatchPlace place) const override;
+  std::vector<std::string> metric_names() const override { return metric_names_; }
+  const sim::CustomOptimizer* custom_optimizer() const override {
+    return optimizer_ ? &*optimizer_ : nullptr;
+  }
+
+  /// One batch of an evaluation.
+  struct Part {
+    const char* source;  ///< the argument of consim.run that has the samples
+    std::vector<std::int64_t> samples;
+    bool is_first, is_last;  ///< among the parts on which one model is evaluated
+  };
+  Part part_of(sim::Split split, std::int64_t part) const;
 
  private:
+  struct LocalPart {
+    std::int64_t first, count;  ///< samples of all nodes' test sets, concatenated
+    bool is_first, is_last;
+  };
+
+  void split_local_tests(const std::vector<std::int64_t>& sizes);
   InitialModel initial_model() const;
   void write_initial(sim::Row parameters) const;
 
   nb::object task_, training_;
   std::vector<std::int32_t> labels_;
+  std::vector<std::int64_t> sizes_;  ///< of the nodes' training sets, if the caller gives them
+  std::vector<LocalPart> local_parts_;
+  std::vector<sim::PartRange> local_ranges_;  ///< by node; empty without `local_test=`
+  std::vector<std::string> metric_names_;
+  std::optional<PythonOptimizer> optimizer_;
   /// A built-in model's fingerprint in release 5e45d5a9, whose buffers included batch-norm
   /// counters.
   std::optional<std::uint64_t> counting_fingerprint_;

@@ -22,40 +22,8 @@
 namespace consim::python {
 namespace {
 
-using namespace nb::literals;
 using sim::Outbox;
 using sim::RuleStep;
-
-/// Wraps sim::Variable for Python, since an enum can't be bound without listing its values.
-struct Variable {
-  sim::Variable id = sim::kModel;
-};
-
-// The uses of the hook that this thread is running. Outbox and Step can't hold them.
-OptimizerUse& use_in_hook() {
-  thread_local OptimizerUse use;
-  return use;
-}
-
-// Converts a Term, a variable, or a pair (variable, weight).
-sim::Term term_of(nb::handle value) {
-  if (nb::isinstance<sim::Term>(value)) return nb::cast<sim::Term>(value);
-  if (nb::isinstance<Variable>(value)) return sim::own(nb::cast<Variable>(value).id);
-  double weight = 0;
-  if (nb::isinstance<nb::tuple>(value) && nb::len(value) == 2 &&
-      nb::isinstance<Variable>(value[0]) && nb::try_cast(value[1], weight))
-    return sim::own(nb::cast<Variable>(value[0]).id, weight);
-  throw nb::type_error(
-      "a term must be a variable or a pair (variable, weight), such as (self.x, 0.5)");
-}
-
-void combine(Outbox& outbox, Variable out, const nb::args& terms) {
-  if (out.id == sim::kGradient) throw nb::value_error("the gradient is read-only");
-  std::vector<sim::Term> all;
-  all.reserve(terms.size());
-  for (nb::handle term : terms) all.push_back(term_of(term));
-  outbox.combine(out.id, all);
-}
 
 sim::VariableSet set_of(nb::handle variables) {
   sim::VariableSet set;
@@ -73,10 +41,20 @@ sim::Exchange exchange_of(nb::handle one) {
     throw base::InputError({.key = "exchanges",
                             .what = "an exchange has no variables",
                             .allowed = "return an empty list for a step without communication"});
-  return {.variables = variables,
-          .order = read_as(sim::order_format(), one.attr("order"), "order"),
-          .exact = nb::cast<bool>(one.attr("exact")),
-          .late = set_of(one.attr("late"))};
+  using description::integer;
+  const sim::Exchange exchange{
+      .variables = variables,
+      .order = read_as(sim::order_format(), one.attr("order"), "order"),
+      .exact = nb::cast<bool>(one.attr("exact")),
+      .late = set_of(one.attr("late")),
+      .slice = {.count =
+                    read_as(integer<std::uint16_t>(1, 0xffff), one.attr("fragments"), "fragments")},
+      .delay = read_as(integer<std::uint32_t>(0, 1'000'000'000), one.attr("delay"), "delay")};
+  if (!exchange.exact && (!exchange.slice.is_whole() || exchange.delay > 0))
+    throw base::InputError({.key = "exchanges",
+                            .what = "a gossip exchange has fragments or a delay",
+                            .allowed = "expected exact=True"});
+  return exchange;
 }
 
 // The compressors of power_gossip and event_triggered, which scenarios can't select by name.
@@ -98,13 +76,27 @@ description::Fields<sim::Threshold> threshold_fields() {
        .former = {description::spelled("least")}});
 }
 
+description::Fields<sim::DeclaredSize> declared_fields() {
+  using namespace description;
+  return Fields<sim::DeclaredSize>()
+      .add(&sim::DeclaredSize::ratio, number({.least = 0, .most = 100}),
+           {.name = "ratio", .doc = "size on the wire, relative to the selected tensors"})
+      .add(&sim::DeclaredSize::bytes, integer<std::int64_t>(0, std::int64_t{1} << 36),
+           {.name = "bytes", .doc = "further bytes per message"})
+      .add(&sim::DeclaredSize::include, list_of(any_text()),
+           {.name = "include", .doc = "patterns of the parameters to send"})
+      .add(&sim::DeclaredSize::exclude, list_of(any_text()),
+           {.name = "exclude", .doc = "patterns of the parameters not to send"});
+}
+
 sim::Compression compression_of(const nb::dict& settings, const std::string& key) {
   const auto kind = nb::cast<std::string>(nb::str(settings.get("kind", nb::str(""))));
-  if (kind != "low_rank" && kind != "threshold")
+  if (kind != "low_rank" && kind != "threshold" && kind != "declared")
     return read_as(sim::compression_format(), settings, key);
   nb::dict rest;
   rest.update(settings);
   nb::del(rest["kind"]);
+  if (kind == "declared") return read_as(description::table(declared_fields()), rest, key);
   if (kind == "threshold") return read_as(description::table(threshold_fields()), rest, key);
   return read_as(description::table(low_rank_fields()), rest, key);
 }
@@ -131,6 +123,8 @@ const std::map<std::string, Needs>& needs() {
   return kAll;
 }
 
+nb::module_ rule_module() { return nb::module_::import_("consim.rule"); }
+
 class RuleAdapter final : public sim::Rule {
  public:
   RuleAdapter(nb::handle instances, sim::Variables& variables, std::shared_ptr<OptimizerUse> use)
@@ -154,13 +148,16 @@ class RuleAdapter final : public sim::Rule {
     adapt_ = rule_.attr("adapt");
     receive_ = overridden_hook("receive");
     mixed_ = overridden_hook("mixed");
-    const nb::object hook = nb::module_::import_("consim.rule").attr("_skip_hook")(rule_);
+    if (nb::cast<bool>(rule_module().attr("_receives_all")(rule_)))
+      receive_all_ = rule_.attr("receive_all");
+    const nb::object hook = rule_module().attr("_skip_hook")(rule_);
     if (!hook.is_none()) skip_exchanges_ = hook;
     instances.attr("watch")(rule_);
   }
   ~RuleAdapter() override {
     const nb::gil_scoped_acquire lock;
-    for (nb::object* one : {&skip_exchanges_, &mixed_, &receive_, &adapt_, &prepare_, &rule_})
+    for (nb::object* one :
+         {&skip_exchanges_, &mixed_, &receive_, &receive_all_, &adapt_, &prepare_, &rule_})
       one->reset();
   }
   RuleAdapter(const RuleAdapter&) = delete;
@@ -171,7 +168,7 @@ class RuleAdapter final : public sim::Rule {
   std::vector<sim::Exchange> exchanges(const sim::StepKind& kind) const override {
     return exchanges_[place(kind)];
   }
-  sim::Mixing mixing() const override { return receive_ ? sim::ByEdge{} : mixing_; }
+  sim::Mixing mixing() const override { return receive_ || receive_all_ ? sim::ByEdge{} : mixing_; }
   bool decays_parameters() const override { return decays_parameters_; }
   bool needs_new_statistics() const override { return needs_new_statistics_; }
 
@@ -190,26 +187,38 @@ class RuleAdapter final : public sim::Rule {
     if (!skip_exchanges_) return {};
     return [this](const RuleStep& step) {
       const nb::gil_scoped_acquire lock;
-      return nb::cast<bool>(nb::bool_(call_hook(skip_exchanges_, step)));
+      return nb::cast<bool>(nb::bool_(call_hook(skip_exchanges_, kPrepare, step)));
     };
   }
 
   void prepare(const RuleStep& step, Outbox& outbox) const override {
-    if (prepare_) call_rule(prepare_, outbox, step);
+    if (prepare_) call_rule(prepare_, kPrepare, outbox, step);
   }
   void adapt(const RuleStep& step, Outbox& outbox) const override {
-    call_rule(adapt_, outbox, step);
+    call_rule(adapt_, kAdapt, outbox, step);
     use_->is_from_start |= step.number == 0;
   }
-  void mix_with(const RuleStep& step, const sim::Received& received,
-                Outbox& outbox) const override {
-    call_rule(receive_, outbox, step, received);
+  // The terms of a message don't release it, so that a hook may use each any number of times.
+  void mix_with_all(const RuleStep& step, std::span<const sim::Received> messages,
+                    Outbox& outbox) const override {
+    const auto hook = [](const sim::Received& one) {
+      return kReceive + kHooks * (std::uint64_t{one.round} << 32 | one.place);
+    };
+    if (receive_all_)
+      call_rule(receive_all_, messages.empty() ? kReceive : hook(messages.front()), outbox, step,
+                std::vector(messages.begin(), messages.end()));
+    for (const sim::Received& one : messages) {
+      if (!receive_all_) call_rule(receive_, hook(one), outbox, step, one);
+      outbox.drop(one.version);
+    }
   }
   void mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const override {
-    if (mixed_) call_rule(mixed_, outbox, step, exchange);
+    if (mixed_) call_rule(mixed_, kMixed + kHooks * exchange, outbox, step, exchange);
   }
 
  private:
+  static constexpr std::uint64_t kPrepare = 0, kAdapt = 1, kReceive = 2, kMixed = 3, kHooks = 4;
+
   static std::size_t place(const sim::StepKind& kind) {
     return (kind.first ? 2u : 0u) + (kind.periodic ? 1u : 0u);
   }
@@ -245,27 +254,28 @@ class RuleAdapter final : public sim::Rule {
 
   // Returns a hook, or null if the class does not override it, so that the call can be skipped.
   nb::object overridden_hook(const char* name) const {
-    const nb::object base = nb::module_::import_("consim.rule").attr("Rule").attr(name);
+    const nb::object base = rule_module().attr("Rule").attr(name);
     return rule_.type().attr(name).is(base) ? nb::object() : nb::object(rule_.attr(name));
   }
 
   template <class... Arguments>
-  nb::object call_hook(const nb::object& method, const Arguments&... arguments) const {
-    use_in_hook() = *use_;
-    nb::object result = call(method, arguments...);
-    *use_ = use_in_hook();
+  nb::object call_hook(const nb::object& method, std::uint64_t hook, const RuleStep& step,
+                       const Arguments&... more) const {
+    running_hook() = {*use_, step, hook};
+    nb::object result = call(method, step, more...);
+    *use_ = running_hook().use;
     return result;
   }
 
   template <class... Arguments>
-  void call_rule(const nb::object& method, Outbox& outbox, const RuleStep& step,
+  void call_rule(const nb::object& method, std::uint64_t hook, Outbox& outbox, const RuleStep& step,
                  const Arguments&... more) const {
     const nb::gil_scoped_acquire lock;
-    call_hook(method, step, more..., nb::cast(&outbox, nb::rv_policy::reference));
+    call_hook(method, hook, step, more..., nb::cast(&outbox, nb::rv_policy::reference));
   }
 
   std::shared_ptr<OptimizerUse> use_;
-  nb::object rule_, prepare_, adapt_, receive_, mixed_, skip_exchanges_;
+  nb::object rule_, prepare_, adapt_, receive_, receive_all_, mixed_, skip_exchanges_;
   sim::VariableSet variables_;
   std::uint32_t period_ = 1;
   bool decays_parameters_ = false, needs_new_statistics_ = false;
@@ -279,7 +289,9 @@ class RuleAdapter final : public sim::Rule {
 PythonRule::PythonRule(nb::object instances)
     : instances_(std::move(instances)),
       name_(nb::cast<std::string>(instances_.attr("rule").attr("_name")())),
-      fixed_exchanges_(nb::cast<bool>(instances_.attr("rule").attr("fixed_exchanges"))),
+      fixed_exchanges_(
+          nb::cast<bool>(instances_.attr("rule").attr("fixed_exchanges")) ||
+          nb::cast<bool>(rule_module().attr("_receives_all")(instances_.attr("rule")))),
       decays_parameters_(nb::cast<bool>(instances_.attr("rule").attr("decays_parameters"))) {}
 
 PythonRule::~PythonRule() {
@@ -348,163 +360,6 @@ std::vector<std::string> notes_on_optimizer(const scenarios::Scenario& scenario)
   if (!of_rate.empty() && !rule->use().reads_rate && !has_other_use_of_rate(scenario))
     notes.push_back(run::no_effect(of_rate, cause + " and never reads step.learning_rate"));
   return notes;
-}
-
-namespace {
-
-// Binds former names as aliases of the current ones.
-void keep_former_names(nb::handle type,
-                       std::initializer_list<std::pair<const char*, const char*>> names) {
-  for (const auto& [former, now] : names) nb::setattr(type, former, nb::getattr(type, now));
-}
-
-void bind_elementwise(nb::class_<Outbox>& type) {
-  using sim::Function;
-  const auto binary = [](Function function) {
-    return [function](Outbox& outbox, Variable out, Variable a, Variable b, double lowest) {
-      outbox.map(out.id, {function, a.id, b.id, lowest});
-    };
-  };
-  const auto unary = [](Function function) {
-    return [function](Outbox& outbox, Variable out, Variable a) {
-      outbox.map(out.id, {function, a.id, a.id});
-    };
-  };
-  type.def(
-          "multiply",
-          [](Outbox& outbox, Variable out, Variable a, Variable b) {
-            outbox.map(out.id, {Function::kMultiply, a.id, b.id});
-          },
-          "out"_a, "a"_a, "b"_a, "Multiplies elementwise: out ← a · b.")
-      .def("maximum", binary(Function::kMaximum), "out"_a, "a"_a, "b"_a, "floor"_a = 0.0,
-           "Takes the elementwise maximum: out ← max(a, b, floor).")
-      .def("div_sqrt", binary(Function::kDivSqrt), "out"_a, "a"_a, "b"_a, "floor"_a = 0.0,
-           "Divides by a square root elementwise: out ← a / √max(b, floor).")
-      .def("sign", unary(Function::kSign), "out"_a, "a"_a,
-           "Takes the elementwise sign: out ← sign(a).")
-      .def("normalize", unary(Function::kNormalize), "out"_a, "a"_a,
-           "Scales to unit norm: out ← a / ‖a‖₂.")
-      // These two are not plain aliases, since their keyword has its former name too.
-      .def("greatest", binary(Function::kMaximum), "out"_a, "a"_a, "b"_a, "least"_a = 0.0,
-           "Former name of `maximum`.")
-      .def("over_root", binary(Function::kDivSqrt), "out"_a, "a"_a, "b"_a, "least"_a = 0.0,
-           "Former name of `div_sqrt`.");
-}
-
-void bind_outbox(nb::module_& module) {
-  nb::class_<Outbox> type(
-      module, "Outbox",
-      "Queue of operations on one node's variables, which the engine later executes in order.");
-  type.def(
-          "apply",
-          [](Outbox& outbox, Variable direction) {
-            use_in_hook().applies = true;
-            outbox.apply(direction.id);
-          },
-          "direction"_a = Variable{sim::kGradient},
-          "Takes an optimizer step on x, with `direction` as the gradient.")
-      .def("combine", &combine,
-           "Sets the first argument to the sum of the others: variables, pairs (variable, weight) "
-           "or terms of a message.\n\n"
-           "    out.combine(self.v, (self.v, 0.9), self.gradient)      # v ← 0.9 v + g")
-      .def(
-          "zero", [](Outbox& outbox, Variable variable) { outbox.zero(variable.id); },
-          "Sets a variable to zero and releases its memory.")
-      .def(
-          "compress",
-          [](Outbox& outbox, Variable variable, Variable factors) {
-            outbox.compress(variable.id, factors.id);
-          },
-          "variable"_a, "factors"_a = Variable{sim::kModel},
-          "Compresses a variable in place, with the compressor that `Rule.variables` gives it. "
-          "Low-rank compression keeps its factors in the variable `factors`.");
-  bind_elementwise(type);
-  keep_former_names(type, {{"forget", "zero"}, {"product", "multiply"}, {"unit", "normalize"}});
-}
-
-// Wraps a member of RuleStep that depends on the learning rate, and records that it is read.
-template <class... Arguments>
-auto of_rate(auto member) {
-  return [member](const RuleStep& step, Arguments... arguments) -> double {
-    use_in_hook().reads_rate = true;
-    return std::invoke(member, step, arguments...);
-  };
-}
-
-void bind_step(nb::module_& module) {
-  nb::class_<RuleStep> type(module, "Step", "Read-only information about a node's current step.");
-  type.def_ro("node", &RuleStep::node, "Index of the node, from 0.")
-      .def_ro("number", &RuleStep::number, "Index of the step in the run, from 0.")
-      .def_prop_ro(
-          "first", [](const RuleStep& step) { return step.kind.first; },
-          "Whether this is the first step of its phase.")
-      .def_prop_ro(
-          "periodic", [](const RuleStep& step) { return step.kind.periodic; },
-          "Whether this is the last of `Rule.period` steps.")
-      .def_prop_ro("learning_rate", of_rate(&RuleStep::learning_rate),
-                   "Learning rate η of this step.")
-      .def_prop_ro("last_learning_rate", of_rate(&RuleStep::last_rate),
-                   "Learning rate of the previous step.")
-      .def_ro("done", &RuleStep::done, "Number of steps of the phase so far, including this one.")
-      .def_ro("steps", &RuleStep::steps, "Total number of steps of the phase.")
-      .def_ro("progress", &RuleStep::progress, "Completed fraction of the phase: done / steps.")
-      .def_ro("weight", &RuleStep::weight, "Push-sum weight of x, if `Rule.mixing` is push_sum.")
-      .def("div_lr", of_rate<double>(&RuleStep::div_lr), "part"_a = 1.0,
-           "Returns part / η, which turns a parameter difference into a gradient; 0 if η = 0.")
-      .def("div_last_lr", of_rate<double>(&RuleStep::div_last_lr), "part"_a = 1.0,
-           "Like `div_lr`, with the learning rate of the previous step.")
-      .def("lr_ratio", of_rate(&RuleStep::lr_ratio),
-           "Returns η divided by the learning rate of the previous step; 0 if that is 0.")
-      .def("random", &RuleStep::random, "k"_a = 0,
-           "Returns the k-th random number of this node and step, uniform on [0, 1). Repeated "
-           "calls return the same number.")
-      .def("shared_random", &RuleStep::shared_random, "k"_a = 0,
-           "Like `random`, but identical on all nodes.");
-  keep_former_names(type, {{"per_rate", "div_lr"},
-                           {"per_last_rate", "div_last_lr"},
-                           {"change_of_rate", "lr_ratio"},
-                           {"common_random", "shared_random"}});
-}
-
-void bind_variable(nb::module_& module) {
-  static constexpr const char* kNoTensor =
-      "a rule's variable is a handle, not a tensor; queue operations on it in the Outbox, as in "
-      "out.combine(self.x, self.x, (self.gradient, -0.1)) for x -= 0.1 * gradient";
-  nb::class_<Variable> type(module, "Variable", "Handle of a per-node buffer of the model's size.");
-  type.def("__repr__", [](Variable variable) {
-    return "<variable " + std::to_string(sim::index_of(variable.id)) + ">";
-  });
-  type.def("__getattr__", [](Variable, const std::string& name) {
-    throw nb::attribute_error((name + ": " + kNoTensor).c_str());
-  });
-  for (const char* name :
-       {"__add__", "__radd__", "__sub__", "__rsub__", "__mul__", "__rmul__", "__truediv__",
-        "__rtruediv__", "__pow__", "__matmul__", "__neg__", "__abs__"})
-    type.def(name, [](Variable, const nb::args&) { throw nb::type_error(kNoTensor); });
-}
-
-}  // namespace
-
-void bind_rules(nb::module_& module) {
-  bind_variable(module);
-  const nb::class_<sim::Term> term(module, "Term", "A weighted variable for `Outbox.combine`.");
-  module.attr("x") = Variable{sim::kModel};
-  module.attr("gradient") = Variable{sim::kGradient};
-  bind_step(module);
-
-  nb::class_<sim::Received>(module, "Message", "A neighbor's message, as `Rule.receive` gets it.")
-      .def_ro("sender", &sim::Received::from, "Index of the sending node.")
-      .def_ro("index", &sim::Received::place, "Position among the node's senders, from 0.")
-      .def_ro("place", &sim::Received::place, "Former name of `index`.")
-      .def_ro("weight", &sim::Received::weight, "Mixing weight w_ij of the sender.")
-      .def(
-          "term",
-          [](const sim::Received& message, Variable variable, double weight) {
-            return sim::Term{message.version, weight, variable.id};
-          },
-          "variable"_a, "weight"_a = 1.0,
-          "Returns the sender's variable times `weight`, as a term for `Outbox.combine`.");
-  bind_outbox(module);
 }
 
 }  // namespace consim::python

@@ -10,19 +10,13 @@
 #include <string>
 #include <vector>
 
+#include "python/engine/rule_bindings.h"
 #include "scenarios/scenario.h"
 #include "sim/algorithms/any_rule.h"
 
 namespace consim::python {
 
 namespace nb = nanobind;
-
-/// What the hooks of a rule have done with the optimizer so far.
-struct OptimizerUse {
-  bool applies = false;        ///< they have called Outbox.apply
-  bool reads_rate = false;     ///< they have read the learning rate
-  bool is_from_start = false;  ///< they have run since step 0, rather than from a checkpoint
-};
 
 class PythonRule final : public sim::AnyRule {
  public:
@@ -55,8 +49,5 @@ class PythonRule final : public sim::AnyRule {
 /// Returns notes on the optimizer keys that the scenario's Python rule hasn't used. Call it after a
 /// complete run.
 std::vector<std::string> notes_on_optimizer(const scenarios::Scenario& scenario);
-
-/// Binds the classes that Python rules use: Variable, Term, Step, Message and Outbox.
-void bind_rules(nb::module_& module);
 
 }  // namespace consim::python

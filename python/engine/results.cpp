@@ -3,6 +3,7 @@
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
 
+#include <algorithm>
 #include <set>
 #include <string>
 #include <vector>
@@ -64,6 +65,10 @@ nb::list compare(const std::vector<std::string>& paths, const std::vector<std::s
         if (is_setting(key) && known.insert(key).second) keys.push_back(key);
     });
   problems.throw_if_any();
+  for (const analysis::Quantity& one : quantities)
+    if (one.group == "metrics" &&
+        std::ranges::none_of(files, [&](const auto& file) { return has_part(file, one); }))
+      throw base::InputError({.key = one.which, .what = "no result has this custom metric"});
   // Drop keys that only some scenarios have, since they follow from others, as a torus's rows do
   // from its family. Keep the names of custom rules and models, which are otherwise all just
   // "given".

@@ -148,7 +148,10 @@ class Sweep {
     for (const std::string& key : varied_keys(points)) lost.erase(key);
     for (const std::string& key : lost)
       notes_.push_back(fmt::format("{}: the sweep varies it without effect, since {} replaces it",
-                                   key, key.starts_with("algorithm") ? "rule=" : "model="));
+                                   key,
+                                   key.starts_with("algorithm")   ? "rule="
+                                   : key.starts_with("optimizer") ? "optimizer="
+                                                                  : "model="));
   }
 
   static nb::list runs_of(const run::Batch& batch) {

@@ -25,6 +25,7 @@ void cut_after(results::ResultFile& file, std::int64_t step) {
   std::erase_if(file.evaluations, is_later);
   std::erase_if(file.layer_rows, is_later);
   std::erase_if(file.node_evaluations, is_later);
+  std::erase_if(file.metric_rows, is_later);
 }
 
 // Returns the result truncated to the fraction `until` of the steps, or all of it if the run ended

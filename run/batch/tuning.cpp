@@ -54,7 +54,8 @@ double part_done(const PointReport& trial, const SweepPoint& point) {
 }
 
 bool is_known_during_run(const analysis::Quantity& quantity) {
-  constexpr std::array kWithSteps = {"evaluations", "steps", "layers", "node_evaluations"};
+  constexpr std::array kWithSteps = {"evaluations", "steps", "layers", "node_evaluations",
+                                     "metrics"};
   const bool has_goal = quantity.within && std::holds_alternative<analysis::Goal>(*quantity.within);
   return !has_goal && std::ranges::find(kWithSteps, quantity.group) != kWithSteps.end();
 }

@@ -243,8 +243,12 @@ class Contradictions : private Inspection {
       add(key + ".decay_at", "not ascending", "expected each fraction above the one before");
     if (!at.empty() && rate.schedule != sim::Decay::kSteps)
       add(key + ".decay_at", "given with another schedule", "expected schedule = \"steps\"");
-    if (rate.end != 0 && rate.schedule != sim::Decay::kCosine)
-      add(key + ".end", "given with another schedule", "expected schedule = \"cosine\"");
+    if (rate.end != 0 && !rate.has_end())
+      add(key + ".end", "given with another schedule",
+          "expected schedule = \"cosine\", \"linear\" or \"wsd\"");
+    if (rate.decay_fraction != sim::LearningRate{}.decay_fraction &&
+        rate.schedule != sim::Decay::kWarmupStableDecay)
+      add(key + ".decay_fraction", "given with another schedule", "expected schedule = \"wsd\"");
   }
 
   void check_phase_optimizer(const std::string& key, const Phase& phase) const {
@@ -298,6 +302,10 @@ class Contradictions : private Inspection {
         sound({"run.evaluate_every_epochs", "run.evaluate_every_steps"}))
       add("run.stop_when", "given, but only the end is evaluated",
           "expected run.evaluate_every_epochs >= 1, or run.evaluate_every_steps");
+    const bool has_bound = run.stop_when.at_least || run.stop_when.at_most;
+    if (run.stop_when.metric.has_value() != has_bound)
+      add("run.stop_when", has_bound ? "a bound without a metric" : "a metric without a bound",
+          "expected metric together with at_least or at_most");
     const bool tests = run.stop_when.test_accuracy || run.stop_when.test_loss;
     if (tests && std::holds_alternative<models::QuadraticConfig>(scenario_.workload))
       add("run.stop_when", "a quadratic function has no test samples", "expected train_loss");

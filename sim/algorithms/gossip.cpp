@@ -364,9 +364,10 @@ void Gossip::mix_by_edge(NodeId node, std::span<const Message> received, Outbox&
   const Tag now = at(node).now;
   const auto row = neighbours(now).senders(node);
   CONSIM_ASSERT(received.size() == row.size(), node, received.size(), row.size());
+  std::vector<Received> messages;
   for (std::size_t j = 0; j < row.size(); ++j)
-    rule_->mix_with(rule_step(node, now.step),
-                    {node, row[j].column, j, row[j].weight, received[j].version}, outbox);
+    messages.push_back({node, row[j].column, j, row[j].weight, received[j].version, now.round});
+  rule_->mix_with_all(rule_step(node, now.step), messages, outbox);
 }
 
 void Gossip::mix_by_weights(NodeId node, std::span<const Message> received, Outbox& outbox) {

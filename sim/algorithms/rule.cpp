@@ -47,6 +47,8 @@ std::vector<StepKind> step_kinds(const Rule& rule) {
 }
 
 std::optional<Refusal> check_no_momentum(const Optimizer& optimizer) {
+  if (std::holds_alternative<GivenOptimizer>(optimizer))
+    return Refusal{"a custom optimizer", "\"sgd\" with optimizer.momentum = 0"};
   if (states(optimizer).empty()) return {};
   return Refusal{"an optimizer that has a momentum of its own",
                  "\"sgd\" with optimizer.momentum = 0"};
@@ -79,7 +81,7 @@ std::optional<Refusal> check_uniform_w(const topologies::Topology& topology) {
 }
 
 // Raise the number when the layout of a type that rule libraries use changes between two releases.
-constexpr const char* kRuleInterface = CONSIM_VERSION " with rule interface 2";
+constexpr const char* kRuleInterface = CONSIM_VERSION " with rule interface 3";
 
 std::string algorithms_version() { return kRuleInterface; }
 

@@ -34,6 +34,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <variant>
 #include <vector>
@@ -180,6 +181,7 @@ struct Received {
   std::size_t place = 0;  ///< position among the node's senders, in ascending order
   double weight = 0;      ///< w_ij
   VersionId version = kNoVersion;
+  std::uint32_t round = 0;  ///< index of the round within its step
 };
 
 class Rule;
@@ -250,6 +252,11 @@ class Rule {
   /// exactly once, without keeping it. Requires a Config with kFixedExchanges, since mixing_scale
   /// can't apply.
   virtual void mix_with(const RuleStep&, const Received&, Outbox&) const {}
+  /// With ByEdge, gets all messages of a round at once. By default it calls mix_with for each.
+  virtual void mix_with_all(const RuleStep& step, std::span<const Received> messages,
+                            Outbox& outbox) const {
+    for (const Received& one : messages) mix_with(step, one, outbox);
+  }
   /// Runs after the variables of an exchange have been mixed. The step is the one in which it
   /// began.
   virtual void mixed(const RuleStep&, std::size_t /*exchange*/, Outbox&) const {}

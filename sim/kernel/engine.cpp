@@ -199,6 +199,9 @@ struct Engine::IntentVisitor {
     engine.swarm_->compress(node, intent.variable, intent.factors);
   }
   void operator()(const Map& intent) const { engine.swarm_->map(node, intent.out, intent.from); }
+  void operator()(const CallTensorFunction& intent) const {
+    engine.swarm_->call(node, engine.outbox_.function(intent), engine.outbox_.terms(intent.reads));
+  }
   void operator()(Forget intent) const { engine.swarm_->forget(node, intent.variable); }
   void operator()(const EnterMixing& intent) const {
     engine.swarm_->enter_mixing(node, intent.step);

@@ -17,11 +17,13 @@
 #include <cstdint>
 #include <initializer_list>
 #include <span>
+#include <utility>
 #include <variant>
 #include <vector>
 
 #include "sim/kernel/event.h"
 #include "sim/learning/aggregation.h"
+#include "sim/learning/tensor_function.h"
 #include "sim/learning/variable.h"
 
 namespace consim::sim {
@@ -73,6 +75,12 @@ struct Map {
   Mapped from;
   Variable out = kModel;
   bool operator==(const Map&) const = default;
+};
+/// Calls a function (sim/learning/tensor_function.h) that reads the terms of `reads`.
+struct CallTensorFunction {
+  Combine reads;
+  std::uint32_t function = 0;  ///< index for Outbox::function
+  bool operator==(const CallTensorFunction&) const = default;
 };
 /// Resets a variable to 0 and frees its memory.
 struct Forget {
@@ -136,14 +144,14 @@ struct EndStep {
 };
 
 using Intent = std::variant<Compute, Apply, Send, Combine, Aggregate, Drop, Compress, Map, Forget,
-                            Join, EnterMixing, EndStep>;
+                            Join, EnterMixing, EndStep, CallTensorFunction>;
 
 class Outbox {
  public:
   enum class For { kLearning, kTimingOnly };
 
   /// A timing-only run does not train, so its outbox discards the intents that only affect
-  /// variables (apply, combine, aggregate, drop, compress, map, forget, enter_mixing).
+  /// variables (apply, combine, aggregate, drop, compress, map, call, forget, enter_mixing).
   explicit Outbox(For purpose = For::kLearning) : learning_(purpose == For::kLearning) {}
   /// False in a timing-only run, where callers can skip building the terms of a combination.
   bool learning() const { return learning_; }
@@ -173,6 +181,12 @@ class Outbox {
   }
   void map(Variable out, const Mapped& from) {
     if (learning_) intents_.push_back(Map{from, out});
+  }
+  void call(FunctionCall function, std::span<const Term> reads) {
+    if (!learning_) return;
+    intents_.push_back(
+        CallTensorFunction{add(kModel, reads), static_cast<std::uint32_t>(functions_.size())});
+    functions_.push_back(std::move(function));
   }
   void zero(Variable variable) {
     if (learning_) intents_.push_back(Forget{variable});
@@ -204,7 +218,11 @@ class Outbox {
   std::span<const NodeId> group(const Join& join) const {
     return std::span(groups_).subspan(join.first, join.count);
   }
+  const FunctionCall& function(const CallTensorFunction& call) const {
+    return functions_[call.function];
+  }
   void clear() {
+    functions_.clear();
     intents_.clear();
     terms_.clear();
     groups_.clear();
@@ -221,6 +239,7 @@ class Outbox {
   std::vector<Intent> intents_;
   std::vector<Term> terms_;
   std::vector<NodeId> groups_;
+  std::vector<FunctionCall> functions_;
 };
 
 }  // namespace consim::sim

@@ -1,5 +1,7 @@
 #include "sim/learning/compression.h"
 
+#include <fnmatch.h>
+
 #include <algorithm>
 #include <array>
 #include <cmath>
@@ -7,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/description/tagged.h"
+#include "base/errors.h"
 #include "base/random.h"
 #include "sim/learning/column_kernels.h"
 #include "sim/learning/cosine_blocks.h"
@@ -42,8 +45,26 @@ void round_to_two_bits(std::span<T> values) {
     if (x != 0) x = static_cast<T>(group_of(x).value());
 }
 
+bool matches(const std::string& pattern, const std::string& name) {
+  return ::fnmatch(pattern.c_str(), name.c_str(), 0) == 0;
+}
+
+void require_matches(const DeclaredSize& declared, const ParameterLayout& layout) {
+  for (const auto* patterns : {&declared.include, &declared.exclude})
+    for (const std::string& pattern : *patterns)
+      if (std::ranges::none_of(layout.blocks, [&](const ParameterBlock& block) {
+            return matches(pattern, block.name);
+          }))
+        throw base::InputError({.key = "variables",
+                                .what = "the pattern \"" + pattern + "\" matches no parameter",
+                                .allowed = "expected a name such as \"" +
+                                           layout.blocks.back().name +
+                                           "\", in which * stands for any text"});
+}
+
 // Computes the compressed size of one tensor.
 struct BytesOf {
+  const std::string& name;
   const std::vector<std::int64_t>& shape;
   std::int64_t size;
   double number;  // bytes per element
@@ -72,6 +93,9 @@ struct BytesOf {
   }
   double operator()(const Sign&) const { return static_cast<double>(size) / 8 + 4; }
   double operator()(const Threshold&) const { return static_cast<double>(size) * number; }
+  double operator()(const DeclaredSize& by) const {
+    return by.selects(name) ? by.ratio * static_cast<double>(size) * number : 0;
+  }
   double operator()(const LowRank& by) const {
     return static_cast<double>(numbers_sent(by, shape)) * number;
   }
@@ -82,6 +106,7 @@ struct BytesOf {
 
 template <class T>
 struct CompressTensor {
+  const std::string& name;
   const std::vector<std::int64_t>& shape;
   std::span<T> v;
   base::RandomStream& random;
@@ -101,6 +126,9 @@ struct CompressTensor {
     CosineBlocks(shape, top.side).keep_largest<T>(top.kept, v);
   }
   void operator()(const Threshold&) const {}
+  void operator()(const DeclaredSize& by) const {
+    if (!by.selects(name)) std::ranges::fill(v, T{0});
+  }
   void operator()(const LowRank& by) const { CONSIM_ASSERT(false, by.rank); }
   // Selection sampling: keeps each entry with probability (entries needed) / (entries remaining).
   void operator()(const RandomK& one) const {
@@ -140,6 +168,12 @@ description::Fields<Part> kept() {
 }
 
 }  // namespace
+
+bool DeclaredSize::selects(const std::string& name) const {
+  const auto is_match = [&](const std::string& pattern) { return matches(pattern, name); };
+  return (include.empty() || std::ranges::any_of(include, is_match)) &&
+         std::ranges::none_of(exclude, is_match);
+}
 
 description::Fields<CosineTopK> cosine_top_k_fields() {
   using namespace description;
@@ -181,9 +215,14 @@ description::Format<Compression> compression_format(const std::string& usual) {
 
 base::Bytes bytes_on_wire(const Compression& by, const ParameterLayout& layout) {
   double bytes = 0;
+  if (const auto* declared = std::get_if<DeclaredSize>(&by)) {
+    require_matches(*declared, layout);
+    bytes = static_cast<double>(declared->bytes);
+  }
   for (const ParameterBlock& block : layout.blocks)
     bytes += std::visit(
-        BytesOf{block.shape, block.size, static_cast<double>(size_of(layout.scalar))}, by);
+        BytesOf{block.name, block.shape, block.size, static_cast<double>(size_of(layout.scalar))},
+        by);
   return {static_cast<std::int64_t>(std::ceil(bytes))};
 }
 
@@ -196,7 +235,7 @@ void compress(const Compression& by, const ParameterLayout& layout, const Compre
   for (const ParameterBlock& block : layout.blocks) {
     const std::span<T> tensor = values.subspan(static_cast<std::size_t>(block.offset),
                                                static_cast<std::size_t>(block.size));
-    std::visit(CompressTensor<T>{block.shape, tensor, random}, by);
+    std::visit(CompressTensor<T>{block.name, block.shape, tensor, random}, by);
   }
 }
 

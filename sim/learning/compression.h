@@ -13,11 +13,13 @@
 //                                                             d b, or 0
 //   low_rank       a product of two factors, only one of which is sent
 //                                                             b numbers_sent (low_rank.h)
+//   declared       keeps the selected tensors, and zeroes the others      ratio · d b if selected
 //
 // Here k = fraction · d (at least 1), b is the size of an element in bytes, u is uniform on [0, 1),
 // and τ = 1 + min(d/s², √d/s). The indices of random_k are not sent, because sender and receivers
 // draw them from the same seed. Except for `threshold`, sizes depend only on the tensors' shapes.
-// The last two compressors are specific to the algorithms event_triggered and power_gossip.
+// Scenarios can't select the last three compressors: they serve the algorithms event_triggered and
+// power_gossip, and custom rules that compress a variable themselves.
 //
 //   const Compression by = TopK{.fraction = 0.01};
 //   bytes_on_wire(by, layout);                          // size of all parameters
@@ -84,14 +86,26 @@ struct Threshold {
   bool operator==(const Threshold&) const = default;
 };
 
-using Compression =
-    std::variant<TopK, RandomK, Sign, Quantized, ChunkedTopK, CosineTopK, Threshold, LowRank>;
+/// A size on the wire that a custom rule declares, for some or all tensors.
+struct DeclaredSize {
+  double ratio = 1;        ///< of the uncompressed size of the selected tensors
+  std::int64_t bytes = 0;  ///< added to each message, as for scales or a seed
+  /// Shell patterns for the names of the selected tensors. An empty `include` selects all.
+  std::vector<std::string> include = {}, exclude = {};
+  bool operator==(const DeclaredSize&) const = default;
+
+  bool selects(const std::string& name) const;
+};
+
+using Compression = std::variant<TopK, RandomK, Sign, Quantized, ChunkedTopK, CosineTopK, Threshold,
+                                 LowRank, DeclaredSize>;
 
 description::Fields<CosineTopK> cosine_top_k_fields();
 
 /// Returns the scenario format of the compressors that any algorithm may use.
 description::Format<Compression> compression_format(const std::string& usual = "top_k");
 
+/// Throws InputError if a pattern of a DeclaredSize matches no tensor.
 base::Bytes bytes_on_wire(const Compression& by, const ParameterLayout& layout);
 
 /// The seed, node and step that determine a compressor's random choices.

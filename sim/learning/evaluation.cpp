@@ -136,6 +136,23 @@ void add_local_models(const AveragedModel& model, Evaluation& row) {
   row.local_test_accuracy_max = greatest.accuracy();
 }
 
+// A local metric is NaN if it is NaN on any node.
+results::MetricRow metrics_of(const Score& test, const std::vector<Score>& local_test) {
+  const std::vector<Score> scores = of_members(local_test);
+  results::MetricRow row{.test = test.metrics};
+  for (std::size_t k = 0; k < test.metrics.size(); ++k) {
+    std::vector<double> values;
+    for (const Score& score : scores) values.push_back(score.metrics.at(k));
+    const double mean = values.empty() ? kNotMeasured
+                                       : std::accumulate(values.begin(), values.end(), 0.0) /
+                                             static_cast<double>(values.size());
+    row.local_test_mean.push_back(mean);
+    row.local_test_min.push_back(std::isnan(mean) ? mean : std::ranges::min(values));
+    row.local_test_max.push_back(std::isnan(mean) ? mean : std::ranges::max(values));
+  }
+  return row;
+}
+
 // Recomputes the buffers on training data. Returns nullopt if the learner does not do that.
 std::optional<std::vector<double>> recomputed_buffers(TensorWork& work, TensorWork::Lock& lock,
                                                       EvaluationState& state) {
@@ -213,11 +230,13 @@ std::deque<TemporaryRow> allocate(TensorWork& work, EvaluationState& state) {
 
 void score_splits(TensorWork& work, TensorWork::Lock& lock, EvaluationState& state) {
   std::vector<TaskRef> tasks;
-  for (const Split split : {Split::kTrain, Split::kTest}) {
+  for (const Split split : {Split::kTest, Split::kTrain}) {  // the longest task first
     const std::int64_t parts = work.learner.evaluation_parts(split);
+    const bool is_one_task = split == Split::kTest && !work.learner.metric_names().empty();
+    const std::int64_t count = is_one_task ? parts : 1;
     state.scores(split).resize(static_cast<std::size_t>(parts));
-    for (std::int64_t part = 0; part < parts; ++part)
-      tasks.push_back(work.submit(Evaluate{&state, split, part}, {}));
+    for (std::int64_t part = 0; part < parts; part += count)
+      tasks.push_back(work.submit(Evaluate{&state, split, part, count}, {}));
   }
   work.wait_for(lock, tasks);
 }
@@ -246,6 +265,7 @@ std::optional<Evaluation> evaluate(TensorWork& work, TensorWork::Lock& lock,
   result.test_top5_accuracy = test.score.top5_accuracy();
   result.test_bleu = bleu(test.score.translations);
   add_local_models(model, result);
+  if (model.metrics != nullptr) *model.metrics = metrics_of(test.score, model.local_test);
   const double log_loss = test.log_loss / static_cast<double>(test.score.samples);
   result.test_perplexity = std::exp(work.learner.predicts_text() ? result.test_loss : log_loss);
   if (work.learner.gradient_parts() > 0) {
@@ -258,10 +278,10 @@ std::optional<Evaluation> evaluate(TensorWork& work, TensorWork::Lock& lock,
 }
 
 void Evaluate::run(Store& store, Workspace& workspace) const {
-  if (workspace.is_stopped()) return;
-  evaluation->scores(split)[static_cast<std::size_t>(part)] = workspace.worker->evaluate_weighted(
-      split, part, Row(store.scalar, evaluation->model(), store.dimension),
-      store.buffers_in(evaluation->buffers));
+  for (std::int64_t p = part; p < part + count && !workspace.is_stopped(); ++p)
+    evaluation->scores(split)[static_cast<std::size_t>(p)] = workspace.worker->evaluate_weighted(
+        split, p, Row(store.scalar, evaluation->model(), store.dimension),
+        store.buffers_in(evaluation->buffers));
 }
 
 void Statistics::run(Store& store, Workspace& workspace) const {
@@ -285,7 +305,7 @@ void SampleGradient::run(Store& store, Workspace& workspace) const {
 
 void EvaluateNode::run(Store& store, Workspace& workspace) const {
   std::vector<Score> scores;
-  for (std::int64_t p = 0; p < parts && !workspace.is_stopped(); ++p)
+  for (std::int64_t p = first_part; p < first_part + parts && !workspace.is_stopped(); ++p)
     scores.push_back(
         workspace.worker->evaluate(Split::kLocalTest, p, store.row(model.row), buffers));
   if (!workspace.is_stopped()) *score = total(scores);

@@ -51,6 +51,7 @@ struct AveragedModel {
   const std::vector<Score>& local_test;  ///< scores of the local models; empty if not evaluated
   const std::vector<Score>& local_test_before_mixing;  ///< their scores before mixing
   bool measure_sharpness = false;
+  results::MetricRow* metrics = nullptr;  ///< receives the custom metrics, except for the step
 };
 
 /// Evaluates the averaged model. `buffers` holds the mean of the nodes' buffers, and is overwritten

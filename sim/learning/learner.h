@@ -156,6 +156,8 @@ struct Score {
   double among_5 = 0;  ///< top-5 count; NaN with 5 classes or fewer
   std::int64_t samples = 0;
   base::BleuCounts translations = {};  ///< BLEU counts on test samples, for translation
+  /// The values of Learner::metric_names() for the whole split. Only its last part has them.
+  std::vector<double> metrics = {};
 
   /// Means over the samples; NaN if there are none.
   double mean_loss() const { return loss / static_cast<double>(samples); }
@@ -168,7 +170,14 @@ struct Score {
     among_5 += other.among_5;
     samples += other.samples;
     translations += other.translations;
+    if (!other.metrics.empty()) metrics = other.metrics;
     return *this;
+  }
+
+  template <class Archive>
+  void persist(Archive& archive) {
+    archive(loss, correct, among_5, samples, translations);
+    archive.since(11, metrics);
   }
 };
 
@@ -199,6 +208,11 @@ struct SamplesOfNodes {
 struct BatchPlace {
   NodeId node = 0;
   std::int64_t step = 0;
+};
+
+/// Consecutive parts of a split.
+struct PartRange {
+  std::int64_t first = 0, count = 0;
 };
 
 /// Reports whether a stop has been requested. Once true, it stays true.
@@ -256,6 +270,8 @@ struct Library {
   std::string numerics = {};  ///< equal strings imply equal results on the same machine
 };
 
+class CustomOptimizer;
+
 class Learner {
  public:
   virtual ~Learner() = default;
@@ -271,6 +287,15 @@ class Learner {
   /// Returns the number of independent parts in which a split is evaluated, or 0 if there is no
   /// such split. Their scores are summed in order.
   virtual std::int64_t evaluation_parts(Split split) const = 0;
+  /// Returns the parts of Split::kLocalTest on which a node's local model is evaluated.
+  virtual PartRange local_parts(BatchPlace) const {
+    return {0, evaluation_parts(Split::kLocalTest)};
+  }
+  /// Returns the names of the caller's own metrics. They need not be sums over samples, so if there
+  /// are any, one worker evaluates all test parts of a model, in order and with nothing in between.
+  virtual std::vector<std::string> metric_names() const { return {}; }
+  /// Returns the optimizer that the caller supplies (custom_optimizer.h), or null.
+  virtual const CustomOptimizer* custom_optimizer() const { return nullptr; }
   /// Returns the number of parts of the gradient sample: a fixed subset of the training data whose
   /// mean loss approximates f when measuring its gradient norm or Hessian. 0 disables both
   /// measurements.

@@ -22,6 +22,9 @@ std::uint32_t RunLength::step_of_epoch(double epoch) const {
 }
 
 double LearningRate::at(std::int64_t step) const {
+  if (given)
+    return (*given)[static_cast<std::size_t>(
+        std::clamp<std::int64_t>(step, 0, std::ssize(*given) - 1))];
   const auto t = static_cast<double>(step);
   const double warmup =
       warmup_steps ? static_cast<double>(*warmup_steps) : warmup_epochs * run.steps_per_epoch;
@@ -32,6 +35,11 @@ double LearningRate::at(std::int64_t step) const {
     const double rest = std::max(1.0, static_cast<double>(run.steps) - warmup);
     const double part = std::min((t - warmup) / rest, 1.0);
     return end + (peak - end) * (1 + std::cos(std::numbers::pi * part)) / 2;
+  }
+  if (has_end()) {
+    const auto steps = static_cast<double>(run.steps);
+    const double decay = schedule == Decay::kLinear ? steps - warmup : decay_fraction * steps;
+    return end + (peak - end) * std::clamp((steps - t) / std::max(1.0, decay), 0.0, 1.0);
   }
   double rate = peak;
   for (const double fraction : decay_at)
@@ -65,13 +73,20 @@ description::Format<LearningRate> LearningRate::format() {
           &LearningRate::schedule,
           choice<Decay>({{"steps", Decay::kSteps},
                          {"cosine", Decay::kCosine},
-                         {"inverse_sqrt", Decay::kInverseSqrt}}),
+                         {"inverse_sqrt", Decay::kInverseSqrt},
+                         {"linear", Decay::kLinear},
+                         {"wsd", Decay::kWarmupStableDecay}}),
           {.name = "schedule",
            .doc = "learning rate schedule after the warm-up; `steps`: step decay by `decay_factor` "
                   "at each milestone in `decay_at`; `cosine`: cosine annealing from `peak` to "
-                  "`end`; `inverse_sqrt`: proportional to the inverse square root of the step"})
+                  "`end`; `inverse_sqrt`: proportional to the inverse square root of the step; "
+                  "`linear`: linear decay from `peak` to `end`; `wsd`: warmup-stable-decay, which "
+                  "stays at `peak` and then decays linearly to `end`"})
       .add(&LearningRate::end, number({.least = 0, .most = 1e6}),
-           {.name = "end", .doc = "final learning rate of the cosine schedule"});
+           {.name = "end",
+            .doc = "final learning rate of the schedules `cosine`, `linear` and `wsd`"})
+      .add(&LearningRate::decay_fraction, number({.above = 0, .most = 1}),
+           {.name = "decay_fraction", .doc = "final fraction of the run in which `wsd` decays"});
   return table(fields, {.section = true, .shorthand = "peak"});
 }
 

@@ -3,6 +3,8 @@
 //   warm-up       η_t = from + (peak − from)·t/T_w,  for t < T_w
 //   steps         η_t = peak · factor^(number of fractions f in decay_at with t ≥ f·T)
 //   cosine        η_t = end + (peak − end) (1 + cos(π (t − T_w)/(T − T_w)))/2
+//   linear        η_t = end + (peak − end) (T − t)/(T − T_w)
+//   wsd           η_t = end + (peak − end) min(1, (T − t)/T_d),  T_d = decay_fraction · T
 //   inverse_sqrt  η_t = peak · sqrt(max(1, T_w)/max(1, t))
 //
 // T_w is warmup_steps, or else warmup_epochs · steps_per_epoch. T is the total number of steps, so
@@ -15,6 +17,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <vector>
 
@@ -36,7 +39,7 @@ struct RunLength {
 };
 
 /// The schedule after the warm-up.
-enum class Decay : std::uint8_t { kSteps, kCosine, kInverseSqrt };
+enum class Decay : std::uint8_t { kSteps, kCosine, kInverseSqrt, kLinear, kWarmupStableDecay };
 
 struct LearningRate {
   double peak = 0.1;
@@ -45,12 +48,17 @@ struct LearningRate {
   std::vector<double> decay_at = {};  ///< fractions of the run, ascending
   double decay_factor = 0.1;
   Decay schedule = Decay::kSteps;
-  double end = 0;                                 ///< final rate of the cosine schedule
+  double end = 0;                                 ///< final rate of cosine, linear and wsd
   RunLength run = {};                             ///< set by the run; not a scenario key
   std::optional<std::int64_t> warmup_steps = {};  ///< replaces warmup_epochs
+  double decay_fraction = 0.1;                    ///< the part of the run in which wsd decays
+  /// If set, the rate of each step, from the caller's scheduler; not a scenario key.
+  std::shared_ptr<const std::vector<double>> given = {};
   bool operator==(const LearningRate&) const = default;
 
   bool has_warmup() const { return warmup_steps ? *warmup_steps > 0 : warmup_epochs > 0; }
+  /// Whether the rate decays to `end` at the end of the run.
+  bool has_end() const { return schedule != Decay::kSteps && schedule != Decay::kInverseSqrt; }
   double at(std::int64_t step) const;
   static description::Format<LearningRate> format();
 };

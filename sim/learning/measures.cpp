@@ -175,12 +175,14 @@ void Measures::end_step(NodeId node, std::uint32_t step, RowId x) {
 
 EvaluateNode Measures::evaluation_of(const NodeModel& model, StepMoments& moments, Score& score) {
   ++moments.pending;
+  const PartRange parts = work_.learner.local_parts({model.node, model.step});
   return {.model = model,
           .buffers = work_.store.buffers(model.node),
-          .parts = work_.learner.evaluation_parts(Split::kLocalTest),
+          .parts = parts.count,
           .score = &score,
           .moments = &moments,
-          .unscored = &unscored_};
+          .unscored = &unscored_,
+          .first_part = parts.first};
 }
 
 // The score depends on the current row and buffers, so the task is issued immediately and releases

@@ -4,6 +4,7 @@
 #include <array>
 #include <cstring>
 #include <functional>
+#include <iterator>
 #include <utility>
 
 #include "base/check.h"
@@ -103,7 +104,7 @@ void NodeVariables::run(Lock& lock, const Operation& operation) {
       at(id).step = std::int64_t{operation.number} + 1;
       return measures_.end_step(id, operation.number, row_of(id, kModel));
     case Operation::kCombine:
-      return combine(lock, operation);
+      return operation.call ? call(lock, operation) : combine(lock, operation);
     case Operation::kCompress:
       return compress(lock, id, operation.variable, operation.from.a);
     case Operation::kShare:
@@ -214,7 +215,8 @@ OptimizerStep NodeVariables::optimizer_step(Lock& lock, NodeId id, bool in_place
   OptimizerStep step{.optimizer = &now.optimizer,
                      .size = {now.rate(at(id).step), ++at(id).updates},
                      .x = x,
-                     .out = x};
+                     .out = x,
+                     .number = at(id).step};
   if (!in_place) x = step.out = take(lock);
   for (std::size_t k = 0; k < states_.size(); ++k) {
     RowId& row = row_of(id, states_[k]);
@@ -271,22 +273,25 @@ void NodeVariables::apply(Lock& lock, NodeId id, Variable direction) {
     if (state != kNoRow) store.writer(state) = ref;
 }
 
+// Returns a new reference to the row of a term, or kNoRow if it is 0.
+RowId NodeVariables::source(Lock& lock, NodeId id, const Term& term) {
+  const auto& [version, weight, variable, is_kept] = term;
+  const bool is_own = version == kNoVersion;
+  if (is_own && variable == kGradient) take_gradient(lock, id);
+  const RowId row = is_own    ? row_of(id, variable)
+                    : is_kept ? versions_.look(version, variable)
+                              : versions_.take(version, variable);
+  CONSIM_ASSERT(!is_own || variable != kGradient || row != kNoRow, id);  // consumed by a fused step
+  if (row != kNoRow && (is_own || is_kept)) work_.store.pool.use(row);
+  return row;
+}
+
 std::vector<WeightedVersion> NodeVariables::sources(Lock& lock, NodeId id,
                                                     std::span<const Term> terms) {
   std::vector<WeightedVersion> rows;
   rows.reserve(terms.size());
-  for (const auto& [version, weight, variable, is_kept] : terms) {
-    const bool is_own = version == kNoVersion;
-    if (is_own && variable == kGradient) take_gradient(lock, id);
-    const RowId row = is_own    ? row_of(id, variable)
-                      : is_kept ? versions_.look(version, variable)
-                                : versions_.take(version, variable);
-    CONSIM_ASSERT(!is_own || variable != kGradient || row != kNoRow,
-                  id);  // consumed by a fused step
-    if (row == kNoRow) continue;
-    if (is_own || is_kept) work_.store.pool.use(row);
-    rows.push_back({row, weight});
-  }
+  for (const Term& term : terms)
+    if (const RowId row = source(lock, id, term); row != kNoRow) rows.push_back({row, term.weight});
   return rows;
 }
 
@@ -394,6 +399,38 @@ void NodeVariables::map(Lock& lock, NodeId id, Variable out, const Mapped& from)
   after_ = {work_.store.writer(task.a), work_.store.writer(task.b)};
   if (task.replaced != kNoRow) after_.push_back(work_.store.writer(task.replaced));
   work_.store.writer(task.out) = work_.submit(task, after_);
+}
+
+// The outputs are new rows, and the task takes over the references to the rows that they replace.
+void NodeVariables::call(Lock& lock, const Operation& operation) {
+  Store& store = work_.store;
+  const NodeId id = operation.node;
+  std::vector<RowId> inputs, outputs;
+  for (const Term& term : operation.terms) inputs.push_back(source(lock, id, term));
+  const RowId x = row_of(id, kModel);
+  for (const Variable variable : operation.call->writes) {
+    outputs.push_back(take(lock));
+    inputs.push_back(std::exchange(row_of(id, variable), outputs.back()));
+  }
+  CallFunction task{
+      .work = [&store, &layout = work_.learner.layout(), inputs, outputs,
+               function = config_.calls_functions ? operation.call->function : nullptr] {
+        std::vector<ConstRow> from;
+        std::vector<Row> to;
+        for (const RowId row : inputs) from.push_back(row == kNoRow ? Row() : store.row(row));
+        for (const RowId row : outputs) to.push_back(store.row(row));
+        if (function) return function->call(layout, from, to);
+        for (const Row row : to) std::memset(row.data(), 0, store.pool.row_bytes());
+      }};
+  std::ranges::remove_copy(inputs, std::back_inserter(task.reads), kNoRow);
+  after_.clear();
+  for (const RowId row : task.reads) after_.push_back(store.writer(row));
+  const TaskRef ref = work_.submit(std::move(task), after_);
+  for (const RowId row : outputs) store.writer(row) = ref;
+  const std::int64_t step = row_of(id, kModel) == x ? -1 : std::exchange(at(id).mixing_step, -1);
+  if (step >= 0 && measures_.measures(id, step) && measures_.measures_mixing(step))
+    measures_.add_displacement(measures_.at(static_cast<std::uint32_t>(step)), id, x,
+                               row_of(id, kModel));
 }
 
 void NodeVariables::share(Lock& lock, const Operation& operation) {

@@ -20,6 +20,7 @@
 
 #include <deque>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "base/hash.h"
@@ -38,7 +39,8 @@ class NodeVariables {
     Variables variables = {};  ///< declared by the algorithms
     /// The optimizer and its learning rate from step 0 on, followed by their changes.
     std::vector<OptimizerChange> optimizers = {};
-    std::uint64_t seed = 0;  ///< for random compression
+    std::uint64_t seed = 0;       ///< for random compression
+    bool calls_functions = true;  ///< see Swarm::Config
   };
   using Lock = TensorWork::Lock;
 
@@ -67,6 +69,12 @@ class NodeVariables {
     archive.in_place(nodes_, work_.store.all_buffers);
     archive(measures_);
     for (NodeEffects& effects : work_.store.effects) archive.since(9, effects);
+    NodeOptimizers* optimizers = work_.store.optimizers.get();
+    for (NodeId node = 0; optimizers != nullptr && node < work_.store.nodes; ++node) {
+      std::string state = Archive::kLoading ? std::string() : optimizers->save(node);
+      archive(state);
+      if (Archive::kLoading) optimizers->load(node, state);
+    }
   }
   /// Throws ArchiveError unless the loaded state is consistent, and prepares it for use.
   void resume();
@@ -96,12 +104,14 @@ class NodeVariables {
   OptimizerStep optimizer_step(Lock& lock, NodeId node, bool in_place);
   void apply(Lock& lock, NodeId node, Variable direction);
 
+  RowId source(Lock& lock, NodeId node, const Term& term);
   std::vector<WeightedVersion> sources(Lock& lock, NodeId node, std::span<const Term> terms);
   void combine(Lock& lock, const Operation& operation);
   void submit_sum(Lock& lock, const Operation& operation, WeightedSum&& sum);
   bool is_above(Lock& lock, NodeId node, Variable variable, double norm);
   void compress(Lock& lock, NodeId node, Variable variable, Variable factors);
   void map(Lock& lock, NodeId node, Variable out, const Mapped& from);
+  void call(Lock& lock, const Operation& operation);
   void share(Lock& lock, const Operation& operation);
   RowId mean_of(Lock& lock, std::span<const Term> terms, Variable variable);
   void average(Lock& lock, const Operation& operation);

@@ -12,6 +12,7 @@
 #include "base/archive.h"
 #include "base/node.h"
 #include "sim/learning/aggregation.h"
+#include "sim/learning/tensor_function.h"
 #include "sim/learning/variable.h"
 
 namespace consim::sim {
@@ -26,12 +27,12 @@ struct Operation {
     kForget,       ///< `variable` <- 0
     kEnterMixing,  ///< `number` is the step
     kEndStep,      ///< `number` is the step
-    kCombine,      ///< `slice` of `variable` <- the sum of `terms`, or their aggregate `by`
-    kCompress,     ///< `variable` <- Q(`variable`), with the factors `from.a`
-    kShare,        ///< fulfills `version` with what the node sends
-    kSnapshot,     ///< fulfills `version` with the node's true values
-    kDrop,         ///< releases `version`; has no node
-    kAverage,      ///< fulfills `version` with the mean of `terms`, for `number` receivers; no node
+    kCombine,   ///< `slice` of `variable` <- the sum of `terms`, or their aggregate `by`; or `call`
+    kCompress,  ///< `variable` <- Q(`variable`), with the factors `from.a`
+    kShare,     ///< fulfills `version` with what the node sends
+    kSnapshot,  ///< fulfills `version` with the node's true values
+    kDrop,      ///< releases `version`; has no node
+    kAverage,   ///< fulfills `version` with the mean of `terms`, for `number` receivers; no node
   };
 
   Kind kind = kCompute;
@@ -43,6 +44,7 @@ struct Operation {
   Mapped from = {};
   std::vector<Term> terms = {};
   std::optional<Aggregation> by = {};
+  std::optional<FunctionCall> call = {};  ///< reads `terms`; a checkpoint can't store it
 
   bool has_node() const { return kind < kDrop; }
   /// Whether it involves nothing but the variables of its node.

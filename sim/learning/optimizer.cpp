@@ -62,4 +62,29 @@ std::vector<OperatorWork> optimizer_work(const ParameterLayout& layout, const Op
   return work;
 }
 
+std::vector<OperatorWork> as_foreach(const std::vector<OperatorWork>& loop,
+                                     const ParameterLayout& layout) {
+  std::vector<OperatorWork> work;
+  for (const OperatorWork& one : loop)
+    if (const auto same = std::ranges::find(work, one.kind, &OperatorWork::kind);
+        same == work.end())
+      work.push_back(one);
+    else
+      same->add(one);
+  for (OperatorWork& one : work) {
+    one.calls = base::divide_up(one.calls, std::ssize(layout.blocks));
+    one.kernels = one.calls * foreach_kernels(layout);
+  }
+  return work;
+}
+
+OperatorWork as_fused(const std::vector<OperatorWork>& loop, const ParameterLayout& layout,
+                      std::int64_t state_bytes) {
+  OperatorWork work =
+      work_of({"fused optimizer", 0, 3}, layout, layout.dimension, foreach_kernels(layout));
+  work.bytes += 2 * static_cast<double>(state_bytes);
+  for (const OperatorWork& one : loop) work.flops += one.flops;
+  return work;
+}
+
 }  // namespace consim::sim

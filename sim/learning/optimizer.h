@@ -15,6 +15,7 @@
 
 #include "sim/learning/learner.h"
 #include "sim/learning/optimizers/adam.h"
+#include "sim/learning/optimizers/given.h"
 #include "sim/learning/optimizers/muon.h"
 #include "sim/learning/optimizers/sgd.h"
 #include "sim/learning/plan.h"
@@ -22,7 +23,7 @@
 
 namespace consim::sim {
 
-using Optimizer = std::variant<Sgd, Adam, AdamW, Muon>;
+using Optimizer = std::variant<Sgd, Adam, AdamW, Muon, GivenOptimizer>;
 
 inline std::vector<std::string> states(const Optimizer& optimizer) {
   return std::visit([](const auto& one) { return one.states(); }, optimizer);
@@ -59,6 +60,13 @@ inline Optimizer without_decay_in_gradient(const Optimizer& optimizer) {
 /// launches one kernel per tensor.
 std::vector<OperatorWork> optimizer_work(const ParameterLayout& layout, const Optimizer& optimizer,
                                          bool foreach);
+/// Merges the work of a loop over the tensors into `foreach` operations, one for each operator.
+std::vector<OperatorWork> as_foreach(const std::vector<OperatorWork>& loop,
+                                     const ParameterLayout& layout);
+/// Merges it into one fused operation, which reads the gradient, and reads and writes the
+/// parameters and `state_bytes` of state.
+OperatorWork as_fused(const std::vector<OperatorWork>& loop, const ParameterLayout& layout,
+                      std::int64_t state_bytes);
 
 // Changes of the optimizer's hyperparameters during a run.
 //

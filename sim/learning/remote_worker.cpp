@@ -31,9 +31,14 @@ struct Answer {
   bool is_question = false;
   double loss = 0;
   std::int64_t samples = 0;
-  Score score = {};
+  double correct = 0, among_5 = 0;  ///< the rest of a Score
+  base::BleuCounts translations = {};
 };
 static_assert(std::is_trivially_copyable_v<Request> && std::is_trivially_copyable_v<Answer>);
+
+Answer answer_with(const Score& score) {
+  return {false, score.loss, score.samples, score.correct, score.among_5, score.translations};
+}
 
 std::span<const std::byte> bytes_of(ConstRow row) {
   return {static_cast<const std::byte*>(row.data()),
@@ -73,8 +78,9 @@ class RemoteWorker final : public LearnerWorker {
     receive(link_, {buffers});
   }
   Score evaluate(Split split, std::int64_t part, ConstRow parameters, ConstRow buffers) override {
-    return ask({.call = Call::kEvaluate, .split = split, .place = part}, {parameters, buffers})
-        .score;
+    const Answer got =
+        ask({.call = Call::kEvaluate, .split = split, .place = part}, {parameters, buffers});
+    return {got.loss, got.correct, got.among_5, got.samples, got.translations};
   }
   std::int64_t sample_gradient(std::int64_t part, ConstRow parameters, ConstRow buffers,
                                Row gradient) override {
@@ -152,7 +158,7 @@ void serve(LearnerWorker& worker, const ParameterLayout& layout, Link& link) {
         answer({}, {buffers});
         break;
       case Call::kEvaluate:
-        answer({.score = worker.evaluate(split, place, x, buffers)}, {});
+        answer(answer_with(worker.evaluate(split, place, x, buffers)), {});
         break;
       case Call::kSampleGradient: {
         const std::int64_t samples = worker.sample_gradient(place, x, buffers, vector);

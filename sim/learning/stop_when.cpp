@@ -17,6 +17,8 @@ std::string StopWhen::reached(const Reached& now) const {
     return fmt::format("simulated_time is {:.6g} s", base::seconds(now.simulated_time));
   if (bytes_sent && now.bytes_sent >= bytes_sent->count)
     return fmt::format("bytes_sent is {}", now.bytes_sent);
+  if (metric && ((at_least && now.metric >= *at_least) || (at_most && now.metric <= *at_most)))
+    return fmt::format("test_{} is {:.6g}", *metric, now.metric);
   return {};
 }
 
@@ -35,7 +37,15 @@ description::Format<StopWhen> StopWhen::format() {
       .add(&StopWhen::simulated_time, optional(duration(Zero::kRefused), absent),
            {.name = "simulated_time", .doc = "stop when this much simulated time has passed"})
       .add(&StopWhen::bytes_sent, optional(bytes(), absent),
-           {.name = "bytes_sent", .doc = "stop when the nodes have sent this many bytes in total"});
+           {.name = "bytes_sent", .doc = "stop when the nodes have sent this many bytes in total"})
+      .add(&StopWhen::metric, optional(any_text(), absent),
+           {.name = "metric",
+            .doc = "name of a custom metric (`metrics=` in Python), whose test value `at_least` "
+                   "and `at_most` refer to"})
+      .add(&StopWhen::at_least, optional(number({}), absent),
+           {.name = "at_least", .doc = "stop when `metric` is at least this value"})
+      .add(&StopWhen::at_most, optional(number({}), absent),
+           {.name = "at_most", .doc = "stop when `metric` is at most this value"});
   return table(fields);
 }
 

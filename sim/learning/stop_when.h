@@ -24,7 +24,8 @@ struct Reached {
   double test_loss = kNotMeasured;
   double train_loss = kNotMeasured;
   base::Time simulated_time = {};
-  std::int64_t bytes_sent = 0;  ///< total over all nodes
+  std::int64_t bytes_sent = 0;   ///< total over all nodes
+  double metric = kNotMeasured;  ///< the custom metric that StopWhen::metric names
 };
 
 struct StopWhen {
@@ -33,6 +34,8 @@ struct StopWhen {
   std::optional<double> train_loss = {};     ///< at most
   std::optional<base::Duration> simulated_time = {};
   std::optional<base::Bytes> bytes_sent = {};
+  std::optional<std::string> metric = {};  ///< a custom metric, with one or both of these bounds
+  std::optional<double> at_least = {}, at_most = {};
   bool operator==(const StopWhen&) const = default;
 
   /// Describes the first condition that is met, or returns an empty string if none is.

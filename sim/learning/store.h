@@ -9,11 +9,13 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "sim/learning/column_kernels.h"
+#include "sim/learning/custom_optimizer.h"
 #include "sim/learning/learner.h"
 #include "sim/learning/node_effects.h"
 #include "sim/learning/tensor_task.h"
@@ -68,6 +70,7 @@ class Store {
         pool(static_cast<std::size_t>(dimension) * size_of(scalar), storage.scratch),
         all_buffers(static_cast<std::size_t>(nodes) * bytes_of_buffers()),
         effects(learner.layout().has_effects ? static_cast<std::size_t>(nodes) : 0),
+        optimizers(learner.custom_optimizer() ? learner.custom_optimizer()->start() : nullptr),
         buffer_tasks_(static_cast<std::size_t>(nodes)) {}
 
   Row row(RowId id) { return {scalar, pool.data(id), dimension}; }
@@ -118,6 +121,7 @@ class Store {
   RowPool pool;
   std::vector<std::byte> all_buffers;
   std::vector<NodeEffects> effects;  ///< by node, or empty; accessed in task order, like buffers
+  std::unique_ptr<NodeOptimizers> optimizers;  ///< null unless the optimizer is custom
   std::vector<DecayRange> decay = {{{0, dimension}, true}};
   double clip_norm = 0;  ///< if > 0, gradients are clipped to this norm before use
 

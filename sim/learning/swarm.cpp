@@ -30,7 +30,7 @@ Swarm::Swarm(const Learner& learner, const Config& config)
       work_(learner, config.threads, config.storage),
       measures_(work_, {config.plan, config.gradients, adversary_.measured()}),
       nodes_(work_, measures_, adversary_, members_,
-             {config.variables, optimizers_of(config), config.seed}) {
+             {config.variables, optimizers_of(config), config.seed, config.calls_functions}) {
   work_.store.decay = decay_ranges(learner.layout(), config.decay_norms_and_biases);
   work_.store.clip_norm = config.clip_norm;
   for (NodeId node = 0; node < learner.nodes(); ++node) steps_.push_back(nodes_.step(node));
@@ -144,6 +144,13 @@ void Swarm::map(NodeId node, Variable out, const Mapped& from) {
   issue({.kind = Operation::kMap, .node = node, .variable = out, .from = from});
 }
 
+void Swarm::call(NodeId node, const FunctionCall& function, std::span<const Term> reads) {
+  issue({.kind = Operation::kCombine,
+         .node = node,
+         .terms = {reads.begin(), reads.end()},
+         .call = function});
+}
+
 void Swarm::forget(NodeId node, Variable variable) {
   issue({.kind = Operation::kForget, .node = node, .variable = variable});
 }
@@ -248,7 +255,7 @@ std::optional<Evaluation> Swarm::evaluate() {
   Lock lock = work_.lock();
   measures_.score_rest(lock);
   const AveragedModel model{measures_.mean(), measures_.local_test(),
-                            measures_.local_test_before_mixing(), plan_.sharpness};
+                            measures_.local_test_before_mixing(), plan_.sharpness, &metrics_};
   return sim::evaluate(work_, lock, model, measures_.mean_buffers());
 }
 
@@ -287,9 +294,13 @@ base::Hash64 Swarm::hash() {
   return nodes_.hash();
 }
 
-// Checkpoints. All tasks finish before a state is saved, but the backlog is saved as it is.
+// Checkpoints. All tasks finish before a state is saved. The backlog is saved as it is, unless it
+// calls functions.
 
 void Swarm::save(base::Saver& saver) {
+  bool has_calls = false;
+  backlog_.for_each([&](const Operation& one) { has_calls |= one.call.has_value(); });
+  if (has_calls) run_backlog();
   Lock lock = work_.lock();
   work_.drain(lock);
   saver(nodes_, backlog_);

@@ -71,6 +71,7 @@ class Swarm {
     /// clients, and all nodes are measured.
     std::function<NodeId(NodeId, std::int64_t)> client = {};
     Storage storage = {};
+    bool calls_functions = true;  ///< false, to count rows: a TensorFunction only writes zeros
   };
 
   Swarm(const Learner& learner, const Config& config);
@@ -99,6 +100,8 @@ class Swarm {
   void compress(NodeId node, Variable variable, Variable factors);
   /// Applies a nonlinear function. `out` must not be kGradient.
   void map(NodeId node, Variable out, const Mapped& from);
+  /// Calls a function of the variables in `reads`, whose weights are ignored.
+  void call(NodeId node, const FunctionCall& function, std::span<const Term> reads);
   /// Sets a variable to 0.
   void forget(NodeId node, Variable variable);
   /// Whether the variable has not been written since it was last reset to 0.
@@ -137,6 +140,8 @@ class Swarm {
   /// Returns nullopt if a stop is requested first (Threads::is_stopped); the evaluation can then be
   /// repeated after resuming.
   std::optional<Evaluation> evaluate();
+  /// Returns the custom metrics of the last evaluation; without values if the learner has none.
+  const results::MetricRow& metrics() const { return metrics_; }
   /// Returns the per-node and per-layer metrics of the last measured step, if it is an evaluation
   /// step.
   const Spread& spread() const { return measures_.spread(); }
@@ -198,6 +203,7 @@ class Swarm {
   Measures measures_;
   NodeVariables nodes_;
   Backlog backlog_;
+  results::MetricRow metrics_;
   std::vector<std::int64_t> steps_;  ///< by node: the logical step of its next call
   std::int64_t current_ = -1;        ///< operations up to this step are carried out at once
   NodeId ended_ = 0;                 ///< the nodes below this one have ended step `current_`

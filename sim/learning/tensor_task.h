@@ -74,6 +74,7 @@ struct OptimizerStep {
   bool holds_out = false;   ///< holds a reference to `out` until the task has finished
   std::array<RowId, kMaxStates> state = {kNoRow, kNoRow};       ///< kNoRow: the state is still 0
   std::array<RowId, kMaxStates> next_state = {kNoRow, kNoRow};  ///< kNoRow: unused by the optimizer
+  std::int64_t number = 0;                                      ///< the node's logical step
 };
 
 /// Computes the gradient and the optimizer step in one task, so that the gradient needs no row.
@@ -148,11 +149,11 @@ struct MapRows {
 
 // Evaluation tasks skip their work once a stop has been requested.
 
-/// Evaluates the averaged model on one part of a split.
+/// Evaluates the averaged model on `count` consecutive parts of a split.
 struct Evaluate {
   EvaluationState* evaluation = nullptr;
   Split split = Split::kTest;
-  std::int64_t part = 0;
+  std::int64_t part = 0, count = 1;
   void run(Store& store, Workspace& workspace) const;
   void finish(RowPool&) const {}
 };
@@ -184,7 +185,7 @@ struct UnscoredModel {
   }
 };
 
-/// Evaluates a node's local model on all parts of Split::kLocalTest. Requires at least one part.
+/// Evaluates a node's local model on its parts of Split::kLocalTest. Requires at least one part.
 struct EvaluateNode {
   NodeModel model = {};
   ConstRow buffers = {};
@@ -192,6 +193,7 @@ struct EvaluateNode {
   Score* score = nullptr;          ///< has no samples until the evaluation is complete
   StepMoments* moments = nullptr;  ///< counts this task as pending
   std::vector<UnscoredModel>* unscored = nullptr;  ///< receives the model if the run is stopped
+  std::int64_t first_part = 0;
   void run(Store& store, Workspace& workspace) const;
   void finish(RowPool& pool) const;
 };

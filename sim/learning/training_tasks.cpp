@@ -114,9 +114,37 @@ void add_change(std::span<T> out, std::span<const T> values, const std::vector<f
     out[i] = change.empty() ? values[i] : values[i] + static_cast<T>(change[i]);
 }
 
+template <class T>
+bool is_skipped(const NodeEffects& effects, std::size_t block, std::span<const T> direction) {
+  return effects.is_idle(block) && std::ranges::all_of(direction, [](T v) { return v == 0; });
+}
+
+// The optimizer gets a copy of the direction, since PyTorch's may overwrite it.
+template <class T>
+void take_custom_step(const OptimizerStep& step, Store& store, std::span<const T> direction,
+                      NodeId node) {
+  NodeEffects& effects = store.effects.at(static_cast<std::size_t>(node));
+  const std::vector<float> change = std::exchange(effects.last.change, {});
+  if (step.out != step.x || !change.empty())
+    add_change<T>(store.row(step.out).as<T>(), store.row(step.x).as<T>(), change);
+  NodeOptimizers::Update update{node, step.number, step.size.count, step.size.learning_rate};
+  for (const std::int32_t index : effects.last.idle) {
+    const auto b = static_cast<std::size_t>(index);
+    const ParameterBlock& block = store.blocks.at(b);
+    if (is_skipped(effects, b,
+                   direction.subspan(static_cast<std::size_t>(block.offset),
+                                     static_cast<std::size_t>(block.size))))
+      update.idle.push_back(index);
+  }
+  TemporaryRow copy = store.pool.temporary();
+  std::ranges::copy(direction, store.row(copy).as<T>().begin());
+  store.optimizers->update(update, store.row(step.out), store.row(copy));
+}
+
 // Performs an optimizer step on a whole row, with the formulas of node_effects.h.
 template <class T>
 void take_whole_step(OptimizerStep step, Store& store, Direction<T> along, NodeId node) {
+  if (store.optimizers) return take_custom_step<T>(step, store, along.values, node);
   if (effects_of(store, node) == nullptr) return take_shared_step<T>(step, store, along);
   NodeEffects& effects = *effects_of(store, node);
   const std::vector<float> change = std::exchange(effects.last.change, {});
@@ -131,7 +159,7 @@ void take_whole_step(OptimizerStep step, Store& store, Direction<T> along, NodeI
     const auto at = static_cast<std::size_t>(block.offset);
     const Direction<T> part{along.point.subspan(at, columns.size()),
                             along.values.subspan(at, columns.size())};
-    if (effects.is_idle(b) && std::ranges::all_of(part.values, [](T v) { return v == 0; })) {
+    if (is_skipped(effects, b, part.values)) {
       effects.skipped.resize(store.blocks.size());
       ++effects.skipped[b];
       for (std::size_t k = 0; k < kMaxStates; ++k) state_of_step<T>(step, k, store, columns);

@@ -338,6 +338,12 @@ void write_spread(Hdf5Id file, const ResultHeader& header) {
     FixedGroup(file, "node_evaluations").write_index("node", nodes);
     create_table<NodeEvaluationRow>(file, header.parts, nodes);
   }
+  if (!header.metrics.empty()) {
+    const FixedGroup group(file, "metrics");
+    group.write_index("metric", header.metrics.size());
+    group.write("name", header.metrics);
+    create_table<MetricRow>(file, header.parts, header.metrics.size());
+  }
 }
 
 void write_scenario(Hdf5Id file, const std::string& scenario) {

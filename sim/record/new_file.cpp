@@ -85,6 +85,7 @@ void require_rows(const results::ResultFile& old, const ResumePoint& point) {
   require(old.events, point.events, "events");
   require(old.layer_rows, point.layers, "layers");
   require(old.node_evaluations, point.node_evaluations, "node_evaluations");
+  if (!old.metrics.empty()) require(old.metric_rows, point.evaluations, "metrics");
 }
 
 std::optional<std::string> reserve_space(int descriptor, std::int64_t bytes) {
@@ -133,10 +134,12 @@ std::int64_t space_of_header(const ResultHeader& header) {
 
 std::int64_t space_to_close(const ResultHeader& header) {
   constexpr std::int64_t kStructures = std::int64_t{1} << 18;
-  const std::int64_t growing = stored_bytes<StepRow>(1) + stored_bytes<EvaluationRow>(1) +
-                               stored_bytes<LayerRow>(1, std::ssize(header.layers)) +
-                               stored_bytes<NodeEvaluationRow>(1, header.evaluated_nodes) +
-                               (header.parts.trace ? stored_bytes<EventRow>(1) : 0);
+  const std::int64_t growing =
+      stored_bytes<StepRow>(1) + stored_bytes<EvaluationRow>(1) +
+      stored_bytes<LayerRow>(1, std::ssize(header.layers)) +
+      stored_bytes<NodeEvaluationRow>(1, header.evaluated_nodes) +
+      (header.metrics.empty() ? 0 : stored_bytes<MetricRow>(1, std::ssize(header.metrics))) +
+      (header.parts.trace ? stored_bytes<EventRow>(1) : 0);
   const std::int64_t closing =
       stored_bytes<PhaseRow>(header.phases) + stored_bytes<NodeRow>(header.nodes);
   return growing + closing + kStructures;

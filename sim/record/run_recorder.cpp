@@ -110,11 +110,17 @@ void RunRecorder::use(const sim::StepEnd& end, const results::EvaluationRow& sco
     state_.hash.add(score);
   state_.phases[phase_of(end.step)].test_accuracy = scores.test_accuracy;
   if (config_.plan.last(end.step)) return;
-  stop_reason_ = config_.stop_when.reached({.test_accuracy = scores.test_accuracy,
-                                            .test_loss = scores.test_loss,
-                                            .train_loss = scores.train_loss,
-                                            .simulated_time = end.time,
-                                            .bytes_sent = end.bytes_sent});
+  const std::optional<std::string>& metric = config_.stop_when.metric;
+  const auto k = static_cast<std::size_t>(std::ranges::find(config_.metrics, metric) -
+                                          config_.metrics.begin());
+  stop_reason_ =
+      config_.stop_when.reached({.test_accuracy = scores.test_accuracy,
+                                 .test_loss = scores.test_loss,
+                                 .train_loss = scores.train_loss,
+                                 .simulated_time = end.time,
+                                 .bytes_sent = end.bytes_sent,
+                                 .metric = metric ? swarm_->metrics().test.at(k) : results::kNone});
+  if (stop_reason_.empty()) stop_reason_ = requested_;
 }
 
 void RunRecorder::write(const sim::StepEnd& end, results::StepRow row) {
@@ -137,6 +143,7 @@ void RunRecorder::write(const sim::StepEnd& end, results::StepRow row) {
         {reach(swarm_->optimizer(end.step), row.learning_rate), config_.nodes});
   }
   sink_.append(row);
+  if (requested_.empty()) requested_ = sink_.stop_request();
   last_step_ = row;
   ++state_.step_rows;
 }
@@ -150,7 +157,13 @@ void RunRecorder::write(const sim::StepEnd& end, results::EvaluationRow row) {
   sink_.append_spread({row.step, spread.layer_distance},
                       {row.step, spread.theta, spread.distance, spread.local_test_accuracy,
                        spread.local_test_accuracy_before_mixing});
+  if (!config_.metrics.empty()) {
+    results::MetricRow metrics = swarm_->metrics();
+    metrics.step = row.step;
+    sink_.append_metrics(metrics);
+  }
   sink_.append(row);
+  if (requested_.empty()) requested_ = sink_.stop_request();
   last_evaluation_ = row;
   ++state_.evaluation_rows;
 }

@@ -24,6 +24,7 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -52,6 +53,13 @@ class RowSink {
   virtual void append(const results::EventRow&) {}
   /// Receives the per-layer and per-node rows, before the evaluation of the same step.
   virtual void append_spread(const results::LayerRow&, const results::NodeEvaluationRow&) {}
+  /// Receives the custom metrics, if there are any, before the evaluation of the same step.
+  virtual void append_metrics(const results::MetricRow&) {}
+  /// Called before the first row, with the evaluations that a resumed run already has.
+  virtual void on_start(std::span<const results::EvaluationRow>,
+                        std::span<const results::MetricRow>) {}
+  /// Polled after each row. A reason ends the run at that evaluation, or at the next one.
+  virtual std::string stop_request() { return {}; }
 };
 
 inline constexpr std::int64_t kBranchWindow = 32;
@@ -76,6 +84,7 @@ class RunRecorder final : public sim::Observer {
     std::vector<Phase> phases = {{}};  ///< at least one, ascending from step 0
     int nodes = 1;
     sim::StopWhen stop_when = {};
+    std::vector<std::string> metrics = {};  ///< the names of the custom metrics
   };
 
   /// `swarm` is null in a timing-only run, whose rows have no training metrics.
@@ -94,6 +103,8 @@ class RunRecorder final : public sim::Observer {
   bool diverged() const { return state_.diverged; }
   /// The reason for early stopping (stop_when) after the last step; empty to continue.
   const std::string& stop_reason() const { return stop_reason_; }
+  /// Whether that reason is the sink's instead.
+  bool is_stopped_by_sink() const { return !stop_reason_.empty() && stop_reason_ == requested_; }
   /// Whether a checkpoint is due after the last step.
   bool checkpoint_due() const { return checkpoint_due_; }
   /// Whether the last step is within kBranchWindow steps before one of `branch_at`.
@@ -120,6 +131,7 @@ class RunRecorder final : public sim::Observer {
     persist_row(archive, last_step_);
     persist_row(archive, last_evaluation_);
     archive.since(5, due_);
+    archive.since(11, requested_);
   }
 
  private:
@@ -175,6 +187,7 @@ class RunRecorder final : public sim::Observer {
   bool checkpoint_due_ = false;
   bool branch_due_ = false;
   std::string stop_reason_;
+  std::string requested_;  ///< the sink's first stop request
   std::chrono::duration<double> evaluating_ = {};
 };
 

@@ -56,6 +56,7 @@ struct ResultWriter::Tables {
   RowTable<EventRow> events;
   RowTable<LayerRow> layers;
   RowTable<NodeEvaluationRow> node_evaluations;
+  RowTable<MetricRow> metrics;
   RowTable<PhaseRow> phases;
   RowTable<NodeRow> nodes;
 
@@ -63,12 +64,14 @@ struct ResultWriter::Tables {
       : steps(file), evaluations(file), phases(file), nodes(file) {
     if (!header.layers.empty()) layers = RowTable<LayerRow>(file);
     if (header.evaluated_nodes > 0) node_evaluations = RowTable<NodeEvaluationRow>(file);
+    if (!header.metrics.empty()) metrics = RowTable<MetricRow>(file);
     if (header.parts.trace) events = RowTable<EventRow>(file);
   }
   void write() {
     steps.write();
     layers.write();
     node_evaluations.write();
+    metrics.write();
     evaluations.write();
     events.write();
   }
@@ -78,6 +81,7 @@ struct ResultWriter::Tables {
     visit(events);
     visit(layers);
     visit(node_evaluations);
+    visit(metrics);
     visit(phases);
     visit(nodes);
   }
@@ -144,10 +148,10 @@ void ResultWriter::copy(const results::ResultFile& old, const ResumePoint& point
   const auto first = [](const auto& rows, std::int64_t count) {
     return std::span(rows).first(static_cast<std::size_t>(count));
   };
-  results::in_run_order(
-      {first(old.steps, point.steps), first(old.evaluations, point.evaluations),
-       first(old.layer_rows, point.layers), first(old.node_evaluations, point.node_evaluations)},
-      [&](const auto& row) { append(row); });
+  results::in_run_order({first(old.steps, point.steps), first(old.evaluations, point.evaluations),
+                         first(old.layer_rows, point.layers),
+                         first(old.node_evaluations, point.node_evaluations), old.metric_rows},
+                        [&](const auto& row) { append(row); });
   for (std::int64_t i = 0; i < point.events; ++i) {
     append(old.events[static_cast<std::size_t>(i)]);
   }
@@ -327,6 +331,7 @@ bool ResultWriter::append(const EvaluationRow& row) {
   return append(tables_->evaluations, row, true);
 }
 bool ResultWriter::append(const EventRow& row) { return append(tables_->events, row, false); }
+bool ResultWriter::append(const MetricRow& row) { return keep(tables_->metrics, row); }
 bool ResultWriter::append(const LayerRow& row) { return keep(tables_->layers, row); }
 bool ResultWriter::append(const NodeEvaluationRow& row) {
   return keep(tables_->node_evaluations, row);

@@ -56,6 +56,7 @@ namespace consim::record {
 using results::EvaluationRow;
 using results::EventRow;
 using results::LayerRow;
+using results::MetricRow;
 using results::NodeEvaluationRow;
 using results::NodeRow;
 using results::PhaseRow;
@@ -78,9 +79,10 @@ struct ResultHeader {
   std::int64_t evaluated_nodes = 0;     ///< columns of /node_evaluations; 0: no such group
   results::SamplesRecord samples = {};  ///< each node's shard; empty: no such group
   results::ModelRecord models = {};
-  std::int64_t phases = 0;    ///< maximum rows of /phases for close()
-  std::int64_t nodes = 0;     ///< maximum rows of /nodes
-  double flush_seconds = 10;  ///< wall-clock time; 0: at every row
+  std::int64_t phases = 0;                ///< maximum rows of /phases for close()
+  std::int64_t nodes = 0;                 ///< maximum rows of /nodes
+  double flush_seconds = 10;              ///< wall-clock time; 0: at every row
+  std::vector<std::string> metrics = {};  ///< columns of /metrics; none: no such group
 };
 
 /// How a run ended. `reason` explains an early end, and is truncated to 256 bytes.
@@ -123,9 +125,10 @@ class ResultWriter {
   bool append(const EvaluationRow& row);
   bool append(const EventRow& row);
   /// These precede the EvaluationRow of the same step and are flushed with it. They hold one value
-  /// for each of header.layers or header.evaluated_nodes, which must not be empty.
+  /// for each of header.layers, header.evaluated_nodes or header.metrics, which must not be empty.
   bool append(const LayerRow& row);
   bool append(const NodeEvaluationRow& row);
+  bool append(const MetricRow& row);
 
   /// Sets the totals, which the next flush stores.
   void set_totals(const Totals& totals) { totals_ = totals; }

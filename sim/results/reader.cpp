@@ -221,6 +221,14 @@ void read_layers(Inspection& inspection, std::vector<LayerRecord>& layers) {
   read_column("size", &LayerRecord::size);
 }
 
+void read_metric_names(Inspection& inspection, std::vector<std::string>& names) {
+  if (!exists(inspection.file(), "metrics")) return;
+  with_dataset(inspection, fixed_dataset("metrics", "name"), [&](const DatasetReader& reader) {
+    if (reader.shape().size() != 1) throw UnexpectedForm("isn't a list");
+    reader.read(names, {0, reader.shape().front()});
+  });
+}
+
 // Detects each optional part by its first column.
 OptionalParts present_parts(Hdf5Id file) {
   return {.estimates = exists(file, "steps/critical_distance"), .trace = exists(file, "events")};
@@ -236,6 +244,7 @@ void read_fixed(Inspection& inspection, ResultFile& result) {
   read_topology(inspection, result.topology);
   read_work(inspection, result.work);
   read_layers(inspection, result.layers);
+  read_metric_names(inspection, result.metrics);
   result.parts = present_parts(inspection.file());
 }
 

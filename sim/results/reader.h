@@ -53,8 +53,10 @@ struct ResultFile {
   std::vector<LayerRow> layer_rows;                 ///< one for each evaluation, or none
   std::vector<NodeEvaluationRow> node_evaluations;  ///< one for each evaluation, or none
   std::vector<EventRow> events;
-  std::vector<PhaseRow> phases;  ///< empty until the run has ended
-  std::vector<NodeRow> nodes;    ///< empty until the run has ended
+  std::vector<PhaseRow> phases;             ///< empty until the run has ended
+  std::vector<NodeRow> nodes;               ///< empty until the run has ended
+  std::vector<std::string> metrics = {};    ///< the names of the custom metrics
+  std::vector<MetricRow> metric_rows = {};  ///< one for each evaluation, or none
 };
 
 /// Calls visit(&ResultFile::MEMBER) for each table except the trace's events. If several tables
@@ -67,6 +69,7 @@ void for_each_table(const Visit& visit) {
   visit(&ResultFile::nodes);
   visit(&ResultFile::layer_rows);
   visit(&ResultFile::node_evaluations);
+  visit(&ResultFile::metric_rows);
 }
 
 /// Selects whether to read the trace, which may be much larger than the rest.

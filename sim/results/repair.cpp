@@ -135,7 +135,7 @@ void mend(const std::filesystem::path& copy, ResultFile& killed, RepairReport& r
   report.cut_columns = cut(file.id(), killed.steps) + cut(file.id(), killed.evaluations) +
                        cut(file.id(), killed.layer_rows) + cut(file.id(), killed.node_evaluations) +
                        cut(file.id(), killed.events) + cut(file.id(), killed.phases) +
-                       cut(file.id(), killed.nodes);
+                       cut(file.id(), killed.nodes) + cut(file.id(), killed.metric_rows);
   report.steps = std::ssize(killed.steps);
   report.evaluations = std::ssize(killed.evaluations);
   drop_unfinished_models(file.id());

@@ -239,6 +239,27 @@ inline constexpr auto kColumns<NodeEvaluationRow> = std::to_array<Column<NodeEva
      &NodeEvaluationRow::local_test_accuracy_before_mixing, Presence::kAdded},
 });
 
+/// A row of /metrics: one value for each of the caller's own metrics, at an evaluation.
+struct MetricRow {
+  std::int64_t step = 0;
+  std::vector<double> test = {};
+  std::vector<double> local_test_mean = {}, local_test_min = {}, local_test_max = {};
+
+  template <class Archive>
+  void persist(Archive& archive) {
+    persist_columns(archive, *this, 5);
+  }
+};
+template <>
+inline constexpr auto kColumns<MetricRow> = std::to_array<Column<MetricRow>>({
+    {"step", "1", "logical steps done", &MetricRow::step},
+    {"test", "1", "metric of the averaged model on the test samples", &MetricRow::test},
+    {"local_test_mean", "1", "mean of the metric over the nodes' own models",
+     &MetricRow::local_test_mean},
+    {"local_test_min", "1", "its lowest value among the nodes", &MetricRow::local_test_min},
+    {"local_test_max", "1", "its highest value among the nodes", &MetricRow::local_test_max},
+});
+
 /// A row of /phases. `start` and `end` are logical steps, and `end` is exclusive.
 struct PhaseRow {
   std::int64_t phase = 0;

@@ -37,6 +37,8 @@ constexpr auto kFixedDatasets = std::to_array<DatasetText>({
     {"layers", "offset", "1", "layer", "offset of the layer in a node's flat parameter vector"},
     {"layers", "size", "1", "layer", "number of parameters in the layer"},
     {"node_evaluations", "node", "1", "node", "number of the node, from 0"},
+    {"metrics", "metric", "1", "metric", "number of the custom metric, from 0"},
+    {"metrics", "name", "1", "metric", "name of the custom metric"},
     {"samples", "sample", "1", "sample", "number of the training sample, from 0"},
     {"samples", "node_of_sample", "1", "sample", "node that holds the sample; -1: none"},
     {"samples", "node", "1", "node", "number of the node, from 0"},
@@ -121,6 +123,15 @@ Table<NodeEvaluationRow> table_of<NodeEvaluationRow>() {
           true,
           kColumns<NodeEvaluationRow>,
           "node"};
+}
+template <>
+Table<MetricRow> table_of<MetricRow>() {
+  return {"metrics",
+          "a row for each evaluation, a column for each custom metric",
+          16,
+          true,
+          kColumns<MetricRow>,
+          "metric"};
 }
 template <>
 Table<EventRow> table_of<EventRow>() {

@@ -54,6 +54,8 @@ Table<LayerRow> table_of<LayerRow>();
 template <>
 Table<NodeEvaluationRow> table_of<NodeEvaluationRow>();
 template <>
+Table<MetricRow> table_of<MetricRow>();
+template <>
 Table<EventRow> table_of<EventRow>();
 template <>
 Table<PhaseRow> table_of<PhaseRow>();
@@ -72,7 +74,7 @@ struct DatasetText {
 };
 
 /// Returns the datasets that are written once, in their order: the scenario, and those of
-/// /topology, /work, /layers and /node_evaluations.
+/// /topology, /work, /layers, /node_evaluations and /metrics.
 std::span<const DatasetText> fixed_datasets();
 /// Returns the description of a dataset, which must exist.
 const DatasetText& fixed_dataset(std::string_view group, std::string_view name);
@@ -134,7 +136,7 @@ std::int64_t row_checksum(const Row& row, std::span<const Column<Row>> columns) 
 }
 
 // Visits the rows of a result in the order in which the run produced them: the row of a step, then
-// its rows of layers and nodes, then its evaluation.
+// its rows of layers, nodes and metrics, then its evaluation.
 //
 //   in_run_order({file.steps, file.evaluations, file.layer_rows, file.node_evaluations},
 //                [&](const auto& row) { writer.append(row); });
@@ -146,6 +148,7 @@ struct RowsOfRun {
   std::span<const EvaluationRow> evaluations;
   std::span<const LayerRow> layers;          ///< one per evaluation, or none
   std::span<const NodeEvaluationRow> nodes;  ///< one per evaluation, or none
+  std::span<const MetricRow> metrics = {};   ///< one per evaluation, or none
 };
 
 /// `append` is called with each row.
@@ -160,6 +163,8 @@ void in_run_order(const RowsOfRun& rows, const Append& append) {
         append(rows.layers[layer]);
       for (; node < rows.nodes.size() && rows.nodes[node].step <= now; ++node)
         append(rows.nodes[node]);
+      if constexpr (requires { append(MetricRow{}); })
+        if (evaluation < rows.metrics.size()) append(rows.metrics[evaluation]);
       append(rows.evaluations[evaluation]);
     }
   };

@@ -84,7 +84,7 @@ class Data(unittest.TestCase):
                 return len(X)
 
         forms = {
-            "a list of datasets; expected one dataset": data.random_split(WHOLE, [32, 32]),
+            "2 datasets for 4 nodes": data.random_split(WHOLE, [32, 32]),
             "an IterableDataset": Stream(),
             "a dict with the keys image, label; expected a pair": [{"image": x, "label": y} for x, y in WHOLE],
             "a tuple of 3 values": data.TensorDataset(X, X, Y),

@@ -36,6 +36,10 @@ class Documentation(unittest.TestCase):
         perplexity = run_examples(DOCS / "step-functions.md", {})["result"].evaluations.test_perplexity
         self.assertLess(perplexity.iloc[-1], 0.5 * perplexity.iloc[0])
 
+    def test_the_guide_to_non_iid_data_scores_clients_on_their_own_samples(self):
+        last = run_examples(DOCS / "non-iid.md", {})["personal"].evaluations.iloc[-1]
+        self.assertGreater(last.local_test_accuracy_mean, 0.7)
+
     def test_the_notebook_runs_and_says_what_it_shows(self):
         notebook = json.loads((DOCS / "first-steps.ipynb").read_text(encoding="utf-8"))
         names = {}
@@ -71,6 +75,12 @@ class Documentation(unittest.TestCase):
 
         guide = run_examples(DOCS / "python.md", dict(tutorial))
         self.assertEqual((guide["built_in"].status, guide["own_loss"].status), ("complete", "complete"))
+
+        rates = run_examples(DOCS / "optimizers.md", dict(tutorial))
+        self.assertEqual(rates["annealed"].steps.learning_rate[0], 3e-3)
+        self.assertEqual(rates["tunable"].steps.learning_rate.max(), 0.01)
+        last = run_examples(DOCS / "metrics.md", dict(tutorial))["measured"].evaluations.iloc[-1]
+        self.assertTrue(0.5 < last.test_recall <= last.test_accuracy)
 
         rules = run_examples(DOCS / "python-algorithms.md", dict(tutorial))
         self.assertEqual(rules["corrected"].status, "complete")

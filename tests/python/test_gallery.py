@@ -1,5 +1,6 @@
 """Every script in docs/gallery runs, and shows the finding that docs/gallery.md states."""
 
+import copy
 import os
 import pathlib
 import runpy
@@ -9,10 +10,47 @@ from typing import Any
 
 import matplotlib
 import matplotlib.pyplot as plt
+import reference
+import torch
+from environment import current
+from torch.nn.utils import parameters_to_vector, vector_to_parameters
+
+import consim
 
 matplotlib.use("Agg")
 
 GALLERY = pathlib.Path(__file__).resolve().parents[2] / "docs" / "gallery"
+
+
+class Loop:
+    """The oracle for a script's rule: a model for each node, which trains on the samples that consim's nodes drew."""
+
+    def __init__(self, found: dict[str, Any], rule: Any, steps: int = 10, **keys: Any) -> None:
+        task = found.get("task") or {name: found[name] for name in ("model", "loss", "train", "test")}
+        keys = {**task.get("set", {}), **keys, "run.steps": steps, "output.models": "all"}
+        with reference.recorded_schedule() as self.schedule:
+            self.result = consim.run(found["scenario"], **{**task, "threads": 1, "set": keys}, rule=rule)
+        self.loss, self.rate, train = task["loss"], self.result.steps.learning_rate[0], task["train"]
+        self.data = train if isinstance(train, tuple) else [*map(torch.cat, zip(*(one.tensors for one in train)))]
+        self.models = [copy.deepcopy(task["model"]) for _ in range(found["scenario"]["topology"]["nodes"])]
+        self.x = torch.stack([parameters_to_vector(one.parameters()).detach() for one in self.models])
+
+    def gradients(self, step: int) -> torch.Tensor:
+        """Returns a row for each node, at `x`."""
+        rows = []
+        for node, model in enumerate(self.models):
+            vector_to_parameters(self.x[node].clone(), model.parameters())
+            inputs, targets = (part[self.schedule[node, step][1]] for part in self.data)
+            rows.append(
+                parameters_to_vector(torch.autograd.grad(self.loss(model(inputs), targets), [*model.parameters()]))
+            )
+        return torch.stack(rows)
+
+    def simulated(self) -> torch.Tensor:
+        """Returns the final parameters of consim's nodes."""
+        names = [name for name, _ in self.models[0].named_parameters()]
+        states = [self.result.state_dict(node=node) for node in range(len(self.models))]
+        return torch.stack([parameters_to_vector([state[name] for name in names]) for state in states])
 
 
 class Gallery(unittest.TestCase):
@@ -100,6 +138,90 @@ class Gallery(unittest.TestCase):
         error_of_zero = found["y"].square().mean().item()
         self.assertLess(found["errors"]["gossip in every step"], 0.2 * error_of_zero)
         self.assertGreater(found["errors"]["one average at the end"], error_of_zero)
+
+    # The comparisons with Loop have the default tolerance for float32, since they take only ten steps.
+
+    def test_fedbn(self) -> None:
+        found = self.run_script("fedbn")
+        shared, private = (line.get_ydata()[-1] for line in plt.gca().lines)
+        self.assertGreater(private, max(0.85, shared + 0.2))
+        loop = Loop(found, found["FedBN"](["0.*"]))
+        for step in range(10):
+            loop.x -= loop.rate * loop.gradients(step)
+            if step % 2 == 1:
+                loop.x[:, 16:] = loop.x[:, 16:].mean(0)  # batch norm has the first 16 parameters
+        torch.testing.assert_close(loop.simulated(), loop.x)
+
+    def test_dp_fedavg(self) -> None:
+        found = self.run_script("dp_fedavg")
+        none, some, much = (line.get_ydata()[-1] for line in plt.gca().lines)
+        self.assertTrue(none > 0.9 and none > some > much and some > 0.7, (none, some, much))
+        loop = Loop(found, found["DpFedAvg"](noise=0, clip=0.1))
+        for step in range(10):
+            anchor = loop.x.clone() if step % 5 == 0 else anchor  # noqa: F821
+            loop.x -= loop.rate * loop.gradients(step)
+            if step % 5 == 4:
+                loop.x = anchor + (loop.x - anchor).renorm(2, 0, 0.1).mean(0)
+        torch.testing.assert_close(loop.simulated(), loop.x)
+        plain, noisy = (Loop(found, found["DpFedAvg"](noise), steps=5).simulated()[0] for noise in (0, 2))
+        # The mean update has the deviation 2 × 0.5 / 8. Its estimate from 68 parameters has a standard error of 9 %.
+        self.assertAlmostEqual(float((noisy - plain).std()) / (2 * 0.5 / 8), 1, delta=0.27)
+
+    def test_krum(self) -> None:
+        found = self.run_script("krum")
+        self.assertGreater(found["accuracy"]["Krum"], max(0.8, found["accuracy"]["mean (D-SGD)"] + 0.3))
+        loop = Loop(found, found["Krum"], **{"cluster.attackers": {"kind": "none"}})
+        for step in range(10):
+            models = list(loop.x - loop.rate * loop.gradients(step))
+            loop.x[:] = min(models, key=lambda a, models=models: sum(sorted(a.dist(b) ** 2 for b in models)[1:5]))
+        torch.testing.assert_close(loop.simulated(), loop.x)
+
+    def test_error_feedback(self) -> None:
+        found = self.run_script("error_feedback")
+        plain, signs, feedback = found["final"].values()
+        self.assertLess(feedback.test_loss, 1.02 * plain.test_loss)
+        self.assertGreater(signs.test_loss, 1.1 * plain.test_loss)
+        self.assertEqual(plain.bytes_sent * 7, feedback.bytes_sent * 68)  # 17 bits and a scale, instead of 17 floats
+        loop, error = Loop(found, found["ScaledSign"](True)), 0
+        for step in range(10):
+            wanted = loop.gradients(step) + error
+            sent = wanted.norm(1, 1, keepdim=True) / 17 * wanted.sign()
+            loop.x, error = loop.x - loop.rate * sent.mean(0), wanted - sent
+        torch.testing.assert_close(loop.simulated(), loop.x)
+
+    def test_sparta(self) -> None:
+        found = self.run_script("sparta")
+        rare, some, half = found["distance"].values()
+        self.assertTrue(rare > 1.5 * some and some > 3 * half, (rare, some, half))
+        loop = Loop(found, found["Sparta"](0.05), steps=1)
+        loop.x -= loop.rate * loop.gradients(0)
+        averaged = (loop.simulated() == loop.simulated()[0]).all(0)
+        self.assertEqual(averaged.sum(), 10)
+        torch.testing.assert_close(loop.simulated(), torch.where(averaged, loop.x.mean(0), loop.x))
+
+    @current
+    def test_causal_lm(self) -> None:
+        with reference.recorded_schedule() as schedule:
+            found = self.run_script("causal_lm")
+        task, result = found["task"], found["result"]
+        self.assertLess(result.evaluations.test_perplexity.iloc[-1], 3)
+        models = [copy.deepcopy(task["model"]) for _ in range(4)]
+        optimizers = [task["optimizer"](model) for model in models]
+        schedulers = [task["scheduler"](optimizer) for optimizer in optimizers]
+        for step in range(6):
+            losses = []
+            for node, model in enumerate(models):
+                torch.manual_seed(schedule[node, step][0])
+                losses.append(model(**task["collate_fn"]([task["train"][i] for i in schedule[node, step][1]])).loss)
+                model.zero_grad()
+                losses[-1].backward()
+                optimizers[node].step()
+                schedulers[node].step()
+            # Adam turns the rounding errors of gradients that should be 0 into steps, but those don't move the loss.
+            self.assertAlmostEqual(result.steps.train_loss[step], sum(losses).item() / 4, delta=1e-4)
+            x = torch.stack([parameters_to_vector(model.parameters()).detach() for model in models])
+            for model, mixed in zip(models, (x + x.roll(1, 0) + x.roll(-1, 0)) / 3):
+                vector_to_parameters(mixed, model.parameters())
 
 
 if __name__ == "__main__":

@@ -120,6 +120,7 @@ VALUES: dict[str, list[Any]] = {
     "phase": [[{"until": 0.5}, {}]],
     "phase.0.algorithm": [{"kind": "allreduce"}],
     "phase.0.topology": [{"family": "star", "nodes": 4}],
+    "optimizer.learning_rate.decay_fraction": [0.75],
     "run.end_after_phase": [0],
     "output.messages": [[{"from": 0, "to": 1}]],
     "output.path": ["{folder}/other.h5"],
@@ -149,6 +150,7 @@ NEEDS: dict[str, dict[str, Any]] = {
     "run.evaluate_before_mixing": {"run.evaluate_local_models": "end"},
     "run.local_samples": {"run.evaluate_local_models": "end"},
     "run.sharpness": {"run.gradient_samples": 2, "run.steps": 1},
+    "optimizer.learning_rate.decay_fraction": {"optimizer.learning_rate.schedule": "wsd"},
     "run.stop_when": {"run.evaluate_every_epochs": 1},
 }
 
@@ -210,6 +212,8 @@ EXCEPTIONS = {
     r"schema": "it has only one value",
     r"name|cluster\.device\.(description|sources)": "they are labels for readers",
     r".*\.model\[given\].*|algorithm\[given\](\.name|\.identity)?": "consim.run fills them in from model= and rule=",
+    r"optimizer\[given\].*|workload.*\.partition\[given\]": "consim.run sets them from its arguments",
+    r"run\.stop_when\.(metric|at_least|at_most)": "they need metrics=; see test_callbacks.py",
     r"algorithm\[library\].*": "it needs a compiled algorithm, whose keys are its own",
     r"algorithm\[sgp\]\.mixing_scale": "push-sum rejects every value but the default",
     r"run\.checkpoint_every_(epochs|steps)": "a complete run removes its checkpoint; the tests of resuming use them",
@@ -410,11 +414,22 @@ class Arguments(unittest.TestCase):
         "test": (X[:8], Y[:8]),
         "step": lambda model, batch: nn.functional.cross_entropy(model(batch[0]) + model(batch[0]), batch[1]),
         "collate_fn": lambda samples: torch.utils.data.default_collate(samples + samples[:1]),
+        "local_test": [torch.utils.data.TensorDataset(X[:2], Y[:2])] * 4,
+        "partition": [[0, 1], [2, 3], [4, 5], [6, 7]],
+        "optimizer": torch.optim.Adam,
+        "scheduler": lambda optimizer: torch.optim.lr_scheduler.StepLR(optimizer, 1),
+        "metrics": {"mean": lambda outputs, targets: outputs.mean()},
+        "callbacks": [lambda row: row["step"] > 0],
         "rule": rules.AllReduce,
         "set": {"topology.nodes": 3},
         "threads": 3,
     }
-    REQUIRED_BY: ClassVar = {"step": {"loss": None}, "collate_fn": dict.fromkeys(("train", "test"), list(zip(X, Y)))}
+    REQUIRED_BY: ClassVar = {
+        "step": {"loss": None},
+        "collate_fn": dict.fromkeys(("train", "test"), list(zip(X, Y))),
+        "scheduler": {"optimizer": torch.optim.Adam},
+        **{name: {} for name in ("local_test", "partition", "optimizer", "metrics")},
+    }
     # These don't change the result, and have tests of their own below.
     TESTED_APART = ("scenario", "output", "processes", "device", "resume", "overwrite", "version", "progress")
 
@@ -427,10 +442,12 @@ class Arguments(unittest.TestCase):
                     continue  # a model requires both, and only the shape of a batch affects the time
                 with self.subTest(run=run, argument=name):
                     common = {**arguments, **(self.REQUIRED_BY.get(name, {}) if arguments else {}), "threads": 1}
+                    if name == "callbacks" and not run.startswith("timing"):
+                        common["set"] = {"run.evaluate_every_steps": 2, "run.evaluate_every_epochs": 0}
                     after = Outcome(scenario, **{**common, name: self.OTHER[name]})
                     if name in (*CUSTOM, *self.REQUIRED_BY) and not arguments:  # they go together
                         self.assertIn("missing", after.error)
-                    elif name == "collate_fn":
+                    elif name in ("collate_fn", "scheduler", "callbacks") and not after.warns_of(name):
                         self.assertTrue(after.differs_from(Outcome(scenario, **common)))
                     else:
                         self.assertTrue(after.warns_of(name) or after.differs_from(before))

@@ -71,6 +71,25 @@ BOOST_AUTO_TEST_CASE(the_other_schedules_follow_their_formulas_after_the_warm_up
   BOOST_TEST(rate.at(10'000) == 0.4 / 10, boost::test_tools::tolerance(1e-15));
 }
 
+// All values are exact in binary.
+BOOST_AUTO_TEST_CASE(the_linear_schedules_reach_their_end_with_the_run) {
+  LearningRate rate{.peak = 1.25,
+                    .schedule = consim::sim::Decay::kLinear,
+                    .end = 0.25,
+                    .run = {.steps = 80},
+                    .warmup_steps = 16};
+  BOOST_TEST(rate.at(8) == 0.625);
+  BOOST_TEST(rate.at(16) == 1.25);
+  BOOST_TEST(rate.at(48) == 0.75);
+  BOOST_TEST(rate.at(99) == 0.25);
+  rate.schedule = consim::sim::Decay::kWarmupStableDecay;
+  rate.decay_fraction = 0.25;
+  BOOST_TEST(rate.at(8) == 0.625);
+  BOOST_TEST(rate.at(60) == 1.25);
+  BOOST_TEST(rate.at(75) == 0.5);
+  BOOST_TEST(rate.at(80) == 0.25);
+}
+
 BOOST_AUTO_TEST_CASE(without_warm_up_and_decay_the_rate_is_the_peak) {
   BOOST_TEST(LearningRate{.peak = 0.3}.at(0) == 0.3);
   BOOST_TEST(LearningRate{.peak = 0.3}.at(1 << 30) == 0.3);

@@ -99,6 +99,37 @@ BOOST_AUTO_TEST_CASE(an_update_acts_on_x_as_it_is_then_with_the_gradient_of_the_
   BOOST_TEST(largest_difference(mixed.parameters(0), expected) < 1e-14);
 }
 
+BOOST_AUTO_TEST_CASE(a_function_reads_messages_and_runs_before_a_checkpoint) {
+  struct Shift final : sim::TensorFunction {  // sum <- sum + x, x <- received
+    void call(const sim::ParameterLayout&, std::span<const sim::ConstRow> in,
+              std::span<const sim::Row> out) const override {
+      for (std::size_t j = 0; j < 2000; ++j) {
+        out[0].as<double>()[j] = in[0].as<double>()[j];
+        out[1].as<double>()[j] =
+            in[1].as<double>()[j] + (in[2].size() > 0 ? in[2].as<double>()[j] : 0);
+      }
+    }
+  };
+  for (const int threads : {1, 4}) {
+    Swarm::Config with_sum = config(threads);
+    const sim::Variable total = with_sum.variables.declare("sum");
+    const sim::FunctionCall shift{std::make_shared<Shift>(), {kModel, total}};
+    Swarm swarm(toy(sim::Scalar::kDouble), with_sum), loaded(toy(sim::Scalar::kDouble), with_sum);
+    const Vector own = swarm.parameters(0), other = swarm.parameters(1);
+    for (std::uint32_t step = 0; step < 2; ++step) {  // node 0 is ahead, so its last call waits
+      swarm.call(0, shift, std::array{Term{swarm.share(1, kModel), 1}});
+      swarm.end_step(0, step);
+    }
+    base::Saver saver;
+    swarm.save(saver);
+    const std::string state = saver.take();
+    base::Loader loader(state);
+    loaded.load(loader);
+    BOOST_TEST(loaded.parameters(0) == other);
+    BOOST_TEST(loaded.values(0, total) == sum(1, own, 1, other));
+  }
+}
+
 BOOST_AUTO_TEST_CASE(an_average_is_one_row_for_all_nodes) {
   for (const int threads : {1, 4}) {
     Swarm swarm(toy(sim::Scalar::kFloat), config(threads));

@@ -1,0 +1,68 @@
+"""Runs the functions that a rule queues with `Outbox.call`. The engine's side is python/engine/rule_bindings.cpp."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Sequence
+from typing import Any
+
+import numpy
+import torch
+from torch import Tensor
+
+from consim import _engine, torch_state
+from consim.nested import tensors_in
+
+Shapes = Sequence[tuple[str, Sequence[int]]]
+
+_draws: dict[Any, bool] = {}  # by code object: whether it has drawn random numbers, which affects only the speed
+
+
+class Call:
+    """One call of a function. It gets copies of the rows, so it may keep them, and can be repeated with a seed."""
+
+    def __init__(self, function: Callable[..., Any], step: _engine.Step, seed: int, by_name: bool) -> None:
+        if not callable(function):
+            raise TypeError(f"out.call takes a function, not {type(function).__name__}")
+        self._function, self._step, self._seed, self.by_name = function, step, seed, by_name
+        self._name = getattr(function, "__name__", type(function).__name__)
+
+    def __call__(self, inputs: list[numpy.ndarray], outputs: list[numpy.ndarray], shapes: Shapes) -> None:
+        """`inputs` are the rows that it reads, and the previous values of `outputs`. An empty row stands for zeros."""
+        code = getattr(self._function, "__code__", type(self._function))
+        with torch_state.plain_modes(threads=1), torch.no_grad():
+            if _draws.get(code) is False:
+                if not torch_state.unseeded(lambda: self._run(inputs, outputs, shapes))[1]:
+                    return
+            with torch_state.seeded(self._seed):
+                before = torch_state.generator_states()
+                self._run(inputs, outputs, shapes)
+                _draws[code] = _draws.get(code) or torch_state.generator_states() != before
+
+    def _run(self, inputs: list[numpy.ndarray], outputs: list[numpy.ndarray], shapes: Shapes) -> None:
+        rows = [torch.from_numpy(one.copy() if one.size else numpy.zeros_like(outputs[0])) for one in inputs]
+        arguments = [_by_name(row, shapes) if self.by_name else row[:] for row in rows]
+        addresses = [one.data_ptr() for one in tensors_in(arguments)]
+        returned = self._function(self._step, *arguments)
+        reads = len(inputs) - len(outputs)
+        if [one.data_ptr() for one in tensors_in(arguments)] != addresses:
+            self._fail("replaces a tensor; change it in place, as with .copy_(…)")
+        if not set(map(id, tensors_in(returned))) <= set(map(id, tensors_in(arguments[reads:]))):
+            self._fail("returns a tensor, which would be lost; change those of writes in place, as with .copy_(…)")
+        for k, (row, given) in enumerate(zip(rows[:reads], inputs)):
+            if (_bits(row.numpy()) != (_bits(given) if given.size else 0)).any():
+                self._fail(f"changes reads[{k}]; list that variable in writes instead")
+        for row, out in zip(rows[reads:], outputs):
+            out[:] = row.numpy()
+
+    def _fail(self, problem: str) -> None:
+        raise _engine.InputError(f"rule: the function {self._name} of out.call {problem}")
+
+
+def _by_name(row: Tensor, shapes: Shapes) -> dict[str, Tensor]:
+    parts = row.split([math.prod(shape) for _, shape in shapes])
+    return {name: part.view(list(shape)) for (name, shape), part in zip(shapes, parts)}
+
+
+def _bits(row: numpy.ndarray) -> numpy.ndarray:
+    return row.view(f"i{row.itemsize}")

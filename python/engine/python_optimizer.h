@@ -1,0 +1,43 @@
+// A torch.optim optimizer for the engine. The Python side is python/consim/optimizers.py.
+//
+//   put_optimizer(task.attr("optimizer"), scenario);         // optimizer.kind = "given"
+//   const PythonOptimizer optimizer(training.attr("optimizer"), layout, scenario.seed);
+//
+// The methods may be called without the GIL, and throw CallbackError for a Python exception.
+#pragma once
+
+#include <nanobind/nanobind.h>
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "python/engine/callback.h"
+#include "scenarios/scenario.h"
+#include "sim/learning/custom_optimizer.h"
+
+namespace consim::python {
+
+class PythonOptimizer final : public sim::CustomOptimizer {
+ public:
+  /// `layout` must outlive it. Requires the GIL.
+  PythonOptimizer(nb::object optimizer, const sim::ParameterLayout& layout, std::uint64_t seed)
+      : optimizer_(std::move(optimizer)), layout_(layout), seed_(seed) {}
+
+  std::vector<sim::OperatorWork> work(bool foreach) const override;
+  std::int64_t state_bytes() const override;
+  std::vector<double> learning_rates(std::int64_t steps) const override;
+  std::unique_ptr<sim::NodeOptimizers> start() const override;
+
+ private:
+  HeldObject optimizer_;
+  const sim::ParameterLayout& layout_;
+  std::uint64_t seed_;
+};
+
+/// Replaces the scenario's optimizer by the caller's, an optimizers.Recipe. Returns notes on the
+/// keys that lose their effect. Throws InputError for keys that need a built-in optimizer.
+std::vector<std::string> put_optimizer(const nb::object& recipe, scenarios::Scenario& scenario);
+
+}  // namespace consim::python

@@ -1,0 +1,275 @@
+#include "python/engine/rule_bindings.h"
+
+#include <nanobind/stl/optional.h>
+#include <nanobind/stl/pair.h>
+#include <nanobind/stl/string.h>
+#include <nanobind/stl/vector.h>
+
+#include <algorithm>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "base/hash.h"
+#include "base/random.h"
+#include "python/engine/arrays.h"
+#include "python/engine/callback.h"
+
+namespace consim::python {
+
+RunningHook& running_hook() {
+  thread_local RunningHook hook;
+  return hook;
+}
+
+namespace {
+
+using namespace nb::literals;
+using sim::Outbox;
+using sim::RuleStep;
+
+// Converts a Term, a variable, or a pair (variable, weight).
+sim::Term term_of(nb::handle value) {
+  if (nb::isinstance<sim::Term>(value)) return nb::cast<sim::Term>(value);
+  if (nb::isinstance<Variable>(value)) return sim::own(nb::cast<Variable>(value).id);
+  double weight = 0;
+  if (nb::isinstance<nb::tuple>(value) && nb::len(value) == 2 &&
+      nb::isinstance<Variable>(value[0]) && nb::try_cast(value[1], weight))
+    return sim::own(nb::cast<Variable>(value[0]).id, weight);
+  throw nb::type_error(
+      "a term must be a variable or a pair (variable, weight), such as (self.x, 0.5)");
+}
+
+sim::Slice slice_of(const std::optional<std::pair<int, int>>& fragment) {
+  const auto [number, count] = fragment.value_or(std::pair(0, 1));
+  if (number < 0 || number >= count || count > 0xffff)
+    throw nb::value_error("fragment must be (k, count) with 0 <= k < count <= 65535");
+  return {static_cast<std::uint16_t>(number), static_cast<std::uint16_t>(count)};
+}
+
+void combine(Outbox& outbox, Variable out, const nb::args& terms, const nb::kwargs& options) {
+  const nb::object fragment = options.attr("pop")("fragment", nb::none());
+  if (options.size() > 0) throw nb::type_error("the only keyword argument is fragment=(k, count)");
+  if (out.id == sim::kGradient) throw nb::value_error("the gradient is read-only");
+  std::vector<sim::Term> all;
+  all.reserve(terms.size());
+  for (nb::handle term : terms) all.push_back(term_of(term));
+  outbox.combine(out.id, all, slice_of(nb::cast<std::optional<std::pair<int, int>>>(fragment)));
+}
+
+// The Python side is python/consim/tensor_calls.py.
+class PythonFunction final : public sim::TensorFunction {
+ public:
+  explicit PythonFunction(nb::object call) : call_(std::move(call)) {}
+
+  void call(const sim::ParameterLayout& layout, std::span<const sim::ConstRow> inputs,
+            std::span<const sim::Row> outputs) const override {
+    const nb::gil_scoped_acquire lock;
+    nb::list from, to, shapes;
+    for (const sim::ConstRow row : inputs) from.append(view_of(row));
+    for (const sim::Row row : outputs) to.append(view_of(row));
+    if (nb::cast<bool>(call_->attr("by_name")))
+      for (const sim::ParameterBlock& block : layout.blocks)
+        shapes.append(nb::make_tuple(block.name, block.shape));
+    python::call(*call_, from, to, shapes);
+  }
+
+ private:
+  HeldObject call_;
+};
+
+// Returns a seed that differs between all calls of a run.
+std::uint64_t next_seed(RunningHook& hook) {
+  base::Hash64 seed;
+  for (const std::uint64_t part : {hook.step.seed, hook.place, hook.calls++}) seed.add(part);
+  const base::DrawPlace at{static_cast<std::uint64_t>(hook.step.node), hook.step.number};
+  return base::RandomStream(seed.value(), base::Purpose::kRule, at).bits64() >> 1;
+}
+
+void queue_call(Outbox& outbox, const nb::object& function, const nb::object& reads,
+                const nb::object& writes, bool by_name) {
+  if (!nb::isinstance<nb::iterable>(reads) || !nb::isinstance<nb::iterable>(writes))
+    throw nb::type_error("reads and writes are lists of variables, such as writes=[self.x]");
+  std::vector<sim::Term> terms;
+  for (nb::handle one : reads)
+    if (terms.emplace_back(term_of(one)).weight != 1)
+      throw nb::value_error("reads takes no weights; apply them in the function");
+  sim::FunctionCall call;
+  for (nb::handle one : writes) {
+    if (!nb::isinstance<Variable>(one))
+      throw nb::type_error("writes takes the node's own variables, such as writes=[self.x]");
+    const sim::Variable variable = nb::cast<Variable>(one).id;
+    if (variable == sim::kGradient) throw nb::value_error("the gradient is read-only");
+    if (std::ranges::count(call.writes, variable) > 0)
+      throw nb::value_error("writes lists a variable twice");
+    call.writes.push_back(variable);
+  }
+  if (call.writes.empty()) throw nb::value_error("writes is empty, so the call has no effect");
+  RunningHook& hook = running_hook();
+  hook.use.reads_rate = true;  // the function may, but later
+  const nb::object make = nb::module_::import_("consim.tensor_calls").attr("Call");
+  call.function = std::make_shared<PythonFunction>(
+      make(function, RuleStep(hook.step), next_seed(hook), by_name));
+  outbox.call(std::move(call), terms);
+}
+
+// Binds former names as aliases of the current ones.
+void keep_former_names(nb::handle type,
+                       std::initializer_list<std::pair<const char*, const char*>> names) {
+  for (const auto& [former, now] : names) nb::setattr(type, former, nb::getattr(type, now));
+}
+
+void bind_elementwise(nb::class_<Outbox>& type) {
+  using sim::Function;
+  const auto binary = [](Function function) {
+    return [function](Outbox& outbox, Variable out, Variable a, Variable b, double lowest) {
+      outbox.map(out.id, {function, a.id, b.id, lowest});
+    };
+  };
+  const auto unary = [](Function function) {
+    return [function](Outbox& outbox, Variable out, Variable a) {
+      outbox.map(out.id, {function, a.id, a.id});
+    };
+  };
+  type.def(
+          "multiply",
+          [](Outbox& outbox, Variable out, Variable a, Variable b) {
+            outbox.map(out.id, {Function::kMultiply, a.id, b.id});
+          },
+          "out"_a, "a"_a, "b"_a, "Multiplies elementwise: out ← a · b.")
+      .def("maximum", binary(Function::kMaximum), "out"_a, "a"_a, "b"_a, "floor"_a = 0.0,
+           "Takes the elementwise maximum: out ← max(a, b, floor).")
+      .def("div_sqrt", binary(Function::kDivSqrt), "out"_a, "a"_a, "b"_a, "floor"_a = 0.0,
+           "Divides by a square root elementwise: out ← a / √max(b, floor).")
+      .def("sign", unary(Function::kSign), "out"_a, "a"_a,
+           "Takes the elementwise sign: out ← sign(a).")
+      .def("normalize", unary(Function::kNormalize), "out"_a, "a"_a,
+           "Scales to unit norm: out ← a / ‖a‖₂.")
+      // These two are not plain aliases, since their keyword has its former name too.
+      .def("greatest", binary(Function::kMaximum), "out"_a, "a"_a, "b"_a, "least"_a = 0.0,
+           "Former name of `maximum`.")
+      .def("over_root", binary(Function::kDivSqrt), "out"_a, "a"_a, "b"_a, "least"_a = 0.0,
+           "Former name of `div_sqrt`.");
+}
+
+void bind_outbox(nb::module_& module) {
+  nb::class_<Outbox> type(
+      module, "Outbox",
+      "Queue of operations on one node's variables, which the engine later executes in order.");
+  type.def(
+          "apply",
+          [](Outbox& outbox, Variable direction) {
+            running_hook().use.applies = true;
+            outbox.apply(direction.id);
+          },
+          "direction"_a = Variable{sim::kGradient},
+          "Takes an optimizer step on x, with `direction` as the gradient.")
+      .def("combine", &combine,
+           "Sets the first argument to the sum of the others: variables, pairs (variable, weight) "
+           "or terms of a message.\n\n"
+           "    out.combine(self.v, (self.v, 0.9), self.gradient)      # v ← 0.9 v + g")
+      .def("call", &queue_call, "function"_a, "reads"_a = nb::tuple(), "writes"_a = nb::tuple(),
+           "by_name"_a = false,
+           "Calls function(step, *reads, *writes) with tensors; it changes `writes` in place.")
+      .def(
+          "zero", [](Outbox& outbox, Variable variable) { outbox.zero(variable.id); },
+          "Sets a variable to zero and releases its memory.")
+      .def(
+          "compress",
+          [](Outbox& outbox, Variable variable, Variable factors) {
+            outbox.compress(variable.id, factors.id);
+          },
+          "variable"_a, "factors"_a = Variable{sim::kModel},
+          "Compresses a variable in place, with the compressor that `Rule.variables` gives it. "
+          "Low-rank compression keeps its factors in the variable `factors`.");
+  bind_elementwise(type);
+  keep_former_names(type, {{"forget", "zero"}, {"product", "multiply"}, {"unit", "normalize"}});
+}
+
+// Wraps a member of RuleStep that depends on the learning rate, and records that it is read.
+template <class... Arguments>
+auto of_rate(auto member) {
+  return [member](const RuleStep& step, Arguments... arguments) -> double {
+    running_hook().use.reads_rate = true;
+    return std::invoke(member, step, arguments...);
+  };
+}
+
+void bind_step(nb::module_& module) {
+  nb::class_<RuleStep> type(module, "Step", "Read-only information about a node's current step.");
+  type.def_ro("node", &RuleStep::node, "Index of the node, from 0.")
+      .def_ro("number", &RuleStep::number, "Index of the step in the run, from 0.")
+      .def_prop_ro(
+          "first", [](const RuleStep& step) { return step.kind.first; },
+          "Whether this is the first step of its phase.")
+      .def_prop_ro(
+          "periodic", [](const RuleStep& step) { return step.kind.periodic; },
+          "Whether this is the last of `Rule.period` steps.")
+      .def_prop_ro("learning_rate", of_rate(&RuleStep::learning_rate),
+                   "Learning rate η of this step.")
+      .def_prop_ro("last_learning_rate", of_rate(&RuleStep::last_rate),
+                   "Learning rate of the previous step.")
+      .def_ro("done", &RuleStep::done, "Number of steps of the phase so far, including this one.")
+      .def_ro("steps", &RuleStep::steps, "Total number of steps of the phase.")
+      .def_ro("progress", &RuleStep::progress, "Completed fraction of the phase: done / steps.")
+      .def_ro("weight", &RuleStep::weight, "Push-sum weight of x, if `Rule.mixing` is push_sum.")
+      .def("div_lr", of_rate<double>(&RuleStep::div_lr), "part"_a = 1.0,
+           "Returns part / η, which turns a parameter difference into a gradient; 0 if η = 0.")
+      .def("div_last_lr", of_rate<double>(&RuleStep::div_last_lr), "part"_a = 1.0,
+           "Like `div_lr`, with the learning rate of the previous step.")
+      .def("lr_ratio", of_rate(&RuleStep::lr_ratio),
+           "Returns η divided by the learning rate of the previous step; 0 if that is 0.")
+      .def("random", &RuleStep::random, "k"_a = 0,
+           "Returns the k-th random number of this node and step, uniform on [0, 1). Repeated "
+           "calls return the same number.")
+      .def("shared_random", &RuleStep::shared_random, "k"_a = 0,
+           "Like `random`, but identical on all nodes.");
+  keep_former_names(type, {{"per_rate", "div_lr"},
+                           {"per_last_rate", "div_last_lr"},
+                           {"change_of_rate", "lr_ratio"},
+                           {"common_random", "shared_random"}});
+}
+
+void bind_variable(nb::module_& module) {
+  static constexpr const char* kNoTensor =
+      "a rule's variable is a handle, not a tensor; queue operations on it in the Outbox, as in "
+      "out.combine(self.x, self.x, (self.gradient, -0.1)) for x -= 0.1 * gradient";
+  nb::class_<Variable> type(module, "Variable", "Handle of a per-node buffer of the model's size.");
+  type.def("__repr__", [](Variable variable) {
+    return "<variable " + std::to_string(sim::index_of(variable.id)) + ">";
+  });
+  type.def("__getattr__", [](Variable, const std::string& name) {
+    throw nb::attribute_error((name + ": " + kNoTensor).c_str());
+  });
+  for (const char* name :
+       {"__add__", "__radd__", "__sub__", "__rsub__", "__mul__", "__rmul__", "__truediv__",
+        "__rtruediv__", "__pow__", "__matmul__", "__neg__", "__abs__"})
+    type.def(name, [](Variable, const nb::args&) { throw nb::type_error(kNoTensor); });
+}
+
+}  // namespace
+
+void bind_rules(nb::module_& module) {
+  bind_variable(module);
+  const nb::class_<sim::Term> term(module, "Term", "A weighted variable for `Outbox.combine`.");
+  module.attr("x") = Variable{sim::kModel};
+  module.attr("gradient") = Variable{sim::kGradient};
+  bind_step(module);
+
+  nb::class_<sim::Received>(module, "Message", "A neighbor's message, as `Rule.receive` gets it.")
+      .def_ro("sender", &sim::Received::from, "Index of the sending node.")
+      .def_ro("index", &sim::Received::place, "Position among the node's senders, from 0.")
+      .def_ro("place", &sim::Received::place, "Former name of `index`.")
+      .def_ro("weight", &sim::Received::weight, "Mixing weight w_ij of the sender.")
+      .def(
+          "term",
+          [](const sim::Received& message, Variable variable, double weight) {
+            return sim::kept(message.version, variable.id, weight);
+          },
+          "variable"_a, "weight"_a = 1.0,
+          "Returns the sender's variable times `weight`, for `Outbox.combine` or `Outbox.call`.");
+  bind_outbox(module);
+}
+
+}  // namespace consim::python

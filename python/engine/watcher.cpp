@@ -1,0 +1,78 @@
+#include "python/engine/watcher.h"
+
+#include <nanobind/stl/string.h>
+#include <nanobind/stl/vector.h>
+
+#include <utility>
+#include <variant>
+
+#include "python/engine/callback.h"
+
+namespace consim::python {
+namespace {
+
+template <class Row>
+nb::dict columns_of(const Row& row) {
+  nb::dict values;
+  for (const results::Column<Row>& column : results::kColumns<Row>)
+    std::visit([&](auto member) { values[std::string(column.name).c_str()] = row.*member; },
+               column.member);
+  return values;
+}
+
+}  // namespace
+
+Watcher::Watcher(nb::object progress, nb::object callbacks)
+    : progress_(std::move(progress)),
+      callbacks_(std::move(callbacks)),
+      wants_steps_(!callbacks_.is_none() && nb::cast<bool>(callbacks_.attr("wants_steps"))) {}
+
+void Watcher::expect(const run::Assembly& parts, bool is_pilot) {
+  steps_ = parts.plan.steps;
+  has_callbacks_ = !is_pilot && !callbacks_.is_none();
+  if (parts.machine.learner) metric_names_ = parts.machine.learner->metric_names();
+}
+
+nb::dict Watcher::to_dict(const results::EvaluationRow& row,
+                          const results::MetricRow& metrics) const {
+  nb::dict values = columns_of(row);
+  if (!metrics.test.empty())
+    values.update(nb::module_::import_("consim.metric_names")
+                      .attr("columns")(metric_names_, columns_of(metrics)));
+  return values;
+}
+
+void Watcher::on_start(std::span<const results::EvaluationRow> evaluations,
+                       std::span<const results::MetricRow> metrics) {
+  if (!has_callbacks_) return;
+  const nb::gil_scoped_acquire lock;
+  nb::list rows;
+  for (std::size_t i = 0; i < evaluations.size(); ++i)
+    rows.append(to_dict(evaluations[i], i < metrics.size() ? metrics[i] : results::MetricRow{}));
+  call(callbacks_.attr("on_start"), rows);
+}
+
+void Watcher::append(const results::StepRow& row) {
+  step_ = row.step;
+  if (!has_callbacks_ || !wants_steps_) return;
+  const nb::gil_scoped_acquire lock;
+  stop_reason_ = nb::cast<std::string>(call(callbacks_.attr("on_step"), columns_of(row)));
+}
+
+void Watcher::append(const results::EvaluationRow& row) {
+  if (!has_callbacks_) return;
+  const nb::gil_scoped_acquire lock;
+  stop_reason_ =
+      nb::cast<std::string>(call(callbacks_.attr("on_evaluation"), to_dict(row, metrics_)));
+}
+
+void Watcher::on_step_end() {
+  constexpr std::chrono::milliseconds kBetweenCalls{200};
+  const auto now = std::chrono::steady_clock::now();
+  if (progress_.is_none() || now - called_ < kBetweenCalls) return;
+  called_ = now;
+  const nb::gil_scoped_acquire lock;
+  progress_(step_, steps_);
+}
+
+}  // namespace consim::python

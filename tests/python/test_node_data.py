@@ -1,0 +1,186 @@
+"""A dataset for each node or client, partition=, and local_test=."""
+
+import copy
+import tempfile
+import unittest
+import warnings
+from unittest import mock
+
+import reference
+import torch
+from interruption import resumed
+from torch import nn
+from torch.nn import functional as F
+from torch.utils import data
+
+import consim
+from consim import node_data
+
+SIZES = [3, 20, 9, 32]  # the first is smaller than a batch
+torch.manual_seed(0)
+X, Y = torch.randn(64, 8), torch.arange(64) % 3
+INDICES = torch.arange(64).split(SIZES)
+SETS = [data.TensorDataset(X[one], Y[one]) for one in INDICES]
+MODEL = nn.Linear(8, 3)
+TASK = {"model": MODEL, "loss": F.cross_entropy, "test": (X, Y)}
+SCENARIO = {
+    "topology": {"family": "ring", "nodes": 4},
+    "workload": {"batch_size": 4},
+    "output": {"models": "all"},
+    "run": {"steps": 6, "evaluate_every_epochs": 0, "evaluation_batch_size": 8},
+}
+
+
+def run(**arguments):
+    with warnings.catch_warnings():
+        warnings.simplefilter("error", UserWarning)
+        return consim.run(SCENARIO, **{**TASK, "threads": 1, **arguments})
+
+
+def arrays_of(node):
+    return X[INDICES[node]], Y[INDICES[node]]
+
+
+class Training(unittest.TestCase):
+    def test_each_node_trains_on_its_own_samples_as_in_a_plain_loop(self):
+        with reference.recorded_schedule() as schedule:
+            result = run(train=SETS)
+        for (node, _), (_, samples) in schedule.items():
+            self.assertEqual(len(set(samples.tolist()) & set(INDICES[node].tolist())), min(4, SIZES[node]))
+            self.assertEqual(len(samples), min(4, SIZES[node]))
+
+        def make():
+            return mock.Mock(model=copy.deepcopy(MODEL), loss=F.cross_entropy, inputs=X, targets=Y)
+
+        nodes, _ = reference.train(make, reference.Setup(steps=6), schedule, lambda own: torch.optim.SGD(own, 0.1))
+        for node, expected in enumerate(nodes):
+            torch.testing.assert_close(result.state_dict(node=node), expected.model.state_dict())
+        self.assertEqual(result.dataset("samples")["count"].values.tolist(), SIZES)
+
+    def test_all_forms_and_workers_give_the_same_run(self):
+        order = torch.randperm(64)
+        places = [order.argsort()[one].tolist() for one in INDICES]
+        expected = run(train=SETS)
+        with mock.patch.object(node_data, "_CACHE_BYTES", 0):
+            results = {
+                "on demand": run(train=arrays_of, threads=3),
+                "processes": run(train=arrays_of, threads=None, processes=2),
+                "loaders": run(train=[data.DataLoader(one, 4) for one in SETS]),
+                "collate_fn": run(train=SETS, test=data.ConcatDataset(SETS), collate_fn=data.default_collate),
+                "list": run(train=(X[order], Y[order]), partition=places),
+                "dict": run(train=(X[order], Y[order]), partition={i: places[i] for i in (2, 0, 3, 1)}),
+                "names": run(train=(X[order], Y[order]), partition=dict(zip("dcba", places))),
+                "resumed": resumed(self, SCENARIO, **TASK, train=arrays_of),
+            }
+        for name, result in results.items():
+            with self.subTest(name):
+                torch.testing.assert_close(result.state_dict(), expected.state_dict(), rtol=0, atol=0)
+                self.assertAlmostEqual(*(one.evaluations.train_loss.iloc[-1] for one in (result, expected)), 6)
+
+    def test_sampled_clients_are_loaded_on_demand(self):
+        loaded = []
+
+        def client(index):
+            loaded.append(index)
+            return torch.full((1 + index % 3, 8), float(index)), Y[: 1 + index % 3]
+
+        def step(model, batch):
+            trained.update(batch[0].unique().int().tolist() if model.training else [])
+            return F.cross_entropy(model(batch[0] / 300), batch[1])
+
+        keys, trained = {"cluster.clients": 300, "run.train_samples_evaluated": 0}, set()
+        with mock.patch.object(node_data, "_CACHE_BYTES", 0), warnings.catch_warnings():
+            warnings.simplefilter("ignore")  # few clients take part, and the step logs to a global
+            consim.run(SCENARIO, model=MODEL, step=step, train=client, test=(X, Y), set=keys, threads=1)
+        self.assertEqual(loaded[:300], list(range(300)))
+        self.assertGreater(len(trained), 15)
+        self.assertEqual(set(loaded[300:]) - {0}, trained - {0})
+
+    def test_a_function_that_draws_its_samples_is_called_once(self):
+        def drawn(node):
+            return torch.randn(8, 8), Y[:8]
+
+        with mock.patch.object(node_data, "_CACHE_BYTES", 0):
+            hashes = {run(train=drawn, threads=threads).summary["trajectory_hash"] for threads in (1, 2)}
+        self.assertEqual(len(hashes), 1)
+
+    def test_validation_samples_leave_the_shards(self):
+        with reference.recorded_schedule() as schedule:
+            result = run(train=SETS, set={"workload.validation_samples": 8})
+        counts = result.dataset("samples")["count"].values
+        self.assertEqual(counts.sum(), 56)
+        for (node, _), (_, samples) in schedule.items():
+            self.assertTrue(counts[:node].sum() <= samples.min() <= samples.max() < counts[: node + 1].sum())
+
+    def test_a_sweep_reuses_its_results_only_for_the_same_data(self):
+        with tempfile.TemporaryDirectory() as folder:
+            arguments = {"axes": {"seed": [1, 2]}, "output_dir": folder, **TASK, "threads": 1}
+            for _ in range(2):
+                self.assertFalse(consim.sweep(SCENARIO, train=SETS, **arguments).failures)
+            with self.assertRaisesRegex(consim.InputError, "the training data"):
+                consim.sweep(SCENARIO, train=SETS[::-1], **arguments)
+
+
+class LocalTest(unittest.TestCase):
+    def test_each_local_model_is_scored_on_its_own_test_set(self):
+        result = run(train=SETS, local_test=SETS[::-1], test=None)
+        model, expected = copy.deepcopy(MODEL), []
+        for node, own in enumerate(SETS[::-1]):
+            model.load_state_dict(result.state_dict(node=node))
+            expected.append((model(own.tensors[0]).argmax(1) == own.tensors[1]).double().mean().item())
+        self.assertEqual(result.dataset("node_evaluations").local_test_accuracy.values[-1].tolist(), expected)
+        model.load_state_dict(result.state_dict())
+        self.assertAlmostEqual(result.evaluations.test_loss.iloc[-1], F.cross_entropy(model(X), Y).item(), 6)
+
+    def test_a_sampled_client_is_scored_on_its_own_test_set(self):
+        def client(index):
+            return X[:4], torch.full((4,), index)
+
+        def label(outputs, targets):
+            return targets.double().mean()
+
+        def loss(outputs, targets):
+            last.append(int(targets[0]) if torch.is_grad_enabled() else None)
+            return F.cross_entropy(outputs, targets)
+
+        last, keys = [], {"cluster.clients": 12, "run.train_samples_evaluated": 0}
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore")  # the loss logs to a global
+            task = {"model": nn.Linear(8, 12), "loss": loss, "train": client, "local_test": client, "threads": 1}
+            result = consim.run(SCENARIO, **task, metrics={"label": label}, set=keys)
+        clients = [one for one in last if one is not None][-4:]
+        self.assertEqual(result.evaluations.local_test_label_mean.iloc[-1], sum(clients) / 4)
+
+
+class Mistakes(unittest.TestCase):
+    def test_wrong_arguments_are_rejected_with_the_cause(self):
+        ragged = [data.TensorDataset(torch.zeros(4, 8 + i), Y[:4]) for i in range(4)]
+        for text, arguments in {
+            "train: found 3 datasets for 4 nodes": {"train": SETS[:3]},
+            r"train\[1\]: has no samples": {"train": [SETS[0], data.Subset(SETS[1], []), *SETS[2:]]},
+            r"train\(0\): found NoneType": {"train": lambda node: None},
+            "different nodes can't form a batch": {"train": ragged},
+            "local_test= takes": {"train": SETS, "test": SETS},
+            "local_test: expected a list": {"train": SETS, "local_test": SETS[0]},
+            "outside 0 to 63": {"train": (X, Y), "partition": [[0], [1], [2], [64]]},
+            "has 2 entries for 4 nodes": {"train": (X, Y), "partition": [[0], [1]]},
+            "partition: 0 has int64 of shape": {"train": (X, Y), "partition": Y.numpy()},
+            "were passed from Python": {"train": (X, Y), "set": {"workload.partition": {"kind": "given"}}},
+            "need whole batches": {"train": SETS, "set": {"run.estimates": "always"}},
+        }.items():
+            with self.subTest(text), self.assertRaisesRegex(consim.InputError, text):
+                run(**arguments)
+
+    def test_what_has_no_effect_gets_a_warning(self):
+        for text, keys in {
+            "workload.partition has no effect": {"workload.partition": {"kind": "shards"}},
+            "workload.train_samples has no effect": {"workload.train_samples": 32},
+            "only the first run.local_samples = 10": {"run.local_samples": 10},
+            "local_test has no effect": {"run.evaluate_local_models": "never"},
+        }.items():
+            with self.subTest(text), self.assertRaisesRegex(UserWarning, text):
+                run(train=SETS, local_test=SETS, set=keys)
+
+
+if __name__ == "__main__":
+    unittest.main()
