@@ -158,7 +158,7 @@ def _problem_with(data: Any, is_table: bool, needs_pairs: bool) -> str:
         return "found a dataset for each node; expected one dataset here; local_test= takes a test set for each node"
     if isinstance(data, Mapping) and any(_is_dataset(one) for one in data.values()):
         some = ", ".join(map(repr, list(data)[:5]))
-        return f"found a dict of datasets; expected one of them ({some}), or a list with one for each node"
+        return f"found a dict of datasets; expected one of them: {some}; datasets for the nodes go in a list"
     if is_table and needs_pairs and not is_pair(data):
         found = f"{len(data)} arrays" if isinstance(data, tuple) else type(data).__name__
         return f"found {found}; {_PAIRS}; other data needs step= instead of loss="

@@ -443,7 +443,7 @@ class Arguments(unittest.TestCase):
                 with self.subTest(run=run, argument=name):
                     common = {**arguments, **(self.REQUIRED_BY.get(name, {}) if arguments else {}), "threads": 1}
                     if name == "callbacks" and not run.startswith("timing"):
-                        common["set"] = {"run.evaluate_every_steps": 2, "run.evaluate_every_epochs": 0}
+                        common["set"] = {"run.evaluate_every_steps": 2}
                     after = Outcome(scenario, **{**common, name: self.OTHER[name]})
                     if name in (*CUSTOM, *self.REQUIRED_BY) and not arguments:  # they go together
                         self.assertIn("missing", after.error)
