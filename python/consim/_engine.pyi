@@ -75,6 +75,8 @@ class Message:
     weight: float
     place: int
     """Former name of `index`."""
+    def has(self, variable: Variable) -> bool:
+        """Returns whether the message carries `variable`, which tells the exchanges of a step apart."""
     def term(self, variable: Variable, weight: float = 1) -> Term:
         """Returns the sender's `variable` times `weight`, for `Outbox.combine` or `Outbox.call`."""
 

@@ -60,7 +60,7 @@ class Callback:
             row: The evaluation's row, with the custom metrics.
 
         Returns:
-            True to stop the run.
+            True to stop the run. For the initial model, that takes effect at the next evaluation.
         """
         return None
 
@@ -166,6 +166,7 @@ class Dispatcher:
         self._callbacks = [one if isinstance(one, Callback) else _Function(one) for one in own]
         self.wants_steps = any(type(one).on_step is not Callback.on_step for one in self._callbacks)
         self.status, self._has_started, self._reason = "failed", False, ""
+        self.stop_step = math.inf  # the step in which a callback has asked to stop
 
     def __enter__(self) -> None:
         pass
@@ -196,5 +197,5 @@ class Dispatcher:
                 answer = getattr(callback, hook)(dict(row))
                 is_flag = isinstance(answer, bool) or str(getattr(answer, "dtype", "")).endswith("bool")
                 if is_flag and answer and not self._reason:
-                    self._reason = f"stopped by the callback {name}"
+                    self._reason, self.stop_step = f"stopped by the callback {name}", row["step"]
         return self._reason

@@ -14,6 +14,7 @@ import functools
 import gc
 import inspect
 import math
+import traceback
 import warnings
 import weakref
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -106,6 +107,9 @@ class _Node:
         alive = [weakref.ref(one) for one in lent]
         try:
             self._step(self._split(lent[0]), self._split(lent[1]), frozenset(idle))
+        except BaseException as error:
+            traceback.clear_frames(error.__traceback__)  # their tensors are views of the engine's memory
+            raise
         finally:
             self._unbind()
         lent.clear()

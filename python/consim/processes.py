@@ -25,6 +25,7 @@ from typing import Any, Protocol
 import numpy
 import torch
 
+from consim import torch_state
 from consim.replica import Rows
 from consim.replicas import Replicas
 from consim.worker import Worker
@@ -85,7 +86,8 @@ class ProcessWorker:
         parameters, state = len(training.replicas.first.row), training.initial_buffers.size
         self._rows = Rows(_shared(parameters), _shared(state), _shared(parameters))
         self._findings = training.replicas.findings
-        with _forking, warnings.catch_warnings():
+        # No optimizer or rule may be running, since the child would inherit the locks of PyTorch that it holds.
+        with torch_state.alone(), _forking, warnings.catch_warnings():
             # Python 3.12 warns of threads whose locks a fork may copy. The child uses none of theirs.
             warnings.simplefilter("ignore", DeprecationWarning)
             self._connection, theirs = multiprocessing.Pipe()

@@ -9,6 +9,7 @@ import os
 import shutil
 import sys
 import tempfile
+import traceback
 import warnings
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Union
@@ -214,7 +215,7 @@ def execute(
     if work.model is None:
         task_of(work)
     arguments = {"keep_phases": [], "begin_from": [], "progress": None, **what, **more}
-    with contextlib.ExitStack() as kept:
+    with _without_dangling_rows(), contextlib.ExitStack() as kept:
         tasks: list[Any] = []
 
         def prepare_pytorch() -> str:
@@ -265,11 +266,32 @@ def execute(
                 summary = restarts.run(task, engine, arguments)
             hooks.status = summary.get("status", "")
     notes += _unused_arguments(work, summary)
+    if hooks.stop_step < summary["steps"] and summary["status"] == "complete" and not summary["reason"]:
+        notes.append(
+            f"callbacks: the request to stop in step {hooks.stop_step} had no effect, since no evaluation came before "
+            "the end; set run.evaluate_every_steps"
+        )
     notes = [*notes, *summary["notes"], *(note for task in tasks for note in task.findings.notes)]
     notes += instances.notes() if instances else []
     if work.threads and work.processes:
         notes.append("threads has no effect, since processes is given")
     return {**summary, "notes": list(dict.fromkeys(notes))}
+
+
+@contextlib.contextmanager
+def _without_dangling_rows() -> Iterator[None]:
+    """Clears this package's frames in a traceback. Their arrays view freed memory, which a debugger would print."""
+    try:
+        yield
+    except BaseException as error:
+        errors = [error]
+        for one in errors:
+            errors += [other for other in (one.__cause__, one.__context__) if other is not None and other not in errors]
+            for frame, _ in traceback.walk_tb(one.__traceback__):
+                if frame.f_globals.get("__package__") == __package__:
+                    with contextlib.suppress(RuntimeError):  # it is still running
+                        frame.clear()
+        raise
 
 
 def _unused_arguments(work: Work, summary: Mapping[str, Any]) -> list[str]:

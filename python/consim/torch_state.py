@@ -27,6 +27,7 @@ class _GeneratorLock:
         self._changed, self._writer = threading.Condition(), threading.Lock()
         self.first_reader = threading.Lock()
         self._readers = self._writers = 0
+        self._owner: int | None = None  # the writer's thread
         self.states: tuple[Any, ...] | None = None  # the generators' states after the last writer
 
     @contextlib.contextmanager
@@ -44,13 +45,21 @@ class _GeneratorLock:
 
     @contextlib.contextmanager
     def alone(self) -> Iterator[None]:
+        if self._owner == threading.get_ident():
+            raise _engine.InputError(
+                "a run can't start within a step, a metric or a callback of another; use a subprocess"
+            )
         try:
             with self._changed:
                 self._writers += 1
                 while self._readers > 0:
                     self._changed.wait()
             with self._writer:
-                yield
+                self._owner = threading.get_ident()
+                try:
+                    yield
+                finally:
+                    self._owner = None
         finally:
             with self._changed:
                 self._writers -= 1
@@ -59,6 +68,8 @@ class _GeneratorLock:
 
 _generator_lock = _GeneratorLock()
 os.register_at_fork(after_in_child=_generator_lock.reset)  # another thread may hold it during the fork
+
+alone = _generator_lock.alone
 
 
 @contextlib.contextmanager

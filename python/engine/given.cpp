@@ -158,7 +158,8 @@ Scenario scenario_of(const RunRequest& request) {
   if (!request.given.rule.is_none()) reject_other_algorithm(written);
   if (has_model && !scenario.run.timing_only && string_at(written, "output.models") == "none")
     warn("output.models = \"none\" has no effect, since state_dict() needs the averaged model");
-  put(request.given, scenario);
+  put(request.given, scenario,
+      description::find_value(written, "optimizer.learning_rate") != nullptr);
   return scenario;
 }
 
@@ -169,7 +170,7 @@ Labels labels_in(const std::string& text) {
           has_rule ? string_at(root, "algorithm.name") : "", string_at(root, "algorithm.identity")};
 }
 
-void put(const Given& given, Scenario& scenario) {
+void put(const Given& given, Scenario& scenario, bool has_rate_key) {
   const auto labels = nb::cast<Labels>(given.labels(scenario.output.path.value_or("")));
   if (!given.task.is_none()) {
     auto& workload = std::get<NetworkWorkload>(scenario.workload);
@@ -180,7 +181,7 @@ void put(const Given& given, Scenario& scenario) {
     else
       workload.dataset = given_data(workload, samples);
     if (const nb::object recipe = given.task.attr("optimizer"); !recipe.is_none())
-      for (const std::string& note : put_optimizer(recipe, scenario)) warn(note);
+      for (const std::string& note : put_optimizer(recipe, scenario, has_rate_key)) warn(note);
     workload.model = models::GivenNetwork{labels[0], labels[1]};
     if (scenario.output.models == scenarios::StoredModels::kNone && !scenario.run.timing_only)
       scenario.output.models = scenarios::StoredModels::kAveraged;  // for state_dict()

@@ -45,8 +45,8 @@ std::vector<std::string> given_workload(const std::string& text, const std::stri
 /// Parses the scenario and inserts the caller's objects. Throws InputError. Requires the GIL.
 scenarios::Scenario scenario_of(const RunRequest& request);
 /// Replaces the scenario's model, data and rule by the caller's. Requires the GIL, and for a custom
-/// model a scenario with a neural network workload.
-void put(const Given& given, scenarios::Scenario& scenario);
+/// model a scenario with a neural network workload. For `has_rate_key`, see put_optimizer().
+void put(const Given& given, scenarios::Scenario& scenario, bool has_rate_key = false);
 /// Returns the training task: the caller's model, or else the scenario's built-in one.
 run::Task task_of(const scenarios::Scenario& scenario, const Given& given,
                   const std::string& device);

@@ -82,7 +82,8 @@ std::unique_ptr<sim::NodeOptimizers> PythonOptimizer::start() const {
 }
 
 // A sweep plans its scenarios with this function, and each run applies it again, without notes.
-std::vector<std::string> put_optimizer(const nb::object& recipe, scenarios::Scenario& scenario) {
+std::vector<std::string> put_optimizer(const nb::object& recipe, scenarios::Scenario& scenario,
+                                       bool has_rate_key) {
   scenarios::OptimizerConfig& keys = scenario.optimizer;
   const bool takes_rate = nb::cast<bool>(recipe.attr("takes_rate"));
   const bool has_own_schedule = !takes_rate || !recipe.attr("scheduler").is_none();
@@ -95,7 +96,8 @@ std::vector<std::string> put_optimizer(const nb::object& recipe, scenarios::Scen
   keys.rule = sim::GivenOptimizer{nb::cast<std::string>(described[0])};
   const sim::LearningRate rate{.peak = takes_rate ? keys.learning_rate.peak
                                                   : nb::cast<double>(described[1])};
-  if (has_own_schedule && keys.learning_rate != rate && keys.learning_rate != sim::LearningRate{})
+  if (has_own_schedule && keys.learning_rate != rate &&
+      (has_rate_key || keys.learning_rate != sim::LearningRate{}))
     notes.push_back(takes_rate ? run::no_effect({"the schedule of optimizer.learning_rate"},
                                                 "scheduler= replaces it")
                                : run::no_effect({"optimizer.learning_rate"},

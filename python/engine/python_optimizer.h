@@ -1,6 +1,6 @@
 // A torch.optim optimizer for the engine. The Python side is python/consim/optimizers.py.
 //
-//   put_optimizer(task.attr("optimizer"), scenario);         // optimizer.kind = "given"
+//   put_optimizer(task.attr("optimizer"), scenario, false);  // optimizer.kind = "given"
 //   const PythonOptimizer optimizer(training.attr("optimizer"), layout, scenario.seed);
 //
 // The methods may be called without the GIL, and throw CallbackError for a Python exception.
@@ -38,6 +38,9 @@ class PythonOptimizer final : public sim::CustomOptimizer {
 
 /// Replaces the scenario's optimizer by the caller's, an optimizers.Recipe. Returns notes on the
 /// keys that lose their effect. Throws InputError for keys that need a built-in optimizer.
-std::vector<std::string> put_optimizer(const nb::object& recipe, scenarios::Scenario& scenario);
+/// `has_rate_key` says that the caller is known to have set the learning rate, if only to its
+/// default.
+std::vector<std::string> put_optimizer(const nb::object& recipe, scenarios::Scenario& scenario,
+                                       bool has_rate_key);
 
 }  // namespace consim::python

@@ -125,6 +125,16 @@ const std::map<std::string, Needs>& needs() {
 
 nb::module_ rule_module() { return nb::module_::import_("consim.rule"); }
 
+// Lets the hooks within its lifetime use the terms of these messages.
+struct Receiving {
+  explicit Receiving(std::span<const sim::Received> messages) {
+    running_hook().messages = messages;
+  }
+  ~Receiving() { running_hook().messages = {}; }
+  Receiving(const Receiving&) = delete;
+  Receiving& operator=(const Receiving&) = delete;
+};
+
 class RuleAdapter final : public sim::Rule {
  public:
   RuleAdapter(nb::handle instances, sim::Variables& variables, std::shared_ptr<OptimizerUse> use)
@@ -152,6 +162,7 @@ class RuleAdapter final : public sim::Rule {
       receive_all_ = rule_.attr("receive_all");
     const nb::object hook = rule_module().attr("_skip_hook")(rule_);
     if (!hook.is_none()) skip_exchanges_ = hook;
+    check_exchanges();
     instances.attr("watch")(rule_);
   }
   ~RuleAdapter() override {
@@ -204,6 +215,7 @@ class RuleAdapter final : public sim::Rule {
     const auto hook = [](const sim::Received& one) {
       return kReceive + kHooks * (std::uint64_t{one.round} << 32 | one.place);
     };
+    const Receiving receiving(messages);
     if (receive_all_)
       call_rule(receive_all_, messages.empty() ? kReceive : hook(messages.front()), outbox, step,
                 std::vector(messages.begin(), messages.end()));
@@ -221,6 +233,23 @@ class RuleAdapter final : public sim::Rule {
 
   static std::size_t place(const sim::StepKind& kind) {
     return (kind.first ? 2u : 0u) + (kind.periodic ? 1u : 0u);
+  }
+
+  void check_exchanges() const {
+    bool gossips = false;
+    for (const std::vector<sim::Exchange>& of_step : exchanges_)
+      for (const sim::Exchange& one : of_step) {
+        gossips |= !one.exact;
+        if (one.variables.has(sim::kGradient) && (one.exact || !(receive_ || receive_all_)))
+          throw base::InputError(
+              {.key = "exchanges",
+               .what = "mixing would overwrite the gradient, which is read-only",
+               .allowed = "exchange a copy: out.combine(self.copy, self.gradient)"});
+      }
+    if (receive_all_ && !gossips)
+      throw base::InputError({.key = "receive_all",
+                              .what = "is never called, since no exchange gossips",
+                              .allowed = "expected an exchange without exact=True"});
   }
 
   void declare_all(sim::Variables& variables) {
@@ -261,7 +290,7 @@ class RuleAdapter final : public sim::Rule {
   template <class... Arguments>
   nb::object call_hook(const nb::object& method, std::uint64_t hook, const RuleStep& step,
                        const Arguments&... more) const {
-    running_hook() = {*use_, step, hook};
+    running_hook() = {*use_, step, hook, 0, running_hook().messages};
     nb::object result = call(method, step, more...);
     *use_ = running_hook().use;
     return result;

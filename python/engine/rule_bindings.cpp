@@ -31,7 +31,16 @@ using sim::RuleStep;
 
 // Converts a Term, a variable, or a pair (variable, weight).
 sim::Term term_of(nb::handle value) {
-  if (nb::isinstance<sim::Term>(value)) return nb::cast<sim::Term>(value);
+  if (nb::isinstance<sim::Term>(value)) {
+    const auto term = nb::cast<sim::Term>(value);
+    const auto has_it = [&](const sim::Received& one) {
+      return one.version == term.version && one.variables.has(term.variable);
+    };
+    if (std::ranges::any_of(running_hook().messages, has_it)) return term;
+    throw nb::value_error(
+        "a term must be of a variable that its message carries (see Message.has), and is valid "
+        "only in the hook that receives the message");
+  }
   if (nb::isinstance<Variable>(value)) return sim::own(nb::cast<Variable>(value).id);
   double weight = 0;
   if (nb::isinstance<nb::tuple>(value) && nb::len(value) == 2 &&
@@ -262,6 +271,12 @@ void bind_rules(nb::module_& module) {
       .def_ro("index", &sim::Received::place, "Position among the node's senders, from 0.")
       .def_ro("place", &sim::Received::place, "Former name of `index`.")
       .def_ro("weight", &sim::Received::weight, "Mixing weight w_ij of the sender.")
+      .def(
+          "has",
+          [](const sim::Received& message, Variable variable) {
+            return message.variables.has(variable.id);
+          },
+          "variable"_a, "Returns whether the message carries this variable.")
       .def(
           "term",
           [](const sim::Received& message, Variable variable, double weight) {

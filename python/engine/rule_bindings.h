@@ -4,6 +4,7 @@
 #include <nanobind/nanobind.h>
 
 #include <cstdint>
+#include <span>
 
 #include "sim/algorithms/rule.h"
 
@@ -29,6 +30,7 @@ struct RunningHook {
   sim::RuleStep step = {};
   std::uint64_t place = 0;  ///< distinguishes the hooks of a step, for seeding their calls
   std::uint64_t calls = 0;  ///< of Outbox.call so far
+  std::span<const sim::Received> messages = {};  ///< those whose terms it may use
 };
 /// Returns the hook that this thread is running.
 RunningHook& running_hook();

@@ -366,7 +366,8 @@ void Gossip::mix_by_edge(NodeId node, std::span<const Message> received, Outbox&
   CONSIM_ASSERT(received.size() == row.size(), node, received.size(), row.size());
   std::vector<Received> messages;
   for (std::size_t j = 0; j < row.size(); ++j)
-    messages.push_back({node, row[j].column, j, row[j].weight, received[j].version, now.round});
+    messages.push_back({node, row[j].column, j, row[j].weight, received[j].version, now.round,
+                        plan_.exchange(now).variables});
   rule_->mix_with_all(rule_step(node, now.step), messages, outbox);
 }
 

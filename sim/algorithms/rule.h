@@ -181,7 +181,8 @@ struct Received {
   std::size_t place = 0;  ///< position among the node's senders, in ascending order
   double weight = 0;      ///< w_ij
   VersionId version = kNoVersion;
-  std::uint32_t round = 0;  ///< index of the round within its step
+  std::uint32_t round = 0;         ///< index of the round within its step
+  VariableSet variables = kModel;  ///< the contents of the message
 };
 
 class Rule;

@@ -252,7 +252,8 @@ void Measures::prepare_spread(StepMoments& step) {
   step.after.by_segment.resize(segments_.size());
   const auto keeps = [](const auto& open) { return !open.second.deviation.empty(); };
   const auto others = static_cast<std::size_t>(std::ranges::count_if(open_steps_, keeps));
-  if (others > 1 && (others + 1) * n * work_.store.pool.row_bytes() > kKeptBytes) return;
+  const bool fits = others <= 1 || (others + 1) * n * work_.store.pool.row_bytes() <= kKeptBytes;
+  if (!fits && !keeps_all_rows_) return;
   step.deviation.resize(n * static_cast<std::size_t>(pieces(work_.store.dimension)));
   step.kept.assign(n, kNoRow);
 }

@@ -83,6 +83,8 @@ class Measures {
   /// Settles a step that all nodes have ended, which releases its rows. Does nothing if the step
   /// isn't open. Blocks. Requires that all earlier steps have been measured.
   void settle(TensorWork::Lock& lock, std::uint32_t step);
+  /// While this is set, new evaluation steps retain their rows however many steps are open.
+  void keep_all_rows(bool keeps) { keeps_all_rows_ = keeps; }
   /// Ignores all further steps.
   void stop() { has_stopped_ = true; }
   /// Whether the node's parameters and gradient are measured in this step.
@@ -150,7 +152,7 @@ class Measures {
   std::vector<Score> local_test_, local_test_before_mixing_;
   Spread spread_;
   std::vector<UnscoredModel> unscored_;  ///< in any order
-  bool has_stopped_ = false;
+  bool has_stopped_ = false, keeps_all_rows_ = false;
 };
 
 }  // namespace consim::sim

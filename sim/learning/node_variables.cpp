@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/errors.h"
 
 namespace consim::sim {
 namespace {
@@ -43,6 +44,14 @@ class JoinedRows {
   std::uint64_t word_ = 0;
   std::size_t filled_ = 0;  ///< bytes of word_ filled so far
 };
+
+// A gradient has no row before it is computed, or once a fused step has consumed it.
+void require_gradient(Variable variable, RowId row) {
+  if (variable != kGradient || row != kNoRow) return;
+  throw base::InputError({.key = "algorithm",
+                          .what = "the rule reads the gradient when there is none",
+                          .allowed = "read or copy it in adapt, before the optimizer applies it"});
+}
 
 }  // namespace
 
@@ -230,10 +239,8 @@ OptimizerStep NodeVariables::optimizer_step(Lock& lock, NodeId id, bool in_place
 void NodeVariables::apply(Lock& lock, NodeId id, Variable direction) {
   Store& store = work_.store;
   const Node& node = at(id);
-  if (row_of(id, direction) == kNoRow) {
-    CONSIM_ASSERT(direction != kGradient, id);
-    row_of(id, direction) = zeros(lock);
-  }
+  require_gradient(direction, row_of(id, direction));
+  if (row_of(id, direction) == kNoRow) row_of(id, direction) = zeros(lock);
   const RowId x = row_of(id, kModel), v = row_of(id, direction);
   const bool fused = direction == kGradient && node.pending == 1;
   const bool is_measured = measures_.measures(id, node.step);
@@ -281,7 +288,7 @@ RowId NodeVariables::source(Lock& lock, NodeId id, const Term& term) {
   const RowId row = is_own    ? row_of(id, variable)
                     : is_kept ? versions_.look(version, variable)
                               : versions_.take(version, variable);
-  CONSIM_ASSERT(!is_own || variable != kGradient || row != kNoRow, id);  // consumed by a fused step
+  if (is_own) require_gradient(variable, row);
   if (row != kNoRow && (is_own || is_kept)) work_.store.pool.use(row);
   return row;
 }
@@ -389,7 +396,7 @@ void NodeVariables::map(Lock& lock, NodeId id, Variable out, const Mapped& from)
   const auto read = [&](Variable variable) {
     if (variable == kGradient) take_gradient(lock, id);
     RowId& row = row_of(id, variable);
-    CONSIM_ASSERT(variable != kGradient || row != kNoRow, id);  // consumed by a fused step
+    require_gradient(variable, row);
     if (row == kNoRow) row = zeros(lock);
     work_.store.pool.use(row);
     return row;

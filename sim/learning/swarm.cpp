@@ -300,7 +300,9 @@ base::Hash64 Swarm::hash() {
 void Swarm::save(base::Saver& saver) {
   bool has_calls = false;
   backlog_.for_each([&](const Operation& one) { has_calls |= one.call.has_value(); });
+  measures_.keep_all_rows(true);  // no metric may depend on when checkpoints are saved
   if (has_calls) run_backlog();
+  measures_.keep_all_rows(false);
   Lock lock = work_.lock();
   work_.drain(lock);
   saver(nodes_, backlog_);

@@ -188,6 +188,10 @@ class Callbacks(unittest.TestCase):
         result = resumed(self, SCENARIO, **TASK, set=keys, callbacks=stopping, crash=end - 1)
         self.assertEqual(result.attributes["steps_done"], end)
 
+    def test_a_request_that_no_evaluation_follows_gets_a_warning(self):
+        with self.assertRaisesRegex(UserWarning, "to stop in step 2 had no effect"):
+            run(callbacks=[Log(2)], set={"run.evaluate_every_steps": 12})
+
     def test_an_exception_ends_the_run(self):
         log = Log()
         with self.assertRaises(ValueError):
@@ -211,6 +215,7 @@ class Callbacks(unittest.TestCase):
             "expected a consim.Callback": [Log],
             "on_evaluate is no hook": [Misspelled()],
             "found 'val_loss'; expected one of": [consim.EarlyStopping("val_loss", mode="min")],
+            "can't start within": [lambda row: run()],
             "is NaN in all evaluations": [consim.EarlyStopping("test_bleu")],
         }.items():
             with self.subTest(text), self.assertRaisesRegex(consim.InputError, text):

@@ -243,7 +243,7 @@ class Mistakes(unittest.TestCase):
 
     def test_what_has_no_effect_gets_a_warning(self):
         for text, arguments in {
-            "optimizer.learning_rate has no effect": {"set": {"optimizer.learning_rate": 0.5}},
+            "optimizer.learning_rate has no effect": {"set": {"optimizer.learning_rate": 0.1}},
             "optimizer.kind, its hyperparameters have no": {"set": {"optimizer.momentum": 0.5}},
             "lacks 4 trainable parameters": {"optimizer": lambda model: torch.optim.Adam(model[0].parameters())},
         }.items():

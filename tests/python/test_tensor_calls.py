@@ -1,5 +1,6 @@
 """Rules with tensor code: Outbox.call, receive_all, declared sizes, fragments and delays."""
 
+import traceback
 import unittest
 
 import torch
@@ -118,6 +119,48 @@ class Calls(unittest.TestCase):
             results.append(resumed(self, SCENARIO, **TASK, rule=rule))
             results.append(run(rule, set={"run.scratch": str(results[-1].path.parent)}))
             self.assertEqual(len({one.summary["trajectory_hash"] for one in results}), 1, rule)
+
+    def test_checkpoints_change_no_metric_while_nodes_are_far_ahead(self):
+        class Rare(Noisy):
+            period = 16
+
+        model = nn.Sequential(nn.Linear(8, 20_000), nn.Linear(20_000, 3))  # too large to retain for many steps
+        keys = {"run.steps": 16, "run.evaluate_every_steps": 2, "optimizer.learning_rate": 1e-5}
+        results = [run(Rare, model=model, set={**keys, "run.checkpoint_every_steps": steps}) for steps in (3, 99)]
+        self.assertTrue(results[0].dataset("node_evaluations").equals(results[1].dataset("node_evaluations")))
+
+    def test_processes_start_while_a_call_draws_random_numbers(self):
+        def draw(step, x):
+            x.add_(torch.randn(3_000_000)[: len(x)], alpha=0.01)
+
+        rule = type("Early", (consim.Rule,), {"prepare": lambda self, step, out: out.call(draw, writes=[self.x])})
+        self.assertEqual(run(rule, threads=None, processes=3, set={"run.steps": 2}).status, "complete")
+
+    def test_a_traceback_holds_no_view_of_freed_memory(self):
+        rule = adapting(lambda self, step, out: out.call(lambda step, x: 1 / 0, writes=[self.x]))
+        try:
+            run(rule)
+        except ZeroDivisionError as error:
+            frames = {frame.f_code.co_name: frame.f_locals for frame, _ in traceback.walk_tb(error.__traceback__)}
+        self.assertEqual((frames["_run"], list(frames["<lambda>"])), ({}, ["step", "x"]))
+
+    def test_rules_that_misuse_the_gradient_or_messages_are_rejected(self):
+        def late(self, step, out):
+            out.apply()
+            out.call(print, [self.gradient], [self.x])
+
+        def unsent(self, step, messages, out):
+            out.combine(self.x, messages[0].term(self.other))
+
+        exact = {"exchanges": lambda *_: [consim.Exchange(exact=True)]}
+        for text, members in {
+            "when there is none": {"adapt": late},
+            "would overwrite the gradient": {"exchanges": lambda self, *_: [consim.Exchange([self.gradient])]},
+            "that its message carries": {"receive_all": unsent, "variables": ("other",)},
+            "is never called": {"receive_all": unsent, **exact},
+        }.items():
+            with self.subTest(text), self.assertRaisesRegex(ValueError, text):
+                run(type("Wrong", (consim.Rule,), members))
 
     def test_fragments_and_delays_are_those_of_streaming_diloco(self):
         algorithm = {"kind": "streaming_diloco", "period": 2, "fragments": 2, "delay": 1}
