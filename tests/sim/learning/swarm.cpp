@@ -262,7 +262,7 @@ BOOST_AUTO_TEST_CASE(what_the_mixing_leaves_is_measured_where_the_update_follows
 
 BOOST_AUTO_TEST_CASE(calls_out_of_turn_are_wrong_code) {
   Swarm swarm(toy(sim::Scalar::kFloat), config());
-  BOOST_CHECK_THROW(swarm.apply(0, sim::kGradient), base::LogicError);
+  BOOST_CHECK_THROW(swarm.apply(0, sim::kGradient), base::InputError);
   swarm.compute(0, 0);
   BOOST_CHECK_THROW(swarm.compute(0, 1), base::LogicError);
   BOOST_CHECK_THROW(swarm.compute(3, 0), base::LogicError);
