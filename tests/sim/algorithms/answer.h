@@ -113,6 +113,7 @@ struct PrintIntent {
         << sim::index_of(i.from.b);
   }
   void operator()(const sim::Forget& i) const { out << "forget " << sim::index_of(i.variable); }
+  void operator()(const sim::CallTensorFunction& i) const { out << "call " << i.function; }
   void operator()(const sim::EndStep& i) const {
     out << "end step " << i.step << " after " << i.rounds << " rounds";
   }
