@@ -14,6 +14,7 @@ struct Named {
   std::string operator()(const StepRow& row) const { return "s" + std::to_string(row.step); }
   std::string operator()(const EvaluationRow& row) const { return "e" + std::to_string(row.step); }
   std::string operator()(const LayerRow& row) const { return "l" + std::to_string(row.step); }
+  std::string operator()(const MetricRow& row) const { return "m" + std::to_string(row.step); }
   std::string operator()(const NodeEvaluationRow& row) const {
     return "n" + std::to_string(row.step);
   }

@@ -22,6 +22,9 @@ struct MakeOptimizer {
   std::unique_ptr<torch::optim::Optimizer> operator()(const sim::Muon&) const {
     TORCH_CHECK(false, "PyTorch has Muon in Python only");
   }
+  std::unique_ptr<torch::optim::Optimizer> operator()(const sim::GivenOptimizer&) const {
+    TORCH_CHECK(false, "this optimizer comes from Python");
+  }
   template <bool decoupled>
   std::unique_ptr<torch::optim::Optimizer> operator()(const sim::AdamWith<decoupled>& adam) const {
     using Kind = std::conditional_t<decoupled, torch::optim::AdamW, torch::optim::Adam>;
