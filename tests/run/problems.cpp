@@ -170,7 +170,8 @@ std::ostream& operator<<(std::ostream& out, const Wrong& wrong) { return out << 
 const Wrong kWrong[] = {
     {"{ kind = 'dirichet', alpha = 1 }",
      "f.toml:8:22: workload.partition.kind: found \"dirichet\"; expected \"iid\", \"dirichlet\", "
-     "\"dirichlet_by_class\", \"by_label\", \"shards\", \"unequal\" or \"file\"; did you mean "
+     "\"dirichlet_by_class\", \"by_label\", \"shards\", \"unequal\", \"file\" or \"given\"; did "
+     "you mean "
      "\"dirichlet\"?"},
     {"'shards'",
      "f.toml:8:13: workload.partition: found \"shards\"; expected { kind = \"shards\" }"},

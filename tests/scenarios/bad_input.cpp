@@ -111,8 +111,8 @@ const Wrong kWrongValues[] = {
     {"[optimizer]\nnesterov = 1",
      "f.toml:7:12: optimizer.nesterov: found 1; expected true or false"},
     {"[optimizer]\nkind = 'adma'",
-     "f.toml:7:8: optimizer.kind: found \"adma\"; expected \"sgd\", \"adam\", \"adamw\" or "
-     "\"muon\"; did you "
+     "f.toml:7:8: optimizer.kind: found \"adma\"; expected \"sgd\", \"adam\", \"adamw\", "
+     "\"muon\" or \"given\"; did you "
      "mean \"adam\"?"},
     {"[optimizer]\nlearning_rate = 'fast'",
      "f.toml:7:17: optimizer.learning_rate: found \"fast\"; expected a number in [0, 1000000]"},
@@ -267,7 +267,7 @@ const WrongKeys kContradictions[] = {
      "schedule = \"steps\""},
     {RING QUADRATIC "[optimizer.learning_rate]\nend = 0.01",
      "f.toml:7:7: optimizer.learning_rate.end: given with another schedule; expected schedule = "
-     "\"cosine\""},
+     "\"cosine\", \"linear\" or \"wsd\""},
     {RING QUADRATIC "[optimizer]\nkind = 'adam'\n[algorithm]\ncontrol = { kind = 'critical', "
                     "fraction = 1 }",
      "f.toml:9:11: algorithm.control: \"critical\" with an optimizer that rescales gradients, for "

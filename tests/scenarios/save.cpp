@@ -299,6 +299,7 @@ decay_at = []
 decay_factor = 0.1
 schedule = "steps"
 end = 0.0
+decay_fraction = 0.1
 
 [algorithm]
 kind = "dsgd"
