@@ -118,7 +118,7 @@ class Outbox:
             by_name: Pass a dict from parameter names to tensors of their shapes, instead of each flat tensor.
 
         Raises:
-            InputError: The function changes one of `reads`, or replaces or returns a tensor instead of changing it.
+            InputError: The function changes one of `reads`, replaces an entry of a dict, or returns a new tensor.
         """
     def zero(self, variable: Variable) -> None:
         """Sets `variable` to zero and releases its memory."""

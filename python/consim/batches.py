@@ -87,8 +87,8 @@ class Data:
                 samples.use_nodes(nodes)
         if self.partition is not None and len(self.partition) != nodes:
             raise _engine.InputError(
-                f"partition: has {len(self.partition)} entries for {nodes} nodes; expected one for each of "
-                "topology.nodes, or of cluster.clients"
+                f"partition: has {len(self.partition)} entries for {nodes} nodes or clients; expected "
+                "cluster.clients of them if that key is set, and otherwise topology.nodes"
             )
         return int(self.node_samples.sum()) or len(self.train)
 

@@ -120,7 +120,10 @@ class EarlyStopping(Callback):
         improves = value < self._best - self.min_delta
         self._best, self._waited = (value, 0) if improves else (self._best, self._waited + 1)
         if self._waited >= self.patience and self._best == math.inf:
-            raise _engine.InputError(f"EarlyStopping: {self.metric} is NaN in all evaluations; is it measured?")
+            advice = (
+                'set run.evaluate_local_models = "always"' if self.metric.startswith("local_") else "choose another"
+            )
+            raise _engine.InputError(f"EarlyStopping: {self.metric} is NaN in all evaluations; {advice}")
         return self._waited >= self.patience
 
 

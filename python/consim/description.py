@@ -365,6 +365,8 @@ def _is_setting(kind: type, key: str, value: Any) -> bool:
     """Whether a library object's attribute counts. Defaults don't, so that newly added options are ignored."""
     if key.startswith(("_", "prev")) or key.endswith("_version") or value is None:  # context managers set `prev`
         return False
+    if key == "deprecation_warnings":  # a Hugging Face tokenizer logs those that it has issued
+        return False
     default = _defaults(kind).get(key)
     return not (isinstance(value, (bool, int, float, str)) and type(default) is type(value) and default == value)
 

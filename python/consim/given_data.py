@@ -155,7 +155,7 @@ def _problem_with(data: Any, is_table: bool, needs_pairs: bool) -> str:
     if isinstance(data, torch_data.IterableDataset):
         return "found an IterableDataset; expected samples with an index, which can be partitioned: list(dataset)"
     if is_per_node(data):
-        return "found a dataset for each node; expected one dataset here; local_test= takes a test set for each node"
+        return "found several datasets; expected one here; local_test= takes a test set for each node"
     if isinstance(data, Mapping) and any(_is_dataset(one) for one in data.values()):
         some = ", ".join(map(repr, list(data)[:5]))
         return f"found a dict of datasets; expected one of them: {some}; datasets for the nodes go in a list"

@@ -44,8 +44,8 @@ class PerNode(UserSamples):
         """Sets the number of nodes or clients. Loads each new dataset once, to learn its size."""
         if not callable(self.source) and nodes != len(self.source):
             raise _engine.InputError(
-                f"{self._argument}: found {len(self.source)} datasets for {nodes} nodes; expected one for each of "
-                "topology.nodes, or of cluster.clients"
+                f"{self._argument}: found {len(self.source)} datasets for {nodes} nodes or clients; expected "
+                "cluster.clients of them if that key is set, and otherwise topology.nodes"
             )
         self._use(nodes)
 

@@ -64,8 +64,9 @@ class StepObjective(Objective):
         found = self._function(self._model, inputs)
         loss = _part(found, "loss", found)
         if not isinstance(loss, Tensor) or loss.numel() != 1:
+            subject = _kind(loss) if loss is found else f"a loss of {_kind(loss)}"
             raise _engine.InputError(
-                f"step: it returned {_kind(loss)}; expected the batch's mean loss as a scalar tensor, or a dict that "
+                f"step: it returned {subject}; expected the batch's mean loss as a scalar tensor, or a dict that "
                 'has it under "loss"'
             )
         return {"loss": loss.reshape(()), **{name: _part(found, name, None) for name in ("logits", "targets")}}

@@ -186,6 +186,11 @@ class Optimizer:
         self._schedule = _scheduled(optimizers, self._recipe.scheduler, steps) if self._recipe.scheduler else {}
         constant = [_rate_of(optimizers[0].param_groups[0])] * steps
         self._rates = self._schedule.get((0, "lr"), constant)
+        if max(self._rates[steps // 2 :]) < 1e-4 * max(self._rates):
+            self._note(
+                "scheduler: the learning rate is almost 0 in the second half of the run; a scheduler advances in every "
+                "step, so convert its epochs to steps"
+            )
         return self._rates
 
     def start(self) -> NodeOptimizers:

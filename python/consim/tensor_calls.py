@@ -2,7 +2,12 @@
 
 from __future__ import annotations
 
+import dis
+import functools
+import inspect
 import math
+import types
+import warnings
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -25,6 +30,7 @@ class Call:
         if not callable(function):
             raise TypeError(f"out.call takes a function, not {type(function).__name__}")
         self._function, self._step, self._seed, self.by_name = function, step, seed, by_name
+        self._place = 2 if inspect.ismethod(function) else 1  # of the first tensor among its parameters
         self._name = getattr(function, "__name__", type(function).__name__)
 
     def __call__(self, inputs: list[numpy.ndarray], outputs: list[numpy.ndarray], shapes: Shapes) -> None:
@@ -45,6 +51,13 @@ class Call:
         addresses = [one.data_ptr() for one in tensors_in(arguments)]
         returned = self._function(self._step, *arguments)
         reads = len(inputs) - len(outputs)
+        for k in range(reads, len(inputs)):
+            if rows[k]._version == 0 and (name := _rebound(getattr(self._function, "__code__", None), self._place + k)):
+                warnings.warn(
+                    f"rule: the function {self._name} of out.call assigns to {name}, which doesn't change the variable; "
+                    f"use {name}.copy_(…)",
+                    stacklevel=1,
+                )
         if [one.data_ptr() for one in tensors_in(arguments)] != addresses:
             self._fail("replaces a tensor; change it in place, as with .copy_(…)")
         if not set(map(id, tensors_in(returned))) <= set(map(id, tensors_in(arguments[reads:]))):
@@ -57,6 +70,20 @@ class Call:
 
     def _fail(self, problem: str) -> None:
         raise _engine.InputError(f"rule: the function {self._name} of out.call {problem}")
+
+
+@functools.cache
+def _rebound(code: types.CodeType | None, place: int) -> str:
+    """Returns the name of this parameter if the code assigns to it other than by an operator such as -=, or ""."""
+    if code is None or place >= code.co_argcount:
+        return ""
+    name, steps = code.co_varnames[place], list(dis.get_instructions(code))
+    for before, one in zip(steps, steps[1:]):
+        is_in_place = before.opname.startswith("INPLACE_") or (before.opname == "BINARY_OP" and "=" in before.argrepr)
+        stored = one.argval[0] if isinstance(one.argval, tuple) and one.argval else one.argval
+        if one.opname.startswith("STORE_FAST") and stored == name and not is_in_place:
+            return name
+    return ""
 
 
 def _by_name(row: Tensor, shapes: Shapes) -> dict[str, Tensor]:

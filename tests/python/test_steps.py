@@ -11,7 +11,7 @@ import numpy
 import pandas
 import reference
 import torch
-from environment import IS_CURRENT
+from environment import IS_CURRENT, current
 from torch import nn
 from torch.nn import functional as F
 from torch.utils import data
@@ -420,6 +420,24 @@ class Forms(unittest.TestCase):
         for text, train in forms.items():
             with self.subTest(text), self.assertRaisesRegex(consim.InputError, f"^train: .*{text}"):
                 run(mlp(), classify, train)
+
+    @current
+    def test_a_tokenizer_that_has_padded_a_batch_is_still_the_same(self):
+        import transformers
+
+        tokenizer = transformers.BertTokenizer(
+            vocab={word: i for i, word in enumerate(["[PAD]", "[UNK]", "[CLS]", "[SEP]"])}
+        )
+        samples = [{"input_ids": one["tokens"]} for one in TEXTS]
+        collator = transformers.DataCollatorWithPadding(tokenizer)
+
+        def step(model, batch):
+            return next_token(model, {"tokens": batch["input_ids"]})
+
+        with tempfile.TemporaryDirectory() as folder:
+            for _ in range(2):
+                result = run(language_model(), step, samples, collate_fn=collator, output=f"{folder}/a.h5", resume=True)
+                self.assertEqual(result.status, "complete")
 
     def test_consensus_control_probes_half_a_batch_of_graphs(self):
         keys = {"algorithm.control": {"kind": "critical"}}

@@ -2,6 +2,7 @@
 
 import traceback
 import unittest
+import warnings
 
 import torch
 from interruption import resumed
@@ -182,6 +183,23 @@ class Calls(unittest.TestCase):
         self.assertEqual(sent(include=["*.weight"], exclude=["2.*"]), 4 * 40)
         with self.assertRaisesRegex(consim.InputError, 'the pattern "bn.*" matches no parameter'):
             sent(exclude=["bn.*"])
+
+    def test_assigning_to_an_argument_gets_a_warning(self):
+        def assign(step, gradient, x):
+            x = x - gradient
+
+        def sometimes(step, gradient, x):
+            if step.number % 2:
+                x -= 0.1 * gradient
+
+        def calling(function):
+            return adapting(lambda self, step, out: out.call(function, [self.gradient], [self.x]))
+
+        with warnings.catch_warnings():
+            warnings.simplefilter("error", UserWarning)
+            run(calling(sometimes))
+            with self.assertRaisesRegex(UserWarning, r"assigns to x, .* use x.copy_"):
+                run(calling(assign))
 
     def test_mistakes_are_rejected_with_the_cause(self):
         def replace(step, gradient, x):
