@@ -54,7 +54,7 @@ class Call:
         for k in range(reads, len(inputs)):
             if rows[k]._version == 0 and (name := _rebound(getattr(self._function, "__code__", None), self._place + k)):
                 warnings.warn(
-                    f"rule: the function {self._name} of out.call assigns to {name}, which doesn't change the variable; "
+                    f"rule: the function {self._name} of out.call assigns to {name}, which changes no variable; "
                     f"use {name}.copy_(…)",
                     stacklevel=1,
                 )
