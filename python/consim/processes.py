@@ -9,13 +9,13 @@ from __future__ import annotations
 import atexit
 import contextlib
 import fcntl
+import functools
 import mmap
 import multiprocessing
 import os
 import pickle
 import signal
 import stat
-import sys
 import threading
 import traceback
 import warnings
@@ -48,10 +48,11 @@ def start_autograd() -> None:
     torch.zeros(1, requires_grad=True).sum().backward()
 
 
+@functools.cache
 def can_train_in_forks() -> bool:
-    """Returns whether a forked process can run autograd. It can't if torch.compile ran first; a test fork finds out."""
-    if "torch._dynamo" not in sys.modules:
-        return True
+    """Returns whether a forked process can run autograd, which is settled once `start_autograd` has run.
+
+    It can't if torch.compile ran first, or if the build has a placeholder device, as Debian's PyTorch 2.6 does."""
     with _forking, warnings.catch_warnings():
         warnings.simplefilter("ignore", DeprecationWarning)
         child = os.fork()
@@ -63,6 +64,9 @@ def can_train_in_forks() -> bool:
             finally:
                 os._exit(1)
     return os.waitpid(child, 0)[1] == 0
+
+
+os.register_at_fork(after_in_child=can_train_in_forks.cache_clear)
 
 
 def _shared(size: int) -> numpy.ndarray:

@@ -164,6 +164,11 @@ class Training:
             with task.train.unopened():
                 self._try_steps(min(task.trial_size or settings.batch_size, self.train_samples))
             task.in_processes = self._wants_processes() if task.in_processes is None else task.in_processes
+            if task.in_processes and not processes.can_train_in_forks():
+                task.in_processes = False
+                findings.note(
+                    "processes has no effect, since this PyTorch can't train in forks; threads are used instead"
+                )
         self.optimizer = task.optimizer and self._make_optimizer(task.optimizer)
 
     def make_worker(self) -> Worker | ProcessWorker:

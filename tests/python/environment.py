@@ -11,3 +11,8 @@ _LIBRARIES = ("peft", "timm", "torchvision", "transformers")
 # Debian 12 has PyTorch 1.13, and Debian 13 has 2.6.
 IS_CURRENT = _VERSION > (2, 6) and all(importlib.util.find_spec(name) for name in _LIBRARIES)
 current = unittest.skipUnless(IS_CURRENT, "needs a current PyTorch")
+
+# Debian 13's build starts a thread for a placeholder device, after which a forked process can't run autograd.
+_HAS_FORKS = not ("debian" in torch.__version__ and _VERSION >= (2, 6))
+forks = unittest.skipUnless(_HAS_FORKS, "this PyTorch can't train in forked processes")
+PROCESSES = {"threads": None, "processes": 2} if _HAS_FORKS else {"threads": 2}

@@ -11,6 +11,7 @@ import warnings
 
 import numpy
 import torch
+from environment import PROCESSES
 from interruption import resumed
 from scipy import stats
 from torch import nn
@@ -88,7 +89,7 @@ class Metrics(unittest.TestCase):
         expected = run(**own).evaluations
         for name, result in {
             "threads": run(**own, threads=3),
-            "processes": run(**own, threads=None, processes=2),
+            "processes": run(**own, **PROCESSES),
             "resumed": resumed(self, SCENARIO, **TASK, **own),
             "step": run(**own, loss=None, step=step),
         }.items():

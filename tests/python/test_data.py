@@ -11,6 +11,7 @@ import idioms
 import numpy
 import pandas
 import torch
+from environment import forks
 from reference import Setup, simulate
 from torch.utils import data
 
@@ -99,6 +100,7 @@ class Data(unittest.TestCase):
             with self.subTest(text), self.assertRaisesRegex(consim.InputError, f"^train: .*{text}"):
                 hash_of(train)
 
+    @forks
     def test_worker_processes_do_not_share_a_position_in_a_file(self):
         with tempfile.TemporaryDirectory() as folder:
             path = pathlib.Path(folder, "records")

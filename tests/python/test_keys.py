@@ -23,6 +23,7 @@ import h5py
 import numpy
 import rules
 import torch
+from environment import forks
 from schema_cases import Case, Cases, Scenario, changed, entry
 from torch import nn
 
@@ -452,6 +453,7 @@ class Arguments(unittest.TestCase):
                     else:
                         self.assertTrue(after.warns_of(name) or after.differs_from(before))
 
+    @forks
     def test_processes_and_device_are_used_or_warn(self):
         for run, (scenario, arguments) in self.RUNS.items():
             trains_with_pytorch = run in ("custom", "built in")

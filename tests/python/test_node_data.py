@@ -8,6 +8,7 @@ from unittest import mock
 
 import reference
 import torch
+from environment import PROCESSES
 from interruption import resumed
 from torch import nn
 from torch.nn import functional as F
@@ -64,7 +65,7 @@ class Training(unittest.TestCase):
         with mock.patch.object(node_data, "_CACHE_BYTES", 0):
             results = {
                 "on demand": run(train=arrays_of, threads=3),
-                "processes": run(train=arrays_of, threads=None, processes=2),
+                "processes": run(train=arrays_of, **PROCESSES),
                 "loaders": run(train=[data.DataLoader(one, 4) for one in SETS]),
                 "collate_fn": run(train=SETS, test=data.ConcatDataset(SETS), collate_fn=data.default_collate),
                 "list": run(train=(X[order], Y[order]), partition=places),

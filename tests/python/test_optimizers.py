@@ -10,7 +10,7 @@ import warnings
 
 import reference
 import torch
-from environment import current
+from environment import PROCESSES, current
 from interruption import resumed
 from torch import nn
 from torch.nn import functional as F
@@ -173,7 +173,7 @@ class Guarantees(unittest.TestCase):
         for name, optimizer in optimizers.items():
             with self.subTest(name):
                 own = {"optimizer": optimizer, "scheduler": lambda one: torch.optim.lr_scheduler.StepLR(one, 2)}
-                results = [run(**own, **workers) for workers in ({}, {"threads": 3}, {"threads": None, "processes": 2})]
+                results = [run(**own, **workers) for workers in ({}, {"threads": 3}, PROCESSES)]
                 results.append(resumed(self, SCENARIO, **TASK, **own))
                 self.assertEqual(len({one.summary["trajectory_hash"] for one in results}), 1)
 

@@ -15,6 +15,7 @@ import torch.nn.functional as F
 from torch import nn
 
 import consim
+from environment import forks
 
 NODES, SHARD = 4, 16
 RING = {
@@ -139,6 +140,7 @@ class Runs(unittest.TestCase):
         timer.join()
         self.assertEqual(came, [1])
 
+    @forks
     def test_a_killed_run_resumes_with_the_same_bits(self):
         """With dropout, whose random numbers come from processes."""
         longer = {**RING, "run": {"epochs": 200, "checkpoint_every_epochs": 1}}
@@ -188,6 +190,7 @@ class Runs(unittest.TestCase):
                     train(model=Broken(), output=output, **workers)
                 self.assertEqual(consim.open_result(output).attributes["reason"], "RuntimeError: out of ideas")
 
+    @forks
     def test_a_killed_process_is_told(self):
         class Deadly(nn.Linear):
             def forward(self, x):
