@@ -5,6 +5,7 @@ import io
 import os
 import pathlib
 import runpy
+import sys
 import tarfile
 import tempfile
 import unittest
@@ -24,6 +25,7 @@ class Released(unittest.TestCase):
             archive.extractall(folder.name)
         os.chdir(pathlib.Path(folder.name) / "5e45d5a9")
 
+    @unittest.skipUnless(sys.version_info[:2] == (3, 11), "that release fingerprinted the bytecode of Python 3.11")
     def test_its_program_keeps_finished_runs_and_resumes_the_paused_one(self):
         finished = {name: pathlib.Path(name).read_bytes() for name in FINISHED}
         began = consim.open_result("paused.h5")
