@@ -15,7 +15,7 @@ from torch.utils import data as torch_data
 from consim.nested import each, rebuilt
 
 _LABEL_KEYS = ("label", "labels", "target", "targets", "y")
-_WIDE_UNSIGNED = ("torch.uint16", "torch.uint32", "torch.uint64")  # few operators support these
+WIDE_UNSIGNED = ("torch.uint16", "torch.uint32", "torch.uint64")  # few operators support these
 
 
 def stacked(samples: Sequence[Any]) -> Any:
@@ -43,7 +43,7 @@ def single_precision(tensor: Tensor) -> Tensor:
 
 
 def signed(tensor: Tensor) -> Tensor:
-    return tensor.long() if str(tensor.dtype) in _WIDE_UNSIGNED else tensor
+    return tensor.long() if str(tensor.dtype) in WIDE_UNSIGNED else tensor
 
 
 def part_of(batch: Any, first: int, last: int) -> Any:

@@ -242,7 +242,10 @@ class Selection(Samples):
 
 
 def _rows(tensor: Tensor, indices: Tensor) -> Tensor:
-    return collation.signed(tensor[indices])
+    if str(tensor.dtype) in collation.WIDE_UNSIGNED:  # PyTorch 2.6 can't index these types
+        same_width = getattr(torch, str(tensor.dtype).removeprefix("torch.u"))
+        return tensor.view(same_width)[indices].view(tensor.dtype).long()
+    return tensor[indices]
 
 
 def _is_handle(value: Any) -> bool:
