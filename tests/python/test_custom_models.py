@@ -13,7 +13,7 @@ import idioms
 import numpy
 import reference
 import torch
-from environment import current
+from environment import current, forks
 from idioms import Linear
 from reference import Setup, simulate
 from torch import nn
@@ -241,6 +241,7 @@ class Messages(unittest.TestCase):
         case.loss = functools.partial(annealed, rate=0)
         self.assert_noted(case, "a step changes calls, which is outside the model")
 
+    @forks
     def test_a_log_outside_the_model_sees_all_threads(self):
         case, log = idioms.build(), []
         case.loss = lambda outputs, targets: log.append(len(targets)) or F.cross_entropy(outputs, targets)

@@ -116,6 +116,7 @@ class Data(unittest.TestCase):
             self.assertEqual((run.status, records.file.tell()), ("complete", position))
             records.file.close()
 
+    @forks
     def test_a_dataset_that_opens_its_file_late_stays_picklable(self):
         with tempfile.TemporaryDirectory() as folder:
             dataset = Rows(os.path.join(folder, "rows.h5"))
