@@ -12,10 +12,10 @@ import unittest
 import h5py
 import torch
 import torch.nn.functional as F
+from environment import forks
 from torch import nn
 
 import consim
-from environment import forks
 
 NODES, SHARD = 4, 16
 RING = {
