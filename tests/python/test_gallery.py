@@ -218,6 +218,7 @@ class Gallery(unittest.TestCase):
                 optimizers[node].step()
                 schedulers[node].step()
             # Adam turns the rounding errors of gradients that should be 0 into steps, but those don't move the loss.
+            # The bound leaves room for six steps of float32 rounding, at about 1e-7 of the loss per operation.
             self.assertAlmostEqual(result.steps.train_loss[step], sum(losses).item() / 4, delta=1e-4)
             x = torch.stack([parameters_to_vector(model.parameters()).detach() for model in models])
             for model, mixed in zip(models, (x + x.roll(1, 0) + x.roll(-1, 0)) / 3):

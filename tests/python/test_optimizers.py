@@ -138,6 +138,7 @@ class Reference(unittest.TestCase):
     @current
     def test_muon_beside_adamw(self):
         # Muon orthogonalizes in bfloat16, where a last bit of float32 can move an entry of an update by 0.02 × 2⁻⁸.
+        # Six steps add up to 5e-4, and the bound is twice that.
         self.compare(muon, tolerance=1e-3)
 
     def test_an_optimizer_that_overwrites_its_gradients(self):
