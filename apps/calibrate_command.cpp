@@ -164,6 +164,7 @@ class Calibration {
     if (start_.empty()) return;
     fit_ = analysis::least_squares([&](const auto& x) { return residuals(x); },
                                    std::vector<double>(start_.size(), 0));
+    require_determined_server();
   }
 
   std::string value(std::size_t k) const { return scaled(start_[k], std::exp(fit_.x[k])); }
@@ -235,6 +236,21 @@ class Calibration {
   }
 
  private:
+  // The server's bandwidth affects a step only while its link is the bottleneck.
+  void require_determined_server() {
+    const auto found = std::ranges::find(options_.keys, "cluster.network.server_bandwidth");
+    if (found == options_.keys.end()) return;
+    const auto k = static_cast<std::size_t>(found - options_.keys.begin());
+    std::vector<double> faster = fit_.x;
+    faster[k] += 0.1;
+    const std::vector<double> before = simulate(fit_.x), after = simulate(faster);
+    const auto is_close = [](double a, double b) { return std::abs(a / b - 1) < 1e-3; };
+    const bool is_certain = rows_.size() > start_.size() ? fit_.error[k] < 0.5 : start_.size() == 1;
+    if (is_certain && !std::ranges::equal(before, after, is_close)) return;
+    reject_option("--fit", "these measurements don't determine " + *found,
+                  "expected more measurements in which the server's link is the bottleneck");
+  }
+
   std::string without_training(Scenario scenario) const {
     scenario.run.timing_only = true;
     scenario.run.stop_when = {};

@@ -93,7 +93,8 @@ PartitionConfig partition_config(const NetworkLearnerConfig& config, std::int64_
           .samples = samples,
           .batch_size = config.batch_size,
           .reshuffled = iid == nullptr || iid->reshuffled,
-          .has_small_shards = std::holds_alternative<GivenPartition>(config.partition)};
+          .has_small_shards = std::holds_alternative<GivenPartition>(config.partition) ||
+                              std::holds_alternative<PartitionFile>(config.partition)};
 }
 
 PartitionInput partition_input(const NetworkLearnerConfig& config, const Dataset& data) {

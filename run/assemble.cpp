@@ -9,6 +9,7 @@
 #include "base/errors.h"
 #include "base/memory.h"
 #include "models/clients.h"
+#include "run/federated.h"
 #include "run/limits.h"
 #include "run/membership.h"
 #include "run/unused_keys.h"
@@ -99,13 +100,13 @@ std::vector<Stretch> stretches(const Assembly& parts, bool joined) {
   return all;
 }
 
-models::ClientSampler sampler_of(const Scenario& scenario, const Assembly& parts) {
+models::ClientSampler sampler_of(int clients, const Assembly& parts) {
   std::vector<models::ClientSampler::Rounds> rounds;
   for (const Stretch& phases : stretches(parts, true)) {
     const PhaseParts& phase = parts.phases[phases.first];
     rounds.push_back({phase.start, sim::rule_of(phase.algorithm.rule)->period()});
   }
-  return {{clients(scenario), scenario.seed}, std::move(rounds)};
+  return {{clients, parts.machine.cluster.seed}, std::move(rounds)};
 }
 
 Assembly assemble(const Scenario& scenario, const std::vector<SharedTopology>& topologies,
@@ -135,9 +136,12 @@ Assembly assemble(const Scenario& scenario, const std::vector<SharedTopology>& t
                  .learning_rate = std::move(rate),
                  .optimizer_changes = std::move(changes),
                  .clients_take_turns = clients(scenario) > nodes(scenario.topology)};
+  check_federated(scenario, parts);
+  if (!scenario.run.timing_only) parts.shard_sizes = unequal_shard_sizes(parts);
   if (parts.clients_take_turns && parts.machine.learner && !scenario.run.timing_only)
-    parts.machine.learner = models::on_nodes(std::move(parts.machine.learner),
-                                             nodes(scenario.topology), sampler_of(scenario, parts));
+    parts.machine.learner =
+        models::on_nodes(std::move(parts.machine.learner), nodes(scenario.topology),
+                         sampler_of(clients(scenario), parts));
   check_durations(scenario, parts);
   check_traffic(scenario, parts);
   return parts;
@@ -218,6 +222,7 @@ std::vector<std::string> notes_on(const Scenario& scenario, const Assembly& part
                       parts.plan.steps));
   for (const std::string& note : silent_edges(scenario, parts)) add(note);
   for (const std::string& note : unused_keys(scenario, parts)) add(note);
+  for (const std::string& note : federated_notes(scenario, parts)) add(note);
   add(parts.machine.data_note);
   for (const SharedTopology& topology : graphs) add(topologies::facts(topology->spec).note);
   return notes;
@@ -252,6 +257,15 @@ std::vector<Interval> intervals(const Assembly& parts, const Stretch& phases,
   return all;
 }
 
+sim::AverageWeight samples_of_client(const Assembly& parts) {
+  const auto sampler = sampler_of(static_cast<int>(parts.shard_sizes.size()), parts);
+  return [sampler, sizes = parts.shard_sizes, is_sampled = parts.clients_take_turns](
+             base::NodeId node, std::int64_t step) {
+    const base::NodeId client = is_sampled ? sampler.client({node, step}) : node;
+    return static_cast<double>(sizes[static_cast<std::size_t>(client)]);
+  };
+}
+
 sim::Gossip::Config gossip_config(const Assembly& parts, const Stretch& phases) {
   const PhaseParts& phase = parts.phases[phases.first];
   const auto end = static_cast<std::uint32_t>(parts.end_of(phases.last));
@@ -265,6 +279,8 @@ sim::Gossip::Config gossip_config(const Assembly& parts, const Stretch& phases) 
       .seed = parts.machine.cluster.seed,
       .clients_take_turns = parts.clients_take_turns,
       .quorum = {phase.algorithm.quorum, phase.algorithm.grace}};
+  if (weights_by_samples(phase) && !parts.shard_sizes.empty())
+    config.weight = samples_of_client(parts);
   std::ranges::copy_if(
       parts.optimizer_changes, std::back_inserter(config.changes),
       [&](const sim::OptimizerChange& one) { return phase.start < one.start && one.start < end; });
@@ -276,8 +292,9 @@ void add_algorithms(const Assembly& parts, const Stretch& phases, sim::Variables
                     sim::Phases::Algorithms& all) {
   const PhaseParts& phase = parts.phases[phases.first];
   const topologies::MixingSequence& mixing = phase.topology->mixing;
-  const sim::Gossip::Config config = gossip_config(parts, phases);
+  sim::Gossip::Config config = gossip_config(parts, phases);
   auto rule = sim::make_rule(phase.algorithm.rule, variables);
+  config.has_client_variables = variables.of_clients().size() > 0;
   if (sim::is_asynchronous(rule->mixing())) {
     all.push_back(std::make_unique<sim::AsyncGossip>(
         std::move(rule), mixing,
@@ -336,6 +353,11 @@ sim::MessageSizes message_sizes(const Assembly& parts, const sim::Variables& var
     const auto bytes = static_cast<double>(sim::bytes_on_wire(*by, layout).count);
     sizes.compressed.push_back({variable, {std::llround(bytes * scale)}});
   }
+  variables.buffers().for_each([&](sim::Variable variable) {
+    const double bytes =
+        static_cast<double>(layout.buffers) * static_cast<double>(sim::size_of(layout.scalar));
+    sizes.compressed.push_back({variable, {std::llround(bytes * scale)}});
+  });
   return sizes;
 }
 
@@ -352,9 +374,11 @@ std::unique_ptr<sim::Swarm> make_swarm(const Scenario& scenario, const Assembly&
   for (const PhaseParts& phase : parts.phases) watched.push_back({phase.start, phase.gradients});
   std::function<base::NodeId(base::NodeId, std::int64_t)> client;
   if (parts.clients_take_turns)
-    client = [sampler = sampler_of(scenario, parts)](base::NodeId node, std::int64_t step) {
-      return sampler.client({node, step});
-    };
+    client = [sampler = sampler_of(clients(scenario), parts)](
+                 base::NodeId node, std::int64_t step) { return sampler.client({node, step}); };
+  sim::ClientStates::Config states = client_states(parts);
+  states.client = client;
+  if (client) states.variables = variables.of_clients();
   return std::make_unique<sim::Swarm>(
       learner,
       sim::Swarm::Config{
@@ -373,7 +397,8 @@ std::unique_ptr<sim::Swarm> make_swarm(const Scenario& scenario, const Assembly&
           .attackers = sim::attackers(scenario.cluster.attackers, clients(scenario), scenario.seed),
           .client = std::move(client),
           .storage =
-              scenario.run.scratch ? sim::Storage{*scenario.run.scratch, true} : sim::Storage{}});
+              scenario.run.scratch ? sim::Storage{*scenario.run.scratch, true} : sim::Storage{},
+          .clients = std::move(states)});
 }
 
 }  // namespace consim::run

@@ -36,7 +36,8 @@ struct Assembly {
   /// One entry per phase, starting with the first phase that changes the optimizer. Includes phases
   /// after the end of the run.
   std::vector<sim::OptimizerChange> optimizer_changes = {};
-  bool clients_take_turns = false;  ///< client sampling is used (models/clients.h)
+  bool clients_take_turns = false;             ///< client sampling is used (models/clients.h)
+  std::vector<std::int64_t> shard_sizes = {};  ///< see unequal_shard_sizes (run/federated.h)
 
   /// Returns the first logical step after `phase`.
   std::int64_t end_of(std::size_t phase) const {

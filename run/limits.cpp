@@ -41,6 +41,10 @@ AllReduceBound all_reduce_bound(const Assembly& parts) {
   const double buckets = bucket > 0 ? std::ceil(message / static_cast<double>(bucket)) : 1;
   double exchanges = 2 * buckets * (n - 1);
   double bytes = 2 * (message * (n - 1) / n + buckets * (n - 1));
+  if (const auto& server = parts.machine.cluster.server_bandwidth) {
+    const double rate = std::min(link.bandwidth.bytes_per_second, server->bytes_per_second / n);
+    return {2 * message, 2 * (base::seconds(link.overhead + link.latency) + message / rate)};
+  }
   const sim::AllReduce kind = parts.machine.cluster.all_reduce;
   if (kind != sim::AllReduce::kRing && kind != sim::AllReduce::kHierarchical) {
     const double doublings = std::ceil(std::log2(n));
@@ -95,6 +99,10 @@ double bytes_sent(const Assembly& parts) {
 
 void check_durations(const Scenario& scenario, const Assembly& parts) {
   const ClusterConfig& cluster = scenario.cluster;
+  if (const auto& server = cluster.network.server_bandwidth)
+    require_short(static_cast<double>(parts.machine.cluster.message_size.count) *
+                      parts.machine.cluster.nodes / server->bytes_per_second,
+                  "cluster.network.server_bandwidth", "the upload of all models");
   const std::string size_key = cluster.message_size ? "message_size" : "network.link";
   const std::string key = cluster.network.bandwidth ? "network.bandwidth" : size_key;
   require_short(

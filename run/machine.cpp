@@ -260,6 +260,7 @@ sim::Cluster make_cluster(const Scenario& scenario, const sim::StepWork& work,
   cluster.link = make_link(scenario.cluster.network);
   cluster.loss = scenario.cluster.network.loss;
   cluster.all_reduce = scenario.cluster.network.collective;
+  cluster.server_bandwidth = scenario.cluster.network.server_bandwidth;
   cluster.bucket = scenario.cluster.network.bucket;
   cluster.last_micro_batch = share_of_last_micro_batch(scenario.workload);
   if (cluster.link.sharing == sim::Sharing::kFlows) {

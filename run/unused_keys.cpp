@@ -229,6 +229,12 @@ class UnusedKeys {
     if (is_set(network, &NetworkConfig::collective) &&
         std::ranges::none_of(parts_.phases, may_all_reduce))
       add(table, {{"collective", true}}, "the algorithm uses no all-reduce");
+    if (network.server_bandwidth) {
+      add(table, {{"collective", is_set(network, &NetworkConfig::collective)}},
+          "averages go through the server");
+      if (std::ranges::none_of(parts_.phases, may_all_reduce))
+        add(table, {{"server_bandwidth", true}}, "the algorithm takes no exact averages");
+    }
     if (network.bucket.count > 0 && std::ranges::none_of(parts_.phases, averages_gradients))
       add(table, {{"bucket", true}}, "the algorithm doesn't average gradients");
     if (network.loss.probability == 0)

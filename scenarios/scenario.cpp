@@ -25,7 +25,10 @@ std::optional<std::int64_t> steps_per_epoch(const WorkloadConfig& workload, int 
   const auto& network = std::get<NetworkWorkload>(workload);
   const std::optional<std::int64_t> samples = train_samples(network);
   if (!samples) return std::nullopt;
-  return *samples / nodes / network.batch_size;
+  const std::int64_t steps = *samples / nodes / network.batch_size;
+  const bool has_small_shards = std::holds_alternative<models::PartitionFile>(network.partition) ||
+                                std::holds_alternative<models::GivenPartition>(network.partition);
+  return steps == 0 && has_small_shards ? 1 : steps;
 }
 
 OptimizerConfig optimizer_of(const Phase& phase, const OptimizerConfig& scenario) {

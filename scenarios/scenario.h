@@ -88,6 +88,8 @@ struct NetworkConfig {
   std::optional<std::vector<base::Bandwidth>> port = {};
   base::Bytes window{};         ///< TCP-like window; 0: unlimited
   std::vector<int> hosts = {};  ///< host of each node; empty: node i on host i
+  /// Bandwidth of a server through which exact averages go instead of an all-reduce.
+  std::optional<base::Bandwidth> server_bandwidth = {};
   bool operator==(const NetworkConfig&) const = default;
 };
 

@@ -79,6 +79,8 @@ class Rule:
             with the keys of `algorithm.compression`: `{"change": {"kind": "top_k", "fraction": 0.01}, "sum": None}`.
             The kind `"declared"` states the size on the wire of a variable that the rule compresses itself: `ratio`
             times the size of the parameters that match the patterns in `include` but not `exclude`, plus `bytes`.
+            With client sampling, `"client"` instead of a compressor makes a variable belong to the client, which finds
+            it as it left it in its last round. `"node"` confirms that the node's next client is meant to inherit it.
         period: Every `period`-th step is periodic; see `exchanges` and `Step.periodic`.
         mixing: How a node combines its variables with those it receives. `"weights"`: v_i ← Σ_j w_ij v_j.
             `"push_sum"`: for directed graphs, with the push-sum weight in `Step.weight`. `"relay_sums"`: RelaySum over

@@ -105,11 +105,15 @@ sim::Variable declare(sim::Variables& variables, const std::string& name, nb::ha
   if (how.is_none()) return variables.declare(name);
   if (nb::isinstance<nb::dict>(how))
     return variables.declare(name, compression_of(nb::cast<nb::dict>(how), name));
-  enum class Kind : std::uint8_t { kPrivate, kEarly };
-  const auto kinds =
-      description::choice<Kind>({{"private", Kind::kPrivate}, {"early", Kind::kEarly}});
-  return read_as(kinds, how, name) == Kind::kPrivate ? variables.declare_private(name)
-                                                     : variables.declare_early(name);
+  enum class Kind : std::uint8_t { kPrivate, kEarly, kClient, kNode };
+  const auto kinds = description::choice<Kind>({{"private", Kind::kPrivate},
+                                                {"early", Kind::kEarly},
+                                                {"client", Kind::kClient},
+                                                {"node", Kind::kNode}});
+  const Kind kind = read_as(kinds, how, name);
+  if (kind == Kind::kClient) return variables.declare_client(name);
+  if (kind == Kind::kNode) return variables.declare_node(name);
+  return kind == Kind::kPrivate ? variables.declare_private(name) : variables.declare_early(name);
 }
 
 using Needs = std::optional<sim::Refusal> (*)(const topologies::Topology&);

@@ -339,6 +339,9 @@ class Contradictions : private Inspection {
     const std::int64_t shard = *samples / shard_count();
     if (shard > 0 && sound({"workload.partition"})) check_partition(network.partition, *samples);
     if (network.batch_size <= shard) return;
+    if (std::holds_alternative<models::PartitionFile>(network.partition) ||
+        std::holds_alternative<models::GivenPartition>(network.partition))
+      return;
     add("workload.batch_size",
         fmt::format("{} is more than a node's shard of {} samples ({} over {})", network.batch_size,
                     shard, *samples, owners()),

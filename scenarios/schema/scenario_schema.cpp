@@ -332,6 +332,10 @@ Format<NetworkConfig> network() {
             .doc = "size of the gradient buckets whose all-reduce overlaps with the backward pass, "
                    "25 MB in PyTorch DDP; 0: one all-reduce after the backward pass. Only for "
                    "algorithms with `average = \"gradients\"`"})
+      .add(&NetworkConfig::server_bandwidth, optional(bandwidth(), "no server"),
+           {.name = "server_bandwidth",
+            .doc = "bandwidth of a parameter server's link in each direction, which all nodes "
+                   "share. Exact averages then go through the server instead of an all-reduce"})
       .add(&NetworkConfig::loss, table(sim::Loss::keys()),
            {.name = "loss", .doc = "message loss on unreliable links; collectives are reliable"})
       .add(&NetworkConfig::fabric,

@@ -14,6 +14,7 @@ ExactAverages::ExactAverages(const ExchangePlan& plan, const Config& config)
       first_quorum_step_(steps_.begin),
       quorum_{config.quorum.fraction == 1 ? 0 : nodes_of(config.quorum.fraction, config.members),
               config.quorum.grace},
+      weight_(config.weight),
       delayed_(plan.has_delays() ? config.nodes : 0) {
   CONSIM_ASSERT(quorum_.nodes == 0 || plan.gossips_before(steps_.end) == 0, quorum_.nodes);
   const std::vector<Exchange>& first = plan.of(steps_.begin).exchanges;
@@ -25,7 +26,10 @@ void ExactAverages::join(NodeId node, Tag tag, const ExchangePlan& plan, Outbox&
   const Exchange& what = plan.exchange(tag);
   if (what.delay > 0) delayed_[static_cast<std::size_t>(node)].pending.push_back({tag});
   if (tag.step < quorum_.next) return;
-  const Join intent{.tag = tag, .variables = what.variables, .parts = what.slice.count};
+  const Join intent{.tag = tag,
+                    .variables = what.variables,
+                    .parts = what.slice.count,
+                    .weight = weight_ ? weight_(node, tag.step) : 1};
   if (what.order == Order::kAdaptThenCombine && tag.step >= first_quorum_step_)
     quorum_.join(intent, outbox);
   else

@@ -16,6 +16,9 @@ struct Quorum {
   base::Duration grace = {};  ///< extra wait for the others once the quorum is met
 };
 
+/// Returns the weight of a node in the averages of a step. If it is null, weights are equal.
+using AverageWeight = std::function<double(NodeId, std::int64_t)>;
+
 /// Replaces the node's variables with those of a received version, and releases it.
 inline void adopt(VersionId version, VariableSet variables, Outbox& outbox) {
   variables.for_each([&](Variable one) { outbox.combine(one, {{version, 1.0, one}}); });
@@ -53,6 +56,7 @@ class ExactAverages {
     std::uint32_t period = 1;
     std::size_t nodes = 1, members = 1;
     Quorum quorum = {};  ///< a fraction below 1 requires a plan without gossip
+    AverageWeight weight = {};
   };
 
   ExactAverages(const ExchangePlan& plan, const Config& config);
@@ -91,6 +95,7 @@ class ExactAverages {
   StepRange steps_;
   std::uint32_t first_quorum_step_;
   QuorumSequence quorum_;
+  AverageWeight weight_;
   std::vector<Delayed> delayed_;  ///< per node, if any exchange has a delay
 };
 

@@ -35,12 +35,13 @@ Gossip::Gossip(const std::vector<bool>& left_out, std::unique_ptr<const Rule> ru
       fixed_(rounds_.fixed()),
       plan_(*rule_, config.steps, policy_, {fixed_ != nullptr, left_out}),
       nodes_(static_cast<std::size_t>(mixing.nodes())),
-      averages_(plan_,
-                {config.steps, rule_->period(), nodes_.size(),
-                 config.members.empty() ? nodes_.size() : config.members.size(), config.quorum}),
+      averages_(plan_, {config.steps, rule_->period(), nodes_.size(),
+                        config.members.empty() ? nodes_.size() : config.members.size(),
+                        config.quorum, config.weight}),
       welcomes_{config.newcomers, config.steps.begin,
                 VariableSet(kModel) | rule_->common_variables()},
-      clients_(config.clients_take_turns ? nodes_.size() : 0, config.steps.begin, rule_->period()) {
+      clients_(config.clients_take_turns ? nodes_.size() : 0, config.steps.begin, rule_->period(),
+               {!rule_->averages_for_next_clients(), config.has_client_variables}) {
   for (NodeState& node : nodes_) node.now = {config.steps.begin, 0};
   counted_.fill({first_gossip(*rule_, config.steps, left_out), 0});
   if (const auto* sums = std::get_if<RelaySums>(&mixing_)) {
@@ -161,7 +162,10 @@ void Gossip::on(NodeId node, const Payload& event, Outbox& outbox) {
     if (message->kind != EventKind::kPlain) return receive_model(node, *message, outbox);
     receive(node, {message->tag, message->from, message->version});
   } else if (const auto* done = std::get_if<CollectiveDone>(&event)) {
-    collective_done(node, *done, outbox);
+    if (!clients_.is_barrier(done->tag))
+      collective_done(node, *done, outbox);
+    else if (clients_.send(node, done->tag.step, outbox))
+      enter_step(node, outbox);
   } else {
     NodeState& state = at(node);
     state.computing = false;

@@ -70,6 +70,8 @@ class Gossip final : public Algorithm {
     /// The steps that the rule's schedules span; by default `steps`.
     std::optional<StepRange> schedule = {};
     Quorum quorum = {};  ///< a fraction below 1 requires a rule that never gossips
+    AverageWeight weight = {};
+    bool has_client_variables = false;  ///< see Variables::declare_client
   };
 
   Gossip(std::unique_ptr<const Rule> rule, const topologies::MixingSequence& mixing,

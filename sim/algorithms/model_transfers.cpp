@@ -17,6 +17,7 @@ void Welcomes::receive(const MessageReceived& message, Outbox& outbox) const {
 }
 
 bool ClientRounds::send(NodeId node, std::uint32_t step, Outbox& outbox) {
+  if (awaited_[static_cast<std::size_t>(node)] == kNoMessages) return true;
   const NodeId next = (node + 1) % static_cast<NodeId>(std::ssize(awaited_));
   outbox.send({.to = next, .tag = {step, 0}, .kind = EventKind::kClientModel});
   return ++awaited_[static_cast<std::size_t>(node)] <= 0;

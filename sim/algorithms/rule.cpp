@@ -81,7 +81,7 @@ std::optional<Refusal> check_uniform_w(const topologies::Topology& topology) {
 }
 
 // Raise the number when the layout of a type that rule libraries use changes between two releases.
-constexpr const char* kRuleInterface = CONSIM_VERSION " with rule interface 3";
+constexpr const char* kRuleInterface = CONSIM_VERSION " with rule interface 4";
 
 std::string algorithms_version() { return kRuleInterface; }
 

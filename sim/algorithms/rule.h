@@ -268,6 +268,9 @@ class Rule {
   /// step is far from the points at which gradients, and thus the running statistics, were
   /// computed.
   virtual bool needs_new_statistics() const { return false; }
+  /// Returns whether, with client sampling, the average that precedes a round delivers the model to
+  /// that round's clients, which then need no further message.
+  virtual bool averages_for_next_clients() const { return false; }
 };
 
 }  // namespace consim::sim

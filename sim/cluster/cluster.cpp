@@ -32,6 +32,16 @@ Cluster subcluster(const Cluster& cluster, const std::vector<base::NodeId>& node
   return some;
 }
 
+CollectiveCost server_cost(const Cluster& cluster, base::Bytes size) {
+  const LinkModel& link = cluster.link;
+  const double share = cluster.server_bandwidth.value().bytes_per_second / cluster.nodes;
+  const base::Bandwidth rate{std::min(link.bandwidth.bytes_per_second, share)};
+  CollectiveCost cost;
+  cost.duration = times(2, link.overhead + link.latency + base::transfer_time(size, rate));
+  cost.bytes_sent = size;
+  return cost;
+}
+
 int host_of(const Cluster& cluster, base::NodeId node) {
   return cluster.hosts.empty() ? node : cluster.hosts[static_cast<std::size_t>(node)];
 }

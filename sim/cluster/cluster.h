@@ -6,6 +6,7 @@
 #pragma once
 
 #include <limits>
+#include <optional>
 #include <vector>
 
 #include "sim/cluster/collective.h"
@@ -39,6 +40,8 @@ struct Cluster {
   base::Bytes message_size = {};  ///< size of one uncompressed variable on the wire
   /// Fraction of a step that its last micro-batch takes. Only that backward pass can overlap.
   double last_micro_batch = 1;
+  /// Bandwidth of a server that replaces the all-reduce in exact averages (server_cost).
+  std::optional<base::Bandwidth> server_bandwidth = {};
 };
 
 /// Returns the compute time of local step `step` on `node`: round(nominal · factor(seed, node,
@@ -50,6 +53,11 @@ Cluster subcluster(const Cluster& cluster, const std::vector<base::NodeId>& node
 inline Cluster some_of(const Cluster& cluster, const std::vector<base::NodeId>& nodes) {
   return subcluster(cluster, nodes);  // former name
 }
+
+/// Returns the cost of an average through the server: all n nodes upload m bytes, and then all
+/// download the mean. With the server's bandwidth S, each direction takes o + α + max(m/B, nm/S).
+/// Requires a server_bandwidth.
+CollectiveCost server_cost(const Cluster& cluster, base::Bytes size);
 
 /// Returns the host that a node runs on.
 int host_of(const Cluster& cluster, base::NodeId node);

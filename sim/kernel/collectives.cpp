@@ -3,6 +3,7 @@
 #include <functional>
 
 #include "base/check.h"
+#include "base/errors.h"
 #include "sim/cluster/network_cost.h"
 
 namespace consim::sim {
@@ -23,8 +24,8 @@ Collectives::Progress Collectives::join(const Contribution& from, const Join& wh
       group.empty() ? node : std::ranges::find(group, node) - group.begin());
   CONSIM_ASSERT(place < found->versions.size() && found->versions[place] == kAbsent, node, place);
   found->versions[place] = version;
-  if (what.quorum > 0) {
-    found->weights.resize(found->versions.size());
+  if (what.quorum > 0 || what.weight != 1) {
+    found->weights.resize(found->versions.size(), 1);
     found->weights[place] = what.weight;
   }
   const std::int64_t all = group.empty() ? members_.count(what.tag.step) : std::ssize(group);
@@ -95,8 +96,14 @@ CollectiveCost Collectives::cost_of(const Open& collective) {
   const bool is_early = averages && (what.variables & sizes_.early) == what.variables;
   const auto among = [&](const std::vector<NodeId>& nodes) {
     const Cluster some = subcluster(cluster_, nodes);
+    if (averages && some.server_bandwidth) return server_cost(some, size);
     return is_early ? gradient_cost(some, kind, size) : all_reduce_cost(some, kind, size);
   };
+  if (averages && cluster_.server_bandwidth && !collective.group.empty())
+    throw base::InputError(
+        {.key = "cluster.network.server_bandwidth",
+         .what = "the algorithm averages in groups, but a server averages all nodes",
+         .allowed = "expected no server"});
   if (!collective.group.empty()) return among(collective.group);
   const std::int64_t since = members_.last_change(what.tag.step);
   const auto [known, is_new] = costs_.try_emplace({kind, is_early, size, since});

@@ -41,7 +41,7 @@ class Collectives {
     Join what;
     std::vector<NodeId> nodes;             ///< the nodes that receive the result, ascending
     std::vector<VersionId> versions = {};  ///< the contributions, in node order
-    std::vector<double> weights = {};      ///< one per contribution, with a quorum
+    std::vector<double> weights = {};      ///< one per contribution; empty if all are 1
     CollectiveCost cost = {};
     base::Time end = {};
   };
@@ -85,7 +85,7 @@ class Collectives {
     Join what;
     std::vector<NodeId> group;
     std::vector<VersionId> versions;   ///< by place in a named group, or else by node
-    std::vector<double> weights = {};  ///< by node, with a quorum
+    std::vector<double> weights = {};  ///< by place; empty if all are 1
     std::int64_t joined = 0;
     template <class Archive>
     void persist(Archive& archive) {

@@ -368,6 +368,8 @@ void Engine::begin(const Collectives::Started& collective) {
     node.bytes_sent += bytes;
     node.bytes_received += bytes;
     bytes_sent_ += bytes;
+    if (cluster_.server_bandwidth && what.operand == Operand::kAverage)
+      bytes_sent_ += bytes;  // the server's reply
     const Event done{.time = end,
                      .target = nodes[place],
                      .source = nodes[place],

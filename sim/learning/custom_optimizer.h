@@ -22,7 +22,7 @@ namespace consim::sim {
 class NodeOptimizers {
  public:
   struct Update {
-    NodeId node = 0;
+    NodeId node = 0;         ///< for a client's own optimizer, the number of nodes plus the client
     std::int64_t step = 0;   ///< the node's logical step, which indexes schedules
     std::int64_t count = 1;  ///< the number of the node's updates, including this one
     double learning_rate = 0;
@@ -34,6 +34,7 @@ class NodeOptimizers {
   virtual void update(const Update& update, Row x, Row gradient) = 0;
   /// Returns a node's state for a checkpoint.
   virtual std::string save(NodeId node) = 0;
+  /// Restores a saved state. An empty one discards the optimizer.
   virtual void load(NodeId node, const std::string& state) = 0;
 };
 

@@ -64,6 +64,7 @@ NodeVariables::NodeVariables(TensorWork& work, Measures& measures, const Adversa
       states_(declare_states(config_.variables, config_.optimizers.front().optimizer,
                              config_.optimizers)),
       versions_(work.store.nodes, config_.variables.size()),
+      clients_(config_.clients),
       common_(work),
       nodes_(static_cast<std::size_t>(work.store.nodes)) {
   Lock lock = work.lock();
@@ -113,6 +114,7 @@ void NodeVariables::run(Lock& lock, const Operation& operation) {
       at(id).step = std::int64_t{operation.number} + 1;
       return measures_.end_step(id, operation.number, row_of(id, kModel));
     case Operation::kCombine:
+      if (config_.variables.buffers().has(operation.variable)) return set_buffers(lock, operation);
       return operation.call ? call(lock, operation) : combine(lock, operation);
     case Operation::kCompress:
       return compress(lock, id, operation.variable, operation.from.a);
@@ -132,7 +134,7 @@ std::size_t NodeVariables::max_rows() const {
   const std::size_t kept = states_.size() + config_.variables.count_private();
   const std::size_t exchanged = versions_.variables() - 1 - kept;  // all but the gradient
   const std::size_t per_node = 3 * exchanged + kept;
-  return per_node * nodes_.size() + measures_.kept_rows();
+  return per_node * nodes_.size() + measures_.kept_rows() + clients_.rows().size();
 }
 
 // Returns a fresh row. At the limit, it first waits until tasks have freed a batch of rows.
@@ -218,17 +220,39 @@ void NodeVariables::take_gradient(Lock& lock, NodeId id) {
   work_.store.writer(task.out) = submit_gradient(task.gradient, task);
 }
 
+// Whether checkpoints have client states. This must not depend on phases that haven't begun.
+bool NodeVariables::has_client_states() const {
+  const std::optional<std::int64_t>& first = clients_.config().first_client_optimizer;
+  return clients_.config().variables.size() > 0 ||
+         (first && std::ranges::max(nodes_, {}, &Node::batch).batch >= *first);
+}
+
+// Returns null if the node's next update uses the node's own optimizer.
+ClientStates::Progress* NodeVariables::client_optimizer(NodeId id) {
+  if (clients_.optimizer_state(step(id)) != OptimizerState::kClient) return nullptr;
+  return &clients_.optimizers()[clients_.config().client(id, step(id))];
+}
+
 OptimizerStep NodeVariables::optimizer_step(Lock& lock, NodeId id, bool in_place) {
   const OptimizerChange& now = optimizer(at(id).step);
+  if (clients_.optimizer_state(at(id).step) == OptimizerState::kFresh) {
+    at(id).updates = 0;
+    for (const Variable state : states_) forget(id, state);
+  }
+  ClientStates::Progress* client = client_optimizer(id);
   RowId& x = row_of(id, kModel);
   OptimizerStep step{.optimizer = &now.optimizer,
-                     .size = {now.rate(at(id).step), ++at(id).updates},
+                     .size = {now.rate(at(id).step), ++(client ? client->updates : at(id).updates)},
                      .x = x,
                      .out = x,
                      .number = at(id).step};
+  if (client != nullptr) {
+    step.client = clients_.config().client(id, step.number);
+    step.client_skipped = &client->skipped;
+  }
   if (!in_place) x = step.out = take(lock);
   for (std::size_t k = 0; k < states_.size(); ++k) {
-    RowId& row = row_of(id, states_[k]);
+    RowId& row = client ? clients_.row(id, step.number, states_[k]) : row_of(id, states_[k]);
     step.state[k] = row;
     if (row == kNoRow || work_.store.pool.uses(row) > 1) row = take(lock);
     step.next_state[k] = row;
@@ -259,6 +283,8 @@ void NodeVariables::apply(Lock& lock, NodeId id, Variable direction) {
   after_ = {in_place ? mixed : TaskRef{}, store.writer(x)};
   for (const RowId state : update.state)
     if (state != kNoRow) after_.push_back(store.writer(state));
+  ClientStates::Progress* client = client_optimizer(id);
+  if (client != nullptr) after_.push_back(client->last);
   TaskRef ref;
   if (fused) {
     const NodeGradient gradient = pending_gradient(lock, id);
@@ -275,6 +301,7 @@ void NodeVariables::apply(Lock& lock, NodeId id, Variable direction) {
               : work_.submit(step, after_);
     if (has_effects) store.buffer_tasks(id).writer = ref;
   }
+  if (client != nullptr) client->last = ref;
   store.writer(update.out) = ref;
   for (const RowId state : update.next_state)
     if (state != kNoRow) store.writer(state) = ref;
@@ -446,6 +473,10 @@ void NodeVariables::share(Lock& lock, const Operation& operation) {
   if (shared.variables.has(kGradient)) take_gradient(lock, id);
   const bool is_forged = operation.kind == Operation::kShare && adversary_.forges(id, step(id));
   shared.variables.for_each([&](Variable variable) {
+    if (config_.variables.buffers().has(variable)) {
+      shared.rows[shared.variables.place(variable)] = row_of_buffers(lock, id);
+      return;
+    }
     const RowId row = is_forged ? adversary_.forge(work_, versions_, id, step(id), variable)
                                 : row_of(id, variable);
     shared.rows[shared.variables.place(variable)] = row;
@@ -499,8 +530,10 @@ base::Hash64 NodeVariables::hash() {
     JoinedRows others(result);
     for (std::size_t place = index_of(kGradient) + 1; place < versions_.variables(); ++place)
       for (NodeId id = 0; id < work_.store.nodes; ++id)
-        if (const RowId row = row_of(id, static_cast<Variable>(place)); row != kNoRow)
+        if (const RowId row = versions_.row(id, static_cast<Variable>(place)); row != kNoRow)
           others.add(work_.store.pool.data(row), size);
+    for (const auto& [key, row] : clients_.rows())
+      if (row != kNoRow) others.add(work_.store.pool.data(row), size);
   }
   result.add_bytes(work_.store.all_buffers.data(), work_.store.all_buffers.size());
   return result;
@@ -514,6 +547,12 @@ void NodeVariables::resume() {
   for (const std::vector<RowId>& rows : {versions_.rows_in_use(), measures_.rows_in_use()})
     for (const RowId row : rows)
       base::require_loaded(work_.store.pool.has(row), "a referenced tensor is missing");
+  for (const auto& [key, row] : clients_.rows())
+    base::require_loaded(row == kNoRow || work_.store.pool.has(row), "a client's state is missing");
+  for (const auto& [client, progress] : clients_.optimizers())
+    base::require_loaded(
+        progress.skipped.empty() || progress.skipped.size() == work_.store.blocks.size(),
+        "invalid optimizer state of a client");
   for (const NodeEffects& effects : work_.store.effects)
     effects.require_fit(work_.learner.layout());
   work_.store.forget_tasks();

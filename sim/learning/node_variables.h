@@ -25,6 +25,7 @@
 
 #include "base/hash.h"
 #include "sim/learning/adversary.h"
+#include "sim/learning/client_states.h"
 #include "sim/learning/common_rows.h"
 #include "sim/learning/measures.h"
 #include "sim/learning/operation.h"
@@ -41,6 +42,7 @@ class NodeVariables {
     std::vector<OptimizerChange> optimizers = {};
     std::uint64_t seed = 0;       ///< for random compression
     bool calls_functions = true;  ///< see Swarm::Config
+    ClientStates::Config clients = {};
   };
   using Lock = TensorWork::Lock;
 
@@ -69,12 +71,16 @@ class NodeVariables {
     archive.in_place(nodes_, work_.store.all_buffers);
     archive(measures_);
     for (NodeEffects& effects : work_.store.effects) archive.since(9, effects);
+    if (has_client_states()) archive(clients_);
     NodeOptimizers* optimizers = work_.store.optimizers.get();
-    for (NodeId node = 0; optimizers != nullptr && node < work_.store.nodes; ++node) {
-      std::string state = Archive::kLoading ? std::string() : optimizers->save(node);
+    if (optimizers == nullptr) return;
+    const auto persist_optimizer = [&](NodeId owner) {
+      std::string state = Archive::kLoading ? std::string() : optimizers->save(owner);
       archive(state);
-      if (Archive::kLoading) optimizers->load(node, state);
-    }
+      if (Archive::kLoading) optimizers->load(owner, state);
+    };
+    for (NodeId node = 0; node < work_.store.nodes; ++node) persist_optimizer(node);
+    for (const auto& one : clients_.optimizers()) persist_optimizer(work_.store.nodes + one.first);
   }
   /// Throws ArchiveError unless the loaded state is consistent, and prepares it for use.
   void resume();
@@ -90,7 +96,14 @@ class NodeVariables {
   };
 
   Node& at(NodeId node) { return nodes_[static_cast<std::size_t>(node)]; }
-  RowId& row_of(NodeId node, Variable variable) { return versions_.row(node, variable); }
+  RowId& row_of(NodeId node, Variable variable) {
+    if (clients_.config().variables.has(variable)) return clients_.row(node, step(node), variable);
+    return versions_.row(node, variable);
+  }
+  bool has_client_states() const;
+  ClientStates::Progress* client_optimizer(NodeId node);
+  RowId row_of_buffers(Lock& lock, NodeId node);
+  void set_buffers(Lock& lock, const Operation& operation);
   void initialize(Lock& lock, const Members& members);
   std::size_t max_rows() const;
   RowId take(Lock& lock);
@@ -122,6 +135,7 @@ class NodeVariables {
   Config config_;
   std::vector<Variable> states_;  ///< optimizer state
   Versions versions_;
+  ClientStates clients_;
   CommonRows common_;
   std::vector<Node> nodes_;
   std::vector<TaskRef> after_;  ///< dependencies of the next task

@@ -24,13 +24,14 @@ std::vector<OptimizerChange> optimizers_of(const Swarm::Config& config) {
 
 Swarm::Swarm(const Learner& learner, const Config& config)
     : plan_(config.plan),
-      has_scratch_(!config.storage.scratch.empty()),
+      runs_by_node_(!config.storage.scratch.empty() && !config.clients.any()),
       members_(learner.nodes(), config.stays),
       adversary_({config.attack, config.attackers, config.client, config.seed}, members_),
       work_(learner, config.threads, config.storage),
       measures_(work_, {config.plan, config.gradients, adversary_.measured()}),
       nodes_(work_, measures_, adversary_, members_,
-             {config.variables, optimizers_of(config), config.seed, config.calls_functions}) {
+             {config.variables, optimizers_of(config), config.seed, config.calls_functions,
+              config.clients}) {
   work_.store.decay = decay_ranges(learner.layout(), config.decay_norms_and_biases);
   work_.store.clip_norm = config.clip_norm;
   for (NodeId node = 0; node < learner.nodes(); ++node) steps_.push_back(nodes_.step(node));
@@ -69,7 +70,8 @@ bool Swarm::all_have_ended_current() {
 }
 
 // With a scratch folder, steps that aren't measured wait for `measure`, which runs several at once.
-bool Swarm::goes_by_node(std::int64_t step) const { return has_scratch_ && !plan_.measured(step); }
+// That would reorder the rounds of a client with its own state.
+bool Swarm::goes_by_node(std::int64_t step) const { return runs_by_node_ && !plan_.measured(step); }
 
 // Starts the next steps. At most two steps are open, so that one is computed while the other is
 // measured.

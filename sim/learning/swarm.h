@@ -72,6 +72,7 @@ class Swarm {
     std::function<NodeId(NodeId, std::int64_t)> client = {};
     Storage storage = {};
     bool calls_functions = true;  ///< false, to count rows: a TensorFunction only writes zeros
+    ClientStates::Config clients = {};
   };
 
   Swarm(const Learner& learner, const Config& config);
@@ -196,7 +197,7 @@ class Swarm {
   void require_valid(const Operation& operation);
 
   const Plan plan_;
-  const bool has_scratch_;
+  const bool runs_by_node_;
   const Members members_;
   const Adversary adversary_;
   TensorWork work_;

@@ -24,6 +24,7 @@
 #include "sim/learning/column_kernels.h"
 #include "sim/learning/compression.h"
 #include "sim/learning/learner.h"
+#include "sim/learning/node_effects.h"
 #include "sim/learning/optimizer.h"
 #include "sim/learning/variable.h"
 #include "sim/learning/versions.h"
@@ -75,6 +76,8 @@ struct OptimizerStep {
   std::array<RowId, kMaxStates> state = {kNoRow, kNoRow};       ///< kNoRow: the state is still 0
   std::array<RowId, kMaxStates> next_state = {kNoRow, kNoRow};  ///< kNoRow: unused by the optimizer
   std::int64_t number = 0;                                      ///< the node's logical step
+  NodeId client = -1;  ///< the client whose optimizer takes the step, or −1 for the node's
+  decltype(NodeEffects::skipped)* client_skipped = nullptr;  ///< that optimizer's skipped updates
 };
 
 /// Computes the gradient and the optimizer step in one task, so that the gradient needs no row.

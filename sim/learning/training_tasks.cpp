@@ -127,7 +127,9 @@ void take_custom_step(const OptimizerStep& step, Store& store, std::span<const T
   const std::vector<float> change = std::exchange(effects.last.change, {});
   if (step.out != step.x || !change.empty())
     add_change<T>(store.row(step.out).as<T>(), store.row(step.x).as<T>(), change);
-  NodeOptimizers::Update update{node, step.number, step.size.count, step.size.learning_rate};
+  const NodeId owner = step.client < 0 ? node : store.nodes + step.client;
+  if (step.size.count == 1) store.optimizers->load(owner, {});
+  NodeOptimizers::Update update{owner, step.number, step.size.count, step.size.learning_rate};
   for (const std::int32_t index : effects.last.idle) {
     const auto b = static_cast<std::size_t>(index);
     const ParameterBlock& block = store.blocks.at(b);
@@ -143,7 +145,7 @@ void take_custom_step(const OptimizerStep& step, Store& store, std::span<const T
 
 // Performs an optimizer step on a whole row, with the formulas of node_effects.h.
 template <class T>
-void take_whole_step(OptimizerStep step, Store& store, Direction<T> along, NodeId node) {
+void take_step_with_effects(OptimizerStep step, Store& store, Direction<T> along, NodeId node) {
   if (store.optimizers) return take_custom_step<T>(step, store, along.values, node);
   if (effects_of(store, node) == nullptr) return take_shared_step<T>(step, store, along);
   NodeEffects& effects = *effects_of(store, node);
@@ -169,6 +171,17 @@ void take_whole_step(OptimizerStep step, Store& store, Direction<T> along, NodeI
     if (!effects.skipped.empty()) own.size.count -= effects.skipped[b];
     take_step<T>(own, store, columns, part);
   }
+}
+
+// A client's optimizer brings its own counts of skipped updates, and a new one has none.
+template <class T>
+void take_whole_step(const OptimizerStep& step, Store& store, Direction<T> along, NodeId node) {
+  if (store.effects.empty()) return take_step_with_effects<T>(step, store, along, node);
+  auto& skipped = store.effects[static_cast<std::size_t>(node)].skipped;
+  if (step.client_skipped != nullptr) skipped.swap(*step.client_skipped);
+  if (step.size.count == 1) skipped.clear();
+  take_step_with_effects<T>(step, store, along, node);
+  if (step.client_skipped != nullptr) skipped.swap(*step.client_skipped);
 }
 
 // Corrects the weight decay term: it uses the changed parameters, and is 0 in idle blocks.

@@ -119,6 +119,18 @@ class Variables {
     early_ = early_ | variable;
     return variable;
   }
+  /// Declares a variable that belongs to the client: with client sampling, each client finds it as
+  /// it left it in its last round (sim/learning/client_states.h). Exchanges can't carry it.
+  Variable declare_client(const std::string& name) { return add_to(of_clients_, name); }
+  /// Like declare, and confirms that a sampled client is meant to inherit the node's value.
+  Variable declare_node(const std::string& name) { return add_to(of_nodes_, name); }
+  /// Declares the variable that stands for the model's buffers in exact averages. A node sends its
+  /// true buffers, even if it is Byzantine, and adopting the mean overwrites them.
+  Variable declare_buffers() { return add_to(buffers_, "model buffers"); }
+  VariableSet of_clients() const { return of_clients_; }
+  VariableSet of_nodes() const { return of_nodes_; }
+  VariableSet buffers() const { return buffers_; }
+  const std::string& name(Variable variable) const { return declared_[index_of(variable)].name; }
   VariableSet early() const { return early_; }
   std::size_t size() const { return declared_.size(); }
   std::size_t count_private() const { return private_; }
@@ -137,6 +149,11 @@ class Variables {
   }
 
  private:
+  Variable add_to(VariableSet& set, const std::string& name) {
+    const Variable variable = declare(name);
+    set = set | variable;
+    return variable;
+  }
   [[noreturn]] static void throw_too_many(const std::string& name) {
     const std::string what = "\"" + name + "\" is one too many";
     const std::string allowed =
@@ -152,7 +169,7 @@ class Variables {
   };
   std::vector<Declared> declared_ = {{"model"}, {"gradient"}};
   std::size_t private_ = 0;
-  VariableSet early_;
+  VariableSet early_, of_clients_, of_nodes_, buffers_;
 };
 
 // A Term is one summand of a linear combination: a weight times a local or a received variable.

@@ -88,22 +88,31 @@ class Clients(program.ProgramTest):
             self.assertEqual(values.tobytes(), clients[name].tobytes(), name)
 
     def test_each_new_client_is_sent_the_model(self):
-        """After three of the four rounds: 2 ms and 1 MB at 1 GB/s."""
-        for algorithm in ("fedavg", "local_sgd"):
+        """After three of the four rounds: 2 ms and 1 MB at 1 GB/s. FedAvg's average delivers it."""
+        for algorithm, rounds in (("fedavg", 0), ("local_sgd", 3)):
             nodes, clients = (self.result(cluster__clients=count, algorithm__kind=algorithm) for count in (4, 12))
             more = {name: clients[name][-1] - nodes[name][-1] for name in nodes if name.startswith("evaluations")}
-            self.assertEqual(more["evaluations/bytes_sent"], 3 * 4 * 10**6)
-            self.assertAlmostEqual(more["evaluations/simulated_time"], 3 * 3e-3, places=9)
+            self.assertEqual(more["evaluations/bytes_sent"], rounds * 4 * 10**6)
+            self.assertAlmostEqual(more["evaluations/simulated_time"], rounds * 3e-3, places=9)
 
     def test_they_cost_the_same_without_training(self):
         timed = ("workload={dataset='synthetic_images',model='mlp',train_samples=1200}", "run.timing_only=true",
-                 "output={}")
+                 "output={}", "algorithm.kind=local_sgd")
         command = ["run", self.scenario(FEDAVG), "-o", self.folder / "a.h5", "--overwrite", "--json"]
         sent = []
         for count in (4, 12):
             settings = [word for one in (*timed, f"cluster.clients={count}") for word in ("--set", one)]
             sent.append(json.loads(self.run_ok(*command, *settings).stdout)["phases"][0]["bytes_sent"])
         self.assertEqual(sent[1] - sent[0], 3 * 4 * 10**6)
+
+    def test_a_server_is_calibrated_only_where_it_is_the_bottleneck(self):
+        """The last 19 steps of 1 ms have four averages of 2 (2 ms + n MB / S), with S = 100 MB/s."""
+        key, measured = "cluster.network.server_bandwidth", self.folder / "measured.csv"
+        measured.write_text("topology.nodes,step_seconds\n4,0.0187\n8,0.0355\n16,0.0692\n")
+        command = ["calibrate", self.scenario(FEDAVG), "--measured", measured, "--fit", key]
+        self.run_ok(*command, "--set", f"{key}=200 MB/s")
+        measured.write_text("topology.nodes,step_seconds\n4,0.0022\n")
+        self.refused(*command, "--set", f"{key}=100 GB/s", says=["don't determine " + key])
 
     def test_it_is_said_if_some_never_take_part(self):
         done = self.run_ok("validate", self.scenario(FEDAVG), "--set", "cluster.clients=400")

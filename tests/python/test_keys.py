@@ -91,6 +91,7 @@ VALUES: dict[str, list[Any]] = {
     "cluster.outages.list": [[{"node": 1, "from": "0 ms", "to": "2 ms"}], [{"node": 0, "from": "0 ms", "to": "2 ms"}]],
     "cluster.members.list": [[{"node": 1, "from": 1}], [{"node": 0, "from": 1}]],
     "cluster.clients": [8],
+    "cluster.network.server_bandwidth": ["1 Mbit/s"],
     "cluster.network.hosts": [[0, 0, 1, 2]],
     "cluster.network.fabric.graph": [{"family": "ring", "nodes": 4}, {"family": "path", "nodes": 4}],
     "cluster.network.fabric[file].path": [file("1.csv"), file("2.csv")],
@@ -131,6 +132,13 @@ VALUES: dict[str, list[Any]] = {
 # Settings without which a key can't act. Then it must get a warning, or be rejected.
 NEEDS: dict[str, dict[str, Any]] = {
     "cluster.network.collective": {"algorithm.kind": "allreduce"},
+    "cluster.network.server_bandwidth": {"algorithm.kind": "allreduce"},
+    "algorithm[fedavg].weights": {
+        "workload.partition": {"kind": "unequal", "alpha": 1},
+        "workload.train_samples": 72,
+    },
+    "algorithm[fedavg].optimizer_state": {"optimizer.momentum": 0.9, "cluster.clients": 8},
+    "algorithm[fedavg].average_buffers": {"batch_norm": True},
     "cluster.network.bucket": {"algorithm": {"kind": "allreduce", "average": "gradients"}},
     "cluster.network.loss.kind": {"cluster.network.loss.probability": 0.5},
     "cluster.network.loss.timeout": {"cluster.network.loss.probability": 0.5},

@@ -265,6 +265,7 @@ sharing = "nic"
 overhead = "0 s"
 collective = "ring"
 bucket = "0 B"
+# server_bandwidth: no server
 loss = { kind = "resent", probability = 0.0, timeout = "0 s" }
 fabric = { kind = "star" }
 # port: from the link profile, or else B

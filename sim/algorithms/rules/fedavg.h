@@ -1,13 +1,16 @@
 // Federated averaging (FedAvg): clients take `period` local steps from the global model x, which
-// then becomes the mean of their models.
+// then becomes the weighted mean of their models.
 //
 //   x_i <- x_i − ηu_i                   in every step
-//   X <- J X                            in every period-th step, and before the first one
+//   x_i <- Σ_j p_j x_j / Σ_j p_j        in every period-th step, and before the first one
 //
 // With cluster.clients (models/clients.h), there are more clients than nodes, and each round
-// samples its participants. Clients have equal weights, as appropriate for shards of equal size.
-// Traffic: an all-reduce per round, and one model to each newly sampled client. FedAvg equals
-// `diloco` with an outer learning rate of 1 and no outer momentum.
+// samples its participants. By default p_j = 1, and optimizer state and buffers stay on the node;
+// FedAvg then equals `diloco` with an outer learning rate of 1 and no outer momentum. With
+// `weights = "samples"`, p_j is the client's number of samples, as in Flower's `aggregate`.
+// `optimizer_state = "fresh"` gives each round a new optimizer, and `average_buffers` averages the
+// buffers like x. Traffic: one average per round, which also delivers the model to the next
+// clients. That is 2 models per client through a server, and 2(n − 1)/n with a ring all-reduce.
 //
 //   Gossip run(std::make_unique<FedAvg>(20), w, {.steps = {0, 1000}});
 //
@@ -18,30 +21,43 @@
 
 #include "base/description/forward.h"
 #include "sim/algorithms/rule.h"
+#include "sim/learning/client_states.h"
 
 namespace consim::sim {
 
 class FedAvg final : public Rule {
  public:
+  enum class Weights : std::uint8_t { kUniform, kSamples };
+
+  /// The run applies `weights` and `optimizer_state` (run/federated.h).
   struct Config {
     static constexpr bool kFixedExchanges = true;
     static constexpr bool kHasQuorum = true;
     int period = 20;
+    Weights weights = Weights::kUniform;
+    OptimizerState optimizer_state = OptimizerState::kNode;
+    bool average_buffers = false;
     bool operator==(const Config&) const = default;
     static description::Part<Config> part();
-    std::unique_ptr<const Rule> make(Variables&) const {
-      return std::make_unique<FedAvg>(static_cast<std::uint32_t>(period));
+    std::unique_ptr<const Rule> make(Variables& variables) const {
+      return std::make_unique<FedAvg>(
+          static_cast<std::uint32_t>(period),
+          average_buffers ? VariableSet(variables.declare_buffers()) : VariableSet());
     }
   };
 
   /// Requires period >= 1.
-  explicit FedAvg(std::uint32_t period) : period_(period) {}
+  explicit FedAvg(std::uint32_t period, VariableSet buffers = {})
+      : period_(period), buffers_(buffers) {}
+  VariableSet common_variables() const override { return buffers_; }
+  bool averages_for_next_clients() const override { return true; }
   std::uint32_t period() const override { return period_; }
   std::vector<Exchange> exchanges(const StepKind& kind) const override;
   void adapt(const RuleStep&, Outbox& outbox) const override { outbox.apply(); }
 
  private:
   std::uint32_t period_;
+  VariableSet buffers_;
 };
 
 }  // namespace consim::sim
