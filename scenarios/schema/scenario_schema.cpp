@@ -295,6 +295,7 @@ Format<DeviceChoice> device() {
   return format;
 }
 
+// Long: a flat list of keys.
 Format<NetworkConfig> network() {
   const std::string with_link = "from the link profile";
   Fields<NetworkConfig> fields;
