@@ -11,6 +11,7 @@
 #include "models/clients.h"
 #include "run/limits.h"
 #include "run/membership.h"
+#include "run/ring_note.h"
 #include "run/unused_keys.h"
 #include "scenarios/scenario.h"
 #include "sim/algorithms/async_gossip.h"
@@ -218,6 +219,7 @@ std::vector<std::string> notes_on(const Scenario& scenario, const Assembly& part
                       parts.plan.steps));
   for (const std::string& note : silent_edges(scenario, parts)) add(note);
   for (const std::string& note : unused_keys(scenario, parts)) add(note);
+  add(ring_note(parts));
   add(parts.machine.data_note);
   for (const SharedTopology& topology : graphs) add(topologies::facts(topology->spec).note);
   return notes;

@@ -42,7 +42,8 @@ AllReduceBound all_reduce_bound(const Assembly& parts) {
   double exchanges = 2 * buckets * (n - 1);
   double bytes = 2 * (message * (n - 1) / n + buckets * (n - 1));
   const sim::AllReduce kind = parts.machine.cluster.all_reduce;
-  if (kind != sim::AllReduce::kRing && kind != sim::AllReduce::kHierarchical) {
+  if (kind != sim::AllReduce::kRing && kind != sim::AllReduce::kPipelinedRing &&
+      kind != sim::AllReduce::kHierarchical) {
     const double doublings = std::ceil(std::log2(n));
     exchanges = 2 * buckets * doublings;
     if (kind != sim::AllReduce::kHalvingDoubling)

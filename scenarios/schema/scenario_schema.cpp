@@ -322,10 +322,12 @@ Format<NetworkConfig> network() {
                                    {"hierarchical", sim::AllReduce::kHierarchical},
                                    {"halving_doubling", sim::AllReduce::kHalvingDoubling},
                                    {"recursive_doubling", sim::AllReduce::kRecursiveDoubling},
-                                   {"fastest", sim::AllReduce::kFastest}}),
+                                   {"fastest", sim::AllReduce::kFastest},
+                                   {"pipelined_ring", sim::AllReduce::kPipelinedRing}}),
            {.name = "collective",
             .doc = "all-reduce algorithm; `hierarchical`: rings within each server, then between "
-                   "servers; `fastest`: whichever finishes first",
+                   "servers; `pipelined_ring`: a ring whose transfers hide most of its latency, as "
+                   "in NCCL; `fastest`: whichever finishes first, apart from `pipelined_ring`",
             .former = {{"algorithm.collective"}, {"phase.*.algorithm.collective"}}})
       .add(&NetworkConfig::bucket, bytes(),
            {.name = "bucket",

@@ -3,6 +3,7 @@
 #include <bit>
 
 #include "base/check.h"
+#include "sim/cluster/pipelined_ring.h"
 
 namespace consim::sim {
 namespace {
@@ -39,6 +40,13 @@ CollectiveCost rings(Cost cost, CollectiveSize size) {
     cost.reduce(part, groups - 1);
   }
   return cost.total;
+}
+
+CollectiveCost pipelined(const Cost& cost, CollectiveSize size) {
+  if (size.nodes == 1) return {};
+  const base::Duration latency = cost.time({Pattern::kInGroup, {}, size.nodes});
+  const base::Duration whole = cost.time({Pattern::kInGroup, ring_chunk(size), size.nodes});
+  return pipelined_ring_cost(size, {{latency, whole - latency}}, cost.reduction);
 }
 
 void halve_and_double(Cost& cost, base::Bytes size, int power, int pairs) {
@@ -115,6 +123,8 @@ CollectiveCost all_reduce_cost(AllReduce kind, CollectiveSize size, const Exchan
       return doublings(cost, size, halve_and_double);
     case AllReduce::kRecursiveDoubling:
       return doublings(cost, size, double_recursively);
+    case AllReduce::kPipelinedRing:
+      return pipelined(cost, size);
     case AllReduce::kFastest:
       break;
   }
@@ -129,6 +139,10 @@ CollectiveCost all_reduce_cost(AllReduce kind, CollectiveSize size, const Exchan
 
 CollectiveCost all_reduce_cost(AllReduce kind, CollectiveSize size, const LinkModel& link,
                                base::Bandwidth reduction) {
+  if (kind == AllReduce::kPipelinedRing) {
+    const base::Duration transfer = base::transfer_time(ring_chunk(size), link.bandwidth);
+    return pipelined_ring_cost(size, {{link.latency, link.overhead + transfer}}, reduction);
+  }
   const auto time = [&](const CollectiveExchange& exchange) {
     return link.overhead + link.latency + base::transfer_time(exchange.size, link.bandwidth);
   };

@@ -5,7 +5,8 @@
 //                       ⌈m/g⌉ bytes across the n/g servers
 //   halving-doubling    2 Σ_{j=1}^{k} (α + c_j/B) + Σ c_j·γ,       c_j = ⌈m/2^j⌉, n = 2^k
 //   recursive doubling  k·(α + m/B + mγ),                          n = 2^k
-//   fastest             whichever of these finishes first
+//   fastest             whichever of the above finishes first
+//   pipelined ring      a ring whose transfers hide its latency, as in NCCL (pipelined_ring.h)
 //
 // If n is not a power of two, the two doubling algorithms use k = ⌊log₂ n⌋ and take an extra 2(α +
 // m/B) + mγ. Among the first 2(n − 2^k) nodes, each even node sends its data to the next odd node,
@@ -37,7 +38,8 @@ enum class AllReduce : std::uint8_t {
   kHierarchical,
   kHalvingDoubling,
   kRecursiveDoubling,
-  kFastest
+  kFastest,
+  kPipelinedRing
 };
 
 struct CollectiveCost {
@@ -82,7 +84,8 @@ base::NodeId target_of(const CollectiveExchange& exchange, base::NodeId node, in
 using ExchangeTime = std::function<base::Duration(const CollectiveExchange&)>;
 
 /// Returns the cost of an all-reduce. `reduction` is the rate at which received bytes are summed
-/// (1/γ); infinity makes it free. Requires nodes >= 1.
+/// (1/γ); infinity makes it free. Requires nodes >= 1. A pipelined ring takes the time of an empty
+/// exchange as the latency of every hop.
 CollectiveCost all_reduce_cost(AllReduce kind, CollectiveSize size, const ExchangeTime& time,
                                base::Bandwidth reduction);
 /// Overload for a network without contention between messages.

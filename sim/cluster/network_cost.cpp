@@ -1,10 +1,12 @@
 #include "sim/cluster/network_cost.h"
 
 #include <algorithm>
+#include <map>
 #include <tuple>
 #include <utility>
 
 #include "base/check.h"
+#include "sim/cluster/pipelined_ring.h"
 #include "topologies/mixing.h"
 
 namespace consim::sim {
@@ -35,6 +37,23 @@ base::Duration port_time(const LinkModel& link, int nodes, std::vector<HostPair>
   base::Time end = base::kStart;
   for (const auto& [time, to, from] : heads) end = std::max(end, network.arrive(to, time, size));
   return end - base::kStart;
+}
+
+// In a full pipeline all nodes send at once, so their chunks share the links of the fabric.
+std::vector<RingHop> ring_hops(const Cluster& cluster, Flows& idle, base::Bytes chunk) {
+  std::vector<RingHop> hops;
+  std::map<Flows::Id, std::size_t> senders;
+  const base::Time start = idle.now();
+  for (base::NodeId i = 0; i < cluster.nodes; ++i) {
+    const HostPair hosts{host_of(cluster, i), host_of(cluster, (i + 1) % cluster.nodes)};
+    senders[idle.begin(start, hosts, chunk)] = hops.size();
+    hops.push_back({idle.route(hosts).latency, cluster.link.overhead});
+  }
+  while (idle.any()) {
+    const base::Time end = idle.next_end();
+    for (const Flows::Id id : idle.end_next()) hops[senders.at(id)].sending += end - start;
+  }
+  return hops;
 }
 
 }  // namespace
@@ -98,6 +117,9 @@ CollectiveCost all_reduce_cost(const Cluster& cluster, AllReduce kind, base::Byt
   if (cluster.link.sharing != Sharing::kFlows)
     return all_reduce_cost(kind, what, cluster.link, cluster.reduction);
   Flows flows(cluster.fabric);
+  if (kind == AllReduce::kPipelinedRing && cluster.nodes > 1)
+    return pipelined_ring_cost(what, ring_hops(cluster, flows, ring_chunk(what)),
+                               cluster.reduction);
   const auto time = [&](const CollectiveExchange& exchange) {
     std::vector<HostPair> messages;
     for (base::NodeId i = 0; i < cluster.nodes; ++i)

@@ -100,8 +100,10 @@ const Wrong kWrongValues[] = {
      "f.toml:7:46: cluster.stragglers.fraction: found 1.5; expected a number in [0, 1]"},
     {"[cluster]\ndevice = 'v100-sxm2-16'",
      "f.toml:7:10: cluster.device: found \"v100-sxm2-16\"; expected a device profile "
-     "(\"a100-sxm4-40gb\", \"a100-sxm4-80gb\", \"cpu-2x-xeon-6148\", \"h100-sxm5-80gb\", "
-     "\"h200-sxm5-141gb\", \"p100-sxm2-16gb\", \"rtx-4090\", \"v100-pcie-16gb\" or "
+     "(\"a100-sxm4-40gb\", \"a100-sxm4-80gb\", \"b200-sxm-180gb\", \"cpu-2x-xeon-6148\", "
+     "\"h100-sxm5-80gb\", "
+     "\"h200-sxm5-141gb\", \"l40s-48gb\", \"mi300x-192gb\", \"p100-sxm2-16gb\", \"rtx-4090\", "
+     "\"v100-pcie-16gb\" or "
      "\"v100-sxm2-16gb\") or the path of a .toml file; did you mean \"v100-sxm2-16gb\"?"},
     {"[cluster]\ndevice = './no.toml'",
      "f.toml:7:10: cluster.device: /home/me/no.toml can't be read: No such file or directory; "

@@ -1,0 +1,78 @@
+#include "sim/cluster/pipelined_ring.h"
+
+#include <algorithm>
+#include <cmath>
+#include <functional>
+
+#include "base/check.h"
+
+namespace consim::sim {
+namespace {
+
+constexpr std::int64_t kMinSliceBytes = 32 << 10, kMaxSliceBytes = 1 << 20;
+
+struct RingPipeline {
+  std::int64_t chunks = 0;  ///< per node
+  std::int64_t slices = 1;  ///< per chunk
+
+  double slice_time(const RingHop& hop) const {
+    return static_cast<double>(hop.sending.count()) / static_cast<double>(slices);
+  }
+  double crossing_time(const RingHop& hop) const {
+    return static_cast<double>(hop.latency.count()) + slice_time(hop);
+  }
+  // Returns the number of slices that a chain across `crossed` hops waits for.
+  double queued(std::int64_t crossed) const {
+    return static_cast<double>((chunks - crossed + 1) * slices - 1);
+  }
+
+  // Both overloads return nanoseconds.
+  double longest_chain(const RingHop& hop) const {
+    const auto across = [&](std::int64_t crossed) {
+      return static_cast<double>(crossed) * crossing_time(hop) + queued(crossed) * slice_time(hop);
+    };
+    return std::max(across(1), across(chunks));
+  }
+  double longest_chain(const std::vector<RingHop>& hops) const {
+    double longest = 0;
+    for (std::size_t first = 0; first < hops.size(); ++first) {
+      double crossing = 0, slowest = 0;
+      std::size_t place = first;
+      for (std::int64_t crossed = 1; crossed <= chunks; ++crossed) {
+        crossing += crossing_time(hops[place]);
+        slowest = std::max(slowest, slice_time(hops[place]));
+        longest = std::max(longest, crossing + queued(crossed) * slowest);
+        if (++place == hops.size()) place = 0;
+      }
+    }
+    return longest;
+  }
+};
+
+std::int64_t slices_of(base::Bytes chunk) {
+  if (chunk.count <= kMinSliceBytes) return 1;
+  return std::max<std::int64_t>(2, base::divide_up(chunk.count, kMaxSliceBytes));
+}
+
+}  // namespace
+
+base::Bytes ring_chunk(CollectiveSize size) {
+  return {base::divide_up(size.bytes.count, size.nodes)};
+}
+
+CollectiveCost pipelined_ring_cost(CollectiveSize size, const std::vector<RingHop>& hops,
+                                   base::Bandwidth reduction) {
+  CollectiveCost cost{};
+  if (size.nodes == 1) return cost;
+  CONSIM_ASSERT(hops.size() == 1 || std::ssize(hops) == size.nodes, hops.size(), size.nodes);
+  const base::Bytes chunk = ring_chunk(size);
+  const RingPipeline pipeline{2 * (std::int64_t{size.nodes} - 1), slices_of(chunk)};
+  const bool are_equal = std::ranges::adjacent_find(hops, std::not_equal_to{}) == hops.end();
+  const double time = are_equal ? pipeline.longest_chain(hops[0]) : pipeline.longest_chain(hops);
+  cost.duration =
+      base::Duration{std::llround(time)} + (size.nodes - 1) * base::transfer_time(chunk, reduction);
+  cost.bytes_sent.count = pipeline.chunks * chunk.count;
+  return cost;
+}
+
+}  // namespace consim::sim

@@ -1,0 +1,45 @@
+// The cost of a ring all-reduce that forwards its chunks in slices, as NCCL does.
+//
+// As on a plain ring, each of the n nodes sends H = 2(n − 1) chunks of c = ⌈m/n⌉ bytes to the next
+// node. But a chunk is cut into s slices, and a node forwards each slice as soon as it has arrived
+// and the link is free. With latency α, and a time t to send a chunk, the all-reduce takes
+//
+//   max(H·t + α,  H·(α + t/s) + (s − 1)·t/s)
+//
+// In the first case the links are always busy, and in the second they wait for slices. With s = 1,
+// this is the plain ring. If the hops differ, the time is the longest chain of transfers that wait
+// for each other. Such a chain crosses k consecutive hops, and queues at the slowest of them:
+//
+//   max over 1 ≤ k ≤ H and the first hop of  Σ_i (α_i + t_i/s) + ((H − k + 1)·s − 1) · max_i t_i/s
+//
+// Source: NVIDIA/nccl, src/device/all_reduce.h and prims_simple.h. Its protocol Simple sends two
+// slices per chunk, of 32 KiB to 1 MiB with the default buffers. We assume enough channels that
+// the buffers never stall a link, and don't model NCCL's other protocols or its trees.
+//
+//   pipelined_ring_cost({32, Bytes{128 << 20}}, {{.latency = 10ms, .sending = 33ms}}, reduction);
+//
+// Complexity: O(n) if all hops are equal, and O(n²) otherwise.
+#pragma once
+
+#include <vector>
+
+#include "sim/cluster/collective.h"
+
+namespace consim::sim {
+
+/// The connection from one node of a ring to the next.
+struct RingHop {
+  base::Duration latency{};
+  base::Duration sending{};  ///< time to send one chunk, including the sender's overhead
+  bool operator==(const RingHop&) const = default;
+};
+
+/// Returns the size of the chunks, ⌈m/n⌉.
+base::Bytes ring_chunk(CollectiveSize size);
+
+/// Returns the cost of the all-reduce. `hops` holds one entry for all nodes, or one per node. The
+/// time for summing, at the rate `reduction`, is added as on the plain ring.
+CollectiveCost pipelined_ring_cost(CollectiveSize size, const std::vector<RingHop>& hops,
+                                   base::Bandwidth reduction);
+
+}  // namespace consim::sim
