@@ -325,9 +325,8 @@ Format<NetworkConfig> network() {
                                    {"fastest", sim::AllReduce::kFastest},
                                    {"pipelined_ring", sim::AllReduce::kPipelinedRing}}),
            {.name = "collective",
-            .doc = "all-reduce algorithm; `hierarchical`: rings within each server, then between "
-                   "servers; `pipelined_ring`: a ring whose transfers hide most of its latency, as "
-                   "in NCCL; `fastest`: whichever finishes first, apart from `pipelined_ring`",
+            .doc = "all-reduce algorithm; `pipelined_ring`: as in NCCL; `hierarchical`: rings in, "
+                   "then between servers; `fastest`: the fastest of the unpipelined ones",
             .former = {{"algorithm.collective"}, {"phase.*.algorithm.collective"}}})
       .add(&NetworkConfig::bucket, bytes(),
            {.name = "bucket",
