@@ -5,6 +5,7 @@
 #include <limits>
 #include <map>
 #include <memory>
+#include <numeric>
 #include <optional>
 #include <string>
 #include <utility>
@@ -22,6 +23,7 @@
 #include "run/limits.h"
 #include "run/machine.h"
 #include "scenarios/load.h"
+#include "sim/cluster/network_cost.h"
 #include "sim/cluster/profiles.h"
 #include "sim/kernel/engine.h"
 
@@ -65,10 +67,21 @@ struct CalibrateOptions {
   bool overwrite = false, json = false;
 };
 
-std::vector<MeasuredStep> rows_of(const CalibrateOptions& options) {
-  MeasuredSteps steps = read_measured_steps(options.measured);
-  if (!steps.note.empty()) print_note(steps.note);
-  return std::move(steps.rows);
+// Removes from `effect` its components along the orthonormal `others`, and normalizes it. Returns
+// false if almost nothing is left.
+bool orthonormalize(std::vector<double>& effect, const std::vector<std::vector<double>>& others) {
+  constexpr double kMinEffect = 1e-3;  // a relative change of the times, well above their rounding
+  const auto dot = [&](const std::vector<double>& other) {
+    return std::inner_product(effect.begin(), effect.end(), other.begin(), 0.0);
+  };
+  for (const std::vector<double>& other : others) {
+    const double along = dot(other);
+    for (std::size_t i = 0; i < effect.size(); ++i) effect[i] -= along * other[i];
+  }
+  const double norm = std::sqrt(dot(effect));
+  if (!(norm > kMinEffect)) return false;
+  for (double& one : effect) one /= norm;
+  return true;
 }
 
 // Rounds to four significant digits, for readability.
@@ -122,9 +135,9 @@ void set_initial_step_time(Scenario& scenario) {
 
 class Calibration {
  public:
-  explicit Calibration(const CalibrateOptions& options)
-      : options_(options), rows_(rows_of(options)) {
+  explicit Calibration(const CalibrateOptions& options) : options_(options) {
     Scenario scenario = load_any(options.scenario, options.overrides);
+    read_rows(nodes(scenario.topology));
     std::vector<std::string> changed = options.keys;
     const std::vector<std::string>& columns = rows_.front().overrides;
     changed.insert(changed.end(), columns.begin(), columns.end());
@@ -164,6 +177,7 @@ class Calibration {
     if (start_.empty()) return;
     fit_ = analysis::least_squares([&](const auto& x) { return residuals(x); },
                                    std::vector<double>(start_.size(), 0));
+    if (are_all_reduces_) require_determined();
   }
 
   std::string value(std::size_t k) const { return scaled(start_[k], std::exp(fit_.x[k])); }
@@ -235,6 +249,36 @@ class Calibration {
   }
 
  private:
+  void read_rows(int scenario_nodes) {
+    MeasuredSteps steps = read_measured_steps(options_.measured, scenario_nodes);
+    if (!steps.note.empty()) print_note(steps.note);
+    rows_ = std::move(steps.rows);
+    are_all_reduces_ = steps.are_all_reduces;
+    for (const std::string& key : options_.keys)
+      if (are_all_reduces_ && !key.starts_with("cluster.network."))
+        reject_option("--fit", "the times of nccl-tests don't determine " + key,
+                      "expected a key of [cluster.network]");
+  }
+
+  // Rejects a key that doesn't change the times, or only in a way that the other keys can imitate.
+  void require_determined() {
+    constexpr double kLogStep = 0.2;
+    const std::vector<double> fitted = simulate(fit_.x);
+    std::vector<std::vector<double>> effects;
+    for (std::size_t k = 0; k < start_.size(); ++k) {
+      std::vector<double> x = fit_.x;
+      x[k] += kLogStep;
+      if (!residuals(x)) x[k] -= 2 * kLogStep;
+      std::vector<double> effect = simulate(x);
+      for (std::size_t i = 0; i < effect.size(); ++i) effect[i] = effect[i] / fitted[i] - 1;
+      if (!orthonormalize(effect, effects))
+        reject_option("--fit", "these times of nccl-tests don't determine " + options_.keys[k],
+                      "expected keys with distinct effects on an all-reduce, starting values of "
+                      "the right magnitude, and both small and large messages");
+      effects.push_back(std::move(effect));
+    }
+  }
+
   std::string without_training(Scenario scenario) const {
     scenario.run.timing_only = true;
     scenario.run.stop_when = {};
@@ -286,14 +330,17 @@ class Calibration {
     }
   }
 
-  // Returns the simulated step time in seconds.
+  // Returns the simulated time of a step, or of an all-reduce alone, in seconds.
   double simulate(const MeasuredStep& row, const std::vector<double>& x) {
     const Scenario scenario = scenario_of(row, x);
     run::Assembly& parts = parts_.at(row.overrides);
     run::Machine& machine = parts.machine;
     machine.cluster = run::make_cluster(scenario, machine.work, machine.cluster.message_size);
     run::check_durations(scenario, parts);
-    return step_seconds(parts);
+    if (!are_all_reduces_) return step_seconds(parts);
+    const sim::Cluster& cluster = machine.cluster;
+    return base::seconds(
+        all_reduce_cost(cluster, cluster.all_reduce, cluster.message_size).duration);
   }
 
   // Returns the step time for each measurement. Repeated configurations are simulated once.
@@ -323,6 +370,7 @@ class Calibration {
 
   const CalibrateOptions& options_;
   std::vector<MeasuredStep> rows_;
+  bool are_all_reduces_ = false;
   std::string whole_text_;          ///< the resolved scenario
   std::string text_;                ///< the scenario in timing-only mode
   std::vector<std::string> start_;  ///< starting value of each key
@@ -351,7 +399,8 @@ Command calibrate_command(CLI::App& program) {
       "calibrate", "Compare simulated and measured step times, and fit cluster parameters");
   app->add_option("scenario", options->scenario, "scenario file, or result file")->required();
   app->add_option("--measured", options->measured,
-                  "CSV file of measured step times, with a column for each key that varies")
+                  "CSV file of measured step times, with a column for each key that varies, or the "
+                  "output of all_reduce_perf from nccl-tests")
       ->required();
   CLI::Option* fit =
       app->add_option("--fit", options->keys, "a key of [cluster] to fit; repeatable")

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <utility>
 
+#include "apps/nccl_tests.h"
 #include "base/errors.h"
 #include "base/text_table.h"
 #include "scenarios/key_docs.h"
@@ -91,8 +92,8 @@ std::string key_of(std::string_view name) {
 
 class Reader {
  public:
-  explicit Reader(const std::string& path)
-      : path_(path), text_(base::read_table_file(path, kMaxTableBytes)), table_(text_) {}
+  Reader(std::string path, std::string text)
+      : path_(std::move(path)), text_(std::move(text)), table_(text_) {}
 
   MeasuredSteps read() {
     read_names();
@@ -208,6 +209,10 @@ class Reader {
 
 }  // namespace
 
-MeasuredSteps read_measured_steps(const std::string& path) { return Reader(path).read(); }
+MeasuredSteps read_measured_steps(const std::string& path, int nodes) {
+  std::string text = base::read_table_file(path, kMaxTableBytes);
+  if (auto all_reduces = read_nccl_tests(path, text, nodes)) return std::move(*all_reduces);
+  return Reader(path, std::move(text)).read();
+}
 
 }  // namespace consim::apps

@@ -34,8 +34,10 @@ struct MeasuredStep {
 struct MeasuredSteps {
   std::vector<MeasuredStep> rows;  ///< at least one
   std::string note;                ///< lists ignored columns; empty if there are none
+  bool are_all_reduces = false;    ///< whether the times are of all-reduces alone, not of steps
 };
 
-MeasuredSteps read_measured_steps(const std::string& path);
+/// Also reads the output of nccl-tests (nccl_tests.h), which needs the scenario's number of nodes.
+MeasuredSteps read_measured_steps(const std::string& path, int nodes = 1);
 
 }  // namespace consim::apps

@@ -96,6 +96,7 @@ Json topology_json(const topologies::TopologyReport& report, const analysis::Gos
 struct GossipOptions {
   std::string link = "ethernet-10g";
   std::string sharing = "nic";
+  std::string collective;    ///< empty: ring
   std::string message_size;  ///< empty: the size of the model, or of ResNet-20
   std::string step_time;     ///< empty: the model's time on the device, or 0
   std::string model;         ///< empty: none
@@ -126,6 +127,10 @@ void add_options(CLI::App& app, GossipOptions& options) {
                  "nic: a node sends its messages sequentially; none: concurrently")
       ->capture_default_str()
       ->check(CLI::IsMember({"nic", "none"}))
+      ->group(group);
+  app.add_option("--collective", options.collective,
+                 "all-reduce that several topologies are compared with (default: ring)")
+      ->check(CLI::IsMember({"ring", "pipelined_ring"}))
       ->group(group);
   app.add_option("--message-size", options.message_size,
                  "size of a message, such as \"4 MiB\" (default: that of ResNet-20)")
@@ -187,10 +192,12 @@ analysis::GossipCost gossip_cost(const GossipOptions& options) {
 }
 
 // Returns the cost of a ring all-reduce of the same message over the same links.
-analysis::AllReduceCost all_reduce_cost(const analysis::GossipCost& cost, std::int64_t nodes) {
+analysis::AllReduceCost all_reduce_cost(const analysis::GossipCost& cost, std::int64_t nodes,
+                                        bool is_pipelined) {
+  const auto kind = is_pipelined ? sim::AllReduce::kPipelinedRing : sim::AllReduce::kRing;
   const sim::CollectiveCost found =
-      sim::all_reduce_cost(sim::AllReduce::kRing, {static_cast<int>(nodes), cost.message},
-                           cost.link, base::Bandwidth{std::numeric_limits<double>::infinity()});
+      sim::all_reduce_cost(kind, {static_cast<int>(nodes), cost.message}, cost.link,
+                           base::Bandwidth{std::numeric_limits<double>::infinity()});
   return {.nodes = nodes,
           .seconds = base::seconds(found.duration),
           .bytes = static_cast<double>(found.bytes_sent.count)};
@@ -300,7 +307,8 @@ void print_all(const std::vector<topologies::TopologyReport>& reports,
   std::set<std::int64_t> sizes;
   for (const topologies::TopologyReport& report : reports) sizes.insert(report.nodes);
   for (const std::int64_t nodes : sizes)
-    comparison.all_reduce.push_back(all_reduce_cost(cost, nodes));
+    comparison.all_reduce.push_back(
+        all_reduce_cost(cost, nodes, options.gossip.collective == "pipelined_ring"));
   if (!options.json) {
     print_text(analysis::comparison_table(reports, comparison));
     return;
@@ -320,6 +328,8 @@ int run(const TopologyOptions& options) {
   const std::vector<topologies::TopologySpec> specs = parse_specs(options);
   topologies::AnalyzeOptions analyze = analyze_options(options);
   const analysis::GossipCost cost = gossip_cost(options.gossip);
+  if (specs.size() == 1 && !options.gossip.collective.empty())
+    reject_option("--collective", "only a comparison shows an all-reduce", "several SPECs");
   if (specs.size() > 1 && !options.plot.empty())
     reject_option("--plot", "one file for several topologies", "one SPEC");
   if (specs.size() > 1 && !options.graph_file.empty())

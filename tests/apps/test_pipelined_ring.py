@@ -1,4 +1,4 @@
-"""The pipelined ring all-reduce and its note."""
+"""The pipelined ring all-reduce, its note, and calibration with the output of nccl-tests."""
 
 import json
 import math
@@ -20,6 +20,12 @@ bandwidth = "1 Gbit/s"
 collective = "pipelined_ring"
 """
 NETWORK = "cluster.network."
+# Header, row format and time unit of the three layouts of all_reduce_perf.
+LAYOUTS = [
+    ("bytes N type op time algbw busbw res time algbw busbw res", "{0} 1 float sum {1} 0e+00 {1} 0e+00", 1e-3),
+    ("size count type redop time algbw busbw error time algbw busbw error", "{0} 1 float sum {1} N/A {1} N/A", 1e-6),
+    ("size count type redop root time algbw busbw #wrong time algbw busbw #wrong", "{0} 1 float sum -1 {1} 0 {1} 0", 1e-6),
+]
 
 
 def played(size, hops):
@@ -33,6 +39,17 @@ def played(size, hops):
             free[i] = max(free[i], ready) + chunk / slices / bandwidth
             arrived[i].append(free[i] + latency)
     return max(times[-1] for times in arrived)
+
+
+def nccl_output(layout, ranks=8, factor=2):
+    header, row, unit = layout
+    lines = [f"#  Rank {rank} Pid 7 on host device 0 [0x07] GPU" for rank in range(ranks)] + ["# " + header]
+    for size in (2**k for k in range(3, 30, 2)):
+        time = played(size, [(20e-6, 5e9)] * ranks)
+        rate = size / time / 1e9
+        lines += [row.format(size, f"{time / unit:.4f} {rate:.2f} {rate * factor * (ranks - 1) / ranks:.2f}"),
+                  "host:7:7 [0] NCCL INFO Launch mode Parallel"]
+    return "\n".join(lines) + "\n"
 
 
 def options(name, values):
@@ -76,6 +93,31 @@ class PipelinedRing(program.ProgramTest):
                                  (False, ring, "algorithm={ kind = 'diloco', period = 5 }")]:
             done = self.run_ok("validate", self.scenario(SCENARIO), *options("--set", settings))
             self.assertEqual("models NCCL" in done.stdout + done.stderr, noted, settings)
+
+    def test_topologies_can_be_compared_with_it(self):
+        done = self.run_ok("topology", "ring:n=8", "complete:n=8", "--message-size", "8 MiB", "--json",
+                           "--collective", "pipelined_ring")
+        seconds = json.loads(done.stdout)["all_reduce"][0]["seconds"]
+        self.assertAlmostEqual(seconds, played(2**23, [(30e-6, 1.15e9)] * 8), delta=1e-8)  # 14 roundings to 1 ns
+
+    def calibrate(self, text, *keys):
+        return ("calibrate", self.scenario(SCENARIO), "--measured", self.file("nccl.txt", text), "--json",
+                "--set", NETWORK + "latency=50 us", "--set", NETWORK + "bandwidth=2 GB/s", *options("--fit", keys))
+
+    def test_every_layout_of_nccl_tests_gives_the_link(self):
+        for layout in LAYOUTS:
+            text = nccl_output(layout) + nccl_output(layout, ranks=2)
+            found = json.loads(self.run_ok(*self.calibrate(text, NETWORK + "latency", NETWORK + "bandwidth")).stdout)
+            self.assertEqual(len(found["differences"]), 28)
+            self.assertLess(max(map(abs, found["differences"])), 2e-3)  # fitted values have four digits
+
+    def test_undetermined_keys_and_other_collectives_are_rejected(self):
+        text = nccl_output(LAYOUTS[2])
+        self.refused(*self.calibrate(text, "cluster.step_time"), says=["don't determine cluster.step_time"])
+        self.refused(*self.calibrate(text, NETWORK + "latency", NETWORK + "overhead"), "--set", NETWORK + "overhead=1 us",
+                     "--set", NETWORK + "collective=ring", says=["don't determine cluster.network.overhead"])
+        self.refused(*self.calibrate(nccl_output(LAYOUTS[1], factor=1)), says=["don't fit an all-reduce"])
+        self.refused(*self.calibrate(text + "1024 256 float\n"), says=["3 values"])
 
 
 if __name__ == "__main__":

@@ -1,0 +1,166 @@
+#include "apps/nccl_tests.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <iterator>
+#include <set>
+#include <sstream>
+#include <utility>
+#include <vector>
+
+#include "base/errors.h"
+
+namespace consim::apps {
+namespace {
+
+class NcclLog {
+ public:
+  using Words = std::vector<std::string>;
+
+  NcclLog(std::string path, int nodes) : path_(std::move(path)), scenario_nodes_(nodes) {}
+
+  static Words split(const std::string& line) {
+    std::istringstream stream(line);
+    return {std::istream_iterator<std::string>(stream), {}};
+  }
+  static bool is_header(const Words& words) {
+    return words.size() > 2 && words[0] == "#" && (words[1] == "size" || words[1] == "bytes") &&
+           std::ranges::count(words, "algbw") > 0 && std::ranges::count(words, "busbw") > 0;
+  }
+
+  // Other lines, such as those of NCCL_DEBUG, hold no measurements.
+  void read(const Words& words) {
+    ++line_;
+    if (words.empty()) return;
+    if (is_header(words)) return start_run(words);
+    if (words[0] == "#") return read_comment(words);
+    if (!names_.empty() && words[0].find_first_not_of("0123456789") == std::string::npos)
+      read_row(words);
+  }
+
+  MeasuredSteps result() {
+    line_ = 1;
+    if (rows_.empty()) refuse("no measurements", "rows below the header");
+    const bool sets_nodes =
+        std::ranges::any_of(rows_, [&](const Row& row) { return row.nodes != scenario_nodes_; });
+    MeasuredSteps steps;
+    steps.are_all_reduces = true;
+    for (const Row& row : rows_) {
+      MeasuredStep step{.line = row.line, .overrides = {}, .seconds = row.seconds};
+      if (sets_nodes) step.overrides.push_back(fmt::format("topology.nodes={}", row.nodes));
+      step.overrides.push_back(fmt::format("cluster.message_size={} B", row.bytes));
+      steps.rows.push_back(std::move(step));
+    }
+    if (!notes_.empty()) steps.note = fmt::format("{}: {}", path_, fmt::join(notes_, "; "));
+    return steps;
+  }
+
+ private:
+  struct Row {
+    int line = 0, nodes = 0;
+    std::string bytes;
+    double seconds = 0;
+  };
+
+  [[noreturn]] void refuse(std::string what, const std::string& allowed) const {
+    throw base::InputError(base::Problem{.file = path_,
+                                         .line = line_,
+                                         .column = 1,
+                                         .what = std::move(what),
+                                         .allowed = "expected " + allowed});
+  }
+
+  void read_comment(const Words& words) {
+    if (words.size() < 5) return;
+    if (words[1] == "Collective" && words[3] == "starting:" &&
+        words[4].find("all_reduce") == std::string::npos)
+      refuse("the output of " + words[4], "that of all_reduce_perf");
+    if (words[1] != "Rank") return;
+    if (words[3] == "Group" && words[4] != "0")
+      refuse("several groups of ranks", "a run without NCCL_TESTS_SPLIT");
+    ranks_.insert(words[2]);
+  }
+
+  void start_run(const Words& header) {
+    names_.assign(header.begin() + 1, header.end());
+    if (place("time") == names_.size())
+      refuse("no column called time", "a run that doesn't report CPU times");
+    nodes_ = ranks_.empty() ? scenario_nodes_ : static_cast<int>(ranks_.size());
+    if (ranks_.empty())
+      notes_.insert(fmt::format("no ranks are listed, so the scenario's {} nodes apply", nodes_));
+    if (nodes_ < 2) refuse("one rank, which uses no network", "at least two");
+    ranks_.clear();
+  }
+
+  std::size_t place(const std::string& name) const {
+    return static_cast<std::size_t>(std::ranges::find(names_, name) - names_.begin());
+  }
+
+  double number(const Words& row, const std::string& name) const {
+    const std::string& text = row[place(name)];
+    const char* last = text.data() + text.size();
+    double value = 0;
+    const auto [end, error] = std::from_chars(text.data(), last, value);
+    if (error != std::errc{} || end != last || !std::isfinite(value))
+      refuse(fmt::format("found \"{}\" in the column {}", text, name), "a number");
+    return value;
+  }
+
+  // Older versions don't name the collective, but an all-reduce has a reduction, no root, and a bus
+  // bandwidth of 2(n − 1)/n times the algorithm bandwidth. Both bandwidths are rounded.
+  void require_all_reduce(const Words& row) const {
+    const std::size_t reduction = std::min(place("redop"), place("op")), root = place("root");
+    if (reduction == names_.size() || row[reduction] == "none" ||
+        (root < names_.size() && row[root] != "-1"))
+      refuse("this row isn't from an all-reduce", "the output of all_reduce_perf");
+    const double factor = 2.0 * (nodes_ - 1) / nodes_, bus = number(row, "busbw");
+    if (std::abs(bus - factor * number(row, "algbw")) > 0.016 + 0.001 * bus)
+      refuse(fmt::format("algbw and busbw don't fit an all-reduce among {} ranks", nodes_),
+             "the complete output of all_reduce_perf");
+  }
+
+  void read_row(const Words& row) {
+    const std::size_t needed = std::min(names_.size(), place("timestamp"));
+    const std::size_t read = std::max({place("time"), place("algbw"), place("busbw")});
+    if (row.size() < needed || read >= needed || (needed == names_.size() && row.size() > needed))
+      refuse(fmt::format("{} values", row.size()),
+             fmt::format("{}, as in the header; NCCL_DEBUG can break up rows", needed));
+    if (number(row, names_[0]) == 0) {
+      notes_.insert("ignored rows of 0 bytes");
+      return;
+    }
+    require_all_reduce(row);
+    const double time = number(row, "time");
+    if (!(time > 0)) refuse(fmt::format("a time of {}", time), "a positive time");
+    rows_.push_back({line_, nodes_, row[0], time * (names_[0] == "bytes" ? 1e-3 : 1e-6)});
+  }
+
+  std::string path_;
+  int scenario_nodes_;
+  int line_ = 0;
+  int nodes_ = 0;                ///< in the current run
+  Words names_;                  ///< columns of the current run
+  std::set<std::string> ranks_;  ///< listed since the last header
+  std::set<std::string> notes_;
+  std::vector<Row> rows_;
+};
+
+}  // namespace
+
+std::optional<MeasuredSteps> read_nccl_tests(const std::string& path, const std::string& text,
+                                             int nodes) {
+  if (text.find("busbw") == std::string::npos) return std::nullopt;
+  std::vector<NcclLog::Words> lines;
+  std::istringstream stream(text);
+  for (std::string line; std::getline(stream, line);) lines.push_back(NcclLog::split(line));
+  if (std::ranges::none_of(lines, NcclLog::is_header)) return std::nullopt;
+  NcclLog log(path, nodes);
+  for (const NcclLog::Words& words : lines) log.read(words);
+  return log.result();
+}
+
+}  // namespace consim::apps
