@@ -46,7 +46,8 @@ AllReduceBound all_reduce_bound(const Assembly& parts) {
     return {2 * message, 2 * (base::seconds(link.overhead + link.latency) + message / rate)};
   }
   const sim::AllReduce kind = parts.machine.cluster.all_reduce;
-  if (kind != sim::AllReduce::kRing && kind != sim::AllReduce::kHierarchical) {
+  if (kind != sim::AllReduce::kRing && kind != sim::AllReduce::kPipelinedRing &&
+      kind != sim::AllReduce::kHierarchical) {
     const double doublings = std::ceil(std::log2(n));
     exchanges = 2 * buckets * doublings;
     if (kind != sim::AllReduce::kHalvingDoubling)

@@ -323,10 +323,11 @@ Format<NetworkConfig> network() {
                                    {"hierarchical", sim::AllReduce::kHierarchical},
                                    {"halving_doubling", sim::AllReduce::kHalvingDoubling},
                                    {"recursive_doubling", sim::AllReduce::kRecursiveDoubling},
-                                   {"fastest", sim::AllReduce::kFastest}}),
+                                   {"fastest", sim::AllReduce::kFastest},
+                                   {"pipelined_ring", sim::AllReduce::kPipelinedRing}}),
            {.name = "collective",
-            .doc = "all-reduce algorithm; `hierarchical`: rings within each server, then between "
-                   "servers; `fastest`: whichever finishes first",
+            .doc = "all-reduce algorithm; `pipelined_ring`: as in NCCL; `hierarchical`: rings in, "
+                   "then between servers; `fastest`: the fastest of the unpipelined ones",
             .former = {{"algorithm.collective"}, {"phase.*.algorithm.collective"}}})
       .add(&NetworkConfig::bucket, bytes(),
            {.name = "bucket",
