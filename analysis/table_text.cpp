@@ -198,7 +198,7 @@ std::string same(std::string text) { return text; }
 
 // Escapes "|", which would end the cell.
 std::string markdown_escaped(std::string text) {
-  for (std::size_t at = 0; (at = text.find('|', at)) != std::string::npos; at += 2)
+  for (std::size_t at = 0; (at = text.find_first_of("|<*`\\", at)) != std::string::npos; at += 2)
     text.insert(at, 1, '\\');
   return text;
 }

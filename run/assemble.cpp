@@ -9,6 +9,7 @@
 #include "base/errors.h"
 #include "base/memory.h"
 #include "models/clients.h"
+#include "run/fabric_notes.h"
 #include "run/limits.h"
 #include "run/membership.h"
 #include "run/unused_keys.h"
@@ -219,6 +220,9 @@ std::vector<std::string> notes_on(const Scenario& scenario, const Assembly& part
   for (const std::string& note : silent_edges(scenario, parts)) add(note);
   for (const std::string& note : unused_keys(scenario, parts)) add(note);
   add(parts.machine.data_note);
+  for (const std::string& note :
+       fabric_notes(scenario.cluster.network, parts.machine.cluster.link.bandwidth))
+    add(note);
   for (const SharedTopology& topology : graphs) add(topologies::facts(topology->spec).note);
   return notes;
 }

@@ -140,6 +140,12 @@ InputFiles inputs_of(const Scenario& scenario) {
   const sim::FabricConfig& fabric = scenario.cluster.network.fabric;
   if (const auto* file = std::get_if<sim::FabricFile>(&fabric))
     files.push_back({"cluster.network.fabric.path", file->path, hash_of_bytes});
+  if (const auto* regions = std::get_if<sim::RegionFabric>(&fabric))
+    for (const auto& [key, matrix] :
+         {std::pair("cluster.network.fabric.latency", &regions->latency),
+          std::pair("cluster.network.fabric.bandwidth", &regions->bandwidth)})
+      if (*matrix && !(*matrix)->path.empty())
+        files.push_back({key, (*matrix)->path, hash_of_bytes});
   if (const auto* direct = std::get_if<sim::DirectFabric>(&fabric))
     add_topology(files, "cluster.network.fabric.graph", direct->graph);
   if (const auto* workload = std::get_if<NetworkWorkload>(&scenario.workload);

@@ -3,8 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cctype>
 #include <cmath>
 #include <filesystem>
+#include <fstream>
 #include <optional>
 #include <span>
 
@@ -22,6 +24,38 @@ NpyArray open(const ZipArchive& archive, const std::string& name) {
   std::error_code ignored;
   if (std::filesystem::is_directory(archive.name, ignored)) return {archive.name, name};
   return {archive, name};
+}
+
+// Rejects the formats in which tabular data usually come, with advice on converting them.
+void reject_other_formats(const std::string& file) {
+  constexpr struct {
+    std::string_view extensions, what, reader;
+  } kFormats[] = {
+      {".csv .tsv .txt ", "a table", "pandas.read_csv"},
+      {".xls .xlsx ", "a spreadsheet", "pandas.read_excel"},
+      {".json .jsonl ", "JSON", "pandas.read_json"},
+      {".parquet ", "a Parquet table", "pandas.read_parquet"},
+      {".mat ", "a MATLAB file", "scipy.io.loadmat"},
+      {".libsvm .svm .svmlight ", "a LIBSVM file", "sklearn.datasets.load_svmlight_file"}};
+  std::error_code ignored;
+  if (!std::filesystem::is_regular_file(file, ignored)) return;
+  std::string start(2, ' '), extension = std::filesystem::path(file).extension().string();
+  std::ifstream(file, std::ios::binary).read(start.data(), 2);
+  for (char& c : extension) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  if (extension == ".npz" || (start == "PK" && extension != ".xlsx")) return;
+  std::string_view what = "not an .npz archive", reader = "Python";
+  for (const auto& format : kFormats)
+    if (!extension.empty() && format.extensions.find(extension + " ") != std::string_view::npos) {
+      what = format.what;
+      reader = format.reader;
+    }
+  throw base::InputError(
+      {.key = "file",
+       .what = fmt::format("{} is {}", file, what),
+       .allowed =
+           fmt::format("expected four arrays: load it with {}, split it, and call numpy.savez("
+                       "\"data.npz\", x_train=…, y_train=…, x_test=…, y_test=…)",
+                       reader)});
 }
 
 // Returns the shape of one sample, without the leading dimension.
@@ -131,6 +165,7 @@ description::Part<Arrays> Arrays::part() {
 }
 
 Dataset Arrays::all_samples(std::uint64_t /*seed*/) const {
+  reject_other_formats(file);
   const ZipArchive archive{.name = file};
   Dataset data{.outputs = 0, .train = {}, .test = {}};
   base::AllProblems problems;
@@ -158,6 +193,8 @@ std::string floats_like_classes(const Samples& samples) {
   const auto* values = std::get_if<Floats>(&samples.targets);
   if (values == nullptr) return "";
   const std::int64_t width = std::ssize(*values) / samples.size();
+  if (width == 1 && std::ranges::all_of(*values, [](float y) { return std::abs(y) == 1; }))
+    return "y_train has only -1 and +1, saved as floats; for classes use (y > 0).astype(int)";
   std::vector<bool> found;
   for (const float value : *values) {
     constexpr float kMax = 100;
@@ -166,6 +203,11 @@ std::string floats_like_classes(const Samples& samples) {
     if (number >= found.size()) found.resize(number + 1);
     found[number] = true;
   }
+  if (width == 1 && found.size() > 2 && !found[0] && std::ranges::count(found, false) == 1)
+    return fmt::format(
+        "y_train has only the integers 1 to {}, saved as floats; for classes use "
+        "(y - 1).astype(int)",
+        found.size() - 1);
   if (found.size() < 2 || std::ranges::count(found, false) > 0 ||
       (width > 1 && !labels_of_one_hot(*values, width)))
     return "";

@@ -31,6 +31,10 @@ SampleAssignment assign_samples(const PartitionFile& kind, const PartitionInput&
     throw base::InputError(partition_problem("file", kind.file + " " + what, allowed));
   };
   NpyArray array(path.parent_path().string(), path.stem().string());
+  if (array.shape().empty() && array.has_texts())
+    reject("is a pickled Python object, such as a dict from clients to samples",
+           "expected the node of each sample: start with nodes = numpy.full(samples, -1), and set "
+           "nodes[indices] = node for each client");
   if (array.has_floats()) reject("has floats", "expected integers, such as int32");
   if (array.shape() != Shape{input.samples})
     reject(fmt::format("has the shape {}", NpyArray::text(array.shape())),

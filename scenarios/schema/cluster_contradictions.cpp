@@ -226,6 +226,8 @@ class ClusterContradictions : private Inspection {
     check_ports(network);
     if (const auto* direct = std::get_if<sim::DirectFabric>(&network.fabric))
       check_direct(direct->graph, network.hosts);
+    if (const auto* regions = std::get_if<sim::RegionFabric>(&network.fabric))
+      check_placement(*regions, host_count(network, static_cast<int>(nodes())));
     if (const auto* file = std::get_if<sim::FabricFile>(&network.fabric)) {
       const int hosts = host_count(network, static_cast<int>(nodes()));
       if (file->vertices < hosts || !file->connected)
@@ -234,6 +236,16 @@ class ClusterContradictions : private Inspection {
                             : "not connected",
             "expected a vertex for each host, and a path between any two");
     }
+  }
+
+  void check_placement(const sim::RegionFabric& fabric, int hosts) const {
+    const std::string key = "cluster.network.fabric.placement";
+    if (fabric.placement.empty() && hosts < fabric.regions)
+      add(key, fmt::format("missing for {} hosts in {} regions", hosts, fabric.regions),
+          "expected the region of each host");
+    if (!fabric.placement.empty() && std::ssize(fabric.placement) != hosts)
+      add(key, fmt::format("a list of {} for {} hosts", fabric.placement.size(), hosts),
+          "expected the region of each host");
   }
 
   void check_ports(const NetworkConfig& network) const {

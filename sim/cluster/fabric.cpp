@@ -86,7 +86,8 @@ bool Routes::are_joined(HostPair hosts) {
 const Route& Routes::between(HostPair hosts) {
   if (routes_.size() >= kMaxCachedRoutes) routes_.clear();
   const auto [found, is_new] = routes_.try_emplace(key_of(hosts));
-  if (is_new && hosts.from != hosts.to) found->second = walk(hosts);
+  if (is_new && hosts.from != hosts.to)
+    found->second = fabric_.region_of.empty() ? walk(hosts) : across_regions(hosts);
   return found->second;
 }
 
@@ -110,13 +111,28 @@ Route Routes::walk(HostPair hosts) {
     route.latency += cable_of(*best.front()).latency;
     crosses_port |= cable_of(*best.front()).port;
   }
-  if (!crosses_port) return route;
+  if (crosses_port) apply_port_limits(route);
+  return route;
+}
+
+Route Routes::across_regions(HostPair hosts) const {
+  const int from = fabric_.region_of[static_cast<std::size_t>(hosts.from)];
+  const int to = fabric_.region_of[static_cast<std::size_t>(hosts.to)];
+  const Channel between{.number = 2 * (fabric_.hosts + from * fabric_.regions + to)};
+  Route route{.channels = {2 * hosts.from}, .latency = cable_of(between).latency};
+  if (fabric_.regions_share && from != to) route.channels.push_back(between.number);
+  route.channels.push_back(2 * hosts.to + 1);
+  apply_port_limits(route);
+  route.limit = std::min(route.limit, cable_of(between).bandwidth.bytes_per_second);
+  return route;
+}
+
+void Routes::apply_port_limits(Route& route) const {
   route.latency += fabric_.latency;
   route.limit = fabric_.limit.bytes_per_second;
   if (fabric_.window.count > 0 && route.latency.count() > 0)
     route.limit = std::min(route.limit, static_cast<double>(fabric_.window.count) /
                                             (2 * base::seconds(route.latency)));
-  return route;
 }
 
 }  // namespace consim::sim

@@ -40,6 +40,12 @@ struct Fabric {
   /// Maximum unacknowledged bytes in flight, like a TCP window. It limits a message's rate to
   /// window / (2 · route latency). 0 means unlimited.
   base::Bytes window{};
+  /// Region of each host, or empty. With r regions, link h is the port of host h, and a message
+  /// from region i to region j crosses link hosts + i · r + j between the two ports.
+  std::vector<int> region_of = {};
+  int regions = 0;
+  /// Whether messages share the link between two regions. Otherwise it limits each by itself.
+  bool regions_share = false;
   bool operator==(const Fabric&) const = default;
 
   int vertices() const { return hosts + switches; }
@@ -98,6 +104,8 @@ class Routes {
   }
   Cost cost_of(const Channel& channel) const;
   Route walk(HostPair hosts);
+  Route across_regions(HostPair hosts) const;
+  void apply_port_limits(Route& route) const;
 
   Fabric fabric_;
   std::vector<std::vector<Channel>> channels_;  ///< outgoing channels, by vertex

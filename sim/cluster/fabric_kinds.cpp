@@ -7,9 +7,8 @@
 #include "base/check.h"
 #include "base/description/tagged.h"
 #include "base/errors.h"
+#include "sim/cluster/fabric_file.h"
 #include "sim/cluster/profiles.h"
-#include "topologies/files/graph_file.h"
-#include "topologies/graph_structure.h"
 
 namespace consim::sim {
 
@@ -149,53 +148,32 @@ struct MakeFabric {
       cable.port = std::min(cable.one, cable.other) < fabric.hosts;
     }
   }
-};
 
-// Links are undirected, even if the file declares directed edges.
-topologies::FileGraph read_with(const std::string& path, const topologies::EdgeNumber& number) {
-  topologies::FileGraph file =
-      topologies::read_graph_file(path, {.directed = false, .number = number});
-  if (file.duplicates > 0)
-    throw base::InputError(
-        base::Problem{.file = path,
-                      .what = "several links connect the same two vertices",
-                      .allowed = "expected a single link with their total bandwidth"});
-  return file;
-}
-
-void read_cables(FabricFile& fabric) {
-  const auto speed = [](std::string_view text) {
-    const auto found = base::parse_bandwidth(text);
-    return found ? std::optional(found->bytes_per_second) : std::nullopt;
-  };
-  const auto delay = [](std::string_view text) {
-    const auto found = base::parse_duration(text);
-    return found ? std::optional(static_cast<double>(found->count())) : std::nullopt;
-  };
-  const auto speeds =
-      read_with(fabric.path, {"bandwidth", speed, "expected a bandwidth, such as 10 Gbit/s"});
-  const auto delays =
-      read_with(fabric.path, {"latency", delay, "expected a duration, such as 5 us"});
-  fabric.has_latencies = !delays.weights.empty();
-  if (speeds.weights.empty() && delays.weights.empty())
-    throw base::InputError(
-        base::Problem{.file = fabric.path,
-                      .what = "no edge has a bandwidth or a latency",
-                      .allowed = "expected links with a bandwidth, a latency or both"});
-  fabric.vertices = speeds.graph.nodes();
-  fabric.connected = topologies::component_count(speeds.graph) == 1;
-  fabric.cables.clear();
-  for (const topologies::Edge& edge : speeds.graph.edge_list()) {
-    const std::size_t k = fabric.cables.size();
-    const auto given = [&](const topologies::FileGraph& file) {
-      return file.weights.empty() || std::isnan(file.weights[k]) ? 0 : file.weights[k];
-    };
-    fabric.cables.push_back({.one = edge.from,
-                             .other = edge.to,
-                             .bandwidth = {given(speeds)},
-                             .latency = base::Duration{std::llround(given(delays))}});
+  // Switch 0 joins the ports. Each region has two more, for outgoing and incoming messages.
+  void operator()(const RegionFabric& given) const {
+    const int regions = given.regions;
+    join_hosts(fabric.hosts);
+    fabric.switches = 1 + 2 * regions;
+    fabric.latency = {};
+    fabric.regions = regions;
+    fabric.regions_share = given.shared;
+    fabric.region_of = given.placement;
+    for (int host = 0; given.placement.empty() && host < fabric.hosts; ++host)
+      fabric.region_of.push_back(host * regions / fabric.hosts);
+    CONSIM_ASSERT(std::ssize(fabric.region_of) == fabric.hosts, fabric.region_of.size());
+    for (int pair = 0; pair < regions * regions; ++pair) {
+      const auto entry = [pair](const std::vector<std::optional<double>>& values,
+                                double otherwise) {
+        return values.empty() ? otherwise
+                              : values[static_cast<std::size_t>(pair)].value_or(otherwise);
+      };
+      const double latency = entry(given.nanoseconds, static_cast<double>(link.latency.count()));
+      join_switches(1 + pair / regions, 1 + regions + pair % regions,
+                    {.bandwidth = {entry(given.bytes_per_second, link.port.bytes_per_second)},
+                     .latency = base::Duration{std::llround(latency)}});
+    }
   }
-}
+};
 
 }  // namespace
 
@@ -254,7 +232,7 @@ Part<FabricFile> FabricFile::part() {
                     .required = true})
               .check([](FabricFile& file, const Given& given) {
                 try {
-                  read_cables(file);
+                  read_links(file);
                   return true;
                 } catch (const base::InputError& error) {
                   return given.refuse("path", to_string(error.problems().front()));

@@ -12,6 +12,7 @@
 
 #include "base/description/forward.h"
 #include "sim/cluster/fabric.h"
+#include "sim/cluster/region_fabric.h"
 #include "topologies/spec.h"
 
 namespace consim::sim {
@@ -62,17 +63,22 @@ struct DirectFabric {
 /// A custom network from a graph file. Each edge is a link whose bandwidth, latency or both
 /// override those of the HostLink. The hosts are the first vertices of degree 1 or, if there are
 /// too few of those, simply the first vertices. All other vertices are switches.
+///
+/// The attributes may also be named `capacity` and `delay`, in any letter case, and the name may
+/// give the unit, as in `latency (ms)`. A link may be listed in both directions with equal values.
 struct FabricFile {
   std::string path;
   int vertices = 0;                ///< this and the following are read from the file
   std::vector<Cable> cables = {};  ///< a bandwidth of 0 means HostLink::port
   bool has_latencies = true;       ///< if false, HostLink::latency applies once per message
   bool connected = true;
+  std::vector<std::string> notes = {};  ///< parts of the file that were ignored, merged or missing
   bool operator==(const FabricFile&) const = default;
   static description::Part<FabricFile> part();
 };
 
-using FabricConfig = std::variant<StarFabric, FatTree, Dragonfly, Dgx1, DirectFabric, FabricFile>;
+using FabricConfig =
+    std::variant<StarFabric, FatTree, Dragonfly, Dgx1, DirectFabric, FabricFile, RegionFabric>;
 
 /// Latency and bandwidth of a host's network connection.
 struct HostLink {

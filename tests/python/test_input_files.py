@@ -31,6 +31,10 @@ def fabric(version):
     )
 
 
+def regions(version):
+    pathlib.Path("r.csv").write_text(f"0,{1 + version}\n1,0\n")
+
+
 def weights(version):
     row = [0.8, 0.1, 0, 0.1] if version else [0.5, 0.25, 0, 0.25]
     numpy.savetxt("w.csv", [numpy.roll(row, i) for i in range(4)], delimiter=",")
@@ -79,6 +83,10 @@ CASES = [  # the key that the error names, what writes its file, and the setting
     ("phase.1.topology.path", graph, {"phase": [{"until": 0.5}, {"topology": FILE}]}),
     ("topology.mixing", weights, {"topology.mixing": {"file": "w.csv"}}),
     ("fabric.path", fabric, {"cluster.network": {**FLOWS, "fabric": {"kind": "file", "path": "f.dot"}}}),
+    *(
+        (f"fabric.{key}", regions, {"cluster.network": {**FLOWS, "fabric": {"kind": "regions", key: "r.csv", **unit}}})
+        for key, unit in (("latency", {"latency_unit": "ms"}), ("bandwidth", {"bandwidth_unit": "Gbit/s"}))
+    ),
     ("fabric.graph.path", graph, {"cluster.network": {**FLOWS, "fabric": {"kind": "direct", "graph": FILE}}}),
     ("workload.dataset", arrays, workload(dataset="arrays", file="d.npz")),
     ("workload.dataset", arrays, workload(dataset="arrays", file=".")),

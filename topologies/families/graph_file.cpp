@@ -11,19 +11,6 @@
 namespace consim::topologies {
 namespace {
 
-std::string left_out(const FileGraph& file) {
-  const auto counted = [](std::int64_t count, const char* one, const char* more) {
-    return fmt::format("{} {}", count, count == 1 ? one : more);
-  };
-  std::vector<std::string> parts;
-  if (file.self_loops > 0)
-    parts.push_back(counted(file.self_loops, "self-loop dropped", "self-loops dropped"));
-  if (file.duplicates > 0)
-    parts.push_back(counted(file.duplicates, "duplicate edge merged", "duplicate edges merged"));
-  if (!file.remark.empty()) parts.push_back(file.remark);
-  return parts.empty() ? "" : fmt::format("in the file: {}", fmt::join(parts, ", "));
-}
-
 bool read_content(GraphFile& file, const description::Given& given) {
   if (const description::Value* arrows = given.find("directed"))
     file.directed = *arrows->get<bool>();
@@ -82,7 +69,7 @@ FamilyFacts GraphFile::facts() const {
   facts.nodes = content->graph.nodes();
   facts.directed = content->graph.directed();
   facts.native = content->weights.empty() ? Native::kNone : Native::kAllowed;
-  facts.note = left_out(*content);
+  facts.note = reading_note(*content);
   return facts;
 }
 

@@ -300,6 +300,7 @@ class DotReader {
         if (!token_.is('=')) continue;
         next();
         std::string value = read_name();
+        source_.saw(name);
         if (name == source_.number.name) number = std::move(value);
       }
       next();

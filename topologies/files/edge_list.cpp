@@ -6,6 +6,7 @@
 #include <optional>
 #include <ranges>
 
+#include "base/quantity.h"
 #include "base/text_table.h"
 #include "topologies/files/graph_source.h"
 #include "topologies/files/node_names.h"
@@ -30,21 +31,82 @@ std::string_view without_zeros(std::string_view name) {
   return is_whole && point + 1 < name.size() ? name.substr(0, point) : name;
 }
 
+// Returns whether a field is a fraction, a bandwidth or a short time, which no node is named after.
+bool is_measurement(const base::TextTable& table, std::string_view text) {
+  if (text.empty() || text.find_first_of("0123456789.") != 0) return false;
+  if (const std::optional<double> number = table.number(text))
+    return *number != std::floor(*number);
+  return base::parse_bandwidth(text) || (text.ends_with('s') && base::parse_duration(text));
+}
+
+// Rejects tables without a header whose shape is not that of an edge list or adjacency lists.
+void check_shape(const GraphSource& source, base::TextTable table, LayoutKind kind) {
+  std::size_t rows = 0, least = std::size_t(-1), most = 0;
+  bool are_whole = true;
+  for (; table.next(); ++rows) {
+    least = std::min(least, table.row().size());
+    most = std::max(most, table.row().size());
+    for (const Field& field : table.row()) {
+      are_whole = are_whole && is_whole_number(without_zeros(field.text));
+      if (kind != LayoutKind::kEdges && !field.is_quoted && is_measurement(table, field.text) &&
+          (kind == LayoutKind::kNeighbours || !table.number(field.text)))
+        source.refuse(
+            field.offset,
+            fmt::format("lines of different lengths with values such as \"{}\", as in the "
+                        "topology files of ns-3 and ASTRA-sim",
+                        field.text.substr(0, 60)),
+            "expected only links: remove the lines with counts and switches, and add a "
+            "header such as \"from to bandwidth latency\"");
+    }
+    if (kind == LayoutKind::kEdges && rows > 2) break;
+  }
+  constexpr std::size_t kMaxFields = 9;
+  if (kind == LayoutKind::kEdges && least == most &&
+      (most > kMaxFields || (rows == 2 && most > 3 && are_whole)))
+    source.refuse(0, fmt::format("lines of {} fields without a header", most),
+                  "expected one edge per line: transpose a 2 × E edge_index, name adjacency lists "
+                  ".adjlist, or make a matrix square");
+}
+
+// Returns whether all lines are like "Paris,+FR Rome,+IT 2": spaces separate names with commas.
+bool has_commas_in_names(std::string_view text) {
+  const base::TextTable numbers("");
+  bool found = false;
+  for (Lines lines(text); lines.next();) {
+    const std::string_view line = lines.line();
+    if (line.empty() || line.starts_with('#')) continue;
+    const std::size_t first = line.find(' '), last = line.rfind(' ');
+    if (std::ranges::count(line, ' ') != 2 || line.find(", ") != std::string_view::npos ||
+        line.find_first_of("\t;\"") != std::string_view::npos ||
+        !numbers.number(line.substr(last + 1)))
+      return false;
+    found |= line.find(',') < first && line.find(',', first) < last;
+  }
+  return found;
+}
+
 class EdgeListReader {
  public:
-  explicit EdgeListReader(const GraphSource& source) : source_(source), table_(source.text) {
+  EdgeListReader(const GraphSource& source, bool commas_in_names)
+      : source_(source), table_(source.text), commas_in_names_(commas_in_names) {
     if (!source.wants_weights()) columns_.weight = std::size_t(-1);
   }
 
   SourceGraph read() {
+    if (is_adjacency_list(source_.name)) return read_neighbours(0);
     skip_to_names();
     if (!columns_.are_named) skip_titles();
     const Layout layout = columns_.are_named ? Layout() : layout_of(table_);
+    if (!columns_.are_named && layout.kind != LayoutKind::kMatrix &&
+        layout.kind != LayoutKind::kRelations)
+      check_shape(source_, table_, layout.kind);
     switch (layout.kind) {
       case LayoutKind::kMatrix:
         if (layout.above > 0) table_.next();
         return read_matrix(layout.left);
       case LayoutKind::kNeighbours:
+        if (layout.left == 0 && source_.text.find(':') == std::string_view::npos)
+          remark_ = "lines of different lengths are read as adjacency lists";
         return read_neighbours(layout.left);
       case LayoutKind::kUnknown:
         source_.refuse(
@@ -86,9 +148,23 @@ class EdgeListReader {
       if (are_nodes(ahead, *named)) return;
       columns_ = *named;
       for (int row = 0; row <= titles; ++row) table_.next();
+      if (titles > 0) source_.skip("the title");
       skip_names_of_rows();
       if (columns_.may_be_weight && !has_numbers_below(table_)) columns_.weight = std::size_t(-1);
+      record_columns(ahead.row(), *named);
       return;
+    }
+  }
+
+  void record_columns(std::span<const Field> header, const Columns& named) {
+    const bool has_weights = source_.wants_weights() && columns_.weight != std::size_t(-1);
+    for (std::size_t i = 0; i < header.size(); ++i) {
+      if (i == named.from || i == named.to || (i == named.weight && has_weights)) continue;
+      const std::string_view name = header[i].text;
+      if (name.empty()) source_.skip("a column without a name");
+      if (source_.number.parse && !name.empty() && place_of(header, name) < i)
+        source_.refuse(header[i].offset, fmt::format("a second column \"{}\"", name.substr(0, 60)));
+      source_.saw(name);
     }
   }
 
@@ -105,6 +181,7 @@ class EdgeListReader {
                               return field.text.empty();
                             });
       if (!is_title) return;
+      source_.skip("the title");
       table_.next();
     }
   }
@@ -124,7 +201,12 @@ class EdgeListReader {
   void skip_names_of_rows() {
     base::TextTable ahead = table_;
     const std::size_t names = ahead.row().size();
-    if (!ahead.next() || ahead.row().size() != names + 1) return;
+    width_ = names;
+    if (!ahead.next() || ahead.row().size() != names + 1 || ahead.row().back().text.empty()) return;
+    // With units, a decimal comma is the likelier cause of an extra field.
+    if (source_.number.parse && !ahead.row()[0].is_quoted) return;
+    source_.skip("the first field of each line, which has no header");
+    ++width_;
     ++columns_.from;
     ++columns_.to;
     ++columns_.weight;
@@ -145,7 +227,7 @@ class EdgeListReader {
     int open = 0;
     for (std::size_t i = 0; i < field.text.size(); ++i) {
       const char c = field.text[i];
-      if (c == ',' || c == ';' || c == '\t')
+      if ((c == ',' && !commas_in_names_) || c == ';' || c == '\t')
         source_.refuse(field.offset + i,
                        c == '\t' ? "a tab in a field" : fmt::format("a {} in a field", c),
                        allowed());
@@ -171,6 +253,7 @@ class EdgeListReader {
   double weight(const Field& field) const {
     std::string_view text = field.text;
     if (text.starts_with('{')) {
+      record_keys(text);
       const std::size_t key = std::min(text.find("'weight'"), text.find("\"weight\""));
       if (key == std::string_view::npos) return kNoWeight;
       text.remove_prefix(std::min(text.find(':', key) + 1, text.size()));
@@ -180,7 +263,20 @@ class EdgeListReader {
     return source_.weight(table_.with_point(text), field.offset);
   }
 
+  void record_keys(std::string_view dict) const {
+    for (std::size_t end = 0; (end = dict.find(':', end + 1)) != std::string_view::npos;) {
+      const char quote = dict[end - 1];
+      if (quote != '\'' && quote != '"') continue;
+      const std::size_t begin = dict.rfind(quote, end - 2) + 1;
+      source_.saw(dict.substr(begin, end - 1 - begin));
+    }
+  }
+
   void add(std::span<const Field> row) {
+    for (const Field& field : row.subspan(std::min(width_, row.size())))
+      if (!field.text.empty())
+        source_.refuse(field.offset, "more fields than the header has columns",
+                       "expected one per column; quote values with a decimal comma");
     const Field& from = row[std::min(columns_.from, row.size() - 1)];
     if (row.size() == 1) {
       if (!from.is_quoted && table_.separator() != ' ' && from.text.find(' ') != from.text.npos)
@@ -210,7 +306,7 @@ class EdgeListReader {
     const bool others_are_numbers =
         !edges_.empty() && std::ranges::all_of(nodes_.names(), is_whole_number);
     if (first.size() == 1 && others_are_numbers && !is_whole_number(first[0].text))
-      return;  // title
+      return source_.skip("the title");
     const bool strange =
         !nodes_.contains(first[0].text) && (first.size() == 1 || !nodes_.contains(first[1].text));
     if (first.size() > 1 && strange && names_columns(first)) {
@@ -357,6 +453,8 @@ class EdgeListReader {
 
   const GraphSource& source_;
   base::TextTable table_;
+  bool commas_in_names_;
+  std::size_t width_ = std::size_t(-1);  // number of columns, if there is a header
   Columns columns_;
   NodeNames nodes_;
   std::vector<SourceEdge> edges_;
@@ -365,7 +463,14 @@ class EdgeListReader {
 
 }  // namespace
 
-SourceGraph read_edge_list(const GraphSource& source) { return EdgeListReader(source).read(); }
+SourceGraph read_edge_list(const GraphSource& source) {
+  if (!has_commas_in_names(source.text)) return EdgeListReader(source, false).read();
+  std::string text(source.text);
+  std::ranges::replace(text, ' ', '\t');  // tabs take precedence over commas as separators
+  GraphSource with_tabs = source;
+  with_tabs.text = text;
+  return EdgeListReader(with_tabs, true).read();
+}
 
 std::string edge_list_text(const Graph& graph, std::span<const double> weights, char separator) {
   std::string text;

@@ -122,6 +122,7 @@ class GmlReader {
     for (Pair pair; next(pair); skip(pair)) {
       if (is_word(pair.key, "source")) ends.source = pair.value;
       if (is_word(pair.key, "target")) ends.target = pair.value;
+      if (!is_word(pair.key, "source") && !is_word(pair.key, "target")) source_.saw(pair.key);
       if (pair.key == source_.number.name) weight = source_.weight(unquoted(pair.value), offset);
     }
     end_list();

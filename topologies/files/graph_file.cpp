@@ -1,6 +1,7 @@
 #include "topologies/files/graph_file.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <charconv>
@@ -177,11 +178,16 @@ FileGraph assemble(const GraphSource& source, SourceGraph read) {
   for (std::size_t k = 0; k < edges.size(); ++k) {
     if (k > 0 && edges[k].edge == edges[k - 1].edge) {
       ++result.duplicates;
-      if (weighted && edges[k].weight != edges[k - 1].weight) {
+      const bool both_lack = std::isnan(edges[k].weight) && std::isnan(edges[k - 1].weight);
+      if (weighted && !both_lack && edges[k].weight != edges[k - 1].weight) {
+        if (source.number.parse)
+          source.refuse(edges[k].offset,
+                        fmt::format("the {} differs from that of the same edge in {}",
+                                    source.number.name, source.line_text(edges[k - 1].offset)),
+                        "expected the same value in both directions");
         const std::string what =
             fmt::format("{} {}, and {} of the same edge in {}", source.number.name, edges[k].weight,
                         edges[k - 1].weight, source.line_text(edges[k - 1].offset));
-        if (source.number.parse) source.refuse(edges[k].offset, what);
         leave_out(result.remark, what);
         result.weights.clear();
         weighted = false;
@@ -201,9 +207,20 @@ FileGraph parse(GraphSource source, GraphFormat format) {
   source.text = base::without_bom(source.text);
   if (const std::size_t zero = source.text.find('\0'); zero != std::string_view::npos)
     source.refuse(zero, "a null byte", "text in UTF-8");
+  SeenContent seen;
+  source.seen = &seen;
   FileGraph graph = assemble(source, read(source, format));
+  if (!graph.weights.empty()) std::erase(seen.attributes, source.number.name);
+  graph.unread = std::move(seen.attributes);
+  graph.skipped = std::move(seen.skipped);
   graph.format = format;
   return graph;
+}
+
+void record_once(std::vector<std::string>& list, std::string_view text) {
+  constexpr std::size_t kMaxRecorded = 1000;
+  if (!text.empty() && list.size() < kMaxRecorded && std::ranges::find(list, text) == list.end())
+    list.emplace_back(text);
 }
 
 // A name split into its stem and numeric suffix.
@@ -227,6 +244,36 @@ void GraphSource::refuse(std::size_t offset, std::string what, std::string allow
                                        .column = column,
                                        .what = std::move(what),
                                        .allowed = std::move(allowed)});
+}
+
+void GraphSource::saw(std::string_view attribute) const {
+  if (seen != nullptr) record_once(seen->attributes, attribute);
+}
+
+void GraphSource::skip(std::string_view what) const {
+  if (seen != nullptr) record_once(seen->skipped, what);
+}
+
+std::string reading_note(const FileGraph& file) {
+  const auto counted = [](std::int64_t count, const char* one, const char* more) {
+    return fmt::format("{} {}", count, count == 1 ? one : more);
+  };
+  std::vector<std::string> parts, ignored = file.skipped;
+  if (file.self_loops > 0)
+    parts.push_back(counted(file.self_loops, "self-loop dropped", "self-loops dropped"));
+  if (file.duplicates > 0)
+    parts.push_back(counted(file.duplicates, "duplicate edge merged", "duplicate edges merged"));
+  if (!file.remark.empty()) parts.push_back(file.remark);
+  constexpr std::size_t kMaxListed = 20;
+  for (std::size_t i = 0; i < std::min(file.unread.size(), kMaxListed); ++i)
+    ignored.push_back(fmt::format("\"{}\"", file.unread[i].substr(0, 60)));
+  if (file.unread.size() > kMaxListed) ignored.emplace_back("…");
+  if (!ignored.empty()) parts.push_back(fmt::format("not read: {}", fmt::join(ignored, ", ")));
+  return parts.empty() ? "" : fmt::format("in the file: {}", fmt::join(parts, ", "));
+}
+
+bool is_adjacency_list(const std::string& path) {
+  return is_word(std::filesystem::path(path).extension().string(), ".adjlist");
 }
 
 std::string GraphSource::line_text(std::size_t offset) const {
@@ -312,6 +359,7 @@ std::size_t most_bytes(GraphFormat) { return std::size_t{256} << 20; }
 
 FileGraph read_graph_file(const std::string& path, const GraphReading& reading) {
   std::optional<GraphFormat> format = graph_format(path);
+  if (is_adjacency_list(path)) format = GraphFormat::kEdgeList;
   const std::string text = base::read_table_file(path, most_bytes(GraphFormat::kEdgeList));
   if (!format || *format == GraphFormat::kEdgeList)
     if (const auto found = format_by_beginning(text)) format = found;
@@ -324,7 +372,7 @@ FileGraph read_graph_file(const std::string& path, const GraphReading& reading) 
 }
 
 FileGraph read_graph_file(const std::string& path, bool directed, const EdgeNumber& number) {
-  const bool is_list = graph_format(path) == GraphFormat::kEdgeList;
+  const bool is_list = graph_format(path) == GraphFormat::kEdgeList || is_adjacency_list(path);
   return read_graph_file(path, {is_list && directed ? std::optional(true) : std::nullopt, number});
 }
 

@@ -24,7 +24,8 @@
 // lengths are read as adjacency lists. A square table of numbers is read as an adjacency matrix; up
 // to nine nodes it must also look like one, because it could be an edge list with extra columns.
 // GEXF is handled by the GraphML reader, and DIMACS as an edge list. Ambiguous input is reported in
-// `remark`.
+// `remark`, and ignored content in `unread` and `skipped`. A file named .adjlist is always read as
+// adjacency lists. Tables of other shapes, such as a 2 × E edge_index, are rejected.
 //
 // Sorting by name uses natural order, which compares numeric suffixes as numbers: 2 before 10, a2
 // before a10. Nodes named 0, …, n − 1, or 1, …, n, or by any large IDs, therefore keep their order.
@@ -86,13 +87,20 @@ struct FileGraph {
   bool columns_sum_to_one = false;
   std::vector<std::string> names = {};  ///< node names; empty if nodes are numbered
   GraphFormat format = GraphFormat::kEdgeList;
-  /// Returns whether both give the same topology. Ignores `names` and `format`.
+  /// Names of the file's attributes and columns, other than the endpoints and the weights.
+  std::vector<std::string> unread = {};
+  /// Descriptions of other ignored content, such as "the title".
+  std::vector<std::string> skipped = {};
+  /// Returns whether both give the same topology. Ignores the members from `names` on.
   bool operator==(const FileGraph& other) const {
     return graph == other.graph && weights == other.weights && self_loops == other.self_loops &&
            duplicates == other.duplicates && remark == other.remark &&
            columns_sum_to_one == other.columns_sum_to_one;
   }
 };
+
+/// Lists what was dropped, merged, ignored or ambiguous in a file. Returns "" if nothing was.
+std::string reading_note(const FileGraph& file);
 
 /// Selects which edge attribute is read as the weight, and how it is parsed. In an edge list, it is
 /// the column with that name, or else the third field.

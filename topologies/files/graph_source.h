@@ -24,12 +24,22 @@
 
 namespace consim::topologies {
 
+/// The attributes that a reader has seen, and the other content that it has ignored.
+struct SeenContent {
+  std::vector<std::string> attributes, skipped;
+};
+
 struct GraphSource {
   std::string_view text;
   std::string name;                   ///< file name
   std::optional<bool> directed = {};  ///< overrides the file's directedness
   EdgeNumber number = {};
+  SeenContent* seen = nullptr;
 
+  /// Records the name of an attribute or a column.
+  void saw(std::string_view attribute) const;
+  /// Records ignored content, such as "the title".
+  void skip(std::string_view what) const;
   /// Returns whether the requested attribute is the weight, which unnamed numbers stand for.
   bool wants_weights() const { return number.name == "weight"; }
   /// Throws an InputError with the line and column of text[offset]. O(offset).
@@ -70,6 +80,8 @@ SourceGraph read_pajek(const GraphSource& source);
 SourceGraph read_edge_list(const GraphSource& source);
 SourceGraph read_dimacs(const GraphSource& source);
 bool is_dimacs(std::string_view text);
+/// Returns whether the extension is networkx's .adjlist, which is read but not written.
+bool is_adjacency_list(const std::string& path);
 
 /// Returns the sorted (from, to) pairs of the edges, or the (to, from) pairs if `reversed`.
 /// Comparing these two lists is much faster than looking up each reverse edge, which causes cache

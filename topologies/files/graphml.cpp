@@ -64,6 +64,7 @@ class GraphmlReader {
     const std::string_view id = required(key, "id"), of = key.attribute("for").value();
     keys_.insert(id);
     const std::string_view name = key.attribute("attr.name").as_string(key.attribute("id").value());
+    source_.saw(name);
     if (name != source_.number.name || (of != "edge" && of != "all" && !of.empty())) return;
     number_key_ = id;
     for (const pugi::xml_node child : key)
@@ -126,7 +127,13 @@ class GraphmlReader {
                     .offset = place_of(element)};
     check_direction(element);
     const char* number = element.attribute(source_.number.name.c_str()).as_string(default_);
+    for (const pugi::xml_attribute attribute : element.attributes())
+      if (const std::string_view name = attribute.name(); name != "id" && name != "source" &&
+                                                          name != "target" && name != "directed" &&
+                                                          name != "type")
+        source_.saw(name);
     for (const pugi::xml_node data : element) {
+      if (name_of(data) == "attvalues" && data.first_child()) source_.skip("the edges' attvalues");
       if (name_of(data) != "data") continue;
       const std::string_view key = required(data, "key");
       if (!keys_.contains(key))

@@ -82,6 +82,8 @@ SourceGraph check_pairs(const GraphSource& source, const Header& header,
 SourceGraph read_metis(const GraphSource& source) {
   Lines lines(source.text);
   const Header header = read_header(source, lines);
+  if (header.edge_weights) source.skip("the edge weights");
+  if (header.before > 0) source.skip("the node weights");
   std::vector<SourceEdge> arcs;
   for (std::int64_t node = 0; node < header.nodes; ++node) {
     if (!next_line(lines))

@@ -28,8 +28,10 @@ class PajekReader {
       if (words.at_end()) continue;
       if (!lines.line().starts_with('*'))
         read_line(words);
-      else if (!begin_section(words))
+      else if (!begin_section(words)) {
+        source_.skip("everything after the first network");
         break;
+      }
     }
     if (section_ == Section::kMatrix && row_ != graph_.nodes)
       source_.refuse(source_.text.size(), fmt::format("{} rows of {}", row_, graph_.nodes));
@@ -65,10 +67,12 @@ class PajekReader {
       const NodeId from = words.node(graph_.nodes), to = words.node(graph_.nodes);
       const std::size_t offset = words.offset();
       // Attributes such as colors may follow.
+      const bool has_more = !words.at_end();
       const bool has_weight =
           source_.wants_weights() && words.next() && !is_letter(words.word()[0]);
       add({from, to}, offset,
           has_weight ? source_.weight(words.word(), words.offset()) : kNoWeight);
+      if (has_weight ? !words.at_end() : has_more) source_.skip("the edges' further attributes");
     } else if (section_ == Section::kLists) {
       const NodeId from = words.node(graph_.nodes);
       while (!words.at_end()) {

@@ -1,0 +1,40 @@
+#include "run/fabric_notes.h"
+
+#include <algorithm>
+#include <variant>
+
+namespace consim::run {
+namespace {
+
+std::vector<std::string> region_notes(const sim::RegionFabric& fabric,
+                                      const scenarios::NetworkConfig& network,
+                                      base::Bandwidth limit) {
+  std::vector<std::string> notes = fabric.notes;
+  const auto has_value = [](const std::optional<double>& value) { return value.has_value(); };
+  if (network.latency && fabric.latency && std::ranges::all_of(fabric.nanoseconds, has_value))
+    notes.emplace_back("its latencies replace cluster.network.latency");
+  const auto is_faster = [&](const std::optional<double>& rate) {
+    return rate > limit.bytes_per_second;
+  };
+  if (!fabric.shared && std::ranges::any_of(fabric.bytes_per_second, is_faster))
+    notes.push_back("some bandwidths exceed that of the hosts' link, " + base::to_string(limit) +
+                    "; set cluster.network.bandwidth to raise it");
+  return notes;
+}
+
+}  // namespace
+
+std::vector<std::string> fabric_notes(const scenarios::NetworkConfig& network,
+                                      base::Bandwidth limit) {
+  std::vector<std::string> notes;
+  if (const auto* file = std::get_if<sim::FabricFile>(&network.fabric)) notes = file->notes;
+  if (const auto* regions = std::get_if<sim::RegionFabric>(&network.fabric))
+    notes = region_notes(*regions, network, limit);
+  if (const auto* direct = std::get_if<sim::DirectFabric>(&network.fabric))
+    if (std::string note = topologies::facts(direct->graph).note; note.starts_with("in the file"))
+      notes.push_back(std::move(note));
+  for (std::string& note : notes) note.insert(0, "cluster.network.fabric: ");
+  return notes;
+}
+
+}  // namespace consim::run

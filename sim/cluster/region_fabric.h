@@ -1,0 +1,56 @@
+// A wide-area network, given by matrices of latency and bandwidth between regions.
+//
+//   [cluster.network]
+//   sharing = "flows"
+//   fabric = { kind = "regions", latency = "ping.csv", latency_unit = "ms", round_trip = true }
+//
+// Entry (i, j) applies to messages from region i to region j, and the diagonal to messages between
+// two hosts of one region. On an idle network, m bytes take
+//
+//   latency(i, j) + m / min(bandwidth(i, j), the limits of the HostLink).
+//
+// Messages never take a detour through a third region. They share the ports of their hosts and,
+// with `shared`, also bandwidth(i, j) for i ≠ j.
+//
+// A matrix is a CSV file or a list of rows. A file may have titles, and names of regions above the
+// columns, left of the rows, or both. Names are matched regardless of order and letter case. Plain
+// numbers take their unit from a key, or from brackets in a title or the top-left cell. An entry is
+// missing if it is empty, "-", "NA" or NaN. On the diagonal, the HostLink then applies, as it does
+// for a bandwidth of 0 or infinity. Elsewhere, the opposite direction applies, with a note.
+//
+// Errors: a matrix that isn't square, matrices with different regions, a number without a unit, and
+// a pair of regions without a value.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/description/forward.h"
+
+namespace consim::sim {
+
+/// A matrix as the scenario gives it: either a file or the text of each entry.
+struct RegionMatrix {
+  std::string path = {};
+  std::vector<std::vector<std::string>> rows = {};
+  bool operator==(const RegionMatrix&) const = default;
+};
+
+struct RegionFabric {
+  std::optional<RegionMatrix> latency = {}, bandwidth = {};
+  std::optional<std::string> latency_unit = {}, bandwidth_unit = {};
+  bool round_trip = false;          ///< whether the latencies must be halved
+  bool shared = false;              ///< whether concurrent messages share a bandwidth
+  std::vector<int> placement = {};  ///< region of each host; empty: consecutive blocks
+
+  int regions = 0;  ///< this and the following are derived from the matrices
+  /// Row-major one-way latencies and bandwidths. A missing value means that the HostLink applies.
+  std::vector<std::optional<double>> nanoseconds = {}, bytes_per_second = {};
+  std::vector<std::string> notes = {};
+
+  bool operator==(const RegionFabric&) const = default;
+  static description::Part<RegionFabric> part();
+};
+
+}  // namespace consim::sim
