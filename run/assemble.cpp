@@ -9,6 +9,7 @@
 #include "base/errors.h"
 #include "base/memory.h"
 #include "models/clients.h"
+#include "run/fabric_notes.h"
 #include "run/federated.h"
 #include "run/limits.h"
 #include "run/membership.h"
@@ -226,6 +227,9 @@ std::vector<std::string> notes_on(const Scenario& scenario, const Assembly& part
   for (const std::string& note : federated_notes(scenario, parts)) add(note);
   add(ring_note(parts));
   add(parts.machine.data_note);
+  for (const std::string& note :
+       fabric_notes(scenario.cluster.network, parts.machine.cluster.link.bandwidth))
+    add(note);
   for (const SharedTopology& topology : graphs) add(topologies::facts(topology->spec).note);
   return notes;
 }
