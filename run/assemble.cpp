@@ -11,6 +11,7 @@
 #include "models/clients.h"
 #include "run/limits.h"
 #include "run/membership.h"
+#include "run/method_notes.h"
 #include "run/unused_keys.h"
 #include "scenarios/scenario.h"
 #include "sim/algorithms/async_gossip.h"
@@ -140,6 +141,7 @@ Assembly assemble(const Scenario& scenario, const std::vector<SharedTopology>& t
                                              nodes(scenario.topology), sampler_of(scenario, parts));
   check_durations(scenario, parts);
   check_traffic(scenario, parts);
+  require_valid_methods(scenario, parts);
   return parts;
 }
 
@@ -218,6 +220,7 @@ std::vector<std::string> notes_on(const Scenario& scenario, const Assembly& part
                       parts.plan.steps));
   for (const std::string& note : silent_edges(scenario, parts)) add(note);
   for (const std::string& note : unused_keys(scenario, parts)) add(note);
+  for (const std::string& note : method_notes(scenario, parts)) add(note);
   add(parts.machine.data_note);
   for (const SharedTopology& topology : graphs) add(topologies::facts(topology->spec).note);
   return notes;
@@ -369,11 +372,13 @@ std::unique_ptr<sim::Swarm> make_swarm(const Scenario& scenario, const Assembly&
           .decay_norms_and_biases = scenario.optimizer.decay_norms_and_biases,
           .seed = scenario.seed,
           .stays = parts.machine.cluster.stays,
-          .attack = scenario.cluster.attackers,
+          .attack = resolved_attack(scenario),
           .attackers = sim::attackers(scenario.cluster.attackers, clients(scenario), scenario.seed),
           .client = std::move(client),
           .storage =
-              scenario.run.scratch ? sim::Storage{*scenario.run.scratch, true} : sim::Storage{}});
+              scenario.run.scratch ? sim::Storage{*scenario.run.scratch, true} : sim::Storage{},
+          .in_lock_step = attacks_in_lock_step(scenario, parts),
+          .clip_after_average = scenario.optimizer.clip_after_average});
 }
 
 }  // namespace consim::run

@@ -161,6 +161,7 @@ struct OptimizerConfig {
   bool decay_norms_and_biases = true;
   bool foreach = true;  ///< multi-tensor kernels; affects only simulated time
   sim::LearningRate learning_rate = {};
+  bool clip_after_average = false;  ///< `clip_norm` applies to the mean gradient of an all-reduce
   bool operator==(const OptimizerConfig&) const = default;
 };
 

@@ -18,6 +18,10 @@ Fields<OptimizerConfig> common_keys() {
       .add(&OptimizerConfig::clip_norm, number({.least = 0, .most = 1e12}),
            {.name = "clip_norm",
             .doc = "gradient clipping: maximum norm of a node's gradient; 0: no clipping"})
+      .add(&OptimizerConfig::clip_after_average, flag(),
+           {.name = "clip_after_average",
+            .doc = "apply `clip_norm` to the averaged gradient, as with DistributedDataParallel; "
+                   "needs the algorithm `allreduce` with `average = \"gradients\"`"})
       .add(&OptimizerConfig::decay_norms_and_biases, flag(),
            {.name = "decay_norms_and_biases",
             .doc = "whether weight decay also applies to biases and normalization layers, that is, "

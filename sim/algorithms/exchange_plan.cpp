@@ -104,7 +104,9 @@ ExchangePlan::Step planned(ExchangePlan::Step step, const RoundPolicy& policy) {
     Exchange& exchange = step.exchanges[i];
     exchange.exact |= policy.averages_exactly();
     if (!exchange.exact) step.controlled = i;
-    if (exchange.variables.has(kModel) || step.measured == ExchangePlan::kNone) step.measured = i;
+    const bool continues = !exchange.exact && exchange.slice.number > 0;  // a later fragment
+    if ((exchange.variables.has(kModel) && !continues) || step.measured == ExchangePlan::kNone)
+      step.measured = i;
   }
   for (std::size_t i = 0; i < step.size(); ++i) {
     const std::uint32_t rounds = i == step.controlled ? policy.most() : policy.least();
@@ -129,6 +131,8 @@ ExchangePlan::ExchangePlan(const Rule& rule, StepRange steps, const RoundPolicy&
     for (const bool periodic : {false, true})
       steps_[index({first, periodic})] =
           planned(parts_of(rule.exchanges({first, periodic}), options.fixed, pieces_), policy);
+  for (Step& step : steps_)
+    if (std::holds_alternative<InGroups>(mixing) && step.size() > 0) step.measured = 0;
   skipped_step_ = planned(parts_of({}, options.fixed, pieces_), policy);
   gossips_ = steps_[index({false, false})].gossips();
   gossips_at_period_ = steps_[index({false, true})].gossips();

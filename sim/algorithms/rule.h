@@ -125,6 +125,10 @@ struct PushSum {};
 struct RelaySums {
   Variable carried;  ///< the variable that messages carry
 };
+/// Weighted average, for a W that averages within groups, sent as an all-reduce in each group. A
+/// step has two exchanges, the reduce-scatter and the all-gather. In a group of M nodes, each of
+/// their messages has 1/M of the size. Both apply W, which is idempotent.
+struct InGroups {};
 
 // Asynchronous mixing schemes, in which nodes never wait for each other and exchange only x
 // (sim/algorithms/async_gossip.h).
@@ -156,8 +160,9 @@ struct QuorumMeans {
 /// Returns `fraction` of `nodes`, rounded up and at least 1.
 std::uint32_t nodes_of(double fraction, std::size_t nodes);
 
-using Mixing = std::variant<ByWeights, ByPieces, ByEdge, Aggregation, PushSum, RelaySums,
-                            PairAverages, LatestModels, AgedModels, RandomPieces, QuorumMeans>;
+using Mixing =
+    std::variant<ByWeights, ByPieces, ByEdge, Aggregation, PushSum, RelaySums, PairAverages,
+                 LatestModels, AgedModels, RandomPieces, QuorumMeans, InGroups>;
 
 inline bool is_asynchronous(const Mixing& mixing) {
   return std::holds_alternative<PairAverages>(mixing) ||

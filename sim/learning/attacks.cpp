@@ -2,8 +2,11 @@
 
 #include <algorithm>
 #include <cmath>
+#include <limits>
+#include <numbers>
 #include <numeric>
 
+#include "base/description/json_schema.h"
 #include "base/description/tagged.h"
 #include "base/random.h"
 
@@ -25,6 +28,20 @@ Fields<Kind> attacking_nodes() {
            {.name = "nodes",
             .doc = "zero-based indices of the Byzantine nodes",
             .default_text = "chosen at random"});
+}
+
+Format<double> z_format() {
+  Format<double> format = number({.above = 0});
+  const Format<double> plain = format, automatic = choice<double>({{"auto", ALittle::kAuto}});
+  format.allowed += ", or \"auto\"";
+  format.schema = [=] { return either_schema(plain.schema(), automatic.schema()); };
+  format.read = [=](const Value& value, const At& at, double& out) {
+    return (value.get<std::string>() != nullptr ? automatic : plain).read(value, at, out);
+  };
+  format.write = [=](const double& z) {
+    return (z == ALittle::kAuto ? automatic : plain).write(z);
+  };
+  return format;
 }
 
 }  // namespace
@@ -62,13 +79,20 @@ Part<CopiedModels> CopiedModels::part() {
 }
 
 Part<ALittle> ALittle::part() {
-  return Part<ALittle>{"alie",
-                       "A Little Is Enough (ALIE), where Byzantine nodes send the honest nodes' "
-                       "coordinate-wise mean minus z standard deviations",
-                       attacking_nodes<ALittle>().add(&ALittle::deviations, number({.above = 0}),
-                                                      {.name = "z",
-                                                       .doc = "number of standard deviations z",
-                                                       .former = {spelled("deviations")}})}
+  return Part<ALittle>{
+      "alie",
+      "A Little Is Enough (ALIE), where Byzantine nodes send the honest nodes' "
+      "coordinate-wise mean minus z standard deviations",
+      attacking_nodes<ALittle>()
+          .add(&ALittle::deviations, z_format(),
+               {.name = "z",
+                .doc = "number of standard deviations z; `auto`: the paper's value for the numbers "
+                       "of all and of Byzantine nodes, or clients with client sampling",
+                .former = {spelled("deviations")}})
+          .add(&ALittle::unbiased, flag(),
+               {.name = "unbiased",
+                .doc = "use the sample standard deviation, with Bessel's correction, as torch.std "
+                       "does"})}
       .formerly("a_little");
 }
 
@@ -88,6 +112,18 @@ Part<FlippedLabels> FlippedLabels::part() {
       "label flipping, where Byzantine nodes train on class C − 1 − c instead of c",
       attacking_nodes<FlippedLabels>()}
       .formerly("flipped_labels");
+}
+
+double alie_z(int nodes, int byzantine) {
+  const int below = nodes - nodes / 2 - 1, honest = nodes - byzantine;
+  if (below <= 0 || below >= honest) return std::numeric_limits<double>::quiet_NaN();
+  if (2 * below == honest) return 0;
+  double low = -10, high = 10;
+  for (int k = 0; k < 64; ++k) {
+    const double z = (low + high) / 2;
+    (std::erfc(-z / std::numbers::sqrt2) / 2 * honest < below ? low : high) = z;
+  }
+  return low;
 }
 
 std::vector<NodeId> attackers(const Attack& attack, int nodes, std::uint64_t seed) {
@@ -123,9 +159,10 @@ void add_noise(double deviation, const CompressionPlace& place, std::span<const 
 
 // Computes scale·mean + deviations·(standard deviation) over the honest rows, coordinate-wise.
 template <class T>
-void shifted_mean(double scale, double deviations, std::span<const T* const> honest,
+void shifted_mean(double scale, double deviations, bool unbiased, std::span<const T* const> honest,
                   std::span<T> out) {
   const auto n = static_cast<double>(honest.size());
+  const double divisor = unbiased && n > 1 ? n - 1 : n;
   for (std::size_t c = 0; c < out.size(); ++c) {
     double sum = 0, squares = 0;
     for (const T* row : honest) sum += static_cast<double>(row[c]);
@@ -134,7 +171,7 @@ void shifted_mean(double scale, double deviations, std::span<const T* const> hon
       const double apart = static_cast<double>(row[c]) - mean;
       squares += apart * apart;
     }
-    out[c] = static_cast<T>(scale * mean + deviations * std::sqrt(squares / n));
+    out[c] = static_cast<T>(scale * mean + deviations * std::sqrt(squares / divisor));
   }
 }
 
@@ -149,9 +186,9 @@ void forge(const Attack& attack, const CompressionPlace& place, const AttackRows
   else if (const auto* noise = std::get_if<AddedNoise>(&attack))
     add_noise(noise->deviation, place, own, out);
   else if (const auto* little = std::get_if<ALittle>(&attack))
-    shifted_mean(1, -little->deviations, honest, out);
+    shifted_mean(1, -little->deviations, little->unbiased, honest, out);
   else if (const auto* product = std::get_if<InnerProduct>(&attack))
-    shifted_mean(-product->scale, 0, honest, out);
+    shifted_mean(-product->scale, 0, false, honest, out);
   else
     CONSIM_ASSERT(false, attack.index());
 }

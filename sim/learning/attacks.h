@@ -10,8 +10,9 @@
 //   ipm              −εm       inner product manipulation
 //   label_flipping   x         trained on class C − 1 − c instead of c
 //
-// Byzantine nodes are omniscient: they see the current state of all nodes when they send. They send
-// the same value to all receivers. Some algorithms hold a variable only while sending it; if an
+// Byzantine nodes are omniscient: they see what all honest nodes send in the same round
+// (lock_step.h; run/method_notes.h has the exceptions). They send the same value to all receivers.
+// Some algorithms hold a variable only while sending it; if an
 // attack needs it from honest nodes and none holds it, the node sends its own value.
 //
 //   const std::vector<NodeId> nodes = attackers(FlippedSigns{.fraction = 0.2}, 10, seed);
@@ -61,7 +62,9 @@ struct CopiedModels : AttackingNodes {
   static description::Part<CopiedModels> part();
 };
 struct ALittle : AttackingNodes {
-  double deviations = 1.5;  ///< z
+  static constexpr double kAuto = 0;  ///< "auto" in a scenario; the run replaces it by alie_z()
+  double deviations = 1.5;            ///< z
+  bool unbiased = false;  ///< divide the variance by one less than the number of honest nodes
   bool operator==(const ALittle&) const = default;
   static description::Part<ALittle> part();
 };
@@ -81,6 +84,11 @@ using Attack = std::variant<NoAttack, FlippedSigns, AddedNoise, OldModels, Copie
 /// Returns the Byzantine nodes in ascending order. At least one node stays honest. Requires that
 /// listed nodes exist.
 std::vector<base::NodeId> attackers(const Attack& attack, int nodes, std::uint64_t seed);
+
+/// Returns ALIE's z = Φ⁻¹((n − f − s)/(n − f)) for f of n nodes, where s = ⌊n/2⌋ + 1 − f honest
+/// ones are missing for a majority. It is 0 or negative for f <= 2 if n is even, and for f = 1 if n
+/// is odd. Returns NaN unless n >= 3 and f <= n/2.
+double alie_z(int nodes, int byzantine);
 
 /// Whether the attack sends something other than the node's own values.
 inline bool forges(const Attack& attack) {

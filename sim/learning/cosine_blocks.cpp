@@ -52,6 +52,17 @@ Matrix product(const Matrix& a, const Matrix& b) {
   return result;
 }
 
+struct BlockDct {
+  Matrix a, d;
+  Matrix at = transposed(a), dt = transposed(d);
+  Matrix largest(std::int64_t kept, const Matrix& block) const {
+    Matrix coefficients = product(product(a, block), dt);
+    keep_largest<double>(kept, coefficients.values);
+    return coefficients;
+  }
+  Matrix inverse(const Matrix& coefficients) const { return product(product(at, coefficients), d); }
+};
+
 }  // namespace
 
 CosineBlocks::CosineBlocks(const std::vector<std::int64_t>& shape, int side) {
@@ -63,25 +74,39 @@ CosineBlocks::CosineBlocks(const std::vector<std::int64_t>& shape, int side) {
   block_columns_ = largest_divisor(columns_, side);
 }
 
-template <class T>
-void CosineBlocks::keep_largest(std::int64_t kept, std::span<T> tensor) const {
+template <class T, class Change>
+void CosineBlocks::change_blocks(std::span<T> tensor, const Change& change) const {
   CONSIM_ASSERT(std::ssize(tensor) == rows_ * columns_, tensor.size(), rows_, columns_);
-  if (kept >= size()) return;
-  const Matrix a = cosines(block_rows_), d = cosines(block_columns_);
-  const Matrix at = transposed(a), dt = transposed(d);
+  const BlockDct dct{cosines(block_rows_), cosines(block_columns_)};
   Matrix block{block_rows_, block_columns_};
   for (std::int64_t top = 0; top < rows_; top += block_rows_)
     for (std::int64_t left = 0; left < columns_; left += block_columns_) {
       T* const first = tensor.data() + top * columns_ + left;
       for (std::int64_t i = 0; i < block_rows_; ++i)
         std::copy_n(first + i * columns_, block_columns_, block.row(i));
-      Matrix coefficients = product(product(a, block), dt);
-      sim::keep_largest<double>(kept, coefficients.values);
-      const Matrix result = product(product(at, coefficients), d);
+      const Matrix result = change(dct, block);
       for (std::int64_t i = 0; i < block_rows_; ++i)
         std::transform(result.row(i), result.row(i) + block_columns_, first + i * columns_,
                        [](double value) { return static_cast<T>(value); });
     }
+}
+
+template <class T>
+void CosineBlocks::keep_largest(std::int64_t kept, std::span<T> tensor) const {
+  if (kept >= size()) return;
+  change_blocks(tensor, [&](const BlockDct& dct, const Matrix& block) {
+    return dct.inverse(dct.largest(kept, block));
+  });
+}
+
+void CosineBlocks::to_largest_coefficients(std::int64_t kept, std::span<double> tensor) const {
+  change_blocks(tensor,
+                [&](const BlockDct& dct, const Matrix& block) { return dct.largest(kept, block); });
+}
+
+void CosineBlocks::from_coefficients(std::span<double> tensor) const {
+  change_blocks(tensor,
+                [](const BlockDct& dct, const Matrix& block) { return dct.inverse(block); });
 }
 
 template void CosineBlocks::keep_largest(std::int64_t, std::span<float>) const;

@@ -57,8 +57,15 @@ class CosineBlocks {
   /// shape.
   template <class T>
   void keep_largest(std::int64_t kept, std::span<T> tensor) const;
+  /// Replaces each block by its DCT coefficients, of which all but the `kept` largest are 0.
+  void to_largest_coefficients(std::int64_t kept, std::span<double> tensor) const;
+  /// Applies the inverse DCT to each block.
+  void from_coefficients(std::span<double> tensor) const;
 
  private:
+  template <class T, class Change>
+  void change_blocks(std::span<T> tensor, const Change& change) const;
+
   std::int64_t rows_ = 1, columns_ = 1;
   std::int64_t block_rows_ = 1, block_columns_ = 1;
 };

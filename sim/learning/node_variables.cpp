@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <cstring>
 #include <functional>
 #include <iterator>
@@ -209,9 +210,10 @@ TaskRef NodeVariables::submit_gradient(const NodeGradient& gradient, TensorTask&
 void NodeVariables::take_gradient(Lock& lock, NodeId id) {
   if (at(id).pending == 0) return;
   const OptimizerChange& now = optimizer(step(id));
+  const bool decays_later = now.decays_parameters || config_.direction_norm > 0;
   TakeGradient task{.gradient = pending_gradient(lock, id),
                     .out = take(lock),
-                    .weight_decay = now.decays_parameters ? 0 : decay_in_gradient(now.optimizer),
+                    .weight_decay = decays_later ? 0 : decay_in_gradient(now.optimizer),
                     .learning_rate = now.rate(step(id))};
   row_of(id, kGradient) = task.out;
   after_.clear();
@@ -236,11 +238,29 @@ OptimizerStep NodeVariables::optimizer_step(Lock& lock, NodeId id, bool in_place
   return step;
 }
 
+// Scales like torch.nn.utils.clip_grad_norm_.
+void NodeVariables::clip_direction(Lock& lock, NodeId id, Variable direction) {
+  CONSIM_ASSERT(direction != kGradient, id);
+  Store& store = work_.store;
+  const RowId out = take(lock), from = std::exchange(row_of(id, direction), out);
+  const auto clip = [&store, from, out, max_norm = config_.direction_norm] {
+    with_type(store.scalar, [&]<class T>(T) {
+      const std::span<const T> values = ConstRow(store.row(from)).as<T>();
+      const double factor = std::min(max_norm / (std::sqrt(squared_norm<T>(values)) + 1e-6), 1.0);
+      std::ranges::transform(values, store.row(out).as<T>().begin(),
+                             [&](T value) { return value * static_cast<T>(factor); });
+    });
+  };
+  after_ = {store.writer(from)};
+  store.writer(out) = work_.submit(CallFunction{clip, {from}}, after_);
+}
+
 void NodeVariables::apply(Lock& lock, NodeId id, Variable direction) {
   Store& store = work_.store;
   const Node& node = at(id);
   require_gradient(direction, row_of(id, direction));
   if (row_of(id, direction) == kNoRow) row_of(id, direction) = zeros(lock);
+  if (config_.direction_norm > 0) clip_direction(lock, id, direction);
   const RowId x = row_of(id, kModel), v = row_of(id, direction);
   const bool fused = direction == kGradient && node.pending == 1;
   const bool is_measured = measures_.measures(id, node.step);
@@ -264,7 +284,7 @@ void NodeVariables::apply(Lock& lock, NodeId id, Variable direction) {
     const NodeGradient gradient = pending_gradient(lock, id);
     ref = submit_gradient(gradient, LocalStep{gradient, update});
   } else {
-    update.is_decayed = !optimizer(node.step).decays_parameters;
+    update.is_decayed = !optimizer(node.step).decays_parameters && config_.direction_norm == 0;
     store.pool.use(v);
     after_.push_back(store.writer(v));
     const StepAlong step{update, v};

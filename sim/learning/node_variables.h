@@ -41,6 +41,7 @@ class NodeVariables {
     std::vector<OptimizerChange> optimizers = {};
     std::uint64_t seed = 0;       ///< for random compression
     bool calls_functions = true;  ///< see Swarm::Config
+    double direction_norm = 0;    ///< if > 0, apply clips its direction, and then adds weight decay
   };
   using Lock = TensorWork::Lock;
 
@@ -102,6 +103,7 @@ class NodeVariables {
   TaskRef submit_gradient(const NodeGradient& gradient, TensorTask&& task);
   void take_gradient(Lock& lock, NodeId node);
   OptimizerStep optimizer_step(Lock& lock, NodeId node, bool in_place);
+  void clip_direction(Lock& lock, NodeId id, Variable direction);
   void apply(Lock& lock, NodeId node, Variable direction);
 
   RowId source(Lock& lock, NodeId node, const Term& term);

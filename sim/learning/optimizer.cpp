@@ -29,11 +29,12 @@ OperatorWork work_of(const Elementwise& operation, const ParameterLayout& layout
 
 // Returns the work of the optimizer's matrix products, one entry per weight matrix.
 template <class One>
-std::vector<OperatorWork> matrix_work(const One&, const ParameterLayout& layout) {
+std::vector<OperatorWork> matrix_work([[maybe_unused]] const One& one,
+                                      const ParameterLayout& layout) {
   std::vector<OperatorWork> work;
   if constexpr (requires { One::kByMatrix; })
     for (const ParameterBlock& block : layout.blocks) {
-      if (block.shape.size() < 2) continue;
+      if (block.shape.size() < 2 || one.leaves_to_adamw(block.name)) continue;
       const auto own = One::matrix_work(block.shape.front(), block.size / block.shape.front());
       work.push_back({.layer = kOptimizerLayer,
                       .kind = "aten::addmm",

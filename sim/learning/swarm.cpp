@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "sim/learning/evaluation.h"
+#include "sim/learning/lock_step.h"
 
 namespace consim::sim {
 namespace {
@@ -25,14 +26,16 @@ std::vector<OptimizerChange> optimizers_of(const Swarm::Config& config) {
 Swarm::Swarm(const Learner& learner, const Config& config)
     : plan_(config.plan),
       has_scratch_(!config.storage.scratch.empty()),
+      in_lock_step_(config.in_lock_step),
       members_(learner.nodes(), config.stays),
       adversary_({config.attack, config.attackers, config.client, config.seed}, members_),
       work_(learner, config.threads, config.storage),
       measures_(work_, {config.plan, config.gradients, adversary_.measured()}),
       nodes_(work_, measures_, adversary_, members_,
-             {config.variables, optimizers_of(config), config.seed, config.calls_functions}) {
+             {config.variables, optimizers_of(config), config.seed, config.calls_functions,
+              config.clip_after_average ? config.clip_norm : 0}) {
   work_.store.decay = decay_ranges(learner.layout(), config.decay_norms_and_biases);
-  work_.store.clip_norm = config.clip_norm;
+  work_.store.clip_norm = config.clip_after_average ? 0 : config.clip_norm;
   for (NodeId node = 0; node < learner.nodes(); ++node) steps_.push_back(nodes_.step(node));
 }
 
@@ -45,7 +48,7 @@ std::int64_t Swarm::step_of(NodeId node) const {
 
 void Swarm::issue(std::int64_t step, Operation operation) {
   Lock lock = work_.lock();
-  if (step > current_) advance(lock);
+  if (step > current_ && !in_lock_step_) advance(lock);
   if (step > current_)
     backlog_.add(static_cast<std::uint32_t>(step), std::move(operation));
   else
@@ -99,10 +102,26 @@ void Swarm::run_by_node(Lock& lock) {
     nodes_.run(lock, one);
 }
 
+void Swarm::run_step(Lock& lock, std::uint32_t step) {
+  const std::vector<Operation> operations = backlog_.take(step);
+  if (in_lock_step_) return run_in_lock_step(operations, nodes_, adversary_, lock);
+  for (const Operation& one : operations) nodes_.run(lock, one);
+}
+
+// Requires that all nodes have ended these steps.
+void Swarm::run_whole_steps(Lock& lock, std::uint32_t last) {
+  while (current_ < last) {
+    nodes_.close_step();
+    if (work_.store.saves_memory && current_ >= 0)
+      measures_.settle(lock, static_cast<std::uint32_t>(current_));
+    run_step(lock, static_cast<std::uint32_t>(++current_));
+  }
+}
+
 void Swarm::run_backlog() {
   Lock lock = work_.lock();
   while (const std::optional<std::uint32_t> step = backlog_.first()) {
-    for (const Operation& one : backlog_.take(*step)) nodes_.run(lock, one);
+    run_step(lock, *step);
     nodes_.close_step();
   }
 }
@@ -178,7 +197,8 @@ VersionId Swarm::issue_share(Operation::Kind kind, NodeId node, VariableSet vari
 }
 
 VersionId Swarm::share(NodeId node, VariableSet variables) {
-  const bool sees_all = adversary_.is_omniscient() && adversary_.forges(node, step_of(node));
+  const bool sees_all =
+      !in_lock_step_ && adversary_.is_omniscient() && adversary_.forges(node, step_of(node));
   if (sees_all) run_backlog();
   const VersionId version = issue_share(Operation::kShare, node, variables);
   if (sees_all) run_backlog();
@@ -246,7 +266,10 @@ Measurement Swarm::measure_all(std::uint32_t step, std::span<const VersionId> ve
 
 StepMeasurement Swarm::measure(std::uint32_t step) {
   Lock lock = work_.lock();
-  advance(lock);
+  if (in_lock_step_)
+    run_whole_steps(lock, step);
+  else
+    advance(lock);
   if (step > current_) run_by_node(lock);
   return measures_.measure(lock, step);
 }

@@ -16,7 +16,8 @@
 // variable (node_variables.h), and one logical step after the other: the calls of a node that is
 // ahead of the others wait in a backlog (backlog.h), so memory doesn't grow with its lead. Calls
 // that return values carry out the backlog, and block until the values are ready. So does `share`
-// for an attack that reads the other nodes. Other calls block only to wait for free memory.
+// for an attack that reads the other nodes, unless they run in lock step. Other calls block only to
+// wait for free memory.
 //
 // This is the only interface to tensors for the engine and the algorithms. Sums over nodes are
 // accumulated in call order regardless of scheduling, so results are bitwise identical for any
@@ -72,6 +73,9 @@ class Swarm {
     std::function<NodeId(NodeId, std::int64_t)> client = {};
     Storage storage = {};
     bool calls_functions = true;  ///< false, to count rows: a TensorFunction only writes zeros
+    /// Whether a step's work waits until it is measured, and then runs as lock_step.h describes.
+    bool in_lock_step = false;
+    bool clip_after_average = false;  ///< `clip_norm` applies to the direction of apply() instead
   };
 
   Swarm(const Learner& learner, const Config& config);
@@ -190,6 +194,8 @@ class Swarm {
   bool goes_by_node(std::int64_t step) const;
   void advance(Lock& lock);
   void run_by_node(Lock& lock);
+  void run_step(Lock& lock, std::uint32_t step);
+  void run_whole_steps(Lock& lock, std::uint32_t last);
   void run_backlog();
   std::vector<double> values_of(ConstRow row) const;
   std::vector<double> values_of(RowId row);
@@ -197,6 +203,7 @@ class Swarm {
 
   const Plan plan_;
   const bool has_scratch_;
+  const bool in_lock_step_;
   const Members members_;
   const Adversary adversary_;
   TensorWork work_;

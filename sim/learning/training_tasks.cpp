@@ -74,7 +74,9 @@ void take_step(const OptimizerStep& step, Store& store, ColumnRange columns,
   for (const ParameterBlock& block : store.blocks) {
     if (block.offset < columns.begin || block.offset >= columns.end) continue;
     CONSIM_ASSERT(block.offset + block.size <= columns.end, block.offset, columns.end);
-    height = block.shape.size() > 1 ? block.shape.front() : 0;
+    const auto* muon = std::get_if<Muon>(&decaying);
+    const bool is_left = muon != nullptr && muon->leaves_to_adamw(block.name);
+    height = block.shape.size() > 1 && !is_left ? block.shape.front() : 0;
     for_each_part(store, {block.offset, block.offset + block.size},
                   [&](bool decays, ColumnRange part, std::size_t) {
                     update_part(decays, part, static_cast<std::size_t>(part.begin - columns.begin));

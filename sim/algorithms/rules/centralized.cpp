@@ -15,7 +15,8 @@ description::Part<Centralized::Config> Centralized::Config::part() {
           {.name = "average",
            .doc = "what is averaged; `parameters`: after each local step; `gradients`: before it, "
                   "like PyTorch's DistributedDataParallel. The two are equivalent for SGD, but not "
-                  "for Adam. `clip_norm` applies to each node's gradient, before averaging"})};
+                  "for Adam. `clip_norm` applies to each node's gradient, before averaging, unless "
+                  "`optimizer.clip_after_average` is set"})};
 }
 
 std::vector<Exchange> Centralized::exchanges(const StepKind& kind) const {

@@ -10,7 +10,9 @@
 //   AsyncGossip run(DecoupledDiLoCo::Config{.quorum = 0.5}.make(variables), w, {.steps = 1000});
 //
 // Traffic: an all-reduce of 1/P of the model every H steps. The published method aggregates on a
-// server, and adapts the grace period automatically. Source: douillard2026decoupled.
+// server, and adapts the grace period automatically. Secondary sources report that it also averages
+// the norms and the directions of the pseudo-gradients separately, which consim doesn't do.
+// Source: douillard2026decoupled.
 #pragma once
 
 #include <memory>

@@ -11,13 +11,15 @@
 //
 // Requires the complete graph and an optimizer without momentum.
 //
-// Source: peng2024decoupled. The authors' code averages each DCT coefficient over the nodes that
-// sent it, whereas the paper averages over all nodes.
+// Source: peng2024decoupled. Checked against the authors' code (bloc97/DeMo), which averages each
+// DCT coefficient over the nodes that sent it, as `average_over = "senders"` does. The paper and
+// the default average over all nodes.
 #pragma once
 
 #include <memory>
 
 #include "base/description/forward.h"
+#include "sim/algorithms/average_over.h"
 #include "sim/algorithms/rule.h"
 
 namespace consim::sim {
@@ -28,6 +30,7 @@ class Demo final : public Rule {
     static constexpr bool kFixedExchanges = true;
     double decay = 0.999;  ///< β
     CosineTopK compression = {};
+    std::optional<AverageOver> average_over = {};
     bool operator==(const Config&) const = default;
     static description::Part<Config> part();
     std::unique_ptr<const Rule> make(Variables& variables) const {
@@ -36,7 +39,7 @@ class Demo final : public Rule {
   };
 
   Demo(const Config& config, Variables& variables)
-      : decay_(config.decay),
+      : config_(config),
         residual_(variables.declare("residual")),
         sent_(variables.declare("largest_part", config.compression)),
         direction_(variables.declare("direction")) {}
@@ -52,10 +55,13 @@ class Demo final : public Rule {
   }
   bool decays_parameters() const override { return true; }
   void adapt(const RuleStep& step, Outbox& outbox) const override;
+  Mixing mixing() const override { return mixing_for(config_.average_over); }
+  void mix_with_all(const RuleStep& step, std::span<const Received> messages,
+                    Outbox& outbox) const override;
   void mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const override;
 
  private:
-  double decay_;
+  Config config_;
   Variable residual_;          ///< R
   Variable sent_, direction_;  ///< Q and the signs; temporary
 };

@@ -11,8 +11,8 @@
 //   AsyncGossip run(std::make_unique<DivShare>(DivShare::Config()), w, {.steps = 1000});
 //
 // On a complete graph, this is the published method, except that it uses J = ⌈log₂ n⌉ and drops
-// queued fragments when newer ones are ready, whereas consim sends them all. Source:
-// biswas2025divshare.
+// queued fragments when newer ones are ready, whereas consim sends them all. On slow links, it
+// thus counts more traffic than they carry. Source: biswas2025divshare.
 #pragma once
 
 #include <memory>

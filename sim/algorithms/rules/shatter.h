@@ -9,8 +9,11 @@
 //
 //   Gossip run(std::make_unique<Shatter>(16), epidemic, {.steps = {0, 1000}});
 //
-// The published method uses a random regular graph of virtual nodes, each of which sends one
-// fragment. `divshare` is an asynchronous counterpart. Source: biswas2025noiseless.
+// Source: biswas2025noiseless. Checked against the authors' code (sacs-epfl/shatter), which differs
+// in two ways. It draws one regular graph on nK virtual nodes, so that a node receives each
+// fragment a random number of times and takes the plain mean; the W_k here mix faster. Its
+// fragments are random subsets of each tensor, whereas they are contiguous here. `divshare` is an
+// asynchronous counterpart.
 #pragma once
 
 #include <memory>

@@ -1,6 +1,7 @@
 #include "sim/algorithms/rules/sparseloco.h"
 
 #include "sim/algorithms/rules/outer_steps.h"
+#include "sim/learning/sender_mean.h"
 
 namespace consim::sim {
 
@@ -13,7 +14,9 @@ description::Part<SparseLoCo::Config> SparseLoCo::Config::part() {
               .add(&Config::decay, number({.least = 0, .most = 1}),
                    {.name = "decay", .doc = "decay rate β of the error-feedback buffer"})
               .add(&Config::compression, compression_format("chunked_top_k"),
-                   {.name = "compression", .doc = "compressor of the pseudo-gradients"})};
+                   {.name = "compression", .doc = "compressor of the pseudo-gradients"})
+              .add(&Config::average_over, average_over_format(),
+                   {.name = "average_over", .doc = kAverageOverDoc})};
 }
 
 std::vector<Exchange> SparseLoCo::exchanges(const StepKind& kind) const {
@@ -30,6 +33,11 @@ void SparseLoCo::adapt(const RuleStep& step, Outbox& outbox) const {
   outbox.combine(sent_, {own(residual_)});
   outbox.compress(sent_);
   outbox.combine(residual_, {own(residual_), own(sent_, -1)});
+}
+
+void SparseLoCo::mix_with_all(const RuleStep& step, std::span<const Received> messages,
+                              Outbox& outbox) const {
+  mix_over_senders(step, messages, {std::make_shared<SenderMean>(), {sent_}}, outbox);
 }
 
 void SparseLoCo::mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const {

@@ -12,12 +12,16 @@
 //   Gossip run(SparseLoCo::Config{.period = 50}.make(variables), complete, {.steps = {0, 1000}});
 //
 // Requires the complete graph. Without compression, it is DiLoCo without outer momentum.
-// Source: sarfi2025sparseloco.
+//
+// Source: sarfi2025sparseloco. Checked against a copy of the authors' code (tplr/sparseloco.py),
+// which averages each entry over the nodes that sent it, as `average_over = "senders"` does. The
+// default, J, takes up to n times smaller steps.
 #pragma once
 
 #include <memory>
 
 #include "base/description/forward.h"
+#include "sim/algorithms/average_over.h"
 #include "sim/algorithms/rule.h"
 
 namespace consim::sim {
@@ -30,6 +34,7 @@ class SparseLoCo final : public Rule {
     double outer_learning_rate = 1;  ///< α
     double decay = 0.95;             ///< β
     Compression compression = ChunkedTopK();
+    std::optional<AverageOver> average_over = {};
     bool operator==(const Config&) const = default;
     static description::Part<Config> part();
     std::unique_ptr<const Rule> make(Variables& variables) const {
@@ -52,6 +57,9 @@ class SparseLoCo final : public Rule {
   }
   bool needs_new_statistics() const override { return true; }
   void adapt(const RuleStep& step, Outbox& outbox) const override;
+  Mixing mixing() const override { return mixing_for(config_.average_over); }
+  void mix_with_all(const RuleStep& step, std::span<const Received> messages,
+                    Outbox& outbox) const override;
   void mixed(const RuleStep& step, std::size_t exchange, Outbox& outbox) const override;
 
  private:

@@ -71,8 +71,17 @@ description::Part<Muon> Muon::part() {
       .add(&Muon::weight_decay, number({.least = 0, .most = 1e6}),
            {.name = "weight_decay",
             .doc = "decoupled weight decay λ; each step multiplies the parameters by 1 − ηλ, for "
-                   "learning rate η"});
+                   "learning rate η"})
+      .add(&Muon::adamw_for, list_of(any_text()),
+           {.name = "adamw_for",
+            .doc = "names of layers or parameters that AdamW updates instead, usually the "
+                   "embeddings and the output layer"});
   return {"muon", "Muon for matrices, with AdamW for all other parameters", keys};
+}
+
+bool Muon::leaves_to_adamw(const std::string& parameter) const {
+  return std::ranges::any_of(adamw_for,
+                             [&](const std::string& name) { return selects(name, parameter); });
 }
 
 std::vector<Elementwise> Muon::work() const {

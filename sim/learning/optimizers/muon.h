@@ -7,8 +7,8 @@
 // O(D) is D/‖D‖ after 5 Newton-Schulz iterations X <- aX + bXXᵀX + cXXᵀXXᵀX, which map singular
 // values above 0.003·‖D‖ into 0.68 … 1.2. The factor 0.2·√(max(m, n)) matches the size of AdamW's
 // updates, so that both can use the same learning rate. Convolution weights are treated as matrices
-// with one row per output channel. Embeddings are treated as matrices too, although other
-// implementations often leave them to AdamW. On matrices, the update equals that of
+// with one row per output channel. Embeddings and the output layer are treated as matrices too,
+// unless `adamw_for` names them. On matrices, the update equals that of
 // torch.optim.Muon with adjust_lr_fn="match_rms_adamw".
 //
 //   update<float>(Muon{}, {eta, t}, {point, x, gradient, {m, v}, out, rows});
@@ -30,6 +30,8 @@ struct Muon {
   bool nesterov = true;
   double beta1 = 0.9, beta2 = 0.95, epsilon = 1e-8;  ///< AdamW's, for 1-D parameters
   double weight_decay = 0.1;
+  /// Layers or parameters that AdamW updates although they are matrices.
+  std::vector<std::string> adamw_for = {};
   bool operator==(const Muon&) const = default;
 
   static constexpr bool kDecaysGradient = false;
@@ -44,6 +46,12 @@ struct Muon {
     double flops = 0, numbers = 0;
     std::int64_t products = 0;
   };
+  /// Whether `name` is the parameter's name, or that of a layer that contains it.
+  static bool selects(const std::string& name, const std::string& parameter) {
+    return parameter == name || parameter.starts_with(name + ".");
+  }
+  /// Whether `adamw_for` selects the parameter.
+  bool leaves_to_adamw(const std::string& parameter) const;
   static MatrixWork matrix_work(std::int64_t rows, std::int64_t columns);
   double reach(double) const { return std::numeric_limits<double>::quiet_NaN(); }
 };
