@@ -10,6 +10,7 @@
 #include <map>
 #include <set>
 
+#include "run/method_notes.h"
 #include "sim/algorithms/list.h"
 
 // Present only if BLAS is OpenBLAS.
@@ -41,7 +42,24 @@ constexpr std::array kChanges = {
            "phases"},
     Change{4, "evaluations use a subset of long texts"},
     Change{5, "training, metrics and timing of Python models follow PyTorch more closely"},
+    Change{6,
+           "omniscient attacks, FedAvg's traffic, Shatter's consensus distance and the columns of "
+           "fabric files are corrected"},
 };
+
+// Whether one of the corrections of version 6 applies to the run.
+bool is_corrected(const Scenario& scenario, const Assembly& parts) {
+  const auto* file = std::get_if<sim::FabricFile>(&scenario.cluster.network.fabric);
+  if (file != nullptr && file->has_other_headers) return true;
+  const bool trains = !scenario.run.timing_only;
+  if (trains && attacks_in_lock_step(scenario, parts)) return true;
+  return std::ranges::any_of(parts.phases, [&](const PhaseParts& phase) {
+    const sim::RuleConfig& rule = phase.algorithm.rule;
+    if (const auto* shatter = std::get_if<sim::Shatter::Config>(&rule))
+      return trains && shatter->pieces > 1;
+    return parts.clients_take_turns && std::holds_alternative<sim::FedAvg::Config>(rule);
+  });
+}
 
 // Whether version 5 may have changed the run: it corrected the training and the metrics of custom
 // models, and the counted work of attention in the Python package.
@@ -134,6 +152,7 @@ std::set<std::int64_t> versions_of(const results::RootAttributes& attributes) {
 }  // namespace
 
 std::int64_t calculations(const Scenario& scenario, const Assembly& parts, std::int64_t program) {
+  if (program >= 6 && is_corrected(scenario, parts)) return 6;
   if (program >= 5 && follows_pytorch(scenario, parts)) return 5;
   if (program >= 4 && leaves_out_texts(scenario, parts)) return 4;
   for (std::size_t i = 0; i < parts.phases.size() && program >= 3; ++i)

@@ -90,6 +90,7 @@ std::vector<double> link_values(const LinkColumn& column, FileGraph& survey, Fab
   if (file.weights.empty()) return {};
   const std::string read = header.empty() ? survey.unread.front() : header;
   std::erase(survey.unread, read);
+  fabric.has_other_headers |= name != column.name;
   if (header.empty())
     fabric.notes.push_back(fmt::format("\"{}\" is read as the {}", read, column.name));
   if (const auto missing =

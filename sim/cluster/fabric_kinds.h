@@ -73,6 +73,7 @@ struct FabricFile {
   bool has_latencies = true;       ///< if false, HostLink::latency applies once per message
   bool connected = true;
   std::vector<std::string> notes = {};  ///< parts of the file that were ignored, merged or missing
+  bool has_other_headers = false;       ///< whether a column is read under a name such as "delay"
   bool operator==(const FabricFile&) const = default;
   static description::Part<FabricFile> part();
 };
