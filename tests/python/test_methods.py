@@ -1,7 +1,9 @@
 """Methods agree with their authors' programs, and don't depend on how the nodes are numbered."""
 
 import copy
+import os
 import statistics
+import tempfile
 import unittest
 import warnings
 from typing import Any
@@ -101,6 +103,24 @@ class Attacks(Case):
         jitter = {"attackers": attackers, "step_time": "1 ms", "jitter": {"kind": "pareto", "shape": 3}}
         other = quadratic(20, 3, topology=ring, cluster=jitter)
         self.assert_close(other.steps.consensus_distance, plain.steps.consensus_distance)
+
+    def test_an_attack_resumes_bitwise_although_nodes_are_in_different_steps(self) -> None:
+        cluster = {"attackers": {"kind": "alie", "nodes": [3]}, "step_time": [f"{1 + i % 5} ms" for i in range(16)]}
+        keys = {"topology": {"family": "ring", "nodes": 16}, "cluster": cluster, "workload": {"dataset": "quadratic"}}
+        keys["run"] = {"steps": 30, "checkpoint_every_steps": 7, "record_every_steps": 1}
+
+        class Crash(consim.Callback):
+            def on_step(self, row: Any) -> None:
+                if row["step"] == 17:
+                    raise KeyboardInterrupt
+
+        with tempfile.TemporaryDirectory() as folder:
+            with self.assertRaises(KeyboardInterrupt):
+                consim.run(keys, output=f"{folder}/a.h5", callbacks=[Crash()])
+            self.assertTrue(os.path.exists(f"{folder}/a.h5.checkpoint"))
+            results = consim.run(keys, output=f"{folder}/a.h5", resume=True), consim.run(keys)
+            self.assertEqual(*(one.attributes["trajectory_hash"] for one in results))
+            self.assertEqual(results[0].attributes["numerics_version"], 6)
 
 
 class Renumbering(Case):
