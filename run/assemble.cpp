@@ -408,7 +408,7 @@ std::unique_ptr<sim::Swarm> make_swarm(const Scenario& scenario, const Assembly&
           .storage =
               scenario.run.scratch ? sim::Storage{*scenario.run.scratch, true} : sim::Storage{},
           .clients = std::move(states),
-          .in_lock_step = attacks_in_lock_step(scenario, parts),
+          .in_lock_step = attacks_in_lock_step(scenario),
           .clip_after_average = scenario.optimizer.clip_after_average});
 }
 

@@ -75,7 +75,7 @@ std::int64_t rows_of_phase(const scenarios::Scenario& scenario, const Assembly& 
   config.attackers = sim::attackers(config.attack, clients(scenario), scenario.seed);
   config.storage.saves_memory = saves_memory;
   config.calls_functions = false;
-  config.in_lock_step = attacks_in_lock_step(scenario, parts);
+  config.in_lock_step = attacks_in_lock_step(scenario);
   if (parts.clients_take_turns) config.client = [](sim::NodeId node, std::int64_t) { return node; };
   auto rule = sim::make_rule(phase.algorithm.rule, config.variables);
   config.plan.steps =

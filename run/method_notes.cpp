@@ -11,6 +11,7 @@
 
 #include "base/errors.h"
 #include "run/unused_keys.h"
+#include "scenarios/lock_step_obstacle.h"
 #include "sim/algorithms/list.h"
 
 namespace consim::run {
@@ -31,11 +32,6 @@ const std::optional<sim::AverageOver>* average_over(const PhaseParts& phase) {
   return sparse != nullptr ? &sparse->average_over : nullptr;
 }
 
-bool averages_over_senders(const PhaseParts& phase) {
-  const auto* over = average_over(phase);
-  return over != nullptr && *over == sim::AverageOver::kSenders;
-}
-
 bool has_auto_z(const Scenario& scenario) {
   const auto* alie = std::get_if<sim::ALittle>(&scenario.cluster.attackers);
   return alie != nullptr && alie->deviations == sim::ALittle::kAuto;
@@ -52,21 +48,6 @@ double auto_z(const Scenario& scenario) {
 
 bool is_omniscient(const Scenario& scenario) {
   return sim::needs_others(scenario.cluster.attackers) && byzantine_count(scenario) > 0;
-}
-
-// Returns an empty string if there is none.
-std::string obstacle_to_lock_step(const Scenario& scenario, const Assembly& parts) {
-  if (!scenario.output.messages.empty()) return "output.messages";
-  for (const PhaseParts& phase : parts.phases) {
-    sim::Variables variables;
-    const auto rule = sim::make_rule(phase.algorithm.rule, variables);
-    const std::string name = sim::rule_name(phase.algorithm.rule);
-    if (name == "given" || name == "library") return "a custom algorithm";
-    if (sim::is_asynchronous(rule->mixing())) return "an asynchronous algorithm";
-    if (variables.conditional().size() > 0) return "messages that depend on a threshold";
-    if (averages_over_senders(phase)) return "average_over = \"senders\"";
-  }
-  return "";
 }
 
 [[noreturn]] void reject_method(std::string key, std::string what, std::string allowed) {
@@ -95,10 +76,9 @@ void require_adamw_layers(const sim::Muon& muon, const sim::ParameterLayout& lay
                     fmt::format("layers or parameters among [{}]", fmt::join(matrices, ", ")));
 }
 
-void add_attack_notes(const Scenario& scenario, const Assembly& parts,
-                      std::vector<std::string>& notes) {
+void add_attack_notes(const Scenario& scenario, std::vector<std::string>& notes) {
   if (!is_omniscient(scenario)) return;
-  if (const std::string obstacle = obstacle_to_lock_step(scenario, parts); !obstacle.empty())
+  if (const std::string obstacle = obstacle_to_lock_step(scenario); !obstacle.empty())
     notes.push_back(fmt::format(
         "cluster.attackers: with {}, Byzantine nodes see the values that the honest nodes hold at "
         "the time of sending, which depends on their speeds and their numbering",
@@ -157,8 +137,11 @@ std::vector<std::string> method_notes(const Scenario& scenario, const Assembly& 
   const bool trains = !scenario.run.timing_only;
   if (scenario.optimizer.clip_after_average && (scenario.optimizer.clip_norm == 0 || !trains))
     notes.push_back(no_effect({"optimizer.clip_after_average"}, "no gradient is clipped"));
+  const auto* muon = std::get_if<sim::Muon>(&scenario.optimizer.rule);
+  if (muon != nullptr && !muon->adamw_for.empty() && parts.machine.learner == nullptr)
+    notes.push_back(no_effect({"optimizer.adamw_for"}, "the run builds no model"));
   if (!trains) return notes;
-  add_attack_notes(scenario, parts, notes);
+  add_attack_notes(scenario, notes);
   add_optimizer_notes(scenario, parts, notes);
   for (std::size_t i = 0; i < parts.phases.size(); ++i)
     if (const auto* over = average_over(parts.phases[i]); over != nullptr && !*over)
@@ -176,8 +159,8 @@ sim::Attack resolved_attack(const Scenario& scenario) {
   return attack;
 }
 
-bool attacks_in_lock_step(const Scenario& scenario, const Assembly& parts) {
-  return is_omniscient(scenario) && obstacle_to_lock_step(scenario, parts).empty();
+bool attacks_in_lock_step(const Scenario& scenario) {
+  return is_omniscient(scenario) && obstacle_to_lock_step(scenario).empty();
 }
 
 }  // namespace consim::run

@@ -25,6 +25,6 @@ sim::Attack resolved_attack(const scenarios::Scenario& scenario);
 /// (sim/learning/lock_step.h). It can't if the algorithm is asynchronous, or if values are needed
 /// before a step is over: to store messages, to test a threshold, or to save a checkpoint while
 /// calls of functions are pending. It then sees the values that the nodes hold when it sends.
-bool attacks_in_lock_step(const scenarios::Scenario& scenario, const Assembly& parts);
+bool attacks_in_lock_step(const scenarios::Scenario& scenario);
 
 }  // namespace consim::run

@@ -52,7 +52,7 @@ bool is_corrected(const Scenario& scenario, const Assembly& parts) {
   const auto* file = std::get_if<sim::FabricFile>(&scenario.cluster.network.fabric);
   if (file != nullptr && file->has_other_headers) return true;
   const bool trains = !scenario.run.timing_only;
-  if (trains && attacks_in_lock_step(scenario, parts)) return true;
+  if (trains && attacks_in_lock_step(scenario)) return true;
   return std::ranges::any_of(parts.phases, [&](const PhaseParts& phase) {
     const sim::RuleConfig& rule = phase.algorithm.rule;
     if (const auto* shatter = std::get_if<sim::Shatter::Config>(&rule))

@@ -214,7 +214,10 @@ class UnusedKeys {
 
   // Consensus control averages exactly where its target is 0.
   static bool may_all_reduce(const PhaseParts& phase) {
-    return !phase.algorithm.control.none() || variables_sent(phase).exact > 0;
+    if (!phase.algorithm.control.none() || variables_sent(phase).exact > 0) return true;
+    const auto rule = sim::rule_of(phase.algorithm.rule);
+    return std::holds_alternative<sim::QuorumMeans>(rule->mixing()) ||
+           std::ranges::any_of(rule->exchanges({true, rule->period() == 1}), &sim::Exchange::exact);
   }
 
   static bool averages_gradients(const PhaseParts& phase) {

@@ -3,8 +3,8 @@ consim_embed(examples consim::scenarios::embedded_examples scenarios/examples.h
   timing-ring.toml benchmarks/topology-study.toml)
 consim_add_module(scenarios
   HEADERS control_references.h examples.h former_values.h halving.h load.h key_docs.h 
-          scenario.h sweep.h
-  SOURCES control_references.cpp examples.cpp "${examples}" former_values.cpp halving.cpp load.cpp key_docs.cpp sweep.cpp scenario.cpp
+          lock_step_obstacle.h scenario.h sweep.h
+  SOURCES control_references.cpp examples.cpp "${examples}" former_values.cpp halving.cpp load.cpp key_docs.cpp lock_step_obstacle.cpp sweep.cpp scenario.cpp
            schema/contradictions.cpp
           schema/cluster_contradictions.cpp 
           schema/scenario_schema.cpp schema/sweep_schema.cpp

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "scenarios/load.h"
+#include "scenarios/lock_step_obstacle.h"
 
 namespace consim::scenarios {
 
@@ -147,6 +148,8 @@ std::string prefix_text(std::size_t phase, const Scenario& scenario) {
   std::string text = run_text(part);
   if (std::holds_alternative<NetworkWorkload>(scenario.workload) && recomputes_statistics(scenario))
     text += "# new batch-norm statistics\n";
+  if (sim::needs_others(scenario.cluster.attackers) && !obstacle_to_lock_step(scenario).empty())
+    text += "# attacks don't run in lock step\n";
   text += "# work of the optimizer:";
   for (const sim::Elementwise& one : work_of(costliest_optimizer(scenario)))
     text += fmt::format(" {}", one.kind);

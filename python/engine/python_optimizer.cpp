@@ -4,6 +4,7 @@
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
 
+#include <algorithm>
 #include <utility>
 #include <variant>
 
@@ -22,8 +23,10 @@ class PythonNodeOptimizers final : public sim::NodeOptimizers {
       : nodes_(std::move(nodes)), seed_(seed) {}
 
   void update(const Update& update, sim::Row x, sim::Row gradient) override {
+    // A fresh optimizer restarts the count in each round, but must not repeat its noise.
+    const std::int64_t number = std::max(update.count, update.step + 1);
     const base::DrawPlace at{static_cast<std::uint64_t>(update.node),
-                             static_cast<std::uint64_t>(update.count)};
+                             static_cast<std::uint64_t>(number)};
     const std::uint64_t seed = base::RandomStream(seed_, base::Purpose::kOptimizer, at).bits64();
     const nb::gil_scoped_acquire lock;
     call(nodes_->attr("update"), nb::make_tuple(update.node, update.step), seed >> 1,

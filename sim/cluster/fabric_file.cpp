@@ -79,12 +79,26 @@ FileGraph read_link_column(const LinkColumn& column, const std::string& header,
       path, {.directed = false, .number = {header, parse, std::string(column.allowed)}});
 }
 
+// Returns whether all values of a column are valid.
+bool is_readable(const LinkColumn& column, const std::string& header, const std::string& path) {
+  base::AllProblems problems;
+  bool is_read = false;
+  problems.of([&] {
+    read_link_column(column, header, path);
+    is_read = true;
+  });
+  return is_read;
+}
+
 // Returns a property of each link (NaN where it is missing), or nothing if no link has it. Removes
 // the attribute from `survey.unread`.
 std::vector<double> link_values(const LinkColumn& column, FileGraph& survey, FabricFile& fabric) {
   const std::string header = header_of(column, survey, fabric.path);
   // The third column of three may have any name if its values have a unit.
   if (header.empty() && survey.unread.size() != 1) return {};
+  // A synonym may mean something else, like the capacities of a flow problem. It then stays unread.
+  if (lowercase_name(header) == column.synonym && !is_readable(column, header, fabric.path))
+    return {};
   const std::string name = header.empty() ? std::string(column.name) : header;
   FileGraph file = read_link_column(column, name, fabric.path);
   if (file.weights.empty()) return {};

@@ -22,8 +22,9 @@ constexpr std::size_t kMaxMatrixBytes = std::size_t{64} << 20;
 
 struct RegionTable {
   std::vector<TextRow> rows;
-  TextRow names = {};     // empty if the regions are only numbered
-  std::string unit = {};  // from a title or the top-left cell
+  TextRow names = {};      // empty if the regions are only numbered
+  std::string unit = {};   // from a title or the top-left cell
+  std::string title = {};  // the text of both
 };
 
 [[noreturn]] void reject_matrix(std::string what, std::string allowed) {
@@ -73,6 +74,16 @@ void require_square(const std::vector<TextRow>& rows) {
           "expected a square matrix; for a list of links, use kind = \"file\"");
 }
 
+void add_title(RegionTable& table, const std::string& text, const LinkColumn& column) {
+  if (table.unit.empty()) table.unit = column.unit_in(text);
+  table.title += ' ' + lowercase_name(text);
+}
+
+bool suggests_round_trips(const RegionTable& table) {
+  const auto has = [&](const char* word) { return table.title.find(word) != std::string::npos; };
+  return has("rtt") || has(" ping") || has("round");
+}
+
 // Returns the rows below the titles.
 RegionTable read_region_rows(const std::string& path, const LinkColumn& column) {
   const std::string text = base::read_table_file(path, kMaxMatrixBytes);
@@ -83,8 +94,8 @@ RegionTable read_region_rows(const std::string& path, const LinkColumn& column) 
     if (!table.rows.empty() || !is_region_name(row[0]) ||
         !std::ranges::all_of(std::span(row).subspan(1), &std::string::empty))
       table.rows.push_back(std::move(row));
-    else if (table.unit.empty())
-      table.unit = column.unit_in(row[0]);
+    else
+      add_title(table, row[0], column);
   }
   return table;
 }
@@ -122,6 +133,7 @@ RegionTable read_region_table(const std::string& path, const LinkColumn& column)
   if (above.empty()) return table;
   if (above.size() == rows.size() + 1 && !table.names.empty()) {
     if (std::string unit = column.unit_in(above[0]); !unit.empty()) table.unit = std::move(unit);
+    add_title(table, above[0], column);
     above.erase(above.begin());
   }
   if (above.size() != rows.size())
@@ -153,6 +165,9 @@ class RegionReader {
     RegionValues values;
     for (std::size_t i = 0; i < table_.rows.size(); ++i)
       for (std::size_t j = 0; j < table_.rows.size(); ++j) values.push_back(entry(i, j));
+    if (&column_ == &kLatencyColumn && !fabric_.round_trip && suggests_round_trips(table_))
+      fabric_.notes.emplace_back(
+          "the latencies are read as one-way; if they are round-trip times, set round_trip = true");
     if (mirrored_ > 0)
       fabric_.notes.push_back(fmt::format(
           "{} missing {} values are taken from the opposite direction", mirrored_, column_.name));

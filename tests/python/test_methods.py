@@ -96,6 +96,24 @@ class Attacks(Case):
     def test_an_attack_that_depends_on_timing_has_a_note(self) -> None:
         with self.assertWarnsRegex(Warning, "asynchronous.*numbering"):
             quadratic(cluster={"attackers": {"kind": "ipm"}}, algorithm={"kind": "swift"})
+        with self.assertWarnsRegex(Warning, "a custom algorithm"):
+            keys = {"cluster.attackers": {"kind": "ipm"}, "run.steps": 2}
+            consim.run("quadratic-ring", set=keys, rule=type("Mine", (consim.Rule,), {}))
+
+    def test_a_sweep_shares_no_phase_between_attacks_that_see_different_values(self) -> None:
+        keys = {
+            "topology": {"family": "ring", "nodes": 8},
+            "workload": {"dataset": "quadratic", "heterogeneity": 1.0},
+            "cluster": {"attackers": {"kind": "alie", "nodes": [0]}},
+            "run": {"steps": 8},
+        }
+        kinds = ("dsgd", "event_triggered")
+        phases = [[{"until": 0.5}, {"algorithm": {"kind": kind}}] for kind in kinds]
+        with tempfile.TemporaryDirectory() as folder, warnings.catch_warnings():
+            warnings.simplefilter("ignore")
+            swept = consim.sweep(keys, axes={"phase": phases}, output_dir=folder).results.values()
+            alone = [consim.run({**keys, "phase": phase}) for phase in phases]
+            self.assertCountEqual(*([one.attributes["trajectory_hash"] for one in some] for some in (swept, alone)))
 
     def test_attacks_are_the_same_with_jitter_and_more_threads(self) -> None:
         ring, attackers = {"family": "ring", "nodes": 16}, {"kind": "ipm", "nodes": [3]}

@@ -64,8 +64,8 @@ void check_shape(const GraphSource& source, base::TextTable table, LayoutKind ki
   if (kind == LayoutKind::kEdges && least == most &&
       (most > kMaxFields || (rows == 2 && most > 3 && are_whole)))
     source.refuse(0, fmt::format("lines of {} fields without a header", most),
-                  "expected one edge per line: transpose a 2 × E edge_index, name adjacency lists "
-                  ".adjlist, or make a matrix square");
+                  "expected one edge per line: add a header, transpose a 2 × E edge_index, name "
+                  "adjacency lists .adjlist, or make a matrix square");
 }
 
 // Returns whether all lines are like "Paris,+FR Rome,+IT 2": spaces separate names with commas.
