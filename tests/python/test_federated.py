@@ -152,6 +152,17 @@ class Training(unittest.TestCase):
                     self.assert_state(result, fedavg(LINEAR, sampled(), make, state == "client"))
                     self.assertNotIn("algorithm.", notes)
 
+    def test_a_fresh_optimizer_draws_new_noise_in_each_round(self) -> None:
+        draws = []
+
+        class Noisy(torch.optim.SGD):
+            def step(self, closure: Any = None) -> None:
+                draws.append(torch.rand((), dtype=torch.float64).item())
+
+        run(scenario(optimizer_state="fresh"), optimizer=lambda model: Noisy(model.parameters(), RATE), threads=1)
+        updates = 3 * PERIOD * ROUNDS
+        self.assertEqual(len(set(draws[-updates:])), updates)
+
     def test_buffers_are_averaged_and_charged(self) -> None:
         sgd = functools.partial(torch.optim.SGD, lr=RATE)
         result, _ = run(scenario(weights="samples", average_buffers=True), model=NORMED)

@@ -42,7 +42,7 @@ class InFolder(unittest.TestCase):
         }
         with warnings.catch_warnings(record=True) as notes:
             warnings.simplefilter("always")
-            result = consim.run(scenario, output=self.folder / "r.h5", overwrite=True, threads=1)
+            result = consim.run(scenario, output=self.folder / "r.h5", overwrite=True)
         return result.simulated_seconds, "\n".join(str(note.message) for note in notes)
 
     def command(self, *words: str) -> str:
@@ -75,6 +75,11 @@ class FabricFiles(InFolder):
                 self.assertAlmostEqual(seconds, 0.05 + 0.08 + 1e-6, delta=NANOSECONDS)
                 self.assertIn(note, notes) if note else self.assertEqual(notes, "")
 
+    def test_a_capacity_without_a_unit_is_left_unread_with_a_note(self) -> None:
+        seconds, note = self.read(links("latency,capacity", "50 ms,3"))
+        self.assertEqual(seconds, self.read(links("latency", "50 ms"))[0])
+        self.assertIn("capacity", note)
+
     def test_missing_and_guessed_values_are_noted(self) -> None:
         for text, note in (
             (links("rtt,bandwidth", "50 ms,1 Gbps"), 'not read: "rtt"'),
@@ -102,7 +107,8 @@ class Regions(InFolder):
     def check(self, seconds: float, nodes: int, family: str = "complete", **keys: Any) -> str:
         found, notes = self.step({"kind": "regions", **keys}, nodes, family)
         self.assertAlmostEqual(found, seconds + 1e-6, delta=NANOSECONDS)
-        return notes
+        # A network that has a bandwidth always has a latency too.
+        return notes.replace("cluster.network.fabric: its latencies replace cluster.network.latency", "").strip()
 
     def test_a_message_takes_the_latency_and_bandwidth_of_its_direction(self) -> None:
         keys = {"latency": numpy.array([[0, 30], [50, 0]]), "latency_unit": "ms", "bandwidth_unit": "MB/s"}
@@ -110,6 +116,11 @@ class Regions(InFolder):
         self.assertEqual(self.check(0.03 + 0.1, 2, bandwidth=rates, **keys), "")
         self.check(0.05 + 0.1, 2, bandwidth=rates.T, **keys)
         self.check(0.025 + 0.1, 2, bandwidth=rates.T, round_trip=True, **keys)
+
+    def test_a_title_that_suggests_round_trips_gets_a_note(self) -> None:
+        path = self.write("RTT (ms),a,b\na,0,40\nb,40,0\n")
+        self.assertIn("round_trip = true", self.check(0.04 + 0.001, 2, latency=path))
+        self.assertEqual(self.check(0.02 + 0.001, 2, latency=path, round_trip=True), "")
 
     def test_messages_take_no_detour(self) -> None:
         self.check(0.1 + 0.001, 3, latency=[[0, 1, 100], [1, 0, 1], [100, 1, 0]], latency_unit="ms")
@@ -128,7 +139,7 @@ class Regions(InFolder):
         rates = self.write("Mbit/s,US,Asia,EU\nUS,,1,80\nAsia,1,,1\nEU,800,1,\n", "b.csv")
         for text in (
             "ms,eu,us,asia\neu,0,10.5,99\nus,20.5,0,99\nasia,99,99,0\n",
-            "Ping (ms)\n;Asia;US;EU\nEU;99;10,5;-\nUS;99;-;20,5\nAsia;-;99;99\n",
+            "Delay (ms)\n;Asia;US;EU\nEU;99;10,5;-\nUS;99;-;20,5\nAsia;-;99;99\n",
             "eu\tus\tasia\n0\t10.5 ms\t99 ms\n20.5 ms\t0\t99 ms\n99 ms\t99 ms\t0\n",
             "eu,0,10.5ms,99ms\nus,20.5ms,0,99ms\nasia,99ms,99ms,0\n",
         ):

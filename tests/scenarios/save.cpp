@@ -288,6 +288,7 @@ dampening = 0.0
 nesterov = false
 weight_decay = 0.0
 clip_norm = 0.0
+clip_after_average = false
 decay_norms_and_biases = true
 foreach = true
 
