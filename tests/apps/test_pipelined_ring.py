@@ -24,7 +24,11 @@ NETWORK = "cluster.network."
 LAYOUTS = [
     ("bytes N type op time algbw busbw res time algbw busbw res", "{0} 1 float sum {1} 0e+00 {1} 0e+00", 1e-3),
     ("size count type redop time algbw busbw error time algbw busbw error", "{0} 1 float sum {1} N/A {1} N/A", 1e-6),
-    ("size count type redop root time algbw busbw #wrong time algbw busbw #wrong", "{0} 1 float sum -1 {1} 0 {1} 0", 1e-6),
+    (
+        "size count type redop root time algbw busbw #wrong time algbw busbw #wrong",
+        "{0} 1 float sum -1 {1} 0 {1} 0",
+        1e-6,
+    ),
 ]
 
 
@@ -47,8 +51,10 @@ def nccl_output(layout, ranks=8, factor=2):
     for size in (2**k for k in range(3, 30, 2)):
         time = played(size, [(20e-6, 5e9)] * ranks)
         rate = size / time / 1e9
-        lines += [row.format(size, f"{time / unit:.4f} {rate:.2f} {rate * factor * (ranks - 1) / ranks:.2f}"),
-                  "host:7:7 [0] NCCL INFO Launch mode Parallel"]
+        lines += [
+            row.format(size, f"{time / unit:.4f} {rate:.2f} {rate * factor * (ranks - 1) / ranks:.2f}"),
+            "host:7:7 [0] NCCL INFO Launch mode Parallel",
+        ]
     return "\n".join(lines) + "\n"
 
 
@@ -63,46 +69,84 @@ class PipelinedRing(program.ProgramTest):
 
     def check(self, expected, *settings):
         steps = self.file("steps.csv", f"step_seconds\n{expected + 1e-3}\n")
-        done = self.run_ok("calibrate", self.scenario(SCENARIO), "--measured", steps, "--json", *options("--set", settings))
+        done = self.run_ok(
+            "calibrate", self.scenario(SCENARIO), "--measured", steps, "--json", *options("--set", settings)
+        )
         # Each chunk's time is rounded to a nanosecond, and a step takes at least 1 ms.
         self.assertAlmostEqual(json.loads(done.stdout)["differences"][0], 0, delta=1e-6)
 
     def test_it_takes_as_long_as_sending_each_slice(self):
         for nodes, size in [(32, 2**27), (4, 2**27), (8, 2**22), (5, 1000), (2, 2**20)]:
             for sharing in ("nic", "flows"):
-                self.check(played(size, [(0.01, 125e6)] * nodes), f"topology.nodes={nodes}",
-                           f"cluster.message_size={size} B", f"{NETWORK}sharing={sharing}")
+                self.check(
+                    played(size, [(0.01, 125e6)] * nodes),
+                    f"topology.nodes={nodes}",
+                    f"cluster.message_size={size} B",
+                    f"{NETWORK}sharing={sharing}",
+                )
 
     def test_hops_of_a_fabric_may_differ(self):
-        fabric = self.file("sites.dot", "graph {\n" + "".join(
-            f'{node} -- {"aabb"[node]} [bandwidth="1 GB/s", latency="1 ms"]\n' for node in range(4)
-        ) + 'a -- b [bandwidth="100 MB/s", latency="20 ms"]\n}\n')
+        fabric = self.file(
+            "sites.dot",
+            "graph {\n"
+            + "".join(f'{node} -- {"aabb"[node]} [bandwidth="1 GB/s", latency="1 ms"]\n' for node in range(4))
+            + 'a -- b [bandwidth="100 MB/s", latency="20 ms"]\n}\n',
+        )
         for size in (1000, 2**22, 2**23, 2**26):
-            self.check(played(size, [(0.002, 1e9), (0.022, 1e8)] * 2), f"cluster.message_size={size} B",
-                       NETWORK + "sharing=flows", NETWORK + "bandwidth=1 GB/s",
-                       f'{NETWORK}fabric={{ kind = "file", path = "{fabric}" }}')
+            self.check(
+                played(size, [(0.002, 1e9), (0.022, 1e8)] * 2),
+                f"cluster.message_size={size} B",
+                NETWORK + "sharing=flows",
+                NETWORK + "bandwidth=1 GB/s",
+                f'{NETWORK}fabric={{ kind = "file", path = "{fabric}" }}',
+            )
 
     def test_buckets_are_reduced_one_after_another(self):
         hidden = 2e-3 / 3 / 2  # half of the backward pass
-        self.check(2 * played(2**21, [(0.01, 125e6)] * 4) - hidden, "algorithm.average=gradients", NETWORK + "bucket=2 MiB")
+        self.check(
+            2 * played(2**21, [(0.01, 125e6)] * 4) - hidden, "algorithm.average=gradients", NETWORK + "bucket=2 MiB"
+        )
 
     def test_the_note_appears_only_where_the_plain_ring_matters(self):
         ring = NETWORK + "collective=ring"
-        for noted, *settings in [(True, ring), (False,), (False, ring, "algorithm.kind=dsgd"),
-                                 (False, ring, "cluster.step_time=10 s"), (False, ring, NETWORK + "latency=1 us"),
-                                 (False, ring, "algorithm={ kind = 'diloco', period = 5 }")]:
+        for noted, *settings in [
+            (True, ring),
+            (False,),
+            (False, ring, "algorithm.kind=dsgd"),
+            (False, ring, "cluster.step_time=10 s"),
+            (False, ring, NETWORK + "latency=1 us"),
+            (False, ring, "algorithm={ kind = 'diloco', period = 5 }"),
+        ]:
             done = self.run_ok("validate", self.scenario(SCENARIO), *options("--set", settings))
             self.assertEqual("models NCCL" in done.stdout + done.stderr, noted, settings)
 
     def test_topologies_can_be_compared_with_it(self):
-        done = self.run_ok("topology", "ring:n=8", "complete:n=8", "--message-size", "8 MiB", "--json",
-                           "--collective", "pipelined_ring")
+        done = self.run_ok(
+            "topology",
+            "ring:n=8",
+            "complete:n=8",
+            "--message-size",
+            "8 MiB",
+            "--json",
+            "--collective",
+            "pipelined_ring",
+        )
         seconds = json.loads(done.stdout)["all_reduce"][0]["seconds"]
         self.assertAlmostEqual(seconds, played(2**23, [(30e-6, 1.15e9)] * 8), delta=1e-8)  # 14 roundings to 1 ns
 
     def calibrate(self, text, *keys):
-        return ("calibrate", self.scenario(SCENARIO), "--measured", self.file("nccl.txt", text), "--json",
-                "--set", NETWORK + "latency=50 us", "--set", NETWORK + "bandwidth=2 GB/s", *options("--fit", keys))
+        return (
+            "calibrate",
+            self.scenario(SCENARIO),
+            "--measured",
+            self.file("nccl.txt", text),
+            "--json",
+            "--set",
+            NETWORK + "latency=50 us",
+            "--set",
+            NETWORK + "bandwidth=2 GB/s",
+            *options("--fit", keys),
+        )
 
     def test_every_layout_of_nccl_tests_gives_the_link(self):
         for layout in LAYOUTS:
@@ -114,8 +158,14 @@ class PipelinedRing(program.ProgramTest):
     def test_undetermined_keys_and_other_collectives_are_rejected(self):
         text = nccl_output(LAYOUTS[2])
         self.refused(*self.calibrate(text, "cluster.step_time"), says=["don't determine cluster.step_time"])
-        self.refused(*self.calibrate(text, NETWORK + "latency", NETWORK + "overhead"), "--set", NETWORK + "overhead=1 us",
-                     "--set", NETWORK + "collective=ring", says=["don't determine cluster.network.overhead"])
+        self.refused(
+            *self.calibrate(text, NETWORK + "latency", NETWORK + "overhead"),
+            "--set",
+            NETWORK + "overhead=1 us",
+            "--set",
+            NETWORK + "collective=ring",
+            says=["don't determine cluster.network.overhead"],
+        )
         self.refused(*self.calibrate(nccl_output(LAYOUTS[1], factor=1)), says=["don't fit an all-reduce"])
         self.refused(*self.calibrate(text + "1024 256 float\n"), says=["3 values"])
 
