@@ -223,6 +223,7 @@ CONTEXTS: dict[str, dict[str, Any]] = {
     "algorithm.grace": {**SLOW_NODE, "algorithm.quorum": 0.5},
     "algorithm[sparseloco]": {"algorithm.period": 2, "topology.family": "complete"},
     "algorithm[demo]": {"topology.family": "complete"},
+    "algorithm[demo].average_over": {"algorithm.compression": {"k": 2}},
     "algorithm[relaysgd]": {"topology.family": "path"},
     "algorithm[d2]": {"topology.mixing": "lazy_metropolis"},
     "run.epochs": {"run.steps": None},
