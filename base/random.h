@@ -67,6 +67,7 @@ enum class Purpose : std::uint32_t {
   kMembers = 24,
   kAttackers = 25,
   kOptimizer = 26,
+  kFragments = 27,
   kTest = 100,
 };
 

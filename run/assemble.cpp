@@ -300,9 +300,9 @@ sim::Gossip::Config gossip_config(const Assembly& parts, const Stretch& phases) 
 void add_algorithms(const Assembly& parts, const Stretch& phases, sim::Variables& variables,
                     sim::Phases::Algorithms& all) {
   const PhaseParts& phase = parts.phases[phases.first];
-  const topologies::MixingSequence& mixing = phase.topology->mixing;
   sim::Gossip::Config config = gossip_config(parts, phases);
   auto rule = sim::make_rule(phase.algorithm.rule, variables);
+  const topologies::MixingSequence mixing = sim::matrices_of(*rule, *phase.topology);
   config.has_client_variables = variables.of_clients().size() > 0;
   if (sim::is_asynchronous(rule->mixing())) {
     all.push_back(std::make_unique<sim::AsyncGossip>(
@@ -322,10 +322,9 @@ void add_algorithms(const Assembly& parts, const Stretch& phases, sim::Variables
     own.members = members.at(one.steps.begin);
     own.begins_with_others = one.begins_with_others;
     if (one.begins_with_others) own.newcomers = newcomers(members, one.steps.begin);
-    const topologies::Topology some = topology_among(*phase.topology, own.members);
+    const auto some = sim::matrices_of(*rule, topology_among(*phase.topology, own.members));
     all.push_back(std::make_unique<sim::Gossip>(sim::make_rule(phase.algorithm.rule, variables),
-                                                on_places(some.mixing, own.members, mixing.nodes()),
-                                                own));
+                                                on_places(some, own.members, mixing.nodes()), own));
   }
 }
 

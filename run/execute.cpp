@@ -476,8 +476,10 @@ class Run::Session final : public record::RowSink {
                                       edges,
                                       {},
                                       parts_.machine.learner->layout().blocks};
-    for (const PhaseParts& phase : parts_.phases)
-      config.pieces.push_back({phase.start, sim::pieces_of(phase.algorithm.rule)});
+    for (const PhaseParts& phase : parts_.phases) {
+      const sim::Slice fragment = sim::first_fragment(phase.algorithm.rule);
+      config.pieces.push_back({phase.start, fragment.count, fragment.is_random});
+    }
     return std::make_unique<record::MessageLog>(config, *swarm_, tracer_.get());
   }
 

@@ -84,14 +84,14 @@ std::int64_t rows_of_phase(const scenarios::Scenario& scenario, const Assembly& 
   const auto steps = static_cast<std::uint32_t>(config.plan.steps);
   sim::Agreement rounds = agreement(phase, parts.learning_rate, cluster.seed);
   if (std::holds_alternative<sim::ConsensusControl>(rounds.by)) rounds.by = sim::FixedRounds{2};
+  const topologies::MixingSequence mixing = sim::matrices_of(*rule, *phase.topology);
   std::unique_ptr<sim::Algorithm> algorithm;
   if (sim::is_asynchronous(rule->mixing()))
-    algorithm = std::make_unique<sim::AsyncGossip>(std::move(rule), phase.topology->mixing,
+    algorithm = std::make_unique<sim::AsyncGossip>(std::move(rule), mixing,
                                                    sim::AsyncGossip::Config{.steps = steps});
   else
     algorithm = std::make_unique<sim::Gossip>(
-        std::move(rule), phase.topology->mixing,
-        sim::Gossip::Config{.steps = {0, steps}, .agreement = rounds});
+        std::move(rule), mixing, sim::Gossip::Config{.steps = {0, steps}, .agreement = rounds});
   const StandIn learner(cluster.nodes);
   sim::Swarm swarm(learner, config);
   MeasureEachStep observer(swarm);

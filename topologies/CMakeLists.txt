@@ -13,6 +13,7 @@ consim_add_module(topologies
     spectrum.h
     spectrum_methods.h
     symmetric_operator.h
+    virtual_nodes.h
     families/alternating.h
     families/base_graph.h
     families/circulant.h
@@ -77,6 +78,7 @@ consim_add_module(topologies
     files/mixing_file.cpp
     files/pajek.cpp
     files/table_layout.cpp
+    virtual_nodes.cpp
   PUBLIC consim::base consim::description Eigen3::Eigen
   PRIVATE Boost::headers consim_cholmod consim_clp LAPACK::LAPACK pugixml::pugixml Threads::Threads)
 

@@ -110,11 +110,17 @@ void PieceExchanges::send(NodeId node, std::uint32_t step, Outbox& outbox) {
   base::RandomStream draw(seed_, base::Purpose::kNeighbour,
                           {static_cast<std::uint64_t>(node), step});
   receivers_.assign(all.begin(), all.end());
+  sends_.clear();
   for (std::uint32_t piece = 0; piece < pieces_.count; ++piece)
     for (std::size_t copy = 0; copy < copies; ++copy) {  // partial Fisher-Yates shuffle
       std::swap(receivers_[copy], receivers_[copy + draw.below(all.size() - copy)]);
-      outbox.send({.to = receivers_[copy], .tag = {step, piece}, .parts = pieces_.count});
+      sends_.push_back({.to = receivers_[copy],
+                        .tag = {step, piece},
+                        .parts = pieces_.count,
+                        .expires = pieces_.drops_stale});
     }
+  if (pieces_.drops_stale) draw.shuffle(std::span(sends_));  // so that no fragment is always last
+  for (const Send& one : sends_) outbox.send(one);
 }
 
 void PieceExchanges::receive(NodeId node, const MessageReceived& message, Outbox& outbox) {
@@ -138,7 +144,7 @@ void PieceExchanges::mix(NodeId node, Outbox& outbox) {
         std::ranges::upper_bound(piece, came.end(), piece->number, {}, &Piece::number);
     const double weight = 1.0 / static_cast<double>(next - piece + 1);
     const Slice slice{static_cast<std::uint16_t>(piece->number),
-                      static_cast<std::uint16_t>(pieces_.count)};
+                      static_cast<std::uint16_t>(pieces_.count), pieces_.is_random};
     terms_ = {own(kModel, weight)};
     for (; piece != next; ++piece) terms_.push_back({piece->version, weight});
     outbox.combine(kModel, terms_, slice);

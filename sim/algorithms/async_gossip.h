@@ -21,7 +21,8 @@
 //                  weighted by its steps since its last contribution, and all nodes apply the
 //                  result when it arrives. The first step begins with an exact average of x.
 //
-// If the network is slower than the computation, messages queue up and nodes mix with stale models.
+// If the network is slower than the computation, messages queue up and nodes mix with stale models,
+// though RandomPieces::drops_stale bounds each sender's own queue.
 //
 //   AsyncGossip run(std::make_unique<AdPsgd>(variables), w, {.steps = 1000, .seed = 7});
 //
@@ -155,6 +156,7 @@ class PieceExchanges {
   std::uint64_t seed_;
   std::vector<std::vector<Piece>> received_;  ///< received fragments, per node
   std::vector<NodeId> receivers_;             ///< scratch
+  std::vector<Send> sends_;
   std::vector<Term> terms_;
 };
 

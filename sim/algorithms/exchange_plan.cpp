@@ -74,13 +74,13 @@ Decision RoundPolicy::observe(const Measurement& measured, std::uint32_t made) {
 namespace {
 
 ExchangePlan::Step parts_of(const std::vector<Exchange>& exchanges, bool fixed,
-                            std::uint32_t pieces) {
+                            const ByPieces& pieces) {
   ExchangePlan::Step step;
   step.first = {0};
   for (std::size_t i = 0; i < exchanges.size(); ++i) {
     Exchange rest = exchanges[i];
-    if (!rest.exact) rest.slice.count = static_cast<std::uint16_t>(pieces);
-    for (; !rest.exact && rest.slice.number + 1u < pieces; ++rest.slice.number) {
+    if (!rest.exact) rest.slice = {rest.slice.number, pieces.count, pieces.is_random};
+    for (; !rest.exact && rest.slice.number + 1u < pieces.count; ++rest.slice.number) {
       step.exchanges.push_back(rest);
       step.of_rule.push_back(ExchangePlan::kNone);
     }
@@ -124,16 +124,18 @@ ExchangePlan::ExchangePlan(const Rule& rule, StepRange steps, const RoundPolicy&
                            Options options)
     : begin_(steps.begin), period_(rule.period()), skipped_(std::move(options.left_out)) {
   const Mixing mixing = rule.mixing();
-  if (const auto* by_pieces = std::get_if<ByPieces>(&mixing)) pieces_ = by_pieces->count;
+  const auto* by_pieces = std::get_if<ByPieces>(&mixing);
+  const ByPieces pieces = by_pieces != nullptr ? *by_pieces : ByPieces();
+  pieces_ = pieces.count;
   CONSIM_ASSERT(pieces_ == 1 || policy.most() == 1, pieces_);
   CONSIM_ASSERT(steps.begin < steps.end && period_ >= 1, steps.begin, steps.end, period_);
   for (const bool first : {false, true})
     for (const bool periodic : {false, true})
       steps_[index({first, periodic})] =
-          planned(parts_of(rule.exchanges({first, periodic}), options.fixed, pieces_), policy);
+          planned(parts_of(rule.exchanges({first, periodic}), options.fixed, pieces), policy);
   for (Step& step : steps_)
     if (std::holds_alternative<InGroups>(mixing) && step.size() > 0) step.measured = 0;
-  skipped_step_ = planned(parts_of({}, options.fixed, pieces_), policy);
+  skipped_step_ = planned(parts_of({}, options.fixed, pieces), policy);
   gossips_ = steps_[index({false, false})].gossips();
   gossips_at_period_ = steps_[index({false, true})].gossips();
   CONSIM_ASSERT(steps_[index({true, false})].gossips() == gossips_ &&

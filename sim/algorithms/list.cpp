@@ -30,11 +30,13 @@ bool has_fixed_exchanges(const RuleConfig& config) {
       []<class Config>(const Config&) { return requires { Config::kFixedExchanges; }; }, config);
 }
 
-std::uint16_t pieces_of(const RuleConfig& config) {
+Slice first_fragment(const RuleConfig& config) {
   const Mixing mixing = rule_of(config)->mixing();
-  if (const auto* pieces = std::get_if<ByPieces>(&mixing)) return pieces->count;
-  const auto* random = std::get_if<RandomPieces>(&mixing);
-  return random == nullptr ? std::uint16_t{1} : static_cast<std::uint16_t>(random->count);
+  if (const auto* pieces = std::get_if<ByPieces>(&mixing))
+    return {0, pieces->count, pieces->is_random};
+  if (const auto* pieces = std::get_if<RandomPieces>(&mixing))
+    return {0, static_cast<std::uint16_t>(pieces->count), pieces->is_random};
+  return {};
 }
 
 std::optional<Exchange> last_gossip(const RuleConfig& config) {

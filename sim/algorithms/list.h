@@ -78,9 +78,10 @@ inline std::unique_ptr<const Rule> rule_of(const RuleConfig& config) {
 bool is_users_own(const RuleConfig& config);
 /// Returns whether the rule is incompatible with gossip_rounds, control and mixing_scale.
 bool has_fixed_exchanges(const RuleConfig& config);
-/// Returns the number of fragments that gossip splits the model into; 1 if messages carry all of
-/// it.
-std::uint16_t pieces_of(const RuleConfig& config);
+/// Returns the first of the fragments that gossip splits the model into, or the whole model.
+Slice first_fragment(const RuleConfig& config);
+/// Returns the number of those fragments.
+inline std::uint16_t pieces_of(const RuleConfig& config) { return first_fragment(config).count; }
 /// Returns the last gossip exchange of a step, which consensus control acts on; nothing if there is
 /// none.
 std::optional<Exchange> last_gossip(const RuleConfig& config);

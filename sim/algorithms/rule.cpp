@@ -8,6 +8,7 @@
 #include "base/shared_library.h"
 #include "sim/algorithms/any_rule.h"
 #include "topologies/spec.h"
+#include "topologies/virtual_nodes.h"
 
 namespace consim::sim {
 
@@ -44,6 +45,15 @@ std::uint32_t nodes_of(double fraction, std::size_t nodes) {
 std::vector<StepKind> step_kinds(const Rule& rule) {
   if (rule.period() == 1) return {{.periodic = true}};
   return {{}, {.periodic = true}};
+}
+
+topologies::MixingSequence matrices_of(const Rule& rule, const topologies::Topology& topology) {
+  const Mixing mixing = rule.mixing();
+  const auto* fragments = std::get_if<ByPieces>(&mixing);
+  if (fragments == nullptr || !fragments->virtual_nodes) return topology.mixing;
+  auto graph = std::get<topologies::Epidemic>(topology.spec.family);
+  graph.nodes = topology.mixing.nodes();  // with churn, the spec may include absent nodes
+  return topologies::on_virtual_nodes(graph, fragments->count);
 }
 
 std::optional<Refusal> check_no_momentum(const Optimizer& optimizer) {

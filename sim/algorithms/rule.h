@@ -44,8 +44,9 @@
 #include "sim/learning/optimizer.h"
 
 namespace consim::topologies {
+class MixingSequence;
 struct Topology;
-}
+}  // namespace consim::topologies
 
 namespace consim::sim {
 
@@ -116,6 +117,8 @@ struct ByWeights {};
 /// Weighted average of `count` equal fragments, concurrently and each with its own W.
 struct ByPieces {
   std::uint16_t count = 1;
+  bool is_random = false;      ///< see Slice
+  bool virtual_nodes = false;  ///< see matrices_of
 };
 /// The rule combines each message itself, in Rule::mix_with.
 struct ByEdge {};
@@ -146,6 +149,8 @@ struct AgedModels {};
 struct RandomPieces {
   std::uint32_t count = 1;   ///< number of fragments
   std::uint32_t copies = 1;  ///< number of neighbors that receive each fragment
+  bool is_random = false;    ///< see Slice
+  bool drops_stale = false;  ///< see Send::expires
 };
 /// Average of the pseudo-gradients (displacements of x from `anchor`) over the nodes that are
 /// ready, one fragment at a time. Rule::mixed gets the index of the fragment, and the mean is in
@@ -193,6 +198,9 @@ struct Received {
 class Rule;
 /// Returns the kinds of steps that a phase has after its first step.
 std::vector<StepKind> step_kinds(const Rule& rule);
+/// Returns the matrices that the rule mixes with: the topology's, or with ByPieces::virtual_nodes
+/// those of topologies/virtual_nodes.h. Requires that the rule accepts the topology.
+topologies::MixingSequence matrices_of(const Rule& rule, const topologies::Topology& topology);
 
 /// The reason why an algorithm rejects a topology or an optimizer.
 struct Refusal {

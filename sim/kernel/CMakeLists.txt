@@ -1,5 +1,5 @@
 consim_add_module(kernel
-  HEADERS algorithm.h collectives.h engine.h event.h event_queue.h message_flows.h node_account.h outbox.h phases.h
+  HEADERS algorithm.h collectives.h engine.h event.h event_queue.h message_flows.h node_account.h outbox.h phases.h send_queues.h
   SOURCES collectives.cpp engine.cpp event_queue.cpp message_flows.cpp phases.cpp
   PUBLIC consim::base consim::cluster consim::learning)
 target_compile_options(consim_kernel PRIVATE $<$<NOT:$<CONFIG:Debug>>:-O3>)

@@ -292,11 +292,19 @@ base::Bytes Engine::size_of(NodeId id, const Send& intent) const {
   return {size};
 }
 
+// Returns when an expiring message leaves its sender's queue, or nothing if it is dropped.
+std::optional<base::Time> Engine::turn_of(Event message, base::Time begin, std::int64_t copies) {
+  const base::Duration work = compute_time(cluster_, message.source, message.tag.step);
+  const base::Time end = outages_.any() ? outages_.end_of(message.source, now_, work) : now_ + work;
+  const base::Bandwidth rate = flows_ ? flows_->bandwidth(message) : cluster_.link.bandwidth;
+  return send_queues_.admit(
+      message.source, {begin, std::min(end, base::kEndOfTime)},
+      cluster_.link.overhead + times(copies, base::transfer_time(message.size(), rate)));
+}
+
 // Returns the arrival time of the last byte with Sharing::kNone, and otherwise of the first byte.
-// Lost copies are sent first. The sender can be offline only at the start of the run; later, only
-// online nodes send.
-inline base::Time Engine::arrival(const Event& message, std::int64_t copies) {
-  const base::Time begin = outages_.any() ? outages_.back(message.source, now_) : now_;
+// Lost copies are sent first.
+inline base::Time Engine::arrival(const Event& message, base::Time begin, std::int64_t copies) {
   if (flows_) return begin + cluster_.link.overhead + times(copies, flows_->latency(message));
   return message.event_class == EventClass::kMessageReceived
              ? network_.deliver_directly(begin, message.size(), copies)
@@ -314,7 +322,14 @@ void Engine::send(NodeId id, const Send& intent) {
              is_direct ? EventClass::kMessageReceived : EventClass::kPacketArrived, intent.kind);
   const Loss& loss = cluster_.loss;
   const std::int64_t copies = sim::copies(loss, cluster_.seed, place_of(message));
-  message.time = arrival(message, copies);
+  // The sender can be offline only at the start of the run; later, only online nodes send.
+  base::Time begin = outages_.any() ? outages_.back(id, now_) : now_;
+  if (intent.expires) [[unlikely]] {
+    const std::optional<base::Time> turn = turn_of(message, begin, copies);
+    if (!turn) return;
+    begin = *turn;
+  }
+  message.time = arrival(message, begin, copies);
   if (loss.probability > 0)
     message.time += failures(loss, cluster_.seed, place_of(message)) * loss.timeout;
   const std::int64_t bytes = copies * size.count;

@@ -61,6 +61,7 @@
 #include "sim/kernel/event_queue.h"
 #include "sim/kernel/message_flows.h"
 #include "sim/kernel/node_account.h"
+#include "sim/kernel/send_queues.h"
 
 namespace consim::sim {
 
@@ -130,6 +131,7 @@ class Engine {
     archive.since(8, last_end_);
     bool has_kinds = !Archive::kLoading;
     archive.since(10, has_kinds);
+    archive.since(12, send_queues_);
     if (flows_) archive(*flows_);
     if (!has_kinds) restore_kinds();
     if constexpr (Archive::kLoading) check_loaded();
@@ -154,7 +156,8 @@ class Engine {
   void begin_step(NodeId node, std::uint32_t step);
   void compute(NodeId node, Compute intent);
   base::Bytes size_of(NodeId node, const Send& intent) const;
-  base::Time arrival(const Event& message, std::int64_t copies);
+  std::optional<base::Time> turn_of(Event message, base::Time begin, std::int64_t copies);
+  base::Time arrival(const Event& message, base::Time begin, std::int64_t copies);
   void send(NodeId node, const Send& intent);
   void join(NodeId node, const Join& intent);
   void end_grace(const Event& event);
@@ -195,6 +198,7 @@ class Engine {
   std::optional<MessageFlows> flows_;  ///< with Sharing::kFlows
   std::vector<NodeAccount> nodes_;
   Collectives collectives_;
+  SendQueues send_queues_;
   /// For each step from first_open_step_ on, the number of nodes that have ended it. In an
   /// asynchronous run, the number of local steps completed in the first open logical step.
   std::vector<std::int64_t> open_steps_;

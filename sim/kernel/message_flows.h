@@ -32,6 +32,8 @@ class MessageFlows {
         connections_(static_cast<std::size_t>(cluster.nodes)) {}
 
   base::Duration latency(const Event& message) { return flows_.route(hosts_of(message)).latency; }
+  /// Returns the rate of the message on an otherwise idle fabric; infinite within a host.
+  base::Bandwidth bandwidth(const Event& message);
   void begin(const Event& message);
   bool any() const { return flows_.any(); }
   /// Returns the time of the next event, or at least kEndOfTime if that is beyond the clock's

@@ -101,6 +101,9 @@ struct Send {
   std::uint32_t numbers = 0;
   std::uint32_t parts = 1;
   EventKind kind = EventKind::kPlain;
+  /// Whether the message is dropped, at no cost, unless its turn comes while the sender computes
+  /// the step of `tag`, which must begin now (sim/kernel/send_queues.h).
+  bool expires = false;
   bool operator==(const Send&) const = default;
 };
 /// The operation that a collective performs on the nodes' variables.

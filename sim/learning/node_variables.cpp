@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/errors.h"
+#include "sim/learning/random_fragments.h"
 
 namespace consim::sim {
 namespace {
@@ -349,6 +350,12 @@ std::vector<WeightedVersion> NodeVariables::sources(Lock& lock, NodeId id,
   return rows;
 }
 
+std::span<const std::uint16_t> NodeVariables::fragments(std::uint16_t count) {
+  std::vector<std::uint16_t>& known = work_.store.fragments[count];
+  if (known.empty()) known = random_fragments(work_.learner.layout(), count, config_.seed);
+  return known;
+}
+
 void NodeVariables::combine(Lock& lock, const Operation& operation) {
   const NodeId id = operation.node;
   const Variable out = operation.variable;
@@ -359,15 +366,17 @@ void NodeVariables::combine(Lock& lock, const Operation& operation) {
   if (operation.terms.size() == 1 && operation.terms.front() == own(out)) return;
   WeightedSum sum{.terms = sources(lock, id, operation.terms),
                   .columns = columns_of(slice, work_.store.dimension),
-                  .replaced = row_of(id, out)};
+                  .replaced = row_of(id, out),
+                  .fragment_of = slice.is_random ? fragments(slice.count).data() : nullptr,
+                  .fragment = slice.number};
   if (slice.is_whole() && sum.terms.empty()) return forget(id, out);
   if (step >= 0 && measures_.measures(id, step) && measures_.measures_mixing(step))
     sum.moments = &measures_.at(static_cast<std::uint32_t>(step));
 
   // The result may exist already: as the only term, or because another node has computed it.
   const bool is_copy = slice.is_whole() && sum.terms.size() == 1 && sum.terms.front().weight == 1;
-  const bool is_common =
-      !operation.by && (slice.is_whole() || !sum.moments) && common_.is_common(sum);
+  const bool is_common = !operation.by && !slice.is_random && (slice.is_whole() || !sum.moments) &&
+                         common_.is_common(sum);
   const RowId known = is_copy ? sum.terms.front().row : is_common ? common_.find(sum) : kNoRow;
   if (known == kNoRow && is_common) {
     WeightedSum formula = sum;
@@ -503,42 +512,6 @@ void NodeVariables::share(Lock& lock, const Operation& operation) {
     if (row != kNoRow && !is_forged) work_.store.pool.use(row);
   });
   versions_.fulfill(operation.version, shared);
-}
-
-// Returns the weighted mean of one variable of the versions, or kNoRow if it is 0 in all of them.
-RowId NodeVariables::mean_of(Lock& lock, std::span<const Term> terms, Variable variable) {
-  Store& store = work_.store;
-  std::vector<RowId> rows;
-  for (const Term& term : terms) rows.push_back(versions_.take(term.version, variable));
-  if (std::ranges::count(rows, kNoRow) == std::ssize(rows)) return kNoRow;
-  for (RowId& row : rows)
-    if (row == kNoRow) row = zeros(lock);
-  after_.clear();
-  for (const RowId row : rows) after_.push_back(store.writer(row));
-  const RowId mean = take(lock);
-  if (std::ranges::adjacent_find(terms, std::not_equal_to(), &Term::weight) == terms.end()) {
-    store.writer(mean) = work_.submit(Average{std::move(rows), mean}, after_);
-    return mean;
-  }
-  double total = 0;
-  for (const Term& term : terms) total += term.weight;
-  WeightedSum sum{.columns = {0, store.dimension}, .out = mean};
-  for (std::size_t i = 0; i < rows.size(); ++i)
-    sum.terms.push_back({rows[i], terms[i].weight / total});
-  store.writer(mean) = work_.submit(std::move(sum), after_);
-  return mean;
-}
-
-void NodeVariables::average(Lock& lock, const Operation& operation) {
-  Versions::Shared means{versions_.shared_variables(operation.version)};
-  means.variables.for_each([&](Variable variable) {
-    const RowId mean = mean_of(lock, operation.terms, variable);
-    if (mean == kNoRow) return;
-    work_.store.pool.use(mean, static_cast<std::int32_t>(operation.number) - 1);
-    common_.mark(mean);
-    means.rows[means.variables.place(variable)] = mean;
-  });
-  versions_.fulfill(operation.version, means);
 }
 
 base::Hash64 NodeVariables::hash() {

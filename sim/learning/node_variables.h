@@ -56,6 +56,8 @@ class NodeVariables {
   void close_step() { common_.forget(); }
 
   Versions& versions() { return versions_; }
+  /// Returns the fragment of each column, for random slices of this count.
+  std::span<const std::uint16_t> fragments(std::uint16_t count);
   /// Returns the logical step that the node's next operation belongs to.
   std::int64_t step(NodeId node) const { return nodes_[static_cast<std::size_t>(node)].step; }
   const OptimizerChange& optimizer(std::int64_t step) const {
@@ -128,6 +130,8 @@ class NodeVariables {
   void map(Lock& lock, NodeId node, Variable out, const Mapped& from);
   void call(Lock& lock, const Operation& operation);
   void share(Lock& lock, const Operation& operation);
+  TaskRef submit_radial_mean(const RadialMean& radial, std::vector<RowId> rows,
+                             std::span<const Term> terms, RowId out);
   RowId mean_of(Lock& lock, std::span<const Term> terms, Variable variable);
   void average(Lock& lock, const Operation& operation);
 

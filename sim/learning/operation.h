@@ -55,8 +55,9 @@ struct Operation {
 
   template <class Archive>
   void persist(Archive& archive) {
-    archive(kind, node, number, variable, version, slice, from.function, from.a, from.b,
-            from.least);
+    archive(kind, node, number, variable, version, slice.number, slice.count, from.function, from.a,
+            from.b, from.least);
+    archive.since(12, slice.is_random);
     std::uint64_t count = terms.size();
     archive(count);
     for (std::uint64_t i = 0; i < count; ++i) {

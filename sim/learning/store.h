@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstddef>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -29,7 +30,9 @@ decltype(auto) with_type(Scalar scalar, const Work& work) {
   return scalar == Scalar::kFloat ? work(float{}) : work(double{});
 }
 
+/// Returns the range that contains the slice, which is the whole row if the slice is random.
 inline ColumnRange columns_of(Slice slice, std::int64_t dimension) {
+  if (slice.is_random) return {0, dimension};
   return {slice.number * dimension / slice.count, (slice.number + 1) * dimension / slice.count};
 }
 
@@ -124,6 +127,8 @@ class Store {
   std::unique_ptr<NodeOptimizers> optimizers;  ///< null unless the optimizer is custom
   std::vector<DecayRange> decay = {{{0, dimension}, true}};
   double clip_norm = 0;  ///< if > 0, gradients are clipped to this norm before use
+  /// Results of random_fragments, by the number of fragments. Tasks point into them.
+  std::map<std::uint16_t, std::vector<std::uint16_t>> fragments;
 
  private:
   std::vector<TaskRef> writers_;           ///< by row

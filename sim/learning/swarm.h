@@ -119,6 +119,8 @@ class Swarm {
   /// Returns the values of a version's variables, in declaration order; unwritten ones are all
   /// zeros. Blocks.
   std::vector<std::vector<double>> received(VersionId version);
+  /// Returns the fragment of each column, for random slices of this count.
+  std::span<const std::uint16_t> fragments(std::uint16_t count) { return nodes_.fragments(count); }
   struct Mean {
     std::span<const double> weights = {};  ///< one per version; empty for equal weights
     std::int64_t receivers = 0;            ///< 0: the number of versions

@@ -245,6 +245,9 @@ struct WeightedSum {
   RowId out = kNoRow;
   double* displacement = nullptr;  ///< receives ‖out − replaced‖², one value per summation piece
   StepMoments* moments = nullptr;  ///< owner of `displacement`
+  /// If set, only the columns c with fragment_of[c] == fragment are summed.
+  const std::uint16_t* fragment_of = nullptr;
+  std::uint16_t fragment = 0;
   void run(Store& store, ColumnRange block) const;
   void finish(RowPool& pool) const;
   template <class T>

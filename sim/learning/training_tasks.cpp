@@ -454,6 +454,11 @@ void WeightedSum::add_up(Store& store, ColumnRange some) const {
     std::ranges::fill(result, T{0});
   else
     combine<T>(result, rows);
+  if (fragment_of == nullptr) return;
+  const T* before = replaced == kNoRow ? nullptr : store.block<T>(replaced, some);
+  const std::uint16_t* owner = fragment_of + some.begin;
+  for (std::size_t k = 0; k < result.size(); ++k)
+    if (owner[k] != fragment) result[k] = before == nullptr ? T{0} : before[k];
 }
 
 template <class T>

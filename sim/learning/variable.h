@@ -16,6 +16,7 @@
 #include <bit>
 #include <cstdint>
 #include <initializer_list>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -79,12 +80,18 @@ class VariableSet {
 };
 
 /// One of `count` equal fragments of a row of d elements. Fragment k = `number` covers the indices
-/// ⌊kd/count⌋, …, ⌊(k + 1)d/count⌋ − 1.
+/// ⌊kd/count⌋, …, ⌊(k + 1)d/count⌋ − 1, unless it is random.
 struct Slice {
   std::uint16_t number = 0;
   std::uint16_t count = 1;
+  bool is_random = false;  ///< a random subset of each tensor (sim/learning/random_fragments.h)
   bool is_whole() const { return count == 1; }
   bool operator==(const Slice&) const = default;
+};
+
+/// Selects radial-directional averaging (sim/learning/radial_mean.h).
+struct RadialMean {
+  std::vector<std::string> plain_for = {};  ///< layers or parameters that get the plain mean
 };
 
 class Variables {
@@ -127,6 +134,13 @@ class Variables {
   /// Declares the variable that stands for the model's buffers in exact averages. A node sends its
   /// true buffers, even if it is Byzantine, and adopting the mean overwrites them.
   Variable declare_buffers() { return add_to(buffers_, "model buffers"); }
+  /// Makes all exact averages of the variable radial-directional, in every phase.
+  void average_radially(Variable variable, const RadialMean& how) { radial_[variable] = how; }
+  /// Returns null if exact averages of the variable are plain means.
+  const RadialMean* radial_mean(Variable variable) const {
+    const auto found = radial_.find(variable);
+    return found == radial_.end() ? nullptr : &found->second;
+  }
   VariableSet of_clients() const { return of_clients_; }
   VariableSet of_nodes() const { return of_nodes_; }
   VariableSet buffers() const { return buffers_; }
@@ -170,6 +184,7 @@ class Variables {
   std::vector<Declared> declared_ = {{"model"}, {"gradient"}};
   std::size_t private_ = 0;
   VariableSet early_, of_clients_, of_nodes_, buffers_;
+  std::map<Variable, RadialMean> radial_;
 };
 
 // A Term is one summand of a linear combination: a weight times a local or a received variable.

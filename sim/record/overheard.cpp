@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <fstream>
 #include <iterator>
+#include <limits>
 #include <string>
 #include <system_error>
 
@@ -36,6 +37,13 @@ bool write_array(const fs::path& file, const std::vector<std::vector<double>>& r
   return !out.flush().fail();
 }
 
+void hide_other_fragments(std::vector<std::vector<double>>& rows,
+                          std::span<const std::uint16_t> fragment_of, std::uint16_t fragment) {
+  for (std::vector<double>& row : rows)
+    for (std::size_t column = 0; column < row.size(); ++column)
+      if (fragment_of[column] != fragment) row[column] = std::numeric_limits<double>::quiet_NaN();
+}
+
 }  // namespace
 
 fs::path MessageLog::folder_of(const topologies::Edge& edge) const {
@@ -64,9 +72,11 @@ void MessageLog::receives(const sim::Event& message) {
   const std::uint32_t step = message.tag.step;
   const std::uint32_t round = sim::number_in_step(message.kind, message.tag.round);
   const auto next = std::ranges::upper_bound(config_.pieces, step, {}, &Fragments::start);
-  const std::uint16_t pieces = message.kind == sim::EventKind::kPlain ? std::prev(next)->count : 1;
-  const std::vector<std::vector<double>> rows = swarm_.received(message.version);
-  const sim::Slice slice{static_cast<std::uint16_t>(pieces == 1 ? 0 : round % pieces), pieces};
+  const Fragments split = message.kind == sim::EventKind::kPlain ? *std::prev(next) : Fragments();
+  const sim::Slice slice{static_cast<std::uint16_t>(round % split.count), split.count,
+                         split.is_random};
+  std::vector<std::vector<double>> rows = swarm_.received(message.version);
+  if (slice.is_random) hide_other_fragments(rows, swarm_.fragments(slice.count), slice.number);
   const fs::path file = folder_of(edge) / fmt::format("{:06}-{}.npy", step, round);
   std::error_code ignored;  // a failure shows when the file is written
   fs::create_directories(file.parent_path(), ignored);

@@ -5,8 +5,9 @@
 //
 // Each message becomes a NumPy array of float64, ring.messages/3-4/000017-0.npy for round 0 of step
 // 17, with one row for each variable that it carried. If the algorithm sends fragments, the round
-// is the fragment's index, and the array holds only that fragment. All-reduces send no such
-// messages. A resumed run writes the same files again.
+// is the fragment's index, and the array holds only that fragment. For a random fragment it has
+// all columns, with NaN in the others. All-reduces send no such messages. A resumed run writes the
+// same files again.
 //
 // Errors: if an array can't be written, `failure` gives the reason and logging stops. Complexity:
 // the simulation waits for the tensors of each logged message.
@@ -30,6 +31,7 @@ class MessageLog final : public sim::ActivityObserver {
   struct Fragments {
     std::int64_t start = 0;
     std::uint16_t count = 1;
+    bool is_random = false;
   };
   using Pieces = Fragments;  // former name
   struct Config {

@@ -2,6 +2,8 @@
 
 import copy
 import os
+import pathlib
+import re
 import statistics
 import tempfile
 import unittest
@@ -96,6 +98,9 @@ class Attacks(Case):
     def test_an_attack_that_depends_on_timing_has_a_note(self) -> None:
         with self.assertWarnsRegex(Warning, "asynchronous.*numbering"):
             quadratic(cluster={"attackers": {"kind": "ipm"}}, algorithm={"kind": "swift"})
+        with self.assertWarnsRegex(Warning, "RelaySGD.*numbering"):
+            path = {"family": "path", "nodes": 16}
+            quadratic(cluster={"attackers": {"kind": "ipm"}}, algorithm={"kind": "relaysgd"}, topology=path)
         with self.assertWarnsRegex(Warning, "a custom algorithm"):
             keys = {"cluster.attackers": {"kind": "ipm"}, "run.steps": 2}
             consim.run("quadratic-ring", set=keys, rule=type("Mine", (consim.Rule,), {}))
@@ -144,12 +149,14 @@ class Attacks(Case):
 class Renumbering(Case):
     """Rotating the numbers maps a ring and a complete graph onto themselves.
 
-    Algorithms that draw random numbers by node, or are asynchronous, are only invariant in distribution.
+    Algorithms that draw random numbers by node or edge are only invariant in distribution.
     """
 
     def assert_invariant(self, algorithm: dict[str, Any], attack: str = "", late: bool = False) -> None:
+        times = [f"{us} us" for us in (1009, 1103, 1201, 1301, 1409, 3001)]  # ties are broken by node number
+
         def rotated(by: int) -> np.ndarray:
-            cluster: dict[str, Any] = {"step_time": np.roll(["1 ms"] * 5 + ["3 ms"], by).tolist()}
+            cluster: dict[str, Any] = {"step_time": np.roll(times, by).tolist()}
             if attack:
                 cluster["attackers"] = {"kind": attack, "nodes": [by]}
             if late:
@@ -172,6 +179,19 @@ class Renumbering(Case):
         for algorithm in [*algorithms, GRADIENTS, {"kind": "dsgd", "gossip_rounds": 3}]:
             for attack in ("", "alie"):
                 self.assert_invariant(algorithm, attack)
+
+    def test_algorithms_whose_attackers_depend_on_timing(self) -> None:
+        decoupled = {"kind": "decoupled_diloco", "period": 2, "radial_average": True}
+        for algorithm in ({"kind": "event_triggered"}, {"kind": "swift"}, decoupled):
+            for attack in ("", "sign_flipping"):
+                self.assert_invariant(algorithm, attack)
+
+    def test_relaysgd_on_a_reversed_path(self) -> None:
+        def trained(minima: np.ndarray, attacker: int) -> np.ndarray:
+            cluster = {"attackers": {"kind": "sign_flipping", "nodes": [attacker]}}
+            return train(minima, 5, algorithm={"kind": "relaysgd"}, topology={"family": "path"}, cluster=cluster)
+
+        self.assert_close(trained(normal(6, 16)[::-1].copy(), 5), trained(normal(6, 16), 0))
 
     def test_attacks_and_churn(self) -> None:
         # Mimic copies the first honest node, which is the same one in both numberings.
@@ -259,30 +279,49 @@ class Updates(Case):
 
 class Traffic(unittest.TestCase):
     def test_models_sent_per_node_and_step(self) -> None:
-        ring, all_reduce = {"family": "ring", "nodes": 16}, 2 * 15 / 16
-        one_model = ("dsgd", "d2", "decentlam", "qg_dsgdm", "robust_dsgd", "shatter", "sgp")
+        ring, complete = {"family": "ring", "nodes": 16}, {**COMPLETE, "nodes": 16}
+        all_reduce, size = 2 * 15 / 16, 4 * 128 * 128  # the model is one float32 matrix
+        one_model = ("dsgd", "d2", "decentlam", "gut", "qg_dsgdm", "robust_dsgd", "shatter", "sgp", "swift")
+        two_models = ("gradient_tracking", "gt_nsgdm", "momentum_tracking", "d_amsgrad", "dpa")
+        sparse, halves = {"compression": {"kind": "top_k", "fraction": 1 / 16}}, {"period": 2, "fragments": 2}
         cases: list[tuple[dict[str, Any], dict[str, Any], float]] = [
             *(({"kind": kind}, {**ring, "mixing": "lazy_metropolis"}, 2) for kind in one_model),
-            *(({"kind": kind}, ring, 4) for kind in ("gradient_tracking", "gt_nsgdm", "momentum_tracking")),
+            *(({"kind": kind}, ring, 4) for kind in two_models),
+            *(({"kind": kind, "period": 4}, ring, 2 / 4) for kind in ("local_sgd", "gasloc")),
+            *(({"kind": kind, "period": 4}, ring, all_reduce / 4) for kind in ("diloco", "fedavg")),
+            *(({"kind": kind, **halves}, ring, all_reduce / 4) for kind in ("streaming_diloco", "decoupled_diloco")),
+            *(({"kind": kind, **sparse}, ring, 2 * 2 / 16) for kind in ("choco", "deepsqueeze")),  # value and index
             ({"kind": "allreduce"}, ring, all_reduce),
-            ({"kind": "local_sgd", "period": 4}, ring, 2 / 4),
-            ({"kind": "diloco", "period": 4}, ring, all_reduce / 4),
             ({"kind": "gossip_pga", "period": 4}, ring, (3 * 2 + all_reduce) / 4),
-            ({"kind": "divshare", "copies": 2}, ring, 2),
+            ({"kind": "slowmo", "period": 4}, ring, 2 + all_reduce / 4),
+            ({"kind": "noloco", "period": 4}, {**ring, "family": "random_matching"}, 2 / 4),
+            ({"kind": "relaysgd"}, {**ring, "family": "binary_tree"}, 2 * 15 / 16 * (1 + 8 / size)),
+            ({"kind": "event_triggered", "threshold": 1e-12}, ring, 2),
+            ({"kind": "power_gossip", "rank": 2}, ring, 2 * 2 / 128),
+            ({"kind": "demo"}, complete, 15 * 4 * 32 * 12 / size),  # 32 entries of 12 bytes in each of four blocks
+            ({"kind": "sparseloco", "period": 4, **sparse}, complete, 15 * 2 / 16 / 4),
+            ({"kind": "ad_psgd"}, {**COMPLETE, "nodes": 2}, 1),  # two simultaneous requests answer each other
+            ({"kind": "gossip_learning"}, ring, 1 + 8 / size),
+            ({"kind": "divshare", "copies": 2, "fragments": 8}, ring, 2),
             (GROUPS, {"family": "base", "nodes": 16, "degree": 3}, 2 * 3 / 4 / 2),
             (GROUPS, {"family": "base", "nodes": 64, "degree": 7}, 2 * 7 / 8 / 2),
         ]
+        formulas = (pathlib.Path(__file__).parents[2] / "docs/formulas.md").read_text(encoding="utf-8")
+        self.assertEqual({case[0]["kind"] for case in cases}, set(re.findall(r"(?m)^## `(\w+)`", formulas)))
+        model, data = torch.nn.Linear(128, 128, bias=False), (torch.randn(64, 128), torch.zeros(64))
+
+        def sent(steps: int, **keys: Any) -> float:
+            keys |= {"workload": {"batch_size": 1}, "cluster": {"step_time": "1 s"}}
+            keys["run"] = {"steps": steps, "timing_only": True}
+            result = consim.run(keys, model=model, loss=loss, train=data, test=data, threads=1)
+            return float(result.table("nodes")["bytes_sent"].mean())
+
         for algorithm, topology, models in cases:
             with self.subTest(algorithm):
-                keys = {"algorithm": algorithm, "topology": topology, "cluster": {"message_size": "1 MB"}}
-                short, long = (
-                    consim.run({**keys, "workload": {"dataset": "quadratic"}, "run": {"steps": n, "timing_only": True}})
-                    .table("nodes")["bytes_sent"]
-                    .mean()
-                    for n in (8, 16)
-                )
-                # The difference leaves out the initial average. Push-sum adds a few bytes for its weight.
-                self.assertAlmostEqual((long - short) / 8e6, models, delta=1e-4)
+                short, long = (sent(steps, algorithm=algorithm, topology=topology) for steps in (8, 16))
+                weights = 2 * 8 / size if algorithm["kind"] == "sgp" else 0
+                # The difference leaves out the initial average. All sizes are whole bytes, so it is exact.
+                self.assertEqual((long - short) / 8 / size, models + weights)
 
 
 if __name__ == "__main__":

@@ -152,6 +152,9 @@ FEATURES = {
     "churn_with_loss": (GOSSIPS + AVERAGES, DROPS, CHURN),
     "byzantine_clients": (GOSSIPS + AVERAGES + QUORUMS + TARGETS, LOSSES, ATTACKS, CLIENTS),
     "byzantine_control": (TARGETS, LOSSES, ATTACKS),
+    "fragments": (['kind = "shatter", fragments = 3, random_fragments = true',
+                   'kind = "divshare", fragments = 3, random_fragments = true, drop_stale = true',
+                   'kind = "decoupled_diloco", period = 4, fragments = 2, radial_average = true'], LOSSES),
 }
 
 

@@ -21,10 +21,17 @@ description::Part<DecoupledDiLoCo::Config> DecoupledDiLoCo::Config::part() {
                 .former = {spelled("kept")}})
           .add(&Config::quorum, number({.above = 0, .most = 1}),
                {.name = "quorum", .doc = "fraction of the nodes that an average waits for"})
-          .add(
-              &Config::grace, duration(Zero::kAllowed),
-              {.name = "grace",
-               .doc = "how long an average waits for the remaining nodes once the quorum is met"})};
+          .add(&Config::grace, duration(Zero::kAllowed),
+               {.name = "grace",
+                .doc = "how long an average waits for the remaining nodes once the quorum is met"})
+          .add(&Config::radial_average, optional(flag(), "off"),
+               {.name = "radial_average",
+                .doc = "average the norms and the directions of the pseudo-gradients separately, "
+                       "as published"})
+          .add(&Config::plain_average_for, list_of(any_text()),
+               {.name = "plain_average_for",
+                .doc = "names of layers or parameters that `radial_average` leaves out, usually "
+                       "the embeddings"})};
 }
 
 DecoupledDiLoCo::DecoupledDiLoCo(const Config& config, Variables& variables)
@@ -35,6 +42,9 @@ DecoupledDiLoCo::DecoupledDiLoCo(const Config& config, Variables& variables)
               .parts = config.parts,
               .delay = 1,
               .kept = config.kept},
-             variables) {}
+             variables) {
+  if (config.radial_average.value_or(false))
+    variables.average_radially(outer_.moved(), {config.plain_average_for});
+}
 
 }  // namespace consim::sim

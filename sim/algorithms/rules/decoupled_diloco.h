@@ -9,13 +9,20 @@
 //   Variables variables;
 //   AsyncGossip run(DecoupledDiLoCo::Config{.quorum = 0.5}.make(variables), w, {.steps = 1000});
 //
-// Traffic: an all-reduce of 1/P of the model every H steps. The published method aggregates on a
-// server, and adapts the grace period automatically. Secondary sources report that it also averages
-// the norms and the directions of the pseudo-gradients separately, which consim doesn't do.
-// Source: douillard2026decoupled.
+// With `radial_average`, the norms and the directions of the pseudo-gradients are averaged
+// separately (sim/learning/radial_mean.h), so that the outer step doesn't shrink as nodes are
+// added. This applies to each tensor's part of the fragment, except in the layers
+// `plain_average_for`.
+//
+// Traffic: an all-reduce of 1/P of the model every H steps. If that takes longer than H steps, the
+// nodes average less often. The published method aggregates on a server, keeps tensors whole, and
+// adapts the grace period automatically. Source: douillard2026decoupled.
 #pragma once
 
 #include <memory>
+#include <optional>
+#include <string>
+#include <vector>
 
 #include "base/description/forward.h"
 #include "base/time.h"
@@ -34,6 +41,8 @@ class DecoupledDiLoCo final : public Rule {
     double kept = 0.5;                 ///< κ, the key `local_weight`
     double quorum = 0.5;               ///< fraction of the nodes
     base::Duration grace = {};
+    std::optional<bool> radial_average = {};  ///< unset: false, with a note
+    std::vector<std::string> plain_average_for = {};
     bool operator==(const Config&) const = default;
     static description::Part<Config> part();
     std::unique_ptr<const Rule> make(Variables& variables) const {

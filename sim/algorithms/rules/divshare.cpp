@@ -16,7 +16,15 @@ description::Part<DivShare::Config> DivShare::Config::part() {
               .add(&Config::copies, integer<int>(1, 1000),
                    {.name = "copies",
                     .doc = "number of neighbors J that receive each fragment in a step; capped at "
-                           "the degree"})};
+                           "the degree"})
+              .add(&Config::random_fragments, flag(),
+                   {.name = "random_fragments",
+                    .doc = "make each fragment a random subset of every tensor, as published, "
+                           "instead of a contiguous range"})
+              .add(&Config::drop_stale, optional(flag(), "off"),
+                   {.name = "drop_stale",
+                    .doc = "drop the fragments that are still queued when the next ones are ready, "
+                           "as published"})};
 }
 
 std::optional<Refusal> DivShare::refused_topology(const topologies::Topology& topology) const {

@@ -10,12 +10,16 @@
 //
 //   AsyncGossip run(std::make_unique<DivShare>(DivShare::Config()), w, {.steps = 1000});
 //
-// On a complete graph, this is the published method, except that it uses J = ⌈log₂ n⌉ and drops
-// queued fragments when newer ones are ready, whereas consim sends them all. On slow links, it
-// thus counts more traffic than they carry. Source: biswas2025divshare.
+// With `drop_stale`, a node sends its fragments one at a time in random order, and drops those that
+// are still queued when its step ends (sim/kernel/send_queues.h). Otherwise they pile up on a slow
+// link, and all count as traffic. With `random_fragments`, a fragment is a random subset of each
+// tensor instead of a contiguous range. The published method has both, on a complete graph with
+// J = ⌈log₂ n⌉. It also aborts the fragment in transit, which consim completes.
+// Source: biswas2025divshare.
 #pragma once
 
 #include <memory>
+#include <optional>
 
 #include "base/description/forward.h"
 #include "sim/algorithms/rule.h"
@@ -28,6 +32,8 @@ class DivShare final : public Rule {
     static constexpr bool kFixedExchanges = true;
     int pieces = 10;  ///< K, the key `fragments`
     int copies = 1;   ///< J
+    bool random_fragments = false;
+    std::optional<bool> drop_stale = {};  ///< unset: false, with a note on slow links
     bool operator==(const Config&) const = default;
     static description::Part<Config> part();
     std::unique_ptr<const Rule> make(Variables&) const { return std::make_unique<DivShare>(*this); }
@@ -36,7 +42,8 @@ class DivShare final : public Rule {
   explicit DivShare(const Config& config) : config_(config) {}
   Mixing mixing() const override {
     return RandomPieces{static_cast<std::uint32_t>(config_.pieces),
-                        static_cast<std::uint32_t>(config_.copies)};
+                        static_cast<std::uint32_t>(config_.copies), config_.random_fragments,
+                        config_.drop_stale.value_or(false)};
   }
   std::optional<Refusal> refused_topology(const topologies::Topology& topology) const override;
   void adapt(const RuleStep&, Outbox& outbox) const override { outbox.apply(); }

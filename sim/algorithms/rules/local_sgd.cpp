@@ -33,7 +33,8 @@ std::optional<Refusal> GroupSgd::refused_topology(const topologies::Topology& to
   const std::string expected =
       "with group_all_reduce, a fixed or periodic topology of groups, such as \"base\" on a power "
       "of degree + 1 nodes";
-  if (topology.mixing.period() == 0) return Refusal{"a graph that is drawn anew", expected};
+  if (topology.mixing.period() == 0)
+    return Refusal{"a graph that is resampled in each round", expected};
   for (const topologies::MixingMatrix& w : topology.mixing.rounds())
     for (NodeId node = 0; node < w.nodes(); ++node)
       if (!averages_its_group(w, node))

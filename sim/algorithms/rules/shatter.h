@@ -9,14 +9,17 @@
 //
 //   Gossip run(std::make_unique<Shatter>(16), epidemic, {.steps = {0, 1000}});
 //
-// Source: biswas2025noiseless. Checked against the authors' code (sacs-epfl/shatter), which differs
-// in two ways. It draws one regular graph on nK virtual nodes, so that a node receives each
-// fragment a random number of times and takes the plain mean; the W_k here mix faster. Its
-// fragments are random subsets of each tensor, whereas they are contiguous here. `divshare` is an
-// asynchronous counterpart.
+// Two keys select what the authors' code does. With `virtual_nodes`, each step draws one regular
+// graph on nK virtual nodes, so that a node receives each fragment a random number of times and
+// takes the plain mean (topologies/virtual_nodes.h). This mixes more slowly, and preserves the
+// average only in expectation. A fragment crosses the network once per receiving node; hops between
+// a node and its virtual nodes are free. With `random_fragments`, a fragment is a random subset of
+// each tensor instead of a contiguous range. `divshare` is an asynchronous counterpart.
+// Source: biswas2025noiseless.
 #pragma once
 
 #include <memory>
+#include <optional>
 
 #include "base/description/forward.h"
 #include "sim/algorithms/rule.h"
@@ -28,20 +31,24 @@ class Shatter final : public Rule {
   struct Config {
     static constexpr bool kFixedExchanges = true;
     int pieces = 8;  ///< K, the key `fragments`
+    bool random_fragments = false;
+    std::optional<bool> virtual_nodes = {};  ///< unset: false, with a note
     bool operator==(const Config&) const = default;
     static description::Part<Config> part();
-    std::unique_ptr<const Rule> make(Variables&) const {
-      return std::make_unique<Shatter>(static_cast<std::uint16_t>(pieces));
-    }
+    std::unique_ptr<const Rule> make(Variables&) const { return std::make_unique<Shatter>(*this); }
   };
 
   /// Requires pieces >= 1.
-  explicit Shatter(std::uint16_t pieces) : pieces_(pieces) {}
-  Mixing mixing() const override { return ByPieces{pieces_}; }
+  explicit Shatter(std::uint16_t pieces) : pieces_{pieces} {}
+  explicit Shatter(const Config& config)
+      : pieces_{static_cast<std::uint16_t>(config.pieces), config.random_fragments,
+                config.virtual_nodes.value_or(false)} {}
+  Mixing mixing() const override { return pieces_; }
+  std::optional<Refusal> refused_topology(const topologies::Topology& topology) const override;
   void adapt(const RuleStep&, Outbox& outbox) const override { outbox.apply(); }
 
  private:
-  std::uint16_t pieces_;
+  ByPieces pieces_;
 };
 
 }  // namespace consim::sim

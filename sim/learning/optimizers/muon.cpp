@@ -5,6 +5,7 @@
 #include <cmath>
 
 #include "base/description/tagged.h"
+#include "sim/learning/layer_names.h"
 #include "sim/learning/optimizers/adam.h"
 
 namespace consim::sim {
@@ -80,8 +81,7 @@ description::Part<Muon> Muon::part() {
 }
 
 bool Muon::leaves_to_adamw(const std::string& parameter) const {
-  return std::ranges::any_of(adamw_for,
-                             [&](const std::string& name) { return selects(name, parameter); });
+  return is_in_layers(adamw_for, parameter);
 }
 
 std::vector<Elementwise> Muon::work() const {

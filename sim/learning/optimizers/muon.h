@@ -46,10 +46,6 @@ struct Muon {
     double flops = 0, numbers = 0;
     std::int64_t products = 0;
   };
-  /// Whether `name` is the parameter's name, or that of a layer that contains it.
-  static bool selects(const std::string& name, const std::string& parameter) {
-    return parameter == name || parameter.starts_with(name + ".");
-  }
   /// Whether `adamw_for` selects the parameter.
   bool leaves_to_adamw(const std::string& parameter) const;
   static MatrixWork matrix_work(std::int64_t rows, std::int64_t columns);
