@@ -273,7 +273,7 @@ class Calibration {
     for (const std::string& key : options_.keys)
       if (are_all_reduces_ && !key.starts_with("cluster.network."))
         reject_option("--fit", "the times of nccl-tests don't determine " + key,
-                      "expected a key of [cluster.network]");
+                      "expected a key of [cluster.network], such as cluster.network.bandwidth");
   }
 
   // Rejects a key that doesn't change the times, or only in a way that the other keys can imitate.

@@ -39,7 +39,14 @@ class NcclLog {
     if (is_header(words)) return start_run(words);
     if (words[0] == "#") return read_comment(words);
     if (!names_.empty() && words[0].find_first_not_of("0123456789") == std::string::npos)
-      read_row(words);
+      return read_row(words);
+    const auto is_reduction = [](const std::string& word) {
+      return word == "sum" || word == "prod" || word == "min" || word == "max" || word == "avg";
+    };
+    if (!names_.empty() && words.size() >= names_.size() &&
+        std::ranges::any_of(words, is_reduction))
+      notes_.insert(
+          fmt::format("ignored line {}, which seems to hold a row after other text", line_));
   }
 
   MeasuredSteps result() {
@@ -156,7 +163,12 @@ std::optional<MeasuredSteps> read_nccl_tests(const std::string& path, const std:
   if (text.find("busbw") == std::string::npos) return std::nullopt;
   std::vector<NcclLog::Words> lines;
   std::istringstream stream(text);
-  for (std::string line; std::getline(stream, line);) lines.push_back(NcclLog::split(line));
+  for (std::string line; std::getline(stream, line);) {
+    constexpr std::string_view kTag = "]<stdout>:";  // from mpirun --tag-output
+    if (const std::size_t tag = line.find(kTag); line.starts_with('[') && tag != std::string::npos)
+      line.erase(0, tag + kTag.size());
+    lines.push_back(NcclLog::split(line));
+  }
   if (std::ranges::none_of(lines, NcclLog::is_header)) return std::nullopt;
   NcclLog log(path, nodes);
   for (const NcclLog::Words& words : lines) log.read(words);

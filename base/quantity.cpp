@@ -27,22 +27,55 @@ constexpr std::array kByteUnits = {
 constexpr std::array kBandwidthUnits = {
     Unit{"Gbit/s", 1.25e8}, Unit{"Mbit/s", 1.25e5}, Unit{"kbit/s", 125.0}, Unit{"GB/s", 1e9},
     Unit{"MB/s", 1e6},      Unit{"kB/s", 1e3},      Unit{"bit/s", 0.125},  Unit{"B/s", 1.0}};
-constexpr std::array kBitsPerSecond = {Unit{"Gbps", 1.25e8}, Unit{"Mbps", 1.25e5},
-                                       Unit{"kbps", 125.0}, Unit{"bps", 0.125}};
+// These are read but never printed.
+constexpr std::array kOtherBandwidthUnits = {Unit{"TB/s", 1e12},   Unit{"Tbit/s", 1.25e11},
+                                             Unit{"Gbps", 1.25e8}, Unit{"Mbps", 1.25e5},
+                                             Unit{"kbps", 125.0},  Unit{"bps", 0.125}};
 constexpr std::array kFlopUnits = {Unit{"TFLOP/s", 1e12}, Unit{"GFLOP/s", 1e9},
                                    Unit{"MFLOP/s", 1e6}, Unit{"FLOP/s", 1.0}};
 
 // Alternative spellings of units. Lowercase b means bits, uppercase B means bytes.
-constexpr std::pair<std::string_view, std::string_view> kOtherNames[] = {
-    {"µs", "us"},         {"μs", "us"},           {"usec", "us"},     {"microseconds", "us"},
-    {"msec", "ms"},       {"milliseconds", "ms"}, {"nsec", "ns"},     {"nanoseconds", "ns"},
-    {"sec", "s"},         {"secs", "s"},          {"second", "s"},    {"seconds", "s"},
-    {"mins", "min"},      {"minute", "min"},      {"minutes", "min"}, {"hr", "h"},
-    {"hrs", "h"},         {"hour", "h"},          {"hours", "h"},     {"byte", "B"},
-    {"bytes", "B"},       {"KB", "kB"},           {"KB/s", "kB/s"},   {"kb/s", "kbit/s"},
-    {"Kb/s", "kbit/s"},   {"Kbit/s", "kbit/s"},   {"Kbps", "kbit/s"}, {"Mb/s", "Mbit/s"},
-    {"MBit/s", "Mbit/s"}, {"mbit/s", "Mbit/s"},   {"Gb/s", "Gbit/s"}, {"GBit/s", "Gbit/s"},
-    {"gbit/s", "Gbit/s"}, {"GbE", "Gbit/s"},      {"MBps", "MB/s"},   {"GBps", "GB/s"}};
+constexpr std::pair<std::string_view, std::string_view> kOtherNames[] = {{"µs", "us"},
+                                                                         {"μs", "us"},
+                                                                         {"usec", "us"},
+                                                                         {"microseconds", "us"},
+                                                                         {"msec", "ms"},
+                                                                         {"milliseconds", "ms"},
+                                                                         {"nsec", "ns"},
+                                                                         {"nanoseconds", "ns"},
+                                                                         {"sec", "s"},
+                                                                         {"secs", "s"},
+                                                                         {"second", "s"},
+                                                                         {"seconds", "s"},
+                                                                         {"mins", "min"},
+                                                                         {"minute", "min"},
+                                                                         {"minutes", "min"},
+                                                                         {"hr", "h"},
+                                                                         {"hrs", "h"},
+                                                                         {"hour", "h"},
+                                                                         {"hours", "h"},
+                                                                         {"byte", "B"},
+                                                                         {"bytes", "B"},
+                                                                         {"KB", "kB"},
+                                                                         {"KB/s", "kB/s"},
+                                                                         {"kb/s", "kbit/s"},
+                                                                         {"Kb/s", "kbit/s"},
+                                                                         {"Kbit/s", "kbit/s"},
+                                                                         {"Kbps", "kbit/s"},
+                                                                         {"Mb/s", "Mbit/s"},
+                                                                         {"MBit/s", "Mbit/s"},
+                                                                         {"mbit/s", "Mbit/s"},
+                                                                         {"Gb/s", "Gbit/s"},
+                                                                         {"GBit/s", "Gbit/s"},
+                                                                         {"gbit/s", "Gbit/s"},
+                                                                         {"GbE", "Gbit/s"},
+                                                                         {"MBps", "MB/s"},
+                                                                         {"GBps", "GB/s"},
+                                                                         {"Kbits/sec", "kbit/s"},
+                                                                         {"Mbits/sec", "Mbit/s"},
+                                                                         {"Gbits/sec", "Gbit/s"},
+                                                                         {"GFLOPS", "GFLOP/s"},
+                                                                         {"TFLOPS", "TFLOP/s"}};
 
 std::string_view usual_name(std::string_view unit) {
   const auto* other =
@@ -138,7 +171,7 @@ std::optional<Bytes> parse_bytes(std::string_view text) {
 
 std::optional<Bandwidth> parse_bandwidth(std::string_view text) {
   auto value = parse_with(text, kBandwidthUnits);
-  if (!value) value = parse_with(text, kBitsPerSecond);
+  if (!value) value = parse_with(text, kOtherBandwidthUnits);
   if (!value || !positive_and_finite(*value)) return std::nullopt;
   return Bandwidth{*value};
 }

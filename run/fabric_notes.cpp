@@ -16,9 +16,9 @@ std::vector<std::string> region_notes(const sim::RegionFabric& fabric,
   const auto is_faster = [&](const std::optional<double>& rate) {
     return rate > limit.bytes_per_second;
   };
-  if (!fabric.shared && std::ranges::any_of(fabric.bytes_per_second, is_faster))
+  if (std::ranges::any_of(fabric.bytes_per_second, is_faster))
     notes.push_back("some bandwidths exceed that of the hosts' link, " + base::to_string(limit) +
-                    "; set cluster.network.bandwidth to raise it");
+                    ", which limits each message; set cluster.network.bandwidth to raise it");
   return notes;
 }
 

@@ -136,6 +136,34 @@ std::string buffers_note(const std::string& key, const FedAvg::Config& config,
   return key + ": buffers such as batch-norm statistics stay on each node; set it to send them";
 }
 
+// Rounds restart with each stretch of phases and each change of membership.
+bool is_evaluated_within_round(const Assembly& parts, std::size_t phase, std::int64_t period) {
+  std::size_t first = phase;
+  while (first > 0 && continues(parts, first)) --first;
+  const sim::Members members(parts.machine.cluster.nodes, parts.machine.cluster.stays);
+  const auto is_within = [&](std::int64_t steps) {
+    return (steps - std::max(parts.phases[first].start, members.last_change(steps - 1))) % period !=
+           0;
+  };
+  const std::int64_t end = parts.end_of(phase), every = parts.plan.evaluate_every;
+  if (end == parts.plan.steps && is_within(end)) return true;
+  if (every == 0) return false;
+  for (std::int64_t k = parts.phases[phase].start / every + 1; k * every <= end; ++k)
+    if (is_within(k * every)) return true;
+  return false;
+}
+
+std::string evaluation_note(const std::string& key, const Assembly& parts, std::size_t phase) {
+  const int period = fedavg_of(parts.phases[phase])->period;
+  if (!weights_by_samples(parts.phases[phase]) || parts.shard_sizes.empty() ||
+      !is_evaluated_within_round(parts, phase, period))
+    return "";
+  return fmt::format(
+      "{}: the run is evaluated or ends within a round, where the averaged model is the unweighted "
+      "mean; make run.steps and run.evaluate_every_steps multiples of the period, {}",
+      key, period);
+}
+
 std::vector<std::string> fedavg_notes(const Scenario& scenario, const Assembly& parts,
                                       std::size_t i) {
   const FedAvg::Config* config = fedavg_of(parts.phases[i]);
@@ -143,6 +171,7 @@ std::vector<std::string> fedavg_notes(const Scenario& scenario, const Assembly& 
   const std::string table = algorithm_key(scenario, i) + ".";
   if (!scenario.run.timing_only)
     return {weights_note(table + "weights", *config, parts),
+            evaluation_note(table + "weights", parts, i),
             optimizer_note(table + "optimizer_state", *config, parts),
             buffers_note(table + "average_buffers", *config, parts)};
   std::vector<std::string> notes;

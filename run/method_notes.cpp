@@ -79,7 +79,9 @@ void require_layers(const std::string& key, const std::vector<std::string>& name
       reject_method(key,
                     fmt::format("\"{}\" names no {} of the model", name,
                                 min_rank > 1 ? "matrix" : "parameter"),
-                    fmt::format("layers or parameters among [{}]", fmt::join(tensors, ", ")));
+                    fmt::format("layers or parameters among [{}]; frozen ones aren't listed, and "
+                                "tied ones only under their first name",
+                                fmt::join(tensors, ", ")));
 }
 
 // Returns the name of the first matrix that is named like an embedding, or an empty string.

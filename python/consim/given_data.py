@@ -157,7 +157,7 @@ def _problem_with(data: Any, is_table: bool, needs_pairs: bool) -> str:
     if is_per_node(data):
         return "found several datasets; expected one here; local_test= takes a test set for each node"
     if isinstance(data, Mapping) and any(_is_dataset(one) for one in data.values()):
-        some = ", ".join(map(repr, list(data)[:5]))
+        some = ", ".join(map(repr, list(data)[:5])) + (", …" if len(data) > 5 else "")
         return f"found a dict of datasets; expected one of them: {some}; datasets for the nodes go in a list"
     if is_table and needs_pairs and not is_pair(data):
         found = f"{len(data)} arrays" if isinstance(data, tuple) else type(data).__name__

@@ -138,6 +138,7 @@ class Identity:
         if rule is not None:
             found = describe(rule)
             signals = {"rule": found.values, "rule.code": found.code, "paths": found.paths}
+            signals["environment"] = Signal(short_hash(map(repr, sorted(found.environment.items()))))
             self.rule = _Part(rule._name(), signals, functools.partial(legacy_identity.rule_name, rule), self.version)
 
     def probe(self, stored: Iterable[Labels] = ()) -> None:

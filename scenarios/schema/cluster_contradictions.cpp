@@ -151,9 +151,12 @@ class ClusterContradictions : private Inspection {
       if (own == nullptr) names.insert(std::get<std::string>(choice));
       if (own != nullptr && !own->supports(cluster.precision)) return reject(own->description);
     }
-    for (const std::string& name : names)
-      if (!sim::is_profile_path(name) && !sim::load_device(name).supports(cluster.precision))
-        return reject(name);
+    for (const std::string& name : names) {
+      try {
+        if (!sim::load_device(name).supports(cluster.precision)) return reject(name);
+      } catch (const base::InputError&) {  // check_profile reports it
+      }
+    }
   }
 
   template <class Profile>

@@ -79,15 +79,15 @@ FileGraph read_link_column(const LinkColumn& column, const std::string& header,
       path, {.directed = false, .number = {header, parse, std::string(column.allowed)}});
 }
 
-// Returns whether all values of a column are valid.
+// Returns whether any value of a column is valid.
 bool is_readable(const LinkColumn& column, const std::string& header, const std::string& path) {
-  base::AllProblems problems;
-  bool is_read = false;
-  problems.of([&] {
-    read_link_column(column, header, path);
-    is_read = true;
-  });
-  return is_read;
+  bool found = false;
+  const auto look = [&](std::string_view text) {
+    found |= column.parse(text).has_value();
+    return std::optional(0.0);
+  };
+  topologies::read_graph_file(path, true, {header, look, ""});
+  return found;
 }
 
 // Returns a property of each link (NaN where it is missing), or nothing if no link has it. Removes
@@ -106,7 +106,8 @@ std::vector<double> link_values(const LinkColumn& column, FileGraph& survey, Fab
   std::erase(survey.unread, read);
   fabric.has_other_headers |= name != column.name;
   if (header.empty())
-    fabric.notes.push_back(fmt::format("\"{}\" is read as the {}", read, column.name));
+    fabric.notes.push_back(
+        fmt::format("\"{}\" is read as the {} in each direction", read, column.name));
   if (const auto missing =
           std::ranges::count_if(file.weights, [](double x) { return std::isnan(x); }))
     fabric.notes.push_back(fmt::format("the {} is missing for {} of {} links, which get {}",

@@ -25,6 +25,7 @@ struct RegionTable {
   TextRow names = {};      // empty if the regions are only numbered
   std::string unit = {};   // from a title or the top-left cell
   std::string title = {};  // the text of both
+  std::string note = {};
 };
 
 [[noreturn]] void reject_matrix(std::string what, std::string allowed) {
@@ -54,7 +55,8 @@ void reorder_regions(std::vector<TextRow>& rows, const TextRow& from, const Text
         std::ranges::find(from, lowercase_name(name), lowercase_name) - from.begin());
     if (place == from.size() || std::ranges::count(places, place) > 0)
       reject_matrix(fmt::format("the region \"{}\" is missing or repeated", name),
-                    "expected the same names in the rows and columns of both matrices");
+                    "expected the same names in the rows and columns of both matrices; for a list "
+                    "of links, use kind = \"file\"");
     places.push_back(place);
   }
   const std::vector<TextRow> old = rows;
@@ -74,8 +76,39 @@ void require_square(const std::vector<TextRow>& rows) {
           "expected a square matrix; for a list of links, use kind = \"file\"");
 }
 
+// Returns a unit that is in brackets, follows "in" or ends a single word. Otherwise, the title
+// "between eu and us" would have one.
+std::string unit_of_title(std::string_view text, const LinkColumn& column) {
+  for (std::size_t open = 0; (open = text.find_first_of("([", open)) != std::string_view::npos;) {
+    ++open;
+    const std::string_view inside = text.substr(open, text.find_first_of("()[]", open) - open);
+    if (std::string unit = unit_of_title(inside, column); !unit.empty()) return unit;
+  }
+  const std::size_t space = text.rfind(' ');
+  if (space == std::string_view::npos) return column.unit_in(text);
+  const std::string before = ' ' + lowercase_name(text.substr(0, space));
+  return before.ends_with(" in") ? column.unit_in(text) : "";
+}
+
+// Whether the comma might separate thousands, as in "1,200".
+bool may_group_thousands(std::string_view text) {
+  const std::size_t comma = text.find_first_not_of("0123456789");
+  if (comma == 0 || comma > 3 || text[comma] != ',' || text[0] == '0') return false;
+  return std::min(text.find_first_not_of("0123456789", comma + 1), text.size()) == comma + 4;
+}
+
+// The first row of a lower triangle without a diagonal has no values, like a title.
+void reject_empty_first_row(const RegionTable& table) {
+  const TextRow& first = table.rows.front();
+  if (table.title.empty() || table.names.empty() || !table.unit.empty()) return;
+  if (is_missing_entry(first[0]) || plain_entry(first[0]) == 0.0) return;
+  if (std::ranges::all_of(std::span(first).subspan(1), is_missing_entry))
+    reject_matrix("the first line may be a title or a region without values",
+                  "expected a header with the regions' names");
+}
+
 void add_title(RegionTable& table, const std::string& text, const LinkColumn& column) {
-  if (table.unit.empty()) table.unit = column.unit_in(text);
+  if (table.unit.empty()) table.unit = unit_of_title(text, column);
   table.title += ' ' + lowercase_name(text);
 }
 
@@ -90,7 +123,12 @@ RegionTable read_region_rows(const std::string& path, const LinkColumn& column) 
   RegionTable table;
   for (base::TextTable lines(text); lines.next();) {
     TextRow row;
-    for (const auto& field : lines.row()) row.push_back(lines.with_point(field.text));
+    for (const auto& field : lines.row()) {
+      row.push_back(lines.with_point(field.text));
+      if (may_group_thousands(field.text) && row.back() != field.text)
+        table.note =
+            fmt::format("the comma in \"{}\" is read as a decimal comma", field.text.substr(0, 60));
+    }
     if (!table.rows.empty() || !is_region_name(row[0]) ||
         !std::ranges::all_of(std::span(row).subspan(1), &std::string::empty))
       table.rows.push_back(std::move(row));
@@ -130,9 +168,13 @@ RegionTable read_region_table(const std::string& path, const LinkColumn& column)
       row.erase(row.begin());
     }
   require_square(rows);
-  if (above.empty()) return table;
+  if (above.empty()) {
+    reject_empty_first_row(table);
+    return table;
+  }
   if (above.size() == rows.size() + 1 && !table.names.empty()) {
-    if (std::string unit = column.unit_in(above[0]); !unit.empty()) table.unit = std::move(unit);
+    if (std::string unit = unit_of_title(above[0], column); !unit.empty())
+      table.unit = std::move(unit);
     add_title(table, above[0], column);
     above.erase(above.begin());
   }
@@ -168,6 +210,7 @@ class RegionReader {
     if (&column_ == &kLatencyColumn && !fabric_.round_trip && suggests_round_trips(table_))
       fabric_.notes.emplace_back(
           "the latencies are read as one-way; if they are round-trip times, set round_trip = true");
+    if (!table_.note.empty()) fabric_.notes.push_back(table_.note);
     if (mirrored_ > 0)
       fabric_.notes.push_back(fmt::format(
           "{} missing {} values are taken from the opposite direction", mirrored_, column_.name));

@@ -26,7 +26,7 @@ LAYOUTS = [
     ("size count type redop time algbw busbw error time algbw busbw error", "{0} 1 float sum {1} N/A {1} N/A", 1e-6),
     (
         "size count type redop root time algbw busbw #wrong time algbw busbw #wrong",
-        "{0} 1 float sum -1 {1} 0 {1} 0",
+        "{0} 1 float sum -1 {1} 0 9 9 9 0",  # the in-place times differ
         1e-6,
     ),
 ]
@@ -154,6 +154,12 @@ class PipelinedRing(program.ProgramTest):
             found = json.loads(self.run_ok(*self.calibrate(text, NETWORK + "latency", NETWORK + "bandwidth")).stdout)
             self.assertEqual(len(found["differences"]), 28)
             self.assertLess(max(map(abs, found["differences"])), 2e-3)  # fitted values have four digits
+
+    def test_tags_of_mpirun_are_skipped_and_a_hidden_row_is_noted(self):
+        text = nccl_output(LAYOUTS[2]).replace("Parallel\n", "Parallel ", 1)
+        done = self.run_ok(*self.calibrate("".join(f"[1,0]<stdout>:{line}\n" for line in text.splitlines())))
+        self.assertEqual(len(json.loads(done.stdout)["differences"]), 13)
+        self.assertIn("ignored line 11", done.stderr)
 
     def test_undetermined_keys_and_other_collectives_are_rejected(self):
         text = nccl_output(LAYOUTS[2])

@@ -220,6 +220,11 @@ class Training(unittest.TestCase):
         self.assertIn("inherits another client's optimizer state", notes)
         self.assertIn("inherits the rule's variables own from", run(scenario(), rule=Scaffold(None))[1])
 
+    def test_an_unweighted_evaluation_within_a_round_gets_a_note(self) -> None:
+        for steps, every, is_noted in ((12, 6, False), (13, 6, True), (12, 4, True)):
+            keys = {**scenario(weights="samples"), "run": {"steps": steps, "evaluate_every_steps": every}}
+            self.assertEqual("within a round" in run(keys)[1], is_noted)
+
     def test_optimizer_state_has_an_effect_if_any_phase_has_momentum(self) -> None:
         keys = scenario(optimizer_state="fresh")
         self.assertIn("optimizer_state has no effect", run(keys)[1])

@@ -328,6 +328,16 @@ class StoredResults(unittest.TestCase):
             resumed = run("nn.init.zeros_(model.weight)", **how)
         self.assertEqual(resumed.summary["trajectory_hash"], run().summary["trajectory_hash"])
 
+    def test_a_changed_environment_variable_of_a_rule_gets_a_warning(self):
+        text = "import os\nclass rule(consim.Rule):\n def leaves_out(self, step): return os.environ['SKIP'] == 'yes'"
+        how = {"rule": program(text)["rule"], "set": {"run.steps": 2}, "output": self.folder / "run.h5", "resume": True}
+        self.addCleanup(os.environ.pop, "SKIP")
+        os.environ["SKIP"] = "no"
+        consim.run("quadratic-ring", **how)
+        os.environ["SKIP"] = "yes"
+        with self.assertWarnsRegex(UserWarning, "environment variables"):
+            consim.run("quadratic-ring", **how)
+
     def test_a_worker_reports_that_it_runs_something_else(self):
         with concurrent.futures.ThreadPoolExecutor(2) as pool, torch.autocast("cpu", torch.bfloat16):
             with self.assertWarnsRegex(UserWarning, "a worker of the executor finds differences in the torch.autocast"):

@@ -63,6 +63,9 @@ class FabricFiles(InFolder):
             (links("latency (ms),bandwidth", "50,100 Mbit/s"), ""),
             (links("bandwidth_mbps,Delay in ms", "100,50"), ""),
             (links("Bandwidth [Gbit/s],latency_s", "0.1,0.05").replace(",", ";").replace(".", ","), ""),
+            (links("latency,bandwidth", "50 ms,100 Mbits/sec"), ""),
+            ("from to latency bandwidth\n1 a b 50ms 100Mbps\n2 b c 50ms 100Mbps\n3 c a 50ms 100Mbps\n", "first field"),
+            ('graph { a [latency="1 s"]; edge [delay="50 ms", capacity="100 Mbps"]; a--b--c--a }', "of nodes"),
             ("Our links\n" + links("latency,bandwidth", values), "not read: the title"),
             (links("latency,bandwidth,loss", values + ",0.1"), 'not read: "loss"'),
             (links("latency,bandwidth,delay", values + ",1 s"), 'not read: "delay"'),
@@ -91,6 +94,7 @@ class FabricFiles(InFolder):
 
     def test_errors_name_the_cause(self) -> None:
         for text, cause in (
+            (links("bandwidth,delay", "1 Gbps,50 ms") + "c,d,1 Gbps,7\n", "expected a duration"),
             (links("latency", "50"), "expected a duration"),
             (links("latency", "50 ms") + "b,a,60 ms\n", "same value in both directions"),
             (links("latency", "50 ms") + "a,b,50 ms\n", "several links"),
@@ -121,6 +125,23 @@ class Regions(InFolder):
         path = self.write("RTT (ms),a,b\na,0,40\nb,40,0\n")
         self.assertIn("round_trip = true", self.check(0.04 + 0.001, 2, latency=path))
         self.assertEqual(self.check(0.02 + 0.001, 2, latency=path, round_trip=True), "")
+
+    def test_the_last_word_of_a_title_is_no_unit(self) -> None:
+        matrix = "\n,eu,us\neu,0,40\nus,40,0\n"
+        for title in ("Latency (ms) averaged over 60 s", "Latency (median of 24 h) in ms", "Latency [in ms]"):
+            self.check(0.04 + 0.001, 2, latency=self.write(title + matrix))
+        with self.assertRaisesRegex(consim.InputError, "latency_unit"):
+            self.check(0, 2, latency=self.write("Latency between eu and us" + matrix))
+
+    def test_a_comma_that_may_separate_thousands_gets_a_note(self) -> None:
+        path = self.write("ms\ta\tb\na\t0\t1,200\nb\t1,200\t0\n")
+        self.assertIn('"1,200" is read as a decimal comma', self.check(0.0012 + 0.001, 2, latency=path))
+
+    def test_a_lower_triangle_needs_a_header(self) -> None:
+        triangle = "a,,,\nb,10,,\nc,30,20,\n"
+        self.check(0.03 + 0.001, 3, latency=self.write("ms,a,b,c\n" + triangle))
+        with self.assertRaisesRegex(consim.InputError, "a title or a region"):
+            self.check(0, 3, latency=self.write(triangle), latency_unit="ms")
 
     def test_messages_take_no_detour(self) -> None:
         self.check(0.1 + 0.001, 3, latency=[[0, 1, 100], [1, 0, 1], [100, 1, 0]], latency_unit="ms")
@@ -187,6 +208,8 @@ class OtherFiles(InFolder):
             ("g.txt", "A,+X B,+Y 2.5\nB,+Y C,+Z 2\nC,+Z A,+X 4\n", " 3 nodes, 3 edges"),
             ("g.adjlist", "0 1\n1 2\n2 0\n", " 3 nodes, 3 edges"),
             ("g.adjlist", "0 1 2\n1 3 4\n", " 5 nodes, 4 edges"),
+            ("g.adjlist", "0 1 0.5\n1 2 0.5\n", "read as names of nodes"),
+            ("g.csv", "0,1,Jan 5,x 2020\n1,2,Jan 6,y 2020\n", "commas as parts of names"),
             ("g.txt", "1 2 4\n2 3\n3 4\n4\n", "read as adjacency lists"),
             ("g.csv", links("weight,cost", "1,2"), 'not read: "cost"\n'),
             ("g.txt", "0 1 {'cost': 2}\n1 2 {'cost': 2}\n", 'not read: "cost"'),
@@ -215,6 +238,11 @@ class OtherFiles(InFolder):
             text = 'topology = { family = "ring", nodes = 2 }\n[workload]\ndataset = "arrays"\nmodel = "mlp"\n'
             with self.subTest(keys):
                 self.assertIn(says, self.command("validate", self.write(f"{text}batch_size = 2\n{keys}", "s.toml")))
+
+    def test_a_profile_file_must_support_the_precision(self) -> None:
+        text = 'description = "x"\npeak_fp32 = "67 TFLOPS"\nmemory_bandwidth = "3.35 TB/s"\nsources = ["x"]'
+        keys = [f"--set=cluster.device={self.write(text, 'device.toml')}", "--set=cluster.precision=mixed"]
+        self.assertIn("not supported by the profile", self.command("validate", "quickstart", *keys))
 
     def test_markdown_tables_escape_markup(self) -> None:
         text = 'name = "<b>*a*"\ntopology = { family = "ring", nodes = 4 }\n'

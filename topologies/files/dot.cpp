@@ -200,7 +200,7 @@ class DotReader {
       const bool of_edges = token_.is("edge");
       next();
       if (!token_.is('[')) refuse("[");
-      const std::optional<std::string> number = read_attributes();
+      const std::optional<std::string> number = read_attributes(of_edges);
       if (of_edges && number) group.number = number;
       return;
     }
@@ -221,7 +221,7 @@ class DotReader {
         for (const NodeId j : to) edges.push_back({.edge = {i, j}, .offset = offset});
       from = std::move(to);
     }
-    std::optional<std::string> number = read_attributes();
+    std::optional<std::string> number = read_attributes(!edges.empty());
     if (!number) number = group.number;
     if (number)
       for (SourceEdge& edge : edges) edge.weight = source_.weight(*number, edge.offset);
@@ -286,7 +286,7 @@ class DotReader {
   }
 
   // Reads attribute lists like [a=1, b=2][c=3], and returns the weight attribute if there is one.
-  std::optional<std::string> read_attributes() {
+  std::optional<std::string> read_attributes(bool of_edges) {
     std::optional<std::string> number;
     while (token_.is('[')) {
       next();
@@ -300,7 +300,10 @@ class DotReader {
         if (!token_.is('=')) continue;
         next();
         std::string value = read_name();
-        source_.saw(name);
+        if (of_edges)
+          source_.saw(name);
+        else
+          source_.skip("the attributes of nodes and graphs");
         if (name == source_.number.name) number = std::move(value);
       }
       next();

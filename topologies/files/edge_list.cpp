@@ -56,7 +56,8 @@ void check_shape(const GraphSource& source, base::TextTable table, LayoutKind ki
                         "topology files of ns-3 and ASTRA-sim",
                         field.text.substr(0, 60)),
             "expected only links: remove the lines with counts and switches, and add a "
-            "header such as \"from to bandwidth latency\"");
+            "header such as \"from to bandwidth latency\"; adjacency lists with such names need "
+            "the extension .adjlist");
     }
     if (kind == LayoutKind::kEdges && rows > 2) break;
   }
@@ -204,7 +205,7 @@ class EdgeListReader {
     width_ = names;
     if (!ahead.next() || ahead.row().size() != names + 1 || ahead.row().back().text.empty()) return;
     // With units, a decimal comma is the likelier cause of an extra field.
-    if (source_.number.parse && !ahead.row()[0].is_quoted) return;
+    if (source_.number.parse && table_.separator() == ',' && !ahead.row()[0].is_quoted) return;
     source_.skip("the first field of each line, which has no header");
     ++width_;
     ++columns_.from;
@@ -413,6 +414,9 @@ class EdgeListReader {
   }
 
   void add_edge(NodeId from, const Field& to) {
+    if (remark_.empty() && !to.is_quoted && is_measurement(table_, to.text))
+      remark_ =
+          fmt::format("values such as \"{}\" are read as names of nodes", to.text.substr(0, 60));
     edges_.push_back({.edge = {from, node(to)}, .offset = to.offset});
   }
 
@@ -469,7 +473,10 @@ SourceGraph read_edge_list(const GraphSource& source) {
   std::ranges::replace(text, ' ', '\t');  // tabs take precedence over commas as separators
   GraphSource with_tabs = source;
   with_tabs.text = text;
-  return EdgeListReader(with_tabs, true).read();
+  SourceGraph graph = EdgeListReader(with_tabs, true).read();
+  if (!graph.remark.empty()) graph.remark += ", ";
+  graph.remark += "spaces are read as separators and commas as parts of names";
+  return graph;
 }
 
 std::string edge_list_text(const Graph& graph, std::span<const double> weights, char separator) {

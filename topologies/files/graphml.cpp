@@ -64,8 +64,10 @@ class GraphmlReader {
     const std::string_view id = required(key, "id"), of = key.attribute("for").value();
     keys_.insert(id);
     const std::string_view name = key.attribute("attr.name").as_string(key.attribute("id").value());
+    if (of != "edge" && of != "all" && !of.empty())
+      return source_.skip("the attributes of nodes and graphs");
     source_.saw(name);
-    if (name != source_.number.name || (of != "edge" && of != "all" && !of.empty())) return;
+    if (name != source_.number.name) return;
     number_key_ = id;
     for (const pugi::xml_node child : key)
       if (name_of(child) == "default") default_ = child.text().get();
