@@ -145,7 +145,8 @@ class Tuning(TuningTest):
             "ring-64": 6,
             "networks": 48,
             "attackers": 96,
-            "baselines": 228,
+            "non-iid": 45,
+            "compression": 30,
         }
         for name, points in sizes.items():
             done = self.run_ok(
