@@ -107,7 +107,7 @@ SHRUNK = {
     r"batch \S+/(non-iid|compression).toml": r"\g<0> --only dsgd,seed=1 --set run.steps=4" + DIGITS,
     r"batch \S+/(low-communication|time-to-loss).toml": r"\g<0> --only local_sgd",
     r"train\.en\.gz": "train.en --set run.steps=4 --set workload.batch_size=2",
-    r"test_loss<=1\.8": "test_loss<=9",
+    r"test_loss<=1\.8(.*) --log y": r"test_loss<=9\1",
     r"karate --mixing fastest": "path:n=6 --mixing fastest",
     r"batch \S+/outages.toml": r"\g<0> --set run.steps=200",
     r"results/(imagenet32|multi30k) docs": "results/study docs",

@@ -123,6 +123,7 @@ VALUES: dict[str, list[Any]] = {
     "algorithm[given].name": ["one"],
     "algorithm.compression": [{"kind": "top_k", "fraction": 0.5}],
     "optimizer[muon].adamw_for": [["1"]],
+    "algorithm[shatter].virtual_nodes": [True],  # false is the default behavior
     "algorithm[decoupled_diloco].plain_average_for": [["1"]],
     "phase": [[{"until": 0.5}, {}]],
     "phase.0.algorithm": [{"kind": "allreduce"}],
