@@ -178,7 +178,7 @@ def random_scenario(draw, with_pictures, feature=None):
         rule, machines = with_feature(draw, feature)
     else:
         rule, machines = controlled(draw) if with_control else algorithm(draw), cluster(draw)
-    is_asynchronous = any(kind in rule for kind in ["ad_psgd", *ASYNCHRONOUS])
+    is_asynchronous = any(kind in rule for kind in ["ad_psgd", "gossip_learning", "divshare", "decoupled_diloco"])
     return f"""schema = 1
 name = "stress"
 seed = {seed}
