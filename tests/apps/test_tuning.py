@@ -145,6 +145,7 @@ class Tuning(TuningTest):
             "ring-64": 6,
             "networks": 48,
             "attackers": 96,
+            "baselines": 228,
             "non-iid": 45,
             "compression": 30,
         }
