@@ -305,7 +305,8 @@ std::vector<std::string> quantity_names() {
 Quantity parse_quantity(std::string_view text) {
   const std::string_view whole = text;
   const std::optional<Budget> within = parse_budget(text);
-  const Text parts = split(text);
+  Text parts = split(text);
+  if (parts.column == "logged") parts.column = "test";  // a script's values are custom metrics
   Quantity quantity{.group = {}, .column = std::string(parts.column), .within = within};
   const bool total_of_run = !parts.has_group && is_total(parts.column);
   bool wide = false;

@@ -7,6 +7,7 @@
 #include <CLI/CLI.hpp>
 #include <functional>
 #include <string>
+#include <vector>
 
 namespace consim::apps {
 
@@ -31,6 +32,9 @@ void add_device_option(CLI::App& app, std::string& device);
 std::string device_of_process(const std::string& device, std::size_t number);
 
 Command run_command(CLI::App& program);
+/// Removes the script and its arguments from the words of `consim launch`, and returns them.
+std::vector<std::string> take_script_words(std::vector<char*>& words);
+Command launch_command(CLI::App& program, const std::vector<std::string>& script_words);
 Command validate_command(CLI::App& program);
 Command batch_command(CLI::App& program);
 Command estimate_command(CLI::App& program);

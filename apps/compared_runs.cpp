@@ -345,7 +345,7 @@ std::string default_metric(const std::vector<ComparedRun>& runs) {
   for (const char* name : analysis::kScores)
     for (const ComparedRun& run : runs)
       if (quantity_of(run.file, analysis::parse_quantity(name))) return name;
-  return "test_accuracy";
+  return !runs.empty() && runs.front().scenario.script ? "steps/train_loss" : "test_accuracy";
 }
 
 std::string with_key(const std::string& key, const std::string& value) {

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <memory>
 #include <optional>
+#include <sstream>
 #include <utility>
 #include <vector>
 
@@ -59,6 +60,14 @@ std::string traffic(const ResultFile& file, int nodes) {
                      analysis::bytes_text(sent / nodes));
 }
 
+std::string script_notes(const ResultFile& file) {
+  std::istringstream notes(file.summary.attributes.script_notes);
+  std::string text;
+  for (std::string note; std::getline(notes, note);)
+    text += fmt::format("note               {}\n", base::printable(note));
+  return text;
+}
+
 std::string summary_text(const ResultFile& file, const Scenario& scenario) {
   run::RunSummary summary = run::summary_of(file, scenario, steps_planned(file, scenario));
   summary.nothing_to_do = false;  // `info` doesn't run anything
@@ -66,7 +75,7 @@ std::string summary_text(const ResultFile& file, const Scenario& scenario) {
   const std::string others = base::printable(file.summary.attributes.continued_by);
   return fmt::format("run                {}\n", run_headline(file, scenario)) + describe(summary) +
          (others.empty() ? "" : fmt::format("continued by       {}\n", others)) +
-         time_of_nodes(file.nodes) + traffic(file, summary.nodes);
+         time_of_nodes(file.nodes) + traffic(file, summary.nodes) + script_notes(file);
 }
 
 struct AttributeJson {
@@ -121,6 +130,7 @@ Json to_json(const ResultFile& file, const Phases& phases) {
   object["threads"] = summary.attributes.threads;
   object["seed"] = summary.attributes.seed;
   object["numerics_version"] = summary.attributes.numerics_version;
+  object["script_notes"] = summary.attributes.script_notes;
   object["continued_by"] = summary.attributes.continued_by;
   object["steps_done"] = summary.totals.steps_done;
   object["simulated_seconds"] = number(summary.totals.simulated_seconds);

@@ -22,7 +22,7 @@ struct PlotOptions {
   std::vector<std::string> results;
   std::string output;
   std::vector<std::string> values;
-  std::string against = "epoch";
+  std::string against;
   std::vector<std::string> by;
   std::string columns;
   std::vector<std::string> labels;
@@ -44,6 +44,8 @@ bool is_key(const std::string& text, const std::vector<ComparedRun>& runs) {
 
 Against against_of(const std::string& text, const std::vector<ComparedRun>& runs) {
   using enum analysis::Progress;
+  const auto is_script = [](const ComparedRun& run) { return run.scenario.script.has_value(); };
+  if (text.empty()) return std::ranges::any_of(runs, is_script) ? kStep : kEpoch;
   if (text == "epoch") return kEpoch;
   if (text == "step") return kStep;
   if (text == "simulated_time") return kTime;
@@ -196,10 +198,9 @@ Command plot_command(CLI::App& program) {
                   "the test metric, or else the loss)")
       ->allow_extra_args(false)
       ->take_all();
-  app->add_option(
-         "--against", options->against,
-         "x axis: epoch, step, simulated_time, bytes_sent, a scenario key or a per-run metric")
-      ->capture_default_str();
+  app->add_option("--against", options->against,
+                  "x axis: epoch, step, simulated_time, bytes_sent, a scenario key or a per-run "
+                  "metric (default: epoch, or step for scripts)");
   app->add_option("--by", options->by,
                   "scenario key with one curve per value; repeatable (default: all keys in which "
                   "the runs differ)")

@@ -129,11 +129,12 @@ struct Group {
   std::vector<Command> commands;
 };
 
-std::vector<Command> all_commands(CLI::App& program) {
+std::vector<Command> all_commands(CLI::App& program, const std::vector<std::string>& script_words) {
   const std::vector<Group> groups = {
       {"Run",
-       {init_command(program), run_command(program), batch_command(program), watch_command(program),
-        validate_command(program), estimate_command(program)}},
+       {init_command(program), run_command(program), launch_command(program, script_words),
+        batch_command(program), watch_command(program), validate_command(program),
+        estimate_command(program)}},
       {"Analyze results",
        {info_command(program), plot_command(program), report_command(program),
         table_command(program), diff_command(program), trace_command(program),
@@ -177,7 +178,7 @@ int run_command_line(int argc, char** argv) {
   program.set_version_flag("--version", std::string("consim ") + CONSIM_VERSION);
   program.require_subcommand(1);
   program.failure_message(error_text);
-  const std::vector<Command> commands = all_commands(program);
+  const std::vector<Command> commands = all_commands(program, take_script_words(words));
   try {
     if (words.size() > 1) require_known(program, words[1]);
     program.parse(static_cast<int>(words.size()), words.data());

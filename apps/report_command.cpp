@@ -24,7 +24,7 @@ std::vector<std::string> topologies_of(const std::vector<ComparedRun>& runs) {
     if (std::ranges::find(specs, spec) == specs.end()) specs.push_back(spec);
   };
   for (const ComparedRun& run : runs) {
-    add(run.scenario.topology);
+    if (!run.scenario.script) add(run.scenario.topology);
     for (const scenarios::Phase& phase : run.scenario.phase)
       if (phase.topology) add(*phase.topology);
   }
@@ -62,6 +62,10 @@ analysis::Report report_of(const std::vector<ComparedRun>& runs) {
   const auto open = std::ranges::count_if(
       runs, [](const auto& run) { return analysis::outcome_of(run.file.summary) != ""; });
   if (open > 0) report.notes.push_back(fmt::format("{} of the runs are not complete.", open));
+  for (const ComparedRun& run : runs)
+    if (const std::string& notes = run.file.summary.attributes.script_notes;
+        !notes.empty() && std::ranges::count(report.notes, notes) == 0)
+      report.notes.push_back(notes);
   report.topologies = topologies_of(runs);
   return report;
 }

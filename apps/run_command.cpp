@@ -1,3 +1,5 @@
+#include "apps/run_command.h"
+
 #include <fmt/format.h>
 
 #include <atomic>
@@ -20,6 +22,7 @@
 #include "models/module_file.h"
 #include "run/ending.h"
 #include "run/execute.h"
+#include "run/script.h"
 #include "run/with_pilots.h"
 #include "scenarios/control_references.h"
 #include "sim/record/checkpoint_file.h"
@@ -46,22 +49,6 @@ void stop_on_signal(int signal) {
   g_signal = signal;
   g_stop = true;
 }
-
-struct RunCommandOptions {
-  std::string scenario;
-  std::vector<std::string> overrides;
-  std::string output;
-  int threads = base::usable_cores();
-  std::string device = "auto";
-  double until = 1;
-  bool resume = false;
-  bool overwrite = false;
-  bool json = false;
-  bool quiet = false;
-  std::vector<std::size_t> keep_phases;
-  std::string branch_from;
-  int batch_parent = 0;  ///< pid of the parent batch; 0: none
-};
 
 void declare(CLI::App& app, RunCommandOptions& options) {
   constexpr const char* kRare = "Sharing phases between runs (docs/batch.md)";
@@ -144,8 +131,21 @@ void require_other_file(const std::string& scenario, const std::filesystem::path
                           .allowed = "expected another file for the result"});
 }
 
+// A batch reads the output of its runs, so there the script prints to NAME.log.
+run::RunSummary launch(const scenarios::Scenario& scenario, const run::RunOptions& run_options,
+                       const RunCommandOptions& options) {
+  if (options.batch_parent != 0)
+    return execute_script(scenario, run_options,
+                          std::filesystem::path(run_options.output).replace_extension("log"));
+  if (options.threads != base::usable_cores() || options.device != "auto")
+    note(options, "--threads and --device have no effect, since the script chooses them");
+  note_folder(options, run_options.output);
+  return execute_script(scenario, run_options);
+}
+
 run::RunSummary execute_one(const scenarios::Scenario& scenario, const run::RunOptions& run_options,
                             const RunCommandOptions& options) {
+  if (scenario.script) return launch(scenario, run_options, options);
   run::Run run(scenario, run_options);
   for (const std::string& one : notes_on(scenario, run.parts())) note(options, one);
   note_data(options, run.parts());
@@ -198,7 +198,9 @@ const char* resume_advice(const run::Outcome& outcome, const RunCommandOptions& 
              : "to continue, run the same command again, with --resume";
 }
 
-int run(RunCommandOptions options) {
+}  // namespace
+
+int run_scenario(RunCommandOptions options) {
   const auto ranks = options.batch_parent == 0 ? Ranks::join() : nullptr;
   if (ranks && !ranks->leads()) {
     for (const int signal : base::kStopSignals) std::signal(signal, SIG_IGN);  // rank 0 stops us
@@ -254,13 +256,11 @@ int run(RunCommandOptions options) {
   return summary.status == results::Status::kComplete ? kDone : kEndedEarly;
 }
 
-}  // namespace
-
 Command run_command(CLI::App& program) {
   const auto options = std::make_shared<RunCommandOptions>();
   CLI::App* app = program.add_subcommand("run", "Run a scenario and write its result file");
   declare(*app, *options);
-  return {app, [options] { return run(*options); }};
+  return {app, [options] { return run_scenario(*options); }};
 }
 
 }  // namespace consim::apps

@@ -162,7 +162,7 @@ std::optional<scenarios::Scenario> scenario_of(const results::ResultFile& file) 
 }
 
 std::int64_t steps_planned(const results::ResultFile& file, const scenarios::Scenario& scenario) {
-  if (scenario.run.end_after_phase || file.steps.empty()) return 0;
+  if (scenario.script || scenario.run.end_after_phase || file.steps.empty()) return 0;
   if (scenario.run.steps) return *scenario.run.steps;
   const results::StepRow& last = file.steps.back();
   return std::llround(static_cast<double>(*scenario.run.epochs * last.step) / last.epoch);
@@ -171,6 +171,9 @@ std::int64_t steps_planned(const results::ResultFile& file, const scenarios::Sce
 std::string run_headline(const results::ResultFile& file, const scenarios::Scenario& scenario) {
   const auto value = [&](const char* key) { return scenarios::heading_of(scenario, key); };
   std::string text = scenario.name + ": ";
+  if (scenario.script)
+    return base::printable(fmt::format("{}{} on {} ranks, seed {}", text, scenario.script->name(),
+                                       nodes(scenario.topology), scenario.seed));
   if (scenario.phase.empty()) text += value("algorithm.kind") + " on ";
   text += topologies::to_string(scenario.topology);
   if (const std::string model = value("workload.model.name"); model != scenarios::kNotGiven)

@@ -6,7 +6,7 @@ find_package(nanobind REQUIRED CONFIG HINTS "${PROJECT_SOURCE_DIR}/build/nanobin
 # From Python 3.12 on, one binary serves all later versions. That needs Development.SABIModule, from CMake 3.26.
 nanobind_add_module(consim_python STABLE_ABI NB_STATIC engine/caught_signals.cpp engine/data.cpp engine/results.cpp engine/given.cpp engine/module.cpp engine/program.cpp
                    engine/counted_work.cpp engine/python_learner.cpp engine/python_optimizer.cpp engine/rule_bindings.cpp engine/watcher.cpp
-                   engine/python_rule.cpp engine/stop_request.cpp engine/sweep.cpp engine/topology.cpp engine/values.cpp)
+                   engine/python_rule.cpp engine/script.cpp engine/stop_request.cpp engine/sweep.cpp engine/topology.cpp engine/values.cpp)
 set_target_properties(consim_python PROPERTIES OUTPUT_NAME _engine UNITY_BUILD OFF
   LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/python/consim")
 target_include_directories(consim_python PRIVATE "${PROJECT_SOURCE_DIR}")
@@ -15,13 +15,12 @@ target_link_libraries(consim_python PRIVATE consim_program consim::batch consim:
 consim_compile_settings(consim_python)
 
 # In the build tree the package is complete: PYTHONPATH=build/release/python.
-file(MAKE_DIRECTORY "${PROJECT_BINARY_DIR}/python/consim")
-file(GLOB modules CONFIGURE_DEPENDS consim/*.py consim/*.pyi consim/py.typed)
+# The component `python` is for packages of Python alone.
+file(GLOB_RECURSE modules CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" consim/*.py consim/*.pyi consim/py.typed)
 foreach(module IN LISTS modules)
-  get_filename_component(name "${module}" NAME)
-  file(CREATE_LINK "${module}" "${PROJECT_BINARY_DIR}/python/consim/${name}" SYMBOLIC)
+  get_filename_component(package "${module}" DIRECTORY)
+  file(MAKE_DIRECTORY "${PROJECT_BINARY_DIR}/python/${package}")
+  file(CREATE_LINK "${CMAKE_CURRENT_SOURCE_DIR}/${module}" "${PROJECT_BINARY_DIR}/python/${module}" SYMBOLIC)
+  install(FILES "${module}" DESTINATION "${package}" COMPONENT python EXCLUDE_FROM_ALL)
 endforeach()
-
-# For packages of Python alone.
 install(TARGETS consim_python LIBRARY DESTINATION consim COMPONENT python EXCLUDE_FROM_ALL)
-install(FILES ${modules} DESTINATION consim COMPONENT python EXCLUDE_FROM_ALL)

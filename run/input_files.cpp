@@ -134,6 +134,8 @@ InputFiles inputs_of(const Scenario& scenario) {
   const std::size_t phases = phases_run(scenario);
   InputFiles files = libraries_of(scenario, phases);
   add_topology(files, "topology", scenario.topology);
+  if (scenario.script && scenario.script->path)
+    files.push_back({"script.path", *scenario.script->path, hash_of_bytes});
   for (std::size_t i = 0; i < phases && i < scenario.phase.size(); ++i)
     if (const auto& own = scenario.phase[i].topology)
       add_topology(files, fmt::format("phase.{}.topology", i), *own);

@@ -272,6 +272,10 @@ sim::Cluster make_cluster(const Scenario& scenario, const sim::StepWork& work,
 }
 
 Machine make_machine(const Scenario& scenario, Task task) {
+  if (scenario.script)
+    throw base::InputError({.key = "script",
+                            .what = "the work of a script is known only when it runs",
+                            .allowed = "launch it for a few steps"});
   if (!task.learner) {
     CONSIM_ASSERT(!needs_learner(scenario), scenario.name);
     sim::Cluster cluster = make_cluster(scenario, {}, {});

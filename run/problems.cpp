@@ -7,6 +7,7 @@
 #include "base/errors.h"
 #include "run/assemble.h"
 #include "run/reference_run.h"
+#include "run/script.h"
 #include "scenarios/scenario.h"
 
 namespace consim::run {
@@ -32,6 +33,7 @@ void check_budgets_alone(const Scenario& scenario) {
 }  // namespace
 
 Findings problems_of(const Scenario& scenario, Depth depth) {
+  if (scenario.script) return script_findings(scenario);
   Findings found;
   std::string gossip_note;
   std::optional<std::string> missing, data_note;

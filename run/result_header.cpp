@@ -128,21 +128,29 @@ std::string host_name() {
 
 }  // namespace
 
-record::ResultHeader result_header(const Scenario& scenario, const Assembly& parts, int threads) {
+record::ResultHeader basic_header(const Scenario& scenario) {
   record::ResultHeader header;
   header.attributes.consim_version = program_version();
   header.attributes.git_revision = git_revision();
-  if (parts.machine.learner)
-    header.attributes.libtorch_version = parts.machine.learner->library().version;
   header.attributes.created = fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(std::time(nullptr)));
   header.attributes.host = host_name();
-  header.attributes.data_dir = parts.machine.data_dir.value_or("");
   header.attributes.input_files = input_fingerprints(scenario);
+  header.attributes.seed = scenario.seed;
+  header.scenario = to_toml_as_spelled(scenario);
+  header.parts.trace = scenario.output.trace;
+  header.phases = 1;
+  header.nodes = nodes(scenario.topology);
+  return header;
+}
+
+record::ResultHeader result_header(const Scenario& scenario, const Assembly& parts, int threads) {
+  record::ResultHeader header = basic_header(scenario);
+  if (parts.machine.learner)
+    header.attributes.libtorch_version = parts.machine.learner->library().version;
+  header.attributes.data_dir = parts.machine.data_dir.value_or("");
   if (parts.machine.learner && !scenario.run.timing_only)
     header.attributes.device = parts.machine.learner->device();
   header.attributes.threads = threads;
-  header.attributes.seed = scenario.seed;
-  header.scenario = to_toml_as_spelled(scenario);
   header.topology = topology_record(*parts.phases[0].topology);
   header.work = work_record(parts);
   if (parts.machine.learner && !scenario.run.timing_only) {
@@ -153,9 +161,7 @@ record::ResultHeader result_header(const Scenario& scenario, const Assembly& par
     header.samples = samples_record(*parts.machine.learner);
     header.models = model_record(scenario.output.models, *parts.machine.learner);
   }
-  header.parts.trace = scenario.output.trace;
   header.phases = std::ssize(parts.phases);
-  header.nodes = parts.machine.cluster.nodes;
   header.parts.estimates = std::ranges::any_of(parts.phases, [](const PhaseParts& phase) {
     return phase.gradients == sim::Gradients::kSpread;
   });

@@ -16,6 +16,8 @@
 
 namespace consim::run {
 
+/// Builds the part of a header that doesn't depend on the model, data or graph.
+record::ResultHeader basic_header(const scenarios::Scenario& scenario);
 /// Builds the header of a result file. The eigenvalues of W are computed for up to 2048 nodes (512
 /// if W isn't symmetric), and are left empty for larger topologies.
 record::ResultHeader result_header(const scenarios::Scenario& scenario, const Assembly& parts,

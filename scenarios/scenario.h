@@ -14,6 +14,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <variant>
@@ -292,6 +293,19 @@ struct OutputConfig {
   bool operator==(const OutputConfig&) const = default;
 };
 
+/// A torch.distributed program that takes the place of the workload, optimizer and algorithm.
+/// Exactly one of `path`, `module` and `function` is set.
+struct ScriptConfig {
+  using Option = std::variant<bool, std::int64_t, double, std::string>;
+
+  std::optional<std::string> path, module, function;
+  std::vector<std::string> arguments;
+  std::map<std::string, Option> options;
+  bool operator==(const ScriptConfig&) const = default;
+
+  std::string name() const { return path.value_or(module.value_or(function.value_or(""))); }
+};
+
 struct Scenario {
   int schema = 1;  ///< version of the file format
   std::string name = "scenario";
@@ -305,6 +319,7 @@ struct Scenario {
   RunConfig run;
   OutputConfig output;
   FormerValues former_values = {};  ///< not a key: the former spellings that it was read with
+  std::optional<ScriptConfig> script = {};
   bool operator==(const Scenario&) const = default;
 };
 

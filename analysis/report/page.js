@@ -5,7 +5,8 @@ const data = JSON.parse(document.getElementById("data").textContent);
 const COLOURS = data.colours;
 const AXES = {epoch: "epochs", step: "steps", simulated_time: "simulated time [s]", bytes_sent: "bytes sent"};
 const shown = data.series.map(() => true);
-const state = {axis: "epoch", logarithmic: false};
+const lacks_epochs = data.series.some(one => one.axes.steps.epoch.includes(null));  // as launched scripts do
+const state = {axis: lacks_epochs ? "step" : "epoch", logarithmic: false};
 const figures = [];
 
 const colour = k => COLOURS[k % COLOURS.length];
@@ -226,6 +227,7 @@ function controls(parent) {
   const label = element(bar, "label", "x axis ");
   const select = element(label, "select", undefined, {id: "axis"});
   for (const [name, words] of Object.entries(AXES)) element(select, "option", words, {value: name});
+  select.value = state.axis;
   select.onchange = () => { state.axis = select.value; draw_all(); };
   const log = element(element(bar, "label"), "input", undefined, {type: "checkbox", id: "logarithmic"});
   log.after(" logarithmic");

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from consim.built_in import dataset, network
     from consim.callbacks import Callback, EarlyStopping
     from consim.estimates import Estimate, estimate
+    from consim.launcher import LaunchError, launch, log
     from consim.results import Result, open_result
     from consim.rule import Exchange, Message, Outbox, Rule, Step, Variable
     from consim.runs import run
@@ -29,6 +30,7 @@ __all__ = [
     "Estimate",
     "Exchange",
     "InputError",
+    "LaunchError",
     "Message",
     "Outbox",
     "Result",
@@ -40,6 +42,8 @@ __all__ = [
     "__version__",
     "dataset",
     "estimate",
+    "launch",
+    "log",
     "network",
     "open_result",
     "run",
@@ -54,6 +58,7 @@ _MODULES = {
     "built_in": ("dataset", "network"),
     "callbacks": ("Callback", "EarlyStopping"),
     "estimates": ("Estimate", "estimate"),
+    "launcher": ("LaunchError", "launch", "log"),
     "results": ("Result", "open_result"),
     "rule": ("Exchange", "Message", "Outbox", "Rule", "Step", "Variable"),
     "runs": ("run",),

@@ -10,6 +10,7 @@ from consim import _engine
 
 # The columns of /metrics, and their names in `Result.evaluations`.
 COLUMNS = {"test": "test_{}", **{f"local_test_{how}": f"local_test_{{}}_{how}" for how in ("mean", "min", "max")}}
+LOGGED = {"test": "{}", "local_test_min": "{}_min", "local_test_max": "{}_max"}  # for the values of `consim.log`
 
 
 def check(name: Any) -> None:
@@ -22,9 +23,10 @@ def check(name: Any) -> None:
         )
 
 
-def columns(names: Sequence[str], values: Mapping[str, Any]) -> dict[str, Any]:
+def columns(names: Sequence[str], values: Mapping[str, Any], forms: Mapping[str, str] = COLUMNS) -> dict[str, Any]:
     """Gives each metric its own columns. `values[column][k]` belongs to the k-th metric."""
-    return {form.format(name): values[key][k] for k, name in enumerate(names) for key, form in COLUMNS.items()}
+    found = {form.format(name): values[key][k] for k, name in enumerate(names) for key, form in forms.items()}
+    return {**found, **{forms["test"].format(name): values["test"][k] for k, name in enumerate(names)}}
 
 
 def as_quantity(text: str, names: Sequence[str]) -> str:

@@ -74,7 +74,7 @@ class Counter(TorchDispatchMode):
             contexts.enter_context(fused_operators.intercepted(self._run_fused))
             contexts.enter_context(_without_shortcuts())
             if dynamo := sys.modules.get("torch._dynamo"):  # torch.cond compiles even in eager mode
-                vars(self)["__torch_dispatch__"] = MethodType(dynamo.disable(Counter.__torch_dispatch__), self)
+                vars(self)["__torch_dispatch__"] = MethodType(dynamo.disable(type(self).__torch_dispatch__), self)
             super().__enter__()
             self._contexts = contexts.pop_all()
         return self
@@ -92,9 +92,12 @@ class Counter(TorchDispatchMode):
             if _is_composite(function):  # autograd, which is off, would have decomposed it
                 return self._run_composite(function, args, kwargs)
         result = function(*args, **kwargs)
+        self._count(function, args, kwargs, result)
+        return result
+
+    def _count(self, function: Any, args: Any, kwargs: Any, result: Any) -> None:
         with self._pause():
             self._record(function, args, kwargs, list(_tensors((result,))))
-        return result
 
     @contextlib.contextmanager
     def _pause(self) -> Iterator[None]:

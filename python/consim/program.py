@@ -39,7 +39,7 @@ def main() -> int:
         return _engine.main([b"consim", *map(os.fsencode, sys.argv[1:])], [sys.executable, "-c", _START], parts)
 
 
-def _import_torch() -> Any:
+def import_torch() -> Any:
     """Imports PyTorch in half the time, by hiding its many permanent objects from the garbage collector."""
     if "torch" not in sys.modules:
         gc.disable()
@@ -52,11 +52,11 @@ def _import_torch() -> Any:
 
 
 def torch_version() -> str:
-    return str(_import_torch().__version__)
+    return str(import_torch().__version__)
 
 
 def make_task(data: _engine.Data, model: Mapping[str, Any], *, device: str, **settings: Any) -> Any:
-    _import_torch()
+    import_torch()
     from consim import built_in, torch_state
 
     chosen = torch_state.device_named(device)

@@ -260,7 +260,10 @@ class Result:
 
         table = self.evaluations
         column = y or ("test_accuracy" if table["test_accuracy"].notna().any() else "test_loss")
-        table = table if column in table else self.steps
+        if y is None and not table[column].notna().any():  # a launched script needn't evaluate
+            column = "train_loss"
+        if column not in table or (not table[column].notna().any() and column in _engine.columns["steps"]):
+            table = self.steps
         if column not in table:
             raise KeyError(f"{column}: no such column; there are {', '.join([*self.evaluations, *table])}")
         ax = ax or matplotlib.pyplot.gca()
@@ -305,7 +308,8 @@ def _columns(file: h5py.File, name: str) -> tuple[list[str], dict[str, Any]]:
     columns = {key: table[key][:rows] for key in _engine.columns[name] if key in table}
     if name == "evaluations" and "metrics" in file:  # they are written first
         values = {key: file["metrics"][key][:rows].T for key in metric_names.COLUMNS}
-        columns.update(metric_names.columns(_metrics(file), values))
+        forms = metric_names.LOGGED if b"\n[script]\n" in file["scenario"][()] else metric_names.COLUMNS
+        columns.update(metric_names.columns(_metrics(file), values, forms))
     return tables, columns
 
 

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Union
 from consim import _engine, identity, rule_state, topologies, torch_state
 from consim import progress as progress_bar
 from consim.callbacks import Callback, Dispatcher, check_callbacks
+from consim.launcher import LaunchError
 from consim.results import Result
 from consim.rule import Rule
 
@@ -148,6 +149,11 @@ def run(
         elif isinstance(error, KeyboardInterrupt):
             raise KeyboardInterrupt(f"to continue {output}, pass resume=True") from None
         raise
+    result = Result(output, summary=summary, folder=folder, model=model)
+    if summary["is_script"] and summary["status"] == "failed":
+        failure = LaunchError(summary["reason"])
+        failure.result = result
+        raise failure
     if summary["status"] in ("diverged", "failed"):
         warnings.warn(f"the run {summary['status']} after {summary['steps']} steps: {summary['reason']}", stacklevel=2)
     notes = [*summary["notes"], *_unused_workers(work, summary)]
@@ -159,7 +165,7 @@ def run(
             notes.append("output.path has no effect, since consim.run writes to output= or to a temporary file")
     for note in notes:
         warnings.warn(note, stacklevel=2)
-    return Result(output, summary=summary, folder=folder, model=model)
+    return result
 
 
 def _unused_workers(work: Work, summary: Mapping[str, Any]) -> list[str]:
@@ -167,6 +173,8 @@ def _unused_workers(work: Work, summary: Mapping[str, Any]) -> list[str]:
     given = {"threads": work.threads, "processes": work.processes, "device": str(work.device) != "cpu"}
     if summary["timing_only"]:
         cause = "a timing-only run computes no gradients"
+    elif summary["is_script"]:
+        cause = "a script chooses its own threads and devices"
     elif summary["is_quadratic"]:
         cause = "quadratic objectives are computed by threads on the CPU"
         del given["threads"]
@@ -303,7 +311,9 @@ def _without_dangling_rows() -> Iterator[None]:
 def _unused_arguments(work: Work, summary: Mapping[str, Any]) -> list[str]:
     """Returns notes on the arguments that the scenario leaves without effect."""
     causes = {}
-    if summary.get("timing_only"):
+    if summary.get("is_script"):
+        causes = dict.fromkeys(["rule", "callbacks"], "a script has its own training loop")
+    elif summary.get("timing_only"):
         names = ["local_test", "scheduler", "metrics", "callbacks"]
         if any(type(one).on_step is not Callback.on_step for one in work.callbacks or () if isinstance(one, Callback)):
             names.remove("callbacks")

@@ -27,6 +27,7 @@
 #include "python/engine/program.h"
 #include "python/engine/python_rule.h"
 #include "python/engine/results.h"
+#include "python/engine/script.h"
 #include "python/engine/stop_request.h"
 #include "python/engine/sweep.h"
 #include "python/engine/topology.h"
@@ -35,6 +36,7 @@
 #include "run/execute.h"
 #include "run/forecast.h"
 #include "run/numerics.h"
+#include "run/script.h"
 #include "run/with_pilots.h"
 #include "scenarios/examples.h"
 #include "sim/results/schema.h"
@@ -81,6 +83,7 @@ nb::dict run_scenario(const RunRequest& request, run::RunOptions options, Watche
   options.note = [&](const std::string& note) { notes.push_back(note); };
   const auto task = [&] { return task_of(scenario, request.given, device); };
   const auto execute = [&](const Scenario& one, const run::RunOptions& its) {
+    if (one.script) return execute_script(one, its);
     run::Run run(one, its, task_of(one, request.given, device));
     watcher.expect(run.parts(), its.output != output);
     for (const std::string& note : notes_on(one, run.parts())) notes.push_back(note);
@@ -99,6 +102,7 @@ nb::dict run_scenario(const RunRequest& request, run::RunOptions options, Watche
     for (const std::string& note : notes_on_optimizer(scenario)) notes.push_back(note);
   nb::dict result = to_dict(summary);
   result["notes"] = notes;
+  result["is_script"] = scenario.script.has_value();
   result["timing_only"] = scenario.run.timing_only;
   result["evaluates_local_models"] =
       scenario.run.evaluate_local_models != sim::LocalModels::kNever &&
@@ -168,6 +172,7 @@ NB_MODULE(_engine, module) {
   bind_data(module);
   bind_counted_work(module);
   bind_program(module);
+  bind_script(module);
   bind_estimate(module);
   module.def("usable_cores", &base::usable_cores);
   module.def("supports_locks", [](const std::string& file) { return base::supports_locks(file); });

@@ -53,6 +53,7 @@ void reject_foreign_results(const std::vector<PlannedRun>& runs) {
 // Returns a text of everything that the gossip checks depend on.
 std::string gossip_of(const scenarios::Scenario& scenario) {
   scenarios::Scenario part;
+  part.script = scenario.script;
   part.topology = scenario.topology;
   part.phase = scenario.phase;
   part.algorithm = scenario.algorithm;

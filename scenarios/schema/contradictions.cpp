@@ -464,6 +464,7 @@ class Contradictions : private Inspection {
 
 void find_contradictions(const Scenario& scenario, const Value& root, Report& report) {
   find_cluster_contradictions(scenario, root, report);
+  if (scenario.script) return;
   find_gossip_contradictions(scenario, root, report);
   Contradictions(scenario, root, report).find();
 }

@@ -101,7 +101,7 @@ Format<Scenario> describe() {
 
 // Cached, because building the format takes as long as parsing a scenario with it.
 Format<Scenario> scenario_format() {
-  static const Format<Scenario> kFormat = describe();
+  static const Format<Scenario> kFormat = with_scripts(describe());
   return kFormat;
 }
 

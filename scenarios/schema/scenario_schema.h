@@ -20,6 +20,8 @@ description::Format<OptimizerConfig> optimizer_format();
 description::Format<AlgorithmConfig> algorithm_format();
 description::Format<std::vector<Phase>> phases_format();
 description::Format<RunConfig> run_format();
+/// Extends the format of scenarios to those with [script], which have only some of the other keys.
+description::Format<Scenario> with_scripts(const description::Format<Scenario>& training);
 description::Format<Scenario> scenario_format();
 /// Returns the keys that belonged to another table in earlier versions.
 const std::vector<description::MovedKey>& moved_scenario_keys();

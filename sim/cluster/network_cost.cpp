@@ -79,20 +79,26 @@ double round_seconds(const Cluster& cluster, const topologies::MixingMatrix& w,
 }
 
 base::Duration flow_time(Flows& idle, const std::vector<HostPair>& messages, base::Bytes size) {
+  std::vector<SizedMessage> sized;
+  for (const HostPair& hosts : messages) sized.push_back({hosts, size});
+  return flow_time(idle, sized);
+}
+
+base::Duration flow_time(Flows& idle, const std::vector<SizedMessage>& messages) {
   CONSIM_ASSERT(!idle.any());
   const base::Time start = idle.now();
-  std::vector<std::pair<base::Time, HostPair>> heads;
-  for (const HostPair& hosts : messages)
-    heads.emplace_back(start + idle.route(hosts).latency, hosts);
-  std::ranges::stable_sort(heads, {}, &std::pair<base::Time, HostPair>::first);
+  std::vector<std::pair<base::Time, SizedMessage>> heads;
+  for (const SizedMessage& message : messages)
+    heads.emplace_back(start + idle.route(message.hosts).latency, message);
+  std::ranges::stable_sort(heads, {}, &std::pair<base::Time, SizedMessage>::first);
   base::Time begun = start;
   const auto end_until = [&](base::Time time) {
     while (idle.any() && idle.next_end() <= time) idle.end_next();
   };
-  for (const auto& [time, hosts] : heads) {
+  for (const auto& [time, message] : heads) {
     if (time > begun) end_until(time);
     begun = time;
-    idle.begin(time, hosts, size);
+    idle.begin(time, message.hosts, message.size);
   }
   end_until(base::kEndOfTime);
   return idle.now() - start;

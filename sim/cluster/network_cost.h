@@ -35,6 +35,13 @@ double round_seconds(const Cluster& cluster, const topologies::MixingMatrix& w,
 /// at least O(n); see flows.h.
 base::Duration flow_time(Flows& idle, const std::vector<HostPair>& messages, base::Bytes size);
 
+struct SizedMessage {
+  HostPair hosts;
+  base::Bytes size;
+};
+/// Overload for messages of different sizes.
+base::Duration flow_time(Flows& idle, const std::vector<SizedMessage>& messages);
+
 /// Returns the cost of an all-reduce on an otherwise idle network.
 CollectiveCost all_reduce_cost(const Cluster& cluster, AllReduce kind, base::Bytes size);
 

@@ -88,6 +88,14 @@ Engine::Outcome Engine::run() {
   return outcome == Outcome::kPaused ? Outcome::kFinished : outcome;
 }
 
+Engine::Outcome Engine::run_one() {
+  if (flows_ && flows_->any()) reaches(flows_->next(queue_, now_));
+  if (time_exhausted_) return Outcome::kTimeExhausted;
+  if (queue_.empty()) return Outcome::kFinished;
+  handle(queue_.pop());
+  return stopped();
+}
+
 Engine::Outcome Engine::stopped() const {
   if (unreachable()) return Outcome::kTargetUnreachable;
   if (time_exhausted_) return Outcome::kTimeExhausted;
@@ -126,6 +134,8 @@ void Engine::handle(const Event& event) {
       break;
     case EventClass::kComputeDone:
       at(event.target).end_compute(now_);
+      break;
+    case EventClass::kWakeUp:
       break;
     case EventClass::kGraceOver:
       return;
@@ -266,20 +276,32 @@ std::int64_t Engine::steps_behind(NodeId node) const {
 }
 
 void Engine::compute(NodeId id, Compute intent) {
+  occupy(id, intent.step, compute_time(cluster_, id, intent.step));
+  if (swarm_ && at(id).computing) swarm_->compute(id, intent.step);
+}
+
+void Engine::occupy(NodeId id, std::uint32_t step, base::Duration work) {
   NodeAccount& node = at(id);
-  CONSIM_ASSERT(!node.computing, id, intent.step);
-  const base::Duration work = compute_time(cluster_, id, intent.step);
+  CONSIM_ASSERT(!node.computing, id, step);
   const base::Time time = outages_.any() ? outages_.end_of(id, now_, work) : now_ + work;
   if (!reaches(time)) return;
   node.begin_compute(now_, time - now_ - work);
-  if (activities_ != nullptr) activities_->computes(id, intent.step, {now_, time});
+  if (activities_ != nullptr) activities_->computes(id, step, {now_, time});
   queue_.push(Event{.time = time,
                     .target = id,
                     .source = id,
                     .sequence = node.sequence++,
-                    .tag = {intent.step, 0},
+                    .tag = {step, 0},
                     .event_class = EventClass::kComputeDone});
-  if (swarm_) swarm_->compute(id, intent.step);
+}
+
+void Engine::wake(NodeId id, base::Duration delay) {
+  if (!reaches(now_ + delay)) return;
+  queue_.push(Event{.time = now_ + delay,
+                    .target = id,
+                    .source = id,
+                    .sequence = at(id).sequence++,
+                    .event_class = EventClass::kWakeUp});
 }
 
 base::Bytes Engine::size_of(NodeId id, const Send& intent) const {
@@ -311,8 +333,14 @@ inline base::Time Engine::arrival(const Event& message, base::Time begin, std::i
              : network_.depart(message.source, begin, message.size(), copies);
 }
 
-void Engine::send(NodeId id, const Send& intent) {
-  const base::Bytes size = size_of(id, intent);
+void Engine::transfer(NodeId from, NodeId to, Tag tag, base::Bytes size) {
+  Send intent;
+  intent.to = to;
+  intent.tag = tag;
+  if (!time_exhausted_) send(from, intent, size);
+}
+
+void Engine::send(NodeId id, const Send& intent, base::Bytes size) {
   const auto size_bytes = static_cast<std::uint64_t>(size.count);
   CONSIM_ASSERT(size_bytes >> kSizeBits == 0, id, intent.to, size.count);
   NodeAccount& node = at(id);
@@ -322,7 +350,7 @@ void Engine::send(NodeId id, const Send& intent) {
              is_direct ? EventClass::kMessageReceived : EventClass::kPacketArrived, intent.kind);
   const Loss& loss = cluster_.loss;
   const std::int64_t copies = sim::copies(loss, cluster_.seed, place_of(message));
-  // The sender can be offline only at the start of the run; later, only online nodes send.
+  // The sender can be offline at the start of the run, or in a call of transfer().
   base::Time begin = outages_.any() ? outages_.back(id, now_) : now_;
   if (intent.expires) [[unlikely]] {
     const std::optional<base::Time> turn = turn_of(message, begin, copies);
@@ -377,25 +405,39 @@ void Engine::begin(const Collectives::Started& collective) {
                              ? swarm_->average(versions, {weights, std::ssize(nodes)})
                              : kNoVersion;
   for (std::size_t place = 0; place < nodes.size(); ++place) {
-    NodeAccount& node = at(nodes[place]);
-    node.begin_traffic(now_);
-    const std::int64_t bytes = cost.bytes_of(static_cast<NodeId>(place)).count;
-    node.bytes_sent += bytes;
-    node.bytes_received += bytes;
-    bytes_sent_ += bytes;
+    const base::Bytes bytes = cost.bytes_of(static_cast<NodeId>(place));
     if (cluster_.server_bandwidth && what.operand == Operand::kAverage)
-      bytes_sent_ += bytes;  // the server's reply
-    const Event done{.time = end,
-                     .target = nodes[place],
-                     .source = nodes[place],
-                     .sequence = node.sequence++,
-                     .version = mean,
-                     .tag = what.tag,
-                     .event_class = EventClass::kCollectiveDone,
-                     .kind = what.quorum > 0 ? EventKind::kQuorum : EventKind::kPlain};
-    if (activities_ != nullptr) activities_->joins(done, {now_, end}, {bytes});
-    queue_.push(done);
+      bytes_sent_ += bytes.count;  // the server's reply
+    take_part({.time = end,
+               .target = nodes[place],
+               .version = mean,
+               .tag = what.tag,
+               .kind = what.quorum > 0 ? EventKind::kQuorum : EventKind::kPlain},
+              bytes, bytes);
   }
+}
+
+base::Time Engine::run_collective(std::span<const NodeId> nodes, std::span<const Tag> tags,
+                                  const GroupCost& cost) {
+  if (time_exhausted_) return base::kEndOfTime;
+  const base::Time end = collectives_.reserve(nodes, cost.duration, now_, outages_);
+  for (std::size_t i = 0; i < nodes.size() && reaches(end); ++i)
+    take_part({.time = end, .target = nodes[i], .tag = tags[i]}, cost.sent[i], cost.received[i]);
+  return end;
+}
+
+// Charges a collective to the target of `done`, and schedules that event.
+void Engine::take_part(Event done, base::Bytes sent, base::Bytes received) {
+  NodeAccount& node = at(done.target);
+  node.begin_traffic(now_);
+  node.bytes_sent += sent.count;
+  node.bytes_received += received.count;
+  bytes_sent_ += sent.count;
+  done.source = done.target;
+  done.sequence = node.sequence++;
+  done.event_class = EventClass::kCollectiveDone;
+  if (activities_ != nullptr) activities_->joins(done, {now_, done.time}, sent);
+  queue_.push(done);
 }
 
 // Asks the algorithm for a decision. Returns false, and ends the run, if the target is unreachable.

@@ -52,10 +52,12 @@
 #include <cstdint>
 #include <limits>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "base/hash.h"
 #include "sim/cluster/cluster.h"
+#include "sim/cluster/group_cost.h"
 #include "sim/kernel/algorithm.h"
 #include "sim/kernel/collectives.h"
 #include "sim/kernel/event_queue.h"
@@ -109,6 +111,24 @@ class Engine {
   /// Several pending requests cause only one pause. Call it from the thread that calls `run`.
   void request_pause() { pause_requested_ = true; }
 
+  // Activities of any length and size, for nodes that are driven from outside (replay.h). They
+  // start now, and the algorithm receives their ends as usual. They require a run without a Swarm
+  // or checkpoints.
+
+  /// Handles one event and returns kPaused, or returns kFinished if there is none.
+  Outcome run_one();
+  /// Makes the node compute for `work`, outages excluded.
+  void occupy(NodeId node, std::uint32_t step, base::Duration work);
+  /// Gives an idle node ComputeDone after `delay`, or when it is next online.
+  void wake(NodeId node, base::Duration delay);
+  void transfer(NodeId from, NodeId to, Tag tag, base::Bytes size);
+  /// Runs a collective, after the nodes' earlier ones. Returns its end. Each node has its own tag.
+  base::Time run_collective(std::span<const NodeId> nodes, std::span<const Tag> tags,
+                            const GroupCost& cost);
+  /// Whether another event is due at the current time.
+  bool has_event_now() { return !queue_.empty() && queue_.next().time == now_; }
+
+  std::int64_t bytes_sent() const { return bytes_sent_; }
   base::Time now() const { return now_; }
   std::uint64_t events() const { return events_; }
   std::uint64_t messages() const { return messages_; }
@@ -158,10 +178,12 @@ class Engine {
   base::Bytes size_of(NodeId node, const Send& intent) const;
   std::optional<base::Time> turn_of(Event message, base::Time begin, std::int64_t copies);
   base::Time arrival(const Event& message, base::Time begin, std::int64_t copies);
-  void send(NodeId node, const Send& intent);
+  void send(NodeId node, const Send& intent) { send(node, intent, size_of(node, intent)); }
+  void send(NodeId node, const Send& intent, base::Bytes size);
   void join(NodeId node, const Join& intent);
   void end_grace(const Event& event);
   void begin(const Collectives::Started& collective);
+  void take_part(Event done, base::Bytes sent, base::Bytes received);
   bool decide(const Collectives::Started& collective);
   void end_step(NodeId node, EndStep intent);
   void restore_kinds();

@@ -70,7 +70,8 @@ struct EventClassScope {
     kMessageReceived,  ///< this and the next two: see the payloads of the same names
     kCollectiveDone,
     kComputeDone,
-    kGraceOver  ///< internal to the engine: the grace period of a quorum average ends
+    kGraceOver,  ///< internal to the engine: the grace period of a quorum average ends
+    kWakeUp      ///< see Engine::wake
   };
 };
 using EventClass = EventClassScope::Value;
@@ -155,6 +156,7 @@ inline Payload payload(const Event& event) {
     case EventClass::kCollectiveDone:
       return CollectiveDone{event.tag, event.version, event.kind};
     case EventClass::kComputeDone:
+    case EventClass::kWakeUp:
       return ComputeDone{event.tag.step};
     case EventClass::kPacketArrived:
     case EventClass::kGraceOver:

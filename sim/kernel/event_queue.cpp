@@ -149,6 +149,8 @@ std::string what(const Event& event) {
       return tagged("message");
     case EventClass::kCollectiveDone:
       return tagged("collective");
+    case EventClass::kWakeUp:
+      return "wake-up";
     case EventClass::kGraceOver:
       return tagged("grace over");
     case EventClass::kComputeDone:

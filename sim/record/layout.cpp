@@ -369,6 +369,7 @@ void write_root(Hdf5Id file, const results::RootAttributes& root) {
   create_attribute(file, {"program_numerics", root.program_numerics});
   create_attribute(file, {"continued_by", root.continued_by});
   create_attribute(file, {"input_files", root.input_files});
+  create_attribute(file, {"script_notes", root.script_notes});
   create_attribute(file, {"steps_done", std::int64_t{0}});
   create_attribute(file, {"simulated_seconds", 0.0});
   create_attribute(file, {"host_seconds", 0.0});

@@ -48,6 +48,15 @@ void flush_for_readers(const Handle& file) {
   results::clear_mark(descriptor_of(file.id()));
 }
 
+// Gives each evaluation a value for `count` metrics.
+void pad_metrics(results::ResultFile& file, std::size_t count) {
+  while (count > 0 && file.metric_rows.size() < file.evaluations.size())
+    file.metric_rows.push_back({file.evaluations[file.metric_rows.size()].step});
+  for (MetricRow& row : file.metric_rows)
+    for (auto* values : {&row.test, &row.local_test_mean, &row.local_test_min, &row.local_test_max})
+      values->resize(count, results::kNone);
+}
+
 }  // namespace
 
 struct ResultWriter::Tables {
@@ -103,6 +112,7 @@ ResultWriter::ResultWriter(const ResultHeader& header, std::optional<results::Lo
   try {
     std::optional<results::ResultFile> old;
     if (point != nullptr) old = results::read_result(path_);
+    if (old) pad_metrics(*old, header.metrics.size());
     create(header, old ? &*old : nullptr, point);
   } catch (const Hdf5Error& error) {
     throw base::InputError({.file = path_.string(), .what = error.what()});
@@ -322,6 +332,13 @@ ResultWriter ResultWriter::resume(const ResultHeader& header, const ResumePoint&
   ResultHeader replacing = header;
   replacing.overwrite = true;
   return {replacing, std::move(lock), &point};
+}
+
+ResultWriter ResultWriter::rewritten(const ResultHeader& header) && {
+  const ResumePoint point = position();
+  close({.status = Status::kInterrupted, .totals = totals_});
+  if (failure_) throw base::InputError({.file = path_.string(), .what = *failure_});
+  return resume(header, point, std::move(lock_));
 }
 
 ResultWriter::ResultWriter(ResultWriter&&) noexcept = default;

@@ -115,6 +115,10 @@ class ResultWriter {
   static ResultWriter resume(const ResultHeader& header, const ResumePoint& point,
                              std::optional<results::LockFile> lock = std::nullopt);
 
+  /// Continues in a copy of the file that has the attributes and metrics of `header`. Requires
+  /// that new metrics come last; they are NaN in earlier rows. Throws InputError like resume().
+  ResultWriter rewritten(const ResultHeader& header) &&;
+
   ResultWriter(ResultWriter&&) noexcept;
   /// Without close() the file ends as `interrupted`.
   ~ResultWriter();

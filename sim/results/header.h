@@ -31,6 +31,7 @@ struct RootAttributes {
   std::int64_t program_numerics = base::kNumericsVersion;  ///< the newest that the build knows
   std::string continued_by = {};  ///< other builds that resumed the run, separated by "; "
   std::string input_files = {};   ///< fingerprints of the files that it read (run/input_files.h)
+  std::string script_notes = {};  ///< caveats on the measurements of a script, one per line
   bool operator==(const RootAttributes&) const = default;
 };
 

@@ -110,6 +110,7 @@ void read_root(Inspection& inspection, ResultSummary& summary) {
   read("program_numerics", root.program_numerics);
   read("continued_by", root.continued_by);
   read("input_files", root.input_files);
+  read("script_notes", root.script_notes);
   read("steps_done", totals.steps_done);
   read("simulated_seconds", totals.simulated_seconds);
   read("host_seconds", totals.host_seconds);

@@ -73,6 +73,8 @@ constexpr auto kRootAttributes = std::to_array<AttributeText>({
      "other builds that resumed the run and may round differently; empty if none", kAdded},
     {"input_files", "text",
      "fingerprints of the files that the run read, one per line; empty if none", kAdded},
+    {"script_notes", "text",
+     "caveats on the measurements of a launched script, one per line; empty if none", kAdded},
     {"steps_done", "integer", "logical steps that all nodes have finished"},
     {"simulated_seconds", "number", "simulated time reached [s]"},
     {"host_seconds", "number", "wall-clock time that the run took [s]"},

@@ -1,0 +1,81 @@
+"""Gives the program's own code the simulated time. Libraries, which may wait for the host, keep the real time."""
+
+from __future__ import annotations
+
+import mmap
+import sys
+import time
+from collections.abc import Callable
+from typing import Any
+
+from consim.launcher.rank import Rank, is_own
+
+# These modules of libraries only report the speed of training.
+REPORTERS = {"transformers.trainer", "transformers.trainer_utils"}
+BUSY_READINGS = 10_000  # more readings of the same time count as a busy loop
+
+
+class _ForOwnCode:
+    """Calls one function for the program, and another for libraries. Like a built-in, it never becomes a method."""
+
+    def __init__(self, real: Callable[..., Any], simulated: Callable[..., Any]) -> None:
+        self.__wrapped__, self._simulated = real, simulated
+        self.__name__ = self.__qualname__ = real.__name__
+        self.__module__ = real.__module__
+
+    def __call__(self, *args: Any, **kwargs: Any) -> Any:
+        frame = sys._getframe().f_back
+        is_simulated = frame is not None and (is_own(frame) or frame.f_globals.get("__name__") in REPORTERS)
+        return (self._simulated if is_simulated else self.__wrapped__)(*args, **kwargs)
+
+    def __reduce__(self) -> str:
+        return self.__name__
+
+
+def replace_for_own_code(owner: Any, name: str, simulated: Callable[..., Any], imported: dict[str, Any]) -> None:
+    """`imported` holds the globals of code that may have imported the function before the launch."""
+    real = getattr(owner, name)
+    setattr(owner, name, _ForOwnCode(real, simulated))
+    imported.update({key: getattr(owner, name) for key, value in imported.items() if value is real})
+
+
+class Clock:
+    """Simulated time starts at `init_process_group`. Readings increase strictly, so that rates stay finite."""
+
+    def __init__(self, ranks: int) -> None:
+        self.rank: Rank | None = None
+        self._epoch = int(time.time()) * 10**9
+        self._real_sleep = time.sleep
+        self._ends = memoryview(mmap.mmap(-1, 8 * ranks)).cast("q")  # of spawned ranks, for their parent
+        self._slept = self._time = self._last = self._repeats = 0
+
+    def install(self, imported: dict[str, Any]) -> None:
+        for name, origin in (("time", self._epoch), ("monotonic", 0), ("perf_counter", 0)):
+            replace_for_own_code(time, name, lambda origin=origin: (origin + self.read()) / 10**9, imported)
+            replace_for_own_code(time, f"{name}_ns", lambda origin=origin: origin + self.read(), imported)
+        replace_for_own_code(time, "sleep", self._sleep, imported)
+
+    def read(self) -> int:
+        """Returns the time in nanoseconds."""
+        rank = self.rank
+        if rank and not rank.is_its_thread():
+            return self._last
+        now = rank.now() if rank else max(self._ends)
+        self._repeats = self._repeats + 1 if now == self._time else 0
+        if rank and self._repeats > BUSY_READINGS and now + self._slept < self._last:
+            rank.tell("sleep", (self._last - self._slept - now) / 1e9)  # catches up with the readings
+        self._time, self._last = now, max(now + self._slept, self._last + 1000)
+        return self._last
+
+    def _sleep(self, seconds: float) -> None:
+        if not seconds >= 0:
+            raise ValueError("sleep length must be non-negative")
+        if self.rank and self.rank.is_its_thread():
+            if seconds > 0:
+                self.rank.tell("sleep", float(seconds))
+        else:
+            self._real_sleep(seconds)
+            self._slept += 0 if self.rank else round(seconds * 1e9)
+
+    def publish_end(self, rank: Rank) -> None:
+        self._ends[rank.number] = rank.now()

@@ -1,0 +1,261 @@
+"""Serves the ranks: passes their calls to the engine and the exchange, and answers their questions."""
+
+from __future__ import annotations
+
+import collections
+import contextlib
+import dataclasses
+import functools
+import pickle
+import select
+import socket
+import sys
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple
+
+import torch
+
+from consim import _engine
+from consim.launcher import Function, wire
+from consim.launcher.exchange import ANY_SOURCE, Caller, Exchange
+from consim.launcher.processes import Processes, ending
+from consim.launcher.program import Program
+from consim.launcher.table import StepReport, Table
+from consim.launcher.wire import Block, Collective, Failure, Group, Spec
+
+# A rank is held back while its messages that the engine hasn't reached exceed one of these.
+MAX_BYTES_AHEAD, MAX_MESSAGES_AHEAD = 32 << 20, 4096
+
+
+class _Posted(NamedTuple):
+    """What a deadlock report says of a request."""
+
+    what: str
+    peers: Sequence[int]
+    collective: tuple[Group, int] | None = None
+
+
+@dataclasses.dataclass
+class _Rank:
+    connection: socket.socket
+    number: int = -1  # until it has called init_process_group
+    step: int = 0
+    has_exited: bool = False
+    wanted: int | None = None  # the request whose tensors it is waiting for
+    posted: dict[int, _Posted] = dataclasses.field(default_factory=dict)
+    # What to do when the engine reaches each mark, and the size of each message that it hasn't passed:
+    marks: collections.deque[Callable[[dict[str, float]], Any]] = dataclasses.field(default_factory=collections.deque)
+    ahead: collections.deque[int] = dataclasses.field(default_factory=collections.deque)
+    bytes_ahead: int = 0
+
+    def is_held_back(self) -> bool:
+        return len(self.ahead) > MAX_MESSAGES_AHEAD or (self.bytes_ahead > MAX_BYTES_AHEAD and len(self.ahead) > 1)
+
+    def reply(self, value: Any) -> None:
+        with contextlib.suppress(ConnectionError):  # the next read finds out why
+            wire.send(self.connection, value)
+
+
+class Coordinator:
+    """The methods `on_NAME` handle the calls that `Rank.tell(NAME, ...)` sends."""
+
+    def __init__(self, run: _engine.ScriptRun, function: Function | None) -> None:
+        self._run, self._function, self._size = run, function, run.settings()["ranks"]
+        self._exchange, self._table = Exchange(), Table(run, self._size)
+        self._ranks: dict[int, _Rank] = {}
+        self._connected: dict[int, _Rank] = {}  # by file descriptor
+        self._channels: dict[tuple[Group, int], int] = collections.defaultdict(lambda: len(self._channels))
+        self._group_id = functools.cache(lambda group: run.add_group(group.ranks))
+        self._reached: dict[tuple[Group, int], int] = {}  # by group and rank: the last collective in simulated time
+        self._spawns = False  # whether the first process starts the ranks itself
+
+    def execute(self) -> None:
+        self._run.open(str(torch.__version__))
+        status, reason = "failed", "internal error"
+        try:
+            with contextlib.ExitStack() as stack:
+                stack.callback(torch.set_num_threads, torch.get_num_threads())
+                torch.set_num_threads(1)
+                stack.callback(self._table.finish)
+                stack.callback(lambda: [rank.connection.close() for rank in self._connected.values()])
+                self._listener = stack.enter_context(socket.socket(socket.AF_UNIX))
+                self._processes = stack.enter_context(contextlib.closing(Processes()))
+                status, reason = self._serve()
+            if status == "complete" and self._table.has_diverged:
+                status, reason = "diverged", "the parameters aren't finite"
+        except (Failure, _engine.InputError, OSError) as failure:
+            status, reason = "failed", str(failure)
+        finally:
+            reason = reason.encode(errors="replace").decode()
+            self._run.close(status, reason, self._table.steps, self._table.parameters)
+
+    def _serve(self) -> tuple[str, str]:
+        with wire.address(self._processes.folder) as path:
+            self._listener.bind(path)
+        self._listener.listen(self._size + 1)
+        self._program = Program(self._run, self._function, self._processes.folder)
+        self._processes.start(functools.partial(self._program.main, 0))
+        is_finished = False
+        while not self._run.is_stopped():
+            if not self._read(timeout=0.005 if is_finished else 0.1) and self._have_ended() and is_finished:
+                if unmatched := min(self._exchange.unmatched(), default=None):
+                    self._table.note(f"a send or collective of {unmatched} was never matched by the other ranks")
+                if not any(self._table.steps) and not self._run.settings()["counts_operators"]:
+                    self._table.note("cluster.step_time applies to steps, but no backward pass led to an update")
+                return "complete", ""
+            is_finished = self._advance()
+            if problem := self._run.check_output():
+                raise Failure(problem)
+        return "interrupted", "stopped by a signal"
+
+    def _have_ended(self) -> bool:
+        """Returns whether all processes have exited, and fails if one has done so too early."""
+        codes = [process.exitcode for process in self._processes.started]
+        for number, code in enumerate(codes):
+            if code:
+                who = "the main process" if self._spawns else f"rank {number}"
+                raise Failure(f"{who} {ending(self._processes.started[number])}")
+            if code == 0 and (missing := set(range(self._size) if self._spawns else [number]) - set(self._ranks)):
+                raise Failure(f"rank {min(missing)} ended without calling torch.distributed.init_process_group")
+        return None not in codes
+
+    def _read(self, timeout: float) -> bool:
+        """Handles one message of each process that has sent one. Returns whether there were any."""
+        sockets = select.poll()
+        for one in [self._listener, *(rank.connection for rank in self._connected.values() if not rank.is_held_back())]:
+            sockets.register(one, select.POLLIN)
+        ready = sockets.poll(1000 * timeout)
+        for descriptor, _ in ready:
+            if descriptor in self._connected:
+                self._handle(self._connected[descriptor])
+            else:
+                connection = wire.prepared(self._listener.accept()[0])
+                self._connected[connection.fileno()] = _Rank(connection)
+        return bool(ready)
+
+    def _handle(self, rank: _Rank) -> None:
+        try:
+            (computed, name, arguments), size = wire.receive(rank.connection)
+        except ConnectionError:
+            how = "died" if self._spawns else ending(self._processes.started[rank.number])
+            raise Failure(f"rank {rank.number} {how}") from None
+        if computed:
+            self._run.compute(rank.number, rank.step, computed)
+        action = getattr(self, f"on_{name}")(rank, *arguments)
+        rank.marks.append(action or (lambda progress: None))
+        rank.ahead.append(size)
+        rank.bytes_ahead += size
+        self._run.mark(rank.number, rank.step)
+        if rank.has_exited:
+            self._run.exit(rank.number)
+
+    def _advance(self) -> bool:
+        state, answers = self._run.advance()
+        for kind, number, nanoseconds, value, request in answers:
+            rank = self._ranks[number]
+            if kind == "mark":
+                rank.bytes_ahead -= rank.ahead.popleft()
+                rank.marks.popleft()({"simulated_time": nanoseconds / 1e9, "bytes_sent": value})
+            elif kind == "source":
+                self._exchange.resolve(number, request, value)
+            else:
+                rank.reply(nanoseconds if kind == "clock" else bool(value))
+        for number, rank in self._ranks.items():
+            if rank.wanted is not None and (number, rank.wanted) in self._exchange.delivered:
+                rank.reply(self._exchange.delivered.pop((number, rank.wanted)))
+                rank.wanted = None
+        if state == "deadlocked":
+            raise Failure(self._deadlock())
+        if state == "exhausted":
+            raise Failure("simulated time has reached its limit of 146 years")
+        return state == "finished"
+
+    def _deadlock(self) -> str:
+        awaited = {number: self._run.awaited(number) for number in range(self._size)}
+        waiting = collections.defaultdict(list)
+        for number, request in awaited.items():
+            if request is not None:
+                what, peers, collective = self._ranks[number].posted[request]
+                if collective is not None:
+                    peers = [peer for peer in peers if self._reached.get((collective[0], peer), -1) < collective[1]]
+                names = [f"{peer}{' (exited)' if awaited[peer] is None else ''}" for peer in peers]
+                waiting[f"in {what} for {_listed(names) if names else 'any rank'}"].append(str(number))
+        lines = [f"{_listed(who)} wait{'s' if len(who) == 1 else ''} {where}" for where, who in waiting.items()]
+        return "deadlock: " + "; ".join(lines[:8] + ["..."] * (len(lines) > 8))
+
+    # A handler may return a function, which is called when the engine has executed the call.
+
+    def on_join(self, rank: _Rank, number: int, is_spawned: bool) -> None:
+        if number in self._ranks:
+            raise Failure(f"a second process calls init_process_group as rank {number}; launch one job at a time")
+        rank.number, self._ranks[number] = number, rank
+        rank.reply(None)
+        if len(self._ranks) == 1:
+            self._spawns = is_spawned
+            for other in () if is_spawned else range(1, self._size):
+                self._processes.start(functools.partial(self._program.main, other))
+
+    def on_send(self, rank: _Rank, caller: Caller, to: int, channel: tuple[Group, int], block: Block) -> None:
+        rank.posted[caller.request] = _Posted(f"send with tag {channel[1]} ({caller.place})", [to])
+        self._exchange.send(caller, to, self._channels[channel], block)
+        self._run.send(rank.number, caller.request, to, self._channels[channel], block.spec.bytes)
+
+    def on_receive(self, rank: _Rank, caller: Caller, source: int, channel: tuple[Group, int], spec: Spec) -> None:
+        peers = [] if source == ANY_SOURCE else [source]
+        rank.posted[caller.request] = _Posted(f"recv with tag {channel[1]} ({caller.place})", peers)
+        self._exchange.receive(caller, source, self._channels[channel], spec)
+        self._run.receive(rank.number, caller.request, source, self._channels[channel])
+
+    def on_collective(self, rank: _Rank, caller: Caller, group: Group, call: Collective) -> Any:
+        number = self._exchange.join(caller, group, call)
+        rank.posted[caller.request] = _Posted(f"{call.operation} ({caller.place})", group.ranks, (group, number))
+        own = call.outputs if "scatter" in call.operation or not call.inputs else [one.spec for one in call.inputs]
+        sizes = [spec.bytes for spec in own]
+        self._run.collective(rank.number, caller.request, self._group_id(group), (call.operation, call.root), sizes)
+        return lambda progress: self._reached.update({(group, rank.number): number})
+
+    def on_wait(self, rank: _Rank, request: int) -> Any:
+        rank.wanted = request
+        self._run.wait(rank.number, request)
+        return lambda progress: rank.posted.pop(request)
+
+    def on_poll(self, rank: _Rank, request: int) -> None:
+        self._run.poll(rank.number, request)
+
+    def on_clock(self, rank: _Rank) -> None:
+        self._run.clock(rank.number)
+
+    def on_sleep(self, rank: _Rank, seconds: float) -> None:
+        self._run.sleep(rank.number, seconds)
+
+    def on_step(self, rank: _Rank, report: StepReport | None) -> Any:
+        rank.step += 1
+        return functools.partial(self._table.end_step, rank.number, report)
+
+    def on_last_step(self, rank: _Rank, report: StepReport) -> Any:
+        return lambda progress: self._table.add_last_step(rank.number, report)
+
+    def on_log(self, rank: _Rank, step: int | None, values: dict[str, float]) -> Any:
+        return functools.partial(self._table.log, step, values)
+
+    def on_note(self, rank: _Rank, text: str) -> Any:
+        return lambda progress: self._table.note(text)
+
+    def on_exit(self, rank: _Rank, returned: bytes) -> Any:
+        if self._function:
+            self._function.returned[rank.number] = pickle.loads(returned)
+        rank.has_exited = True
+        del self._connected[rank.connection.fileno()]
+        rank.connection.close()
+        return lambda progress: self._table.exit(rank.number)
+
+    def on_fail(self, rank: _Rank, reason: str, traceback: str) -> None:
+        log = self._run.settings()["log"]
+        with open(log, "a", errors="replace") if log else contextlib.nullcontext(sys.stderr) as stream:
+            print(traceback, end="", file=stream, flush=True)
+        raise Failure(reason)
+
+
+def _listed(ranks: list[str]) -> str:
+    more = f" and {len(ranks) - 6} more" if len(ranks) > 6 else ""
+    return f"rank{'s' if len(ranks) > 1 else ''} {', '.join(ranks[:6])}{more}"

@@ -1,0 +1,79 @@
+"""Starts the processes of a program, and makes sure that none outlives the run."""
+
+from __future__ import annotations
+
+import concurrent.futures
+import gc
+import multiprocessing
+import os
+import signal
+import tempfile
+import threading
+from collections.abc import Callable
+from multiprocessing.process import BaseProcess
+
+from consim import _engine
+
+# Waits for the end of its input, which comes however the launching process ends. Python's resource tracker ignores
+# SIGTERM, and removes the program's shared memory once the other processes are gone.
+_GUARD = """trap '' HUP INT TERM; read -r _; kill -TERM 0; sleep 0.1; rm -rf -- "$0"; kill -KILL 0"""
+
+
+class Processes:
+    """A process group and a temporary folder, which a guard process removes even after `kill -9`."""
+
+    def __init__(self) -> None:
+        if multiprocessing.current_process().daemon:
+            raise _engine.InputError("launch can't start ranks from a multiprocessing.Pool; use ProcessPoolExecutor")
+        self.folder = tempfile.mkdtemp(prefix="consim-launch-")
+        self.started: list[BaseProcess] = []
+        reading, self._alive = os.pipe()
+        words, stdin = ["sh", "-c", _GUARD, self.folder], (os.POSIX_SPAWN_DUP2, reading, 0)
+        self._guard = os.posix_spawn("/bin/sh", words, {"PATH": os.defpath}, file_actions=[stdin], setpgroup=0)
+        os.close(reading)
+
+    def start(self, main: Callable[[], None]) -> None:
+        """Forks from a new thread, since a child would wait forever for the OpenMP workers of the current one."""
+        process = multiprocessing.get_context("fork").Process(target=self._run, args=(main,), name="MainProcess")
+        outcome: concurrent.futures.Future[None] = concurrent.futures.Future()
+
+        def fork() -> None:
+            try:
+                process.start()
+                outcome.set_result(None)
+            except Exception as error:
+                outcome.set_exception(error)
+
+        threading.Thread(target=fork, name="MainThread").start()
+        outcome.result()
+        self.started.append(process)
+
+    def _run(self, main: Callable[[], None]) -> None:
+        gc.freeze()  # keeps the inherited objects in shared pages
+        os.setpgid(0, self._guard)
+        os.close(self._alive)
+        for number in (signal.SIGTERM, signal.SIGHUP, signal.SIGUSR1):
+            signal.signal(number, signal.SIG_DFL)
+        for number in (signal.SIGPIPE, signal.SIGTTOU, signal.SIGTTIN):  # the group doesn't own the terminal
+            signal.signal(number, signal.SIG_IGN)
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+        main()
+
+    def close(self) -> None:
+        for process in self.started:
+            process.kill()
+        for process in self.started:
+            process.join()
+        os.write(self._alive, b"\n")  # another fork of this process may hold the pipe open
+        os.close(self._alive)
+        os.waitpid(self._guard, 0)
+
+
+def ending(process: BaseProcess) -> str:
+    """Describes how a process has ended."""
+    process.join(1)
+    code = process.exitcode or 0
+    if code >= 0:
+        return f"exited abruptly with code {code}"
+    hint = ", perhaps for lack of memory" if code == -signal.SIGKILL else ""
+    return f"was killed by signal {-code} ({signal.strsignal(-code)}){hint}"

@@ -1,0 +1,268 @@
+"""Runs the user's program in a forked process, as `torchrun` would.
+
+The first process starts alone. If it calls `init_process_group` itself, it is rank 0, and the coordinator starts the
+others. If its children do, as with `mp.spawn`, they are the ranks.
+"""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import functools
+import gc
+import importlib
+import inspect
+import io
+import multiprocessing
+import os
+import pickle
+import random
+import runpy
+import sys
+import traceback
+import warnings
+import weakref
+from collections.abc import Callable, Mapping
+from multiprocessing.context import ForkContext, ForkProcess
+from typing import Any, NoReturn
+
+import numpy
+import torch
+import torch.distributed as dist
+
+from consim import _engine, launcher
+from consim.launcher import devices, torch_internals, wire
+from consim.launcher.backend import SimulatedGroup
+from consim.launcher.clock import Clock
+from consim.launcher.compute import CountedTime, GivenTime
+from consim.launcher.rank import Rank, fail, is_own, own_packages
+from consim.launcher.steps import Steps
+from consim.launcher.torch_internals import wrap
+
+
+class Program:
+    def __init__(self, run: _engine.ScriptRun, function: launcher.Function | None, folder: str) -> None:
+        self._time_of, self._settings, self._function, self._folder = run.time_of, run.settings(), function, folder
+        self._size = self._settings["ranks"]
+        self._clock = Clock(self._size)
+        self._rank: Rank | None = None
+        self._is_spawned = False
+        self._notes: list[str] = []
+
+    def main(self, number: int) -> None:
+        self._number = number
+        try:
+            self._prepare_process()
+            self._intercept()
+            self._finish(self._run())
+        except BaseException as error:
+            self._fail(error)
+
+    def _prepare_process(self) -> None:
+        size, number = str(self._size), str(self._number)
+        os.environ.update(RANK=number, LOCAL_RANK=number, ROLE_RANK=number, GROUP_RANK="0", GROUP_WORLD_SIZE="1")
+        os.environ.update(WORLD_SIZE=size, LOCAL_WORLD_SIZE=size, ROLE_WORLD_SIZE=size)
+        os.environ.update(MASTER_ADDR="127.0.0.1", MASTER_PORT="29500")
+        os.environ.update(TORCHELASTIC_RUN_ID="consim", TORCHELASTIC_RESTART_COUNT="0")
+        torch.set_num_threads(int(os.environ.setdefault("OMP_NUM_THREADS", "1").partition(",")[0] or 1))
+        _seed(self._settings["seed"], self._number)
+        # The exit handlers of the launching process must not run here.
+        atexit._clear()
+        finalize: Any = weakref.finalize
+        finalize._registry.clear()
+        finalize._registered_with_atexit = False
+        if self._settings["log"]:
+            mode = os.O_WRONLY | os.O_CREAT | os.O_APPEND | (os.O_TRUNC if self._number == 0 else 0)
+            os.dup2(os.dup2(os.open(self._settings["log"], mode, 0o666), 1), 2)
+        if isinstance(sys.stdout, io.TextIOWrapper):
+            sys.stdout.reconfigure(line_buffering=True, write_through=False)
+
+    def _intercept(self) -> None:
+        function = inspect.unwrap(self._function.call.func) if self._function else None
+        own_packages.add((self._settings["module"] or getattr(function, "__module__", "")).partition(".")[0])
+        imported = getattr(function, "__globals__", {})
+        self._clock.install(imported)
+        self._devices = devices.Devices(self._size, self._clock)
+        self._devices.install(imported)
+        launcher.log_handler = self._log
+        torch_internals.wrap_everywhere(dist, "init_process_group", self._init_process_group)
+        wrap(torch, "compile", self._compile)
+        torch.compiler.set_stance("force_eager")
+        wrap(torch.autocast, "__init__", self._autocast)
+        wrap(torch_internals.DataLoaderIterator, "__next__", self._uncounted)
+        wrap(torch_internals.Future, "wait", self._wait_for_future)
+        wrap(torch_internals.Future, "done", self._poll_future)
+        with contextlib.suppress(ImportError, AttributeError):
+            wrap(importlib.import_module("torch.distributed.rpc"), "init_rpc", _reject_rpc)
+        _fork_instead_of_spawning(self._settings["seed"], self._number)
+        wrap(multiprocessing.process.BaseProcess, "_bootstrap", self._start_child)
+        os.register_at_fork(after_in_child=self._after_fork)
+
+    def _run(self) -> Any:
+        path, module = self._settings["path"], self._settings["module"]
+        options = [(name, value) for name, value in self._settings["options"].items() if value is not False]
+        words = [f"--{name}" if value is True else f"--{name}={value}" for name, value in options]
+        try:
+            if self._function:
+                return self._function.call()
+            sys.argv = [path or module, *self._settings["arguments"], *words]
+            sys.path.insert(0, os.path.dirname(os.path.realpath(path)) if path else os.getcwd())
+            if path:
+                self._globals = runpy.run_path(path, run_name="__main__")
+            else:
+                self._globals = runpy.run_module(module, run_name="__main__", alter_sys=True)
+        except SystemExit as request:
+            if request.code:
+                raise
+
+    def _finish(self, returned: Any = None) -> None:
+        if not self._is_spawned:
+            atexit._run_exitfuncs()
+        _flush_files()
+        if rank := self._rank:
+            self._steps.finish()
+            if work := next(iter(rank.pending.values()), None):
+                rank.note(f"a {work.kind} ({work.caller.place}) was never waited for, so its tensors didn't change")
+            for text in [*self._notes, *rank.meter.notes(), *[devices.NOTE] * self._devices.has_replaced_cuda]:
+                rank.note(text)
+            if self._is_spawned:
+                self._clock.publish_end(rank)
+            with rank.meter.paused():
+                rank.tell("exit", pickle.dumps(returned))
+            self._rank = self._clock.rank = None
+
+    def _fail(self, error: BaseException) -> NoReturn:
+        if self._is_spawned and isinstance(error, SystemExit) and error.__context__:  # mp.spawn has caught it
+            error = error.__context__
+        trace = error.__traceback__
+        while trace and not is_own(trace.tb_frame):
+            trace = trace.tb_next
+        own = [(frame.f_code.co_filename, line) for frame, line in traceback.walk_tb(trace) if is_own(frame)]
+        who = f"rank {self._number}" + (f" ({os.path.basename(own[-1][0])}:{own[-1][1]})" if own else "")
+        lines = traceback.format_exception(type(error), error, trace or error.__traceback__)
+        reason = f"{who} raised {type(error).__name__}: {error}".splitlines()[0]
+        _flush_files()
+        connection = self._rank.connection if self._rank else wire.connect(self._folder)
+        fail(connection, reason, "" if isinstance(error, SystemExit) else "".join(lines))
+
+    def _init_process_group(self, original: Callable[..., None], *args: Any, **kwargs: Any) -> None:
+        given = inspect.signature(original).bind(*args, **kwargs).arguments
+        number, size = (
+            int(os.environ[name.upper()] if given.get(name, -1) == -1 else given[name]) for name in ("rank", "world_size")
+        )
+        if size != self._size or not 0 <= number < size:
+            raise ValueError(f"init_process_group has rank {number} of {size}, but topology.nodes is {self._size}")
+        if number != self._number and (self._rank or not self._is_spawned):
+            raise ValueError(f"init_process_group has rank {number}, but RANK is {self._number}")
+        backend = str(given.get("backend") or "gloo").lower()
+        if any(one.rpartition(":")[2] not in torch_internals.BACKENDS for one in backend.split(",")):
+            raise ValueError(f"consim launch simulates the backends gloo and nccl, not {backend}")
+        if self._rank is None:
+            self._join(number)
+        original(backend, store=dist.FileStore(os.path.join(self._folder, "store"), -1), rank=number, world_size=size)
+
+    def _join(self, number: int) -> None:
+        counts = self._settings["counts_operators"]
+        meter = CountedTime(functools.partial(self._time_of, number)) if counts else GivenTime()
+        rank = Rank(number, self._folder, meter, self._is_spawned)
+        self._number, self._rank, self._clock.rank = number, rank, rank
+        self._steps = Steps(rank, self._settings["record_every"])
+        torch_internals.register_backends(
+            lambda backend, name, ranks, store: SimulatedGroup(rank, wire.Group(name, ranks), backend, store)
+        )
+
+    def _after_fork(self) -> None:
+        self._is_spawned = True
+        if self._rank:  # a helper of a rank, such as a worker of a DataLoader
+            self._rank.connection.close()
+            self._rank = self._clock.rank = None
+            self._steps.is_active = False
+            torch_internals.leave_modes()
+
+    def _start_child(self, original: Callable[..., Any], process: Any, *args: Any, **kwargs: Any) -> Any:
+        gc.freeze()
+        wrap(process, "run", self._run_child)
+        return original(process, *args, **kwargs)
+
+    def _run_child(self, run: Callable[[], None]) -> None:
+        try:
+            run()
+        except BaseException as error:
+            is_error = not isinstance(error, SystemExit) or error.code
+            if is_error and self._rank:
+                self._fail(error)
+            raise
+        finally:
+            if self._rank:
+                self._finish()
+
+    def _log(self, values: Mapping[str, Any]) -> None:
+        if self._rank is None:
+            raise _engine.InputError("consim.log: call it in a rank, after init_process_group")
+        self._steps.log(values)
+
+    def _note(self, text: str) -> None:
+        if self._settings["counts_operators"] and text not in self._notes:
+            self._notes.append(text)
+
+    def _compile(self, original: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
+        warnings.filterwarnings("ignore", ".*when there are global hooks on modules")  # see Steps
+        self._note("torch.compile is off, so compute times are those of eager mode; set cluster.step_time instead")
+        return original(*args, **kwargs)
+
+    def _autocast(self, original: Callable[..., None], *args: Any, **kwargs: Any) -> None:
+        if kwargs.get("enabled", args[3] if len(args) > 3 else True) and not self._settings["is_mixed_precision"]:
+            self._note('the program uses autocast, but the simulated device needs cluster.precision = "mixed" for it')
+        original(*args, **kwargs)
+
+    def _uncounted(self, original: Callable[..., Any], *args: Any) -> Any:
+        with self._rank.meter.paused() if self._rank else contextlib.nullcontext():
+            return original(*args)
+
+    def _wait_for_future(self, original: Callable[..., Any], future: Any) -> Any:
+        while self._rank and not torch_internals.is_done(future) and (work := self._rank.next_with_future(future)):
+            work.wait()
+        return original(future)
+
+    def _poll_future(self, original: Callable[..., bool], future: Any) -> bool:
+        for work in list(self._rank.pending.values()) if self._rank else []:
+            if work.future is not None and not original(future):
+                work.is_completed()
+        return original(future)
+
+
+def _seed(*keys: int) -> None:
+    """Gives a process its own reproducible random numbers, in case the program sets no seed."""
+    seed = int(numpy.random.SeedSequence([len(keys), *keys]).generate_state(1)[0])
+    random.seed(seed)
+    numpy.random.seed(seed)
+    torch.manual_seed(seed)
+
+
+def _fork_instead_of_spawning(*keys: int) -> None:
+    """Makes all start methods fork, since a new interpreter would use the real backends."""
+
+    class Seeded(ForkProcess):
+        @staticmethod
+        def _Popen(process: Any) -> Any:
+            wrap(process, "run", lambda run: (_seed(*keys, *process._identity[depth:]), run()))
+            return ForkProcess._Popen(process)
+
+    depth = len(multiprocessing.current_process()._identity)
+    context: Any = ForkContext()
+    context.Process = Seeded
+    vars(multiprocessing.context)["_concrete_contexts"].update(spawn=context, forkserver=context)
+    multiprocessing.set_start_method(None, force=True)
+    vars(multiprocessing.context)["_default_context"]._default_context = multiprocessing.get_context("fork")
+
+
+def _flush_files() -> None:
+    """Flushes the files that the program has left open, as the interpreter would on exit."""
+    for one in [sys.stdout, sys.stderr, *gc.get_objects()]:  # without the inherited objects, which are frozen
+        if issubclass(type(one), (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom)):
+            with contextlib.suppress(OSError, ValueError):
+                one.flush()
+
+
+def _reject_rpc(*args: Any, **kwargs: Any) -> NoReturn:
+    raise NotImplementedError("consim launch doesn't simulate torch.distributed.rpc; use send and recv")

@@ -1,0 +1,199 @@
+"""A rank's connection to the coordinator, and its pending communication."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import itertools
+import os
+import sys
+import sysconfig
+import threading
+from collections.abc import Hashable, Sequence
+from types import FrameType
+from typing import TYPE_CHECKING, Any, NoReturn
+
+import torch
+
+from consim.launcher import torch_internals, wire
+from consim.launcher.exchange import ANY_SOURCE, Caller
+
+if TYPE_CHECKING:
+    from consim.launcher.compute import Meter
+
+MAX_BUSY_WAIT = 100 * 3600  # simulated seconds
+
+own_packages = {"__main__"}  # the launched code, even if it is installed
+_LIBRARIES = (sysconfig.get_path("stdlib"), os.path.dirname(os.path.dirname(__file__)) + os.sep, "<frozen")
+
+
+def is_own(frame: FrameType) -> bool:
+    """Whether the frame runs the user's code, and not an installed library."""
+    return _is_own(frame.f_code.co_filename, str(frame.f_globals.get("__name__")))
+
+
+@functools.cache
+def _is_own(file: str, module: str) -> bool:
+    package = module.partition(".")[0]
+    return package in own_packages or not (package == "torch" or "-packages/" in file or file.startswith(_LIBRARIES))
+
+
+def place() -> str:
+    """Returns the line of the user's code that is running."""
+    frame = sys._getframe(1)
+    while frame.f_back is not None and not is_own(frame):
+        frame = frame.f_back
+    return f"{os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"
+
+
+class Rank:
+    def __init__(self, number: int, folder: str, meter: Meter, is_spawned: bool) -> None:
+        self.number, self.meter, self._folder = number, meter, folder
+        self.connection = wire.connect(folder)
+        self.pending: dict[int, Work] = {}  # the requests that haven't been waited for, in order
+        self.has_received = False
+        self.time = 0  # the last reading of the clock, in nanoseconds
+        self._is_time_current = False
+        self._thread = threading.get_ident()
+        self._requests = itertools.count()
+        self._notes: set[str] = set()
+        self._polled: set[Hashable] = set()  # what was polled in vain since time last passed
+        self._busy_wait = 0.0
+        self.ask("join", number, is_spawned)
+
+    def is_its_thread(self) -> bool:
+        return threading.get_ident() == self._thread or torch_internals.is_in_backward()
+
+    def tell(self, name: str, *arguments: Any) -> None:
+        """Sends a call, together with the computation that precedes it."""
+        if not self.is_its_thread():
+            reason = f"rank {self.number} ({place()}) communicates from a second thread; use async_op or isend instead"
+            fail(wire.connect(self._folder), reason)
+        computed = self.meter.take()
+        if computed or name in ("wait", "sleep"):
+            self._is_time_current, self._busy_wait = False, 0.0
+            self._polled.clear()
+        try:
+            wire.send(self.connection, (computed, name, arguments))
+        except ConnectionError:  # the coordinator was killed
+            os._exit(1)
+
+    def ask(self, name: str, *arguments: Any) -> Any:
+        self.tell(name, *arguments)
+        try:
+            return wire.receive(self.connection)[0]
+        except ConnectionError:
+            os._exit(1)
+
+    def note(self, text: str) -> None:
+        if text not in self._notes and self.is_its_thread():
+            self._notes.add(text)
+            self.tell("note", text)
+
+    def now(self) -> int:
+        if self.is_its_thread() and (self.meter.due() or not self._is_time_current):
+            self.time, self._is_time_current = self.ask("clock"), True
+        return self.time
+
+    def poll_failed(self, what: Hashable) -> None:
+        """Lets time pass in a busy loop, which then ends at most 1/32 too late."""
+        if what in self._polled:
+            waited, pause = self._busy_wait, max(1e-6, self._busy_wait / 32)
+            if waited > MAX_BUSY_WAIT:
+                fail(self.connection, f"deadlock: rank {self.number} ({place()}) has polled for 100 simulated hours")
+            self.tell("sleep", pause)
+            self._busy_wait = waited + pause
+        self._polled.add(what)
+
+    def post(self, name: str, group: wire.Group, outputs: Sequence[torch.Tensor], *arguments: Any) -> Work:
+        """Starts a send, receive or collective, whose results will be copied to `outputs`."""
+        caller = Caller(self.number, next(self._requests), place())
+        self.tell(name, caller, *arguments)
+        self.has_received |= name == "receive"
+        work = Work(self, caller, name, group, outputs)
+        if name != "send":
+            self.pending[caller.request] = work
+        return work
+
+    def next_with_future(self, wanted: Any = None) -> Work | None:
+        """Returns the request of the future `wanted`, or else the oldest one with a future."""
+        works = [work for work in self.pending.values() if work.future is not None]
+        return min(works, key=lambda work: work.future is not wanted, default=None)
+
+    def complete_futures(self) -> None:
+        while work := self.next_with_future():
+            work.wait()
+
+    def complete_collectives(self) -> None:
+        for work in list(self.pending.values()):
+            if work.kind == "collective":
+                work.wait()
+
+
+def fail(connection: Any, reason: str, traceback: str = "") -> NoReturn:
+    """Ends the run. The process stays until the coordinator has read the reason."""
+    with contextlib.suppress(ConnectionError):
+        wire.send(connection, (0, "fail", (reason, traceback)))
+        while True:
+            wire.receive(connection)
+    os._exit(1)
+
+
+class Work(torch_internals.Work):
+    """The handle of a request. Its outputs change when it is waited for, or when a poll succeeds."""
+
+    def __init__(self, rank: Rank, caller: Caller, kind: str, group: wire.Group, outputs: Sequence[Any]) -> None:
+        super().__init__()
+        self._rank, self.caller, self.kind, self._group, self._outputs = rank, caller, kind, group, outputs
+        self.value = list(outputs)  # of its future
+        self.future: Any = None
+        self._is_done, self._source = False, ANY_SOURCE
+
+    def wait(self, timeout: Any = None) -> bool:
+        if timeout:
+            self._rank.note("the timeout of Work.wait has no effect; poll is_completed() to give up after a time")
+        if self.kind == "collective":  # a group completes them in order
+            for request, other in list(self._rank.pending.items()):
+                if request < self.caller.request and (other.kind, other._group) == (self.kind, self._group):
+                    other._complete()
+        self._complete()
+        return True
+
+    def _complete(self) -> None:
+        if self._is_done:
+            return
+        self._is_done = True
+        self._rank.pending.pop(self.caller.request, None)
+        blocks, self._source = self._rank.ask("wait", self.caller.request)
+        with self._rank.meter.paused(), torch.inference_mode():
+            for output, block in zip(self._outputs, blocks):
+                output.data.copy_(block.flat().view(output.shape))
+        if self.future is not None:
+            self.future.set_result(self.value)
+
+    def is_completed(self) -> bool:
+        if self._is_done or self._rank.ask("poll", self.caller.request):
+            return self.wait()
+        self._rank.poll_failed(self.caller.request)
+        return False
+
+    def get_future(self) -> Any:
+        if self.future is None:
+            self.future = torch.futures.Future()
+            if self._is_done:
+                self.future.set_result(self.value)
+            else:
+                self._rank.pending[self.caller.request] = self
+                torch_internals.before_end_of_backward(self._rank.complete_futures)  # DDP then waits in C++, unseen
+        return self.future
+
+    def synchronize(self) -> None:
+        self.wait()
+
+    def result(self) -> list[torch.Tensor]:
+        self.wait()
+        return self.value
+
+    def source_rank(self) -> int:
+        self.wait()
+        return self._group.ranks.index(self._source)

@@ -1,0 +1,133 @@
+"""Every private interface of PyTorch that the launcher uses, apart from the operator counter's."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import importlib
+import sys
+from collections.abc import Callable
+from types import SimpleNamespace
+from typing import Any
+
+import torch
+import torch._dynamo  # optimizers import it; doing so before the fork saves each rank seconds and over 100 MB
+import torch.distributed as dist
+from torch.utils._python_dispatch import _disable_current_modes
+from torch.utils.data.dataloader import _BaseDataLoaderIter
+
+BACKENDS = ("gloo", "nccl")
+
+MOVES = {torch.Tensor.to: 1, torch._C._nn._parse_to: 0}  # functions, and the position of their device argument
+
+DataLoaderIterator = _BaseDataLoaderIter
+Future = torch._C.Future  # the class of all futures, including those that `then` returns
+is_done = Future.done
+without_dispatch_modes = _disable_current_modes
+without_function_modes = torch._C.DisableTorchFunction
+
+
+def wrap(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
+    """Replaces a function by `wrapper(original, *args, **kwargs)`."""
+    original = getattr(owner, name)
+
+    @functools.wraps(original)
+    def wrapped(*args: Any, **kwargs: Any) -> Any:
+        return wrapper(original, *args, **kwargs)
+
+    setattr(owner, name, wrapped)
+
+
+def wrap_everywhere(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
+    """Like `wrap`, and also in the modules that have imported the function by name."""
+    original = getattr(owner, name)
+    wrap(owner, name, wrapper)
+    for module in list(sys.modules.values()):
+        if type(module) is type(sys) and vars(module).get(name) is original:
+            setattr(module, name, getattr(owner, name))
+
+
+class Work(dist.Work):
+    def _source_rank(self) -> int:
+        return int(self.source_rank())
+
+
+class ProcessGroup(dist.ProcessGroup):
+    """A group without a C++ backend, which would otherwise hold these properties."""
+
+    _device_types = [torch.device("cpu")]
+
+    def __init__(self, store: Any, rank: int, size: int, name: str, backend: str) -> None:
+        super().__init__(rank, size)
+        self._store, self._name, self._description, self._backend = store, name, "", backend
+
+    def getBackendName(self) -> str:
+        return self._backend
+
+    def getGroupName(self) -> str:
+        return self._name
+
+    def setGroupName(self, name: str) -> None:
+        self._name = name
+
+    def getGroupDesc(self) -> str:
+        return self._description
+
+    def setGroupDesc(self, description: str) -> None:
+        self._description = description
+
+    def get_group_store(self) -> Any:
+        return self._store
+
+    def _get_backend(self, device: Any) -> Any:
+        return SimpleNamespace(supports_coalescing=False, supports_splitting=False, name=self.getBackendName)
+
+    def _start_coalescing(self, device: Any) -> None:
+        raise NotImplementedError("consim launch doesn't support _coalescing_manager with a device")
+
+
+def register_backends(make: Callable[[str, str, tuple[int, ...], Any], ProcessGroup]) -> None:
+    """Makes new groups with `make(backend, group name, global ranks, store)`."""
+
+    def create(backend: str, options: Any, backend_options: Any) -> ProcessGroup:
+        ranks = tuple(options.global_ranks_in_group or range(options.group_size))
+        return make(backend, options.group_id, ranks, options.store)
+
+    for backend in BACKENDS:
+        dist.Backend._plugins[backend.upper()] = dist.Backend._BackendPlugin(functools.partial(create, backend), True)
+        dist.Backend.backend_capability[backend] = ["cpu", "cuda"]
+
+
+def is_in_backward() -> bool:
+    return bool(torch._C._current_graph_task_id() != -1)
+
+
+def before_end_of_backward(callback: Callable[[], None]) -> None:
+    """Calls back after the last gradient, or at once if that is already computed. Needs a running backward pass."""
+    if torch._C._current_autograd_node() is not None:
+        torch.autograd.Variable._execution_engine.queue_callback(callback)
+    elif is_in_backward():
+        callback()
+
+
+def is_moving_gradients() -> bool:
+    """Whether the backward pass is storing a parameter's gradient, or has computed all of them."""
+    node = torch._C._current_autograd_node()
+    return is_in_backward() if node is None else hasattr(node, "variable")
+
+
+def is_sharded(parameter: torch.Tensor) -> bool:
+    return any(hasattr(parameter, name) for name in ("placements", "_is_flat_param", "_fsdp_flattened"))
+
+
+def use_foreach_on_cpu() -> None:
+    """Makes optimizers and gradient clipping choose the multi-tensor operators that they would use on a GPU."""
+    for name in ("torch.optim.optimizer", "torch.utils._foreach_utils"):
+        wrap(importlib.import_module(name), "_get_foreach_kernels_supported_devices", lambda old: [*old(), "cpu"])
+
+
+def leave_modes() -> None:
+    """Stops counting operators for good, in a forked child."""
+    with contextlib.suppress(RuntimeError):
+        while torch._C._len_torch_dispatch_stack():
+            torch._C._pop_torch_dispatch_stack(None)

@@ -1,0 +1,157 @@
+#include "python/engine/script.h"
+
+#include <nanobind/stl/array.h>
+#include <nanobind/stl/map.h>
+#include <nanobind/stl/optional.h>
+#include <nanobind/stl/pair.h>
+#include <nanobind/stl/string.h>
+#include <nanobind/stl/variant.h>
+#include <nanobind/stl/vector.h>
+
+#include <algorithm>
+#include <array>
+
+#include "python/engine/counted_work.h"
+#include "run/script.h"
+
+namespace consim::python {
+namespace {
+
+namespace nb = nanobind;
+using run::ScriptRun;
+using sim::Replay;
+using Request = Replay::Request;
+
+// Python's names for the values of enums, in their order.
+constexpr std::array kOperations = {"all_reduce", "all_gather", "reduce_scatter",
+                                    "broadcast",  "reduce",     "scatter",
+                                    "gather",     "all_to_all", "barrier"};
+constexpr std::array kAnswers = {"clock", "poll", "source", "mark"};
+constexpr std::array kStates = {"running", "finished", "deadlocked", "exhausted"};
+constexpr std::array kStatuses = {"running", "complete", "interrupted", "diverged", "failed"};
+
+template <class Enum>
+Enum named(const auto& names, const std::string& name) {
+  const auto found = std::ranges::find(names, name);
+  CONSIM_ASSERT(found != names.end(), name);
+  return static_cast<Enum>(found - names.begin());
+}
+
+template <class Row>
+Row row_of(const nb::dict& values) {
+  Row row;
+  row.epoch = results::kNone;
+  for (const auto& column : results::kColumns<Row>)
+    if (const std::string name(column.name); values.contains(name.c_str()))
+      std::visit([&]<class T>(T Row::* member) { row.*member = nb::cast<T>(values[name.c_str()]); },
+                 column.member);
+  return row;
+}
+
+nb::dict settings(const ScriptRun& run) {
+  const scenarios::Scenario& scenario = run.scenario();
+  const scenarios::ScriptConfig& script = scenario.script.value();
+  nb::dict all;
+  all["path"] = script.path;
+  all["module"] = script.module;
+  all["arguments"] = script.arguments;
+  all["options"] = script.options;
+  all["ranks"] = nodes(scenario.topology);
+  all["seed"] = scenario.seed;
+  all["counts_operators"] = !scenario.cluster.step_time;
+  all["is_mixed_precision"] = scenario.cluster.precision == sim::Precision::kMixed;
+  all["record_every"] = scenario.run.record_every_steps;
+  all["log"] = run.log();
+  return all;
+}
+
+nb::tuple advance(ScriptRun& run) {
+  const Replay::State state = run.replay().advance();
+  nb::list answers;
+  for (const auto& [to, node, time, value, request] : run.replay().take_answers())
+    answers.append(nb::make_tuple(kAnswers.at(static_cast<std::size_t>(to)), node,
+                                  (time - base::kStart).count(), value, request));
+  return nb::make_tuple(kStates.at(static_cast<std::size_t>(state)), answers);
+}
+
+template <class Call, class... Fields>
+void submit(ScriptRun& run, int rank, Fields... fields) {
+  run.replay().submit(rank, Call{fields...});
+}
+
+void bind_calls(nb::class_<ScriptRun>& type) {
+  type.def("compute", &ScriptRun::compute)
+      .def("sleep",
+           [](ScriptRun& run, int rank, double seconds) {
+             run::require_short(seconds, "", "a call of time.sleep");
+             submit<Replay::Sleep>(run, rank, base::round_seconds(seconds));
+           })
+      .def("send",
+           [](ScriptRun& run, int rank, Request request, int to, int channel, std::int64_t size) {
+             submit<Replay::PostSend>(run, rank, request, to, channel, base::Bytes{size});
+           })
+      .def("receive", &submit<Replay::PostReceive, Request, int, int>)
+      .def("collective",
+           [](ScriptRun& run, int rank, Request request, int group,
+              const std::pair<std::string, int>& rooted, const std::vector<std::int64_t>& bytes) {
+             submit<Replay::PostCollective>(run, rank, request, group,
+                                            named<sim::GroupOperation>(kOperations, rooted.first),
+                                            rooted.second, bytes);
+           })
+      .def("wait", &submit<Replay::Wait, Request>)
+      .def("poll", &submit<Replay::Poll, Request>)
+      .def("clock", &submit<Replay::ReadClock>)
+      .def("mark", &submit<Replay::Mark, std::uint32_t>)
+      .def("exit", &submit<Replay::Exit>);
+}
+
+void bind_output(nb::class_<ScriptRun>& type) {
+  type.def("open", &ScriptRun::open)
+      .def("append_step",
+           [](ScriptRun& run, const nb::dict& row) { run.append(row_of<results::StepRow>(row)); })
+      .def("append_evaluation",
+           [](ScriptRun& run, const nb::dict& values, const ScriptRun::Logged& logged) {
+             const auto row = row_of<results::EvaluationRow>(values);
+             run.append(row.step, logged);
+             run.append(row);
+           })
+      .def("note", &ScriptRun::note)
+      .def("check_output", &ScriptRun::check_output)
+      .def("close", [](ScriptRun& run, const std::string& status, const std::string& reason,
+                       const std::vector<std::int64_t>& steps, std::int64_t parameters) {
+        run.close(named<results::Status>(kStatuses, status), reason, steps, parameters);
+      });
+}
+
+void launch(ScriptRun& run) {
+  const nb::gil_scoped_acquire lock;
+  try {
+    nb::module_::import_("consim.launcher")
+        .attr("execute")(nb::cast(run, nb::rv_policy::reference));
+  } catch (const nb::python_error& error) {
+    if (!error.matches(nb::module_::import_("consim").attr("InputError"))) throw;
+    throw base::InputError(base::Problem{.what = nb::cast<std::string>(nb::str(error.value()))});
+  }
+}
+
+}  // namespace
+
+void bind_script(nb::module_& module) {
+  nb::class_<ScriptRun> type(module, "ScriptRun");
+  type.def("settings", &settings)
+      .def("is_stopped", &ScriptRun::is_stopped)
+      .def("time_of",
+           [](const ScriptRun& run, int rank, nb::handle calls) {
+             const sim::StepParts parts = run.time_of(rank, {counted_work(calls)});
+             return std::pair(parts.host, parts.device);
+           })
+      .def("add_group", [](ScriptRun& run,
+                           const std::vector<int>& ranks) { return run.replay().add_group(ranks); })
+      .def("advance", &advance)
+      .def("awaited", [](ScriptRun& run, int rank) { return run.replay().awaited(rank); });
+  bind_calls(type);
+  bind_output(type);
+  run::script_launcher() = launch;
+}
+
+}  // namespace consim::python

@@ -1,0 +1,203 @@
+#include "run/script.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+#include "run/checkpoints.h"
+#include "run/ending.h"
+#include "run/fabric_notes.h"
+#include "run/result_header.h"
+#include "run/unused_keys.h"
+#include "scenarios/load.h"
+#include "sim/record/new_file.h"
+
+namespace consim::run {
+namespace {
+
+// With counted operators, the step time is one second, so that it scales nominal seconds.
+sim::Cluster cluster_for_script(scenarios::Scenario scenario) {
+  if (!scenario.cluster.step_time)
+    scenario.cluster.step_time = scenarios::StepTimeConfig{{std::chrono::seconds{1}}};
+  return make_cluster(scenario, {}, {});
+}
+
+void require_script_options(const scenarios::Scenario& scenario, const RunOptions& options) {
+  if (options.until < 1 || !options.keep_phases.empty() || options.needs_branch)
+    throw base::InputError({.key = "script",
+                            .what = "has no checkpoints, so it can't pause or branch",
+                            .allowed = "run it to its end"});
+  std::error_code absent;
+  if (std::filesystem::equivalent(scenario.script.value().name(), options.output, absent))
+    base::refuse_file(options.output.string(), "is the script itself",
+                      "expected another file for the result");
+}
+
+}  // namespace
+
+ScriptRun::ScriptRun(const scenarios::Scenario& scenario, const RunOptions& options,
+                     std::string log)
+    : scenario_(scenario),
+      options_(options),
+      log_(std::move(log)),
+      cluster_(cluster_for_script(scenario)),
+      replay_(cluster_, scenario.output.trace ? &tracer_ : nullptr),
+      lock_(record::lock_output(options.output, options.overwrite || options.resume)),
+      header_(basic_header(scenario)) {
+  header_.output = options.output;
+  header_.overwrite = options.overwrite || options.resume;
+  for (std::size_t i = 0; i < scenario.cluster.device.size(); ++i)
+    devices_.push_back(device_of(scenario.cluster, i).profile);
+}
+
+sim::StepParts ScriptRun::time_of(sim::NodeId node, const sim::StepWork& work) const {
+  return step_parts(devices_[static_cast<std::size_t>(node) % devices_.size()], work);
+}
+
+void ScriptRun::compute(sim::NodeId node, std::uint32_t step, double amount) {
+  const double seconds = amount * base::seconds(compute_time(cluster_, node, step));
+  require_short(seconds, "cluster", "a computation of the script");
+  replay_.submit(node, sim::Replay::Work{base::round_seconds(seconds)});
+}
+
+void ScriptRun::open(const std::string& torch_version) {
+  header_.attributes.libtorch_version = torch_version;
+  board_ = tensorboard_log(scenario_, options_.output, 0);
+  writer_.emplace(header_, std::move(lock_));
+}
+
+results::Totals ScriptRun::totals() const {
+  base::Hash64 hash = replay_.engine().event_hash();
+  hash.add(hash_.value());
+  return {.steps_done = phase_.end,
+          .simulated_seconds = base::seconds(replay_.engine().now()),
+          .host_seconds =
+              std::chrono::duration<double>(std::chrono::steady_clock::now() - begin_).count(),
+          .trajectory_hash = hash.value()};
+}
+
+void ScriptRun::append(const results::StepRow& row) {
+  phase_.end = row.step;
+  phase_.max_consensus_distance = row.max_consensus_distance;
+  for (const double value : {row.train_loss, row.consensus_distance, row.parameter_norm})
+    hash_.add(value);
+  writer().set_totals(totals());
+  writer().append(row);
+  if (board_) board_->append(row);
+}
+
+void ScriptRun::append(const results::EvaluationRow& row) {
+  if (!std::isnan(row.test_accuracy)) phase_.test_accuracy = row.test_accuracy;
+  writer().append(row);
+  if (board_) board_->append(row);
+}
+
+void ScriptRun::append(std::int64_t step, const Logged& logged) {
+  std::vector<std::string>& names = header_.metrics;
+  const std::size_t known = names.size();
+  for (const auto& [name, values] : logged)
+    if (std::ranges::count(names, name) == 0) names.push_back(name);
+  if (names.size() > known) rewrite();
+  const auto column = [&](std::size_t k) {
+    std::vector<double> values;
+    for (const std::string& name : names)
+      values.push_back(logged.contains(name) ? logged.at(name)[k] : results::kNone);
+    return values;
+  };
+  if (!names.empty())
+    writer().append(results::MetricRow{step, column(0), column(0), column(1), column(2)});
+}
+
+void ScriptRun::note(const std::string& text) {
+  if (options_.note) options_.note(text);
+  std::string& notes = header_.attributes.script_notes;
+  notes += (notes.empty() ? "" : "\n") + text;
+  rewrite();
+}
+
+void ScriptRun::rewrite() {
+  record::ResultWriter old = std::move(writer());
+  writer_.reset();
+  writer_.emplace(std::move(old).rewritten(header_));
+}
+
+std::optional<std::string> ScriptRun::check_output() {
+  writer().flush_if_due();
+  return writer().failure();
+}
+
+void ScriptRun::close(results::Status status, const std::string& reason,
+                      const std::vector<std::int64_t>& steps, std::int64_t parameters) {
+  if (!writer_) return;  // rewrite() has thrown
+  header_.work.parameters = parameters;
+  if (parameters > 0 && has_ended(status)) rewrite();
+  record::Closing end{.status = status, .reason = reason, .totals = totals()};
+  phase_.simulated_seconds = end.totals.simulated_seconds;
+  phase_.bytes_sent = replay_.engine().bytes_sent();
+  end.phases = {phase_};
+  end.nodes = node_rows(replay_.engine(), cluster_.nodes);
+  for (std::size_t i = 0; i < end.nodes.size(); ++i) end.nodes[i].steps = steps.at(i);
+  if (board_) board_->flush();
+  const bool is_closed = writer().close(end);
+  reason_ = writer().failure().value_or(reason);
+  if (!is_closed) throw base::InputError({.file = options_.output.string(), .what = reason_});
+}
+
+RunSummary ScriptRun::summary() {
+  RunSummary summary = summary_of(
+      results::read_result(writer().path(), results::Contents::kWithoutEvents), scenario_, 0);
+  summary.nothing_to_do = false;
+  summary.reason = reason_;  // the file has only its beginning
+  summary.events = replay_.engine().events();
+  summary.messages = replay_.engine().messages();
+  summary.lost_curves = board_ && board_->failed();
+  return summary;
+}
+
+std::function<void(ScriptRun&)>& script_launcher() {
+  static std::function<void(ScriptRun&)> launcher;
+  return launcher;
+}
+
+Findings script_findings(const scenarios::Scenario& scenario) {
+  const scenarios::ClusterConfig &cluster = scenario.cluster, usual;
+  Findings found;
+  found.notes = fabric_notes(cluster.network, cluster_for_script(scenario).link.bandwidth);
+  if (cluster.step_time && (cluster.device != usual.device || cluster.precision != usual.precision))
+    found.notes.push_back(no_effect({"cluster.device", "cluster.precision"},
+                                    "cluster.step_time replaces the modeled compute time"));
+  if (value_of(scenario, "topology.family") != "complete" ||
+      scenario.topology.mixing != topologies::TopologySpec().mixing)
+    found.notes.emplace_back(
+        "topology sets only the number of ranks, since a script chooses its own peers");
+  std::error_code absent;
+  if (const auto& path = scenario.script.value().path;
+      path && !std::filesystem::is_regular_file(*path, absent))
+    found.problems.push_back(
+        {.file = *path, .what = "no such file", .allowed = "expected a Python script"});
+  if (!script_launcher())
+    found.problems.push_back({.file = scenario.script.value().name(),
+                              .what = "this consim is the native build, which can't run Python",
+                              .allowed = "use the command that pip installs (docs/install.md)"});
+  return found;
+}
+
+RunSummary execute_script(const scenarios::Scenario& scenario, const RunOptions& options,
+                          const std::string& log) {
+  Findings found = script_findings(scenario);
+  if (!found.problems.empty()) throw base::InputError(std::move(found.problems));
+  require_script_options(scenario, options);
+  if (options.resume && std::filesystem::exists(options.output)) {
+    if (const auto file = ended_result(options.output, scenario))
+      return summary_of(*file, scenario, 0);
+    found.notes.emplace_back("a script has no checkpoint to resume from: the run starts over");
+  }
+  ScriptRun run(scenario, options, log);
+  if (options.note) std::ranges::for_each(found.notes, options.note);
+  script_launcher()(run);
+  return run.summary();
+}
+
+}  // namespace consim::run

@@ -1,0 +1,56 @@
+// The cost of the collectives of torch.distributed among n nodes, on an otherwise idle network.
+//
+// With m bytes per block, and t(m) = o + α + m/B for one message (network.h):
+//
+//   all-reduce                   as Cluster::all_reduce selects (collective.h)
+//   all-gather, reduce-scatter   (n − 1)·t(m)            a ring
+//   broadcast, reduce            ⌈log₂ n⌉·t(m)           a binomial tree
+//   scatter                      α + (n − 1)(o + m/B)    through the root's port
+//   gather                       o + α + (n − 1)·m/B
+//   all-to-all                   (n − 1)·t(m)            in round k, node i sends to i + k
+//   barrier                      ⌈log₂ n⌉·t(0)           in round k, node i notifies i + 2^k
+//
+// Each round lasts as long as its slowest message, so blocks may differ in size. On a fabric, the
+// messages of a round share the links. With Sharing::kNone, scatter and gather take t(m).
+//
+//   group_cost(subcluster(cluster, {0, 2}), {GroupOperation::kBroadcast, 0, {{1024}, {1024}}});
+//
+// Complexity: O(n²) messages at most. Source: thakur2005optimization.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "sim/cluster/cluster.h"
+
+namespace consim::sim {
+
+enum class GroupOperation : std::uint8_t {
+  kAllReduce,
+  kAllGather,
+  kReduceScatter,
+  kBroadcast,
+  kReduce,
+  kScatter,
+  kGather,
+  kAllToAll,
+  kBarrier
+};
+
+struct GroupCall {
+  GroupOperation operation = GroupOperation::kBarrier;
+  int root = 0;
+  /// For each node, the bytes of its block; in an all-to-all, of its block for each node.
+  std::vector<std::vector<std::int64_t>> bytes = {};
+  auto operator<=>(const GroupCall&) const = default;
+};
+
+struct GroupCost {
+  base::Duration duration{};                          ///< capped at base::kMaxModeledDuration
+  std::vector<base::Bytes> sent = {}, received = {};  ///< by node
+};
+
+/// Returns the cost of a collective among all nodes of `group`.
+GroupCost group_cost(const Cluster& group, const GroupCall& call);
+
+}  // namespace consim::sim

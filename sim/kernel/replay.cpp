@@ -1,0 +1,221 @@
+#include "sim/kernel/replay.h"
+
+#include <algorithm>
+
+namespace consim::sim {
+namespace {
+
+constexpr std::size_t kCachedCosts = 1024;
+
+bool accepts(const Replay::PostReceive& receive, NodeId sender) {
+  return receive.from == sender || receive.from == Replay::kAnySource;
+}
+
+}  // namespace
+
+Replay::Replay(const Cluster& cluster, ActivityObserver* activities)
+    : cluster_(cluster),
+      engine_(cluster, {.algorithm = *this, .observer = *this, .activities = activities}),
+      looks_ahead_(std::holds_alternative<NoOutages>(cluster.outages)),
+      programs_(static_cast<std::size_t>(cluster.nodes)) {
+  CONSIM_ASSERT(!cluster.loss.is_final());
+  for (NodeId node = 0; node < cluster.nodes; ++node) engine_.wake(node, {});
+}
+
+int Replay::add_group(std::vector<NodeId> members) {
+  groups_.push_back({std::move(members)});
+  return static_cast<int>(groups_.size()) - 1;
+}
+
+void Replay::submit(NodeId node, Call call) {
+  at(node).calls.push_back(std::move(call));
+  look_ahead(node);
+}
+
+// At each time, all events come first, then the nodes' calls, and then the messages that these have
+// matched. So a poll sees everything that has completed by then.
+Replay::State Replay::advance() {
+  while (true) {
+    if (!ready_.empty() && !engine_.has_event_now()) {
+      const NodeId node = ready_.front();
+      Program& program = at(node);
+      if (program.calls.empty()) return State::kNeedsCalls;
+      if (!std::visit([&](const auto& call) { return execute(node, call); }, program.calls.front()))
+        ready_.pop_front();
+      if (program.awaited) continue;  // the wait is executed again when the node wakes up
+      program.calls.pop_front();
+      if (looks_ahead_) --program.foreseen;
+      continue;
+    }
+    if (!engine_.has_event_now()) start_messages();
+    const Engine::Outcome outcome = engine_.run_one();
+    if (outcome == Engine::Outcome::kTimeExhausted) return State::kTimeExhausted;
+    if (outcome == Engine::Outcome::kFinished)
+      return exited_ == cluster_.nodes ? State::kFinished : State::kDeadlocked;
+  }
+}
+
+// Answers clock readings that depend only on ends that are already scheduled. Otherwise a program
+// that reads the clock would wait for all others to reach that time, and they would run in turns.
+void Replay::look_ahead(NodeId node) {
+  Program& program = at(node);
+  base::Time& time = program.foreseen_end;
+  for (; looks_ahead_ && program.foreseen < program.calls.size(); ++program.foreseen) {
+    const Call& call = program.calls[program.foreseen];
+    if (const auto* work = std::get_if<Work>(&call)) time += work->duration;
+    if (const auto* sleep = std::get_if<Sleep>(&call)) time += sleep->duration;
+    if (const auto* wait = std::get_if<Wait>(&call)) {
+      const auto known = program.completions.find(wait->request);
+      if (known == program.completions.end()) return;
+      time = std::max(time, known->second.time);
+    }
+    time = std::min(time, base::kEndOfTime);
+    if (std::holds_alternative<ReadClock>(call))
+      answers_.push_back({Answer::To::kClock, node, time});
+  }
+}
+
+bool Replay::execute(NodeId node, const Work& call) {
+  engine_.occupy(node, at(node).step, call.duration);
+  return false;
+}
+
+bool Replay::execute(NodeId node, const Sleep& call) {
+  engine_.wake(node, call.duration);
+  return false;
+}
+
+bool Replay::execute(NodeId node, const PostSend& call) {
+  const Message message{node, at(node).step, call};
+  auto& [sends, receives] = mailboxes_[{call.to, call.channel}];
+  const auto found =
+      std::ranges::find_if(receives, [&](const PostReceive& one) { return accepts(one, node); });
+  if (found == receives.end()) {
+    sends.push_back(message);
+  } else {
+    match(message, *found);
+    receives.erase(found);
+  }
+  if (sends.empty() && receives.empty()) mailboxes_.erase({call.to, call.channel});
+  return true;
+}
+
+bool Replay::execute(NodeId node, const PostReceive& call) {
+  auto& [sends, receives] = mailboxes_[{node, call.channel}];
+  const auto found =
+      std::ranges::find_if(sends, [&](const Message& one) { return accepts(call, one.from); });
+  if (found == sends.end()) {
+    receives.push_back(call);
+  } else {
+    match(*found, call);
+    sends.erase(found);
+  }
+  if (sends.empty() && receives.empty()) mailboxes_.erase({node, call.channel});
+  return true;
+}
+
+void Replay::match(const Message& message, const PostReceive& receive) {
+  matched_.push_back(message);
+  receives_[{message.from, message.send.request}] = receive.request;
+  if (receive.from == kAnySource)
+    answers_.push_back(
+        {Answer::To::kAnySource, message.send.to, engine_.now(), message.from, receive.request});
+}
+
+// As in gossip algorithms, a node sends in order of the receivers' index offsets, so that
+// simultaneous messages don't all queue at the same receiver.
+void Replay::start_messages() {
+  std::ranges::stable_sort(matched_, {}, [&](const Message& one) {
+    return std::pair(one.from, (one.send.to - one.from + cluster_.nodes) % cluster_.nodes);
+  });
+  for (const auto& [from, step, send] : std::exchange(matched_, {}))
+    engine_.transfer(from, send.to, {step, send.request}, send.size);
+}
+
+bool Replay::execute(NodeId node, const PostCollective& call) {
+  Group& group = groups_.at(static_cast<std::size_t>(call.group));
+  group.posted[node].emplace_back(at(node).step, call);
+  if (group.posted.size() == group.members.size()) start_collective(group);
+  return true;
+}
+
+void Replay::start_collective(Group& group) {
+  GroupCall call;
+  std::vector<Tag> tags;
+  for (const NodeId member : group.members) {
+    auto& posted = group.posted.at(member);
+    auto& [step, own] = posted.front();
+    call.operation = own.operation;
+    call.root = own.root;
+    call.bytes.push_back(std::move(own.bytes));
+    tags.push_back({step, own.request});
+    posted.pop_front();
+    if (posted.empty()) group.posted.erase(member);
+  }
+  if (group.costs.size() == kCachedCosts) group.costs.clear();
+  const auto [cost, is_new] = group.costs.try_emplace(call);
+  if (is_new) cost->second = group_cost(subcluster(cluster_, group.members), call);
+  const base::Time end = engine_.run_collective(group.members, tags, cost->second);
+  for (std::size_t i = 0; i < tags.size(); ++i) {
+    at(group.members[i]).completions[tags[i].round] = {end};
+    look_ahead(group.members[i]);
+  }
+}
+
+bool Replay::is_complete(NodeId node, Request request) {
+  const auto found = at(node).completions.find(request);
+  return found != at(node).completions.end() && found->second.has_happened;
+}
+
+bool Replay::execute(NodeId node, const Wait& call) {
+  if (is_complete(node, call.request))
+    at(node).completions.erase(call.request);
+  else
+    at(node).awaited = call.request;
+  return !at(node).awaited;
+}
+
+bool Replay::execute(NodeId node, const Poll& call) {
+  answers_.push_back(
+      {Answer::To::kPoll, node, engine_.now(), is_complete(node, call.request), call.request});
+  return true;
+}
+
+bool Replay::execute(NodeId node, const ReadClock&) {
+  if (!looks_ahead_) answers_.push_back({Answer::To::kClock, node, engine_.now()});
+  return true;
+}
+
+bool Replay::execute(NodeId node, const Mark& call) {
+  at(node).step = call.step;
+  answers_.push_back({Answer::To::kMark, node, engine_.now(), engine_.bytes_sent()});
+  return true;
+}
+
+bool Replay::execute(NodeId node, const Exit&) {
+  CONSIM_ASSERT(!looks_ahead_ || at(node).foreseen_end == engine_.now(), node);
+  ++exited_;
+  return false;
+}
+
+void Replay::complete(NodeId node, Request request) {
+  Program& program = at(node);
+  program.completions[request] = {engine_.now(), true};
+  look_ahead(node);
+  if (program.awaited != request) return;
+  program.awaited.reset();
+  engine_.wake(node, {});
+}
+
+void Replay::on(NodeId node, const Payload& event, Outbox&) {
+  if (const auto* message = std::get_if<MessageReceived>(&event)) {
+    complete(node, receives_.extract({message->from, message->tag.round}).mapped());
+    complete(message->from, message->tag.round);
+  } else if (const auto* collective = std::get_if<CollectiveDone>(&event)) {
+    complete(node, collective->tag.round);
+  } else {
+    ready_.push_back(node);
+  }
+}
+
+}  // namespace consim::sim

@@ -1,0 +1,179 @@
+// Drives the engine with the calls of external programs, one per node, such as the ranks of a
+// torch.distributed script.
+//
+// The programs run ahead, and submit their calls in program order. The replay executes them in
+// simulated order, and pauses when it lacks the next call of a node. Times and answers therefore
+// don't depend on how the submissions of different nodes interleave.
+//
+//   Replay replay(cluster);
+//   replay.submit(0, Replay::Work{12ms});
+//   replay.submit(0, Replay::PostSend{.request = 0, .to = 1, .size = {1024}});
+//   replay.submit(0, Replay::Wait{0});
+//   replay.advance();                  // kNeedsCalls, since node 1 has submitted nothing
+//
+// Communication is nonblocking. A node posts a request under a new number, and may wait for it
+// once. A message starts when both its send and its receive are posted, and completes both when it
+// has arrived. As in MPI, it matches the earliest receive on its channel that accepts the sender.
+// A collective starts when all members have posted it.
+//
+// Requires valid nodes, no permanent message loss, and that the members of a group post the same
+// collectives in the same order. Complexity: O(log pending) per call, plus O(unmatched requests of
+// the channel) per message.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "sim/kernel/engine.h"
+
+namespace consim::sim {
+
+class Replay final : private Algorithm, private Observer {
+ public:
+  using Request = std::uint32_t;
+  static constexpr NodeId kAnySource = -1;
+
+  struct Work {
+    base::Duration duration;
+  };
+  struct Sleep {
+    base::Duration duration;
+  };
+  struct PostSend {
+    Request request = 0;
+    NodeId to = 0;
+    int channel = 0;
+    base::Bytes size = {};
+  };
+  struct PostReceive {
+    Request request = 0;
+    NodeId from = kAnySource;
+    int channel = 0;
+  };
+  struct PostCollective {
+    Request request = 0;
+    int group = 0;  ///< from add_group
+    GroupOperation operation = GroupOperation::kBarrier;
+    int root = 0;                          ///< index in the group
+    std::vector<std::int64_t> bytes = {};  ///< the node's row of GroupCall::bytes
+  };
+  struct Wait {
+    Request request = 0;
+  };
+  struct Poll {
+    Request request = 0;
+  };
+  struct ReadClock {};
+  /// Asks when the node reaches this point. Later activities belong to `step`.
+  struct Mark {
+    std::uint32_t step = 0;
+  };
+  struct Exit {};
+  using Call = std::variant<Work, Sleep, PostSend, PostReceive, PostCollective, Wait, Poll,
+                            ReadClock, Mark, Exit>;
+
+  /// Answers come in simulated order, except that clock readings come as soon as they are known.
+  struct Answer {
+    enum class To : std::uint8_t {
+      kClock,
+      kPoll,       ///< `value` is 1 if the request is complete
+      kAnySource,  ///< `value` is the sender that matches `request`
+      kMark        ///< `value` is the bytes that all nodes have sent
+    };
+    To to = To::kClock;
+    NodeId node = 0;
+    base::Time time = {};
+    std::int64_t value = 0;
+    Request request = 0;
+  };
+  enum class State : std::uint8_t { kNeedsCalls, kFinished, kDeadlocked, kTimeExhausted };
+
+  /// Keeps a reference to the cluster. `activities` may be null.
+  explicit Replay(const Cluster& cluster, ActivityObserver* activities = nullptr);
+
+  int add_group(std::vector<NodeId> members);
+  void submit(NodeId node, Call call);
+  /// Simulates as far as the submitted calls allow.
+  State advance();
+  std::vector<Answer> take_answers() { return std::exchange(answers_, {}); }
+
+  /// Returns the request that the node is blocked on, if any.
+  std::optional<Request> awaited(NodeId node) { return at(node).awaited; }
+  const Engine& engine() const { return engine_; }
+
+ private:
+  struct Completion {
+    base::Time time;
+    bool has_happened = false;
+  };
+  struct Program {
+    std::deque<Call> calls;
+    std::map<Request, Completion> completions;  ///< known ends of requests not yet waited for
+    std::optional<Request> awaited;
+    std::uint32_t step = 0;
+    std::size_t foreseen = 0;  ///< number of `calls` whose end is known: see look_ahead
+    base::Time foreseen_end = base::kStart;
+  };
+  struct Message {
+    NodeId from = 0;
+    std::uint32_t step = 0;
+    PostSend send;
+  };
+  /// The unmatched requests of one receiver and channel, in the order of posting.
+  struct Mailbox {
+    std::deque<Message> sends;
+    std::deque<PostReceive> receives;
+  };
+  struct Group {
+    std::vector<NodeId> members;
+    /// For each member, the step and the call of the collectives that haven't started.
+    std::map<NodeId, std::deque<std::pair<std::uint32_t, PostCollective>>> posted = {};
+    std::map<GroupCall, GroupCost> costs = {};  ///< a cache
+  };
+
+  // These return whether the node continues with its next call at once.
+  bool execute(NodeId node, const Work& call);
+  bool execute(NodeId node, const Sleep& call);
+  bool execute(NodeId node, const PostSend& call);
+  bool execute(NodeId node, const PostReceive& call);
+  bool execute(NodeId node, const PostCollective& call);
+  bool execute(NodeId node, const Wait& call);
+  bool execute(NodeId node, const Poll& call);
+  bool execute(NodeId node, const ReadClock& call);
+  bool execute(NodeId node, const Mark& call);
+  bool execute(NodeId node, const Exit& call);
+  void match(const Message& message, const PostReceive& receive);
+  void start_messages();
+  void start_collective(Group& group);
+  void complete(NodeId node, Request request);
+  bool is_complete(NodeId node, Request request);
+  void look_ahead(NodeId node);
+  Program& at(NodeId node) { return programs_.at(static_cast<std::size_t>(node)); }
+
+  // The programs have their own steps, and no checkpoints.
+  void on(NodeId node, const Payload& event, Outbox&) override;
+  StepRange steps() const override { return {}; }
+  void begin_step(NodeId, std::uint32_t, Outbox&) override {}
+  bool on_step_end(const StepEnd&) override { return false; }
+  void save(base::Saver&) override { CONSIM_ASSERT(false); }
+  void load(base::Loader&) override { CONSIM_ASSERT(false); }
+
+  const Cluster& cluster_;
+  Engine engine_;
+  bool looks_ahead_;
+  std::vector<Program> programs_;
+  std::deque<NodeId> ready_;  ///< nodes that execute their next call at the current time
+  int exited_ = 0;
+  std::map<std::pair<NodeId, int>, Mailbox> mailboxes_;
+  std::vector<Message> matched_;                            ///< about to start
+  std::map<std::pair<NodeId, Request>, Request> receives_;  ///< by the sender and its request
+  std::vector<Group> groups_;
+  std::vector<Answer> answers_;
+};
+
+}  // namespace consim::sim
