@@ -73,11 +73,13 @@ nav:
       - Installation: install.md
       - First steps with the command: tutorial.md
       - First steps in Python: tutorial-python.md
+      - Your torchrun script across regions: tutorial-launch.md
       - Gossip or all-reduce? (notebook): first-steps.md
       - Gallery: gallery.md
   - How-to guides:
       - Models and data:
           - Custom models in Python: python.md
+          - Launching torch.distributed scripts: launch.md
           - Custom datasets: own-data.md
           - TorchScript models: own-networks.md
           - Non-IID data: non-iid.md

@@ -143,9 +143,10 @@ Table schema_with_script(Table schema, Table script) {
   std::erase_if(topology.entries, [](const Entry& entry) { return entry.key == "required"; });
   const Table with_family = keywords({{"topology", keywords({{"required", names("family")}})}});
   schema.set("required", {names("topology"), {}});
-  schema.set("if", {keywords({{"required", names("script")}}), {}});
-  schema.set("else",
-             {keywords({{"required", names("workload")}, {"properties", with_family}}), {}});
+  const Table otherwise = keywords({{"required", names("workload")}, {"properties", with_family}});
+  const Table rule =
+      keywords({{"if", keywords({{"required", names("script")}})}, {"else", otherwise}});
+  schema.set("allOf", {Array{Value{rule, {}}}, {}});
   return schema;
 }
 

@@ -28,6 +28,7 @@ SHELL_BLOCKS = {
     "scaling": (1, "tests/apps/test_slurm.py"),
     "text": (1, "tests/apps/test_text.py"),
     "trained-models": (1, "tests/apps/test_trained_models.py"),
+    "tutorial-launch": (2, "tests/python/test_launch_command.py"),
     "with-other-tools": (2, "tests/python/test_other_tools.py"),
 }
 # Likewise for `python` blocks.
@@ -49,6 +50,7 @@ PYTHON_BLOCKS = {
     "step-functions": (1, "tests/python/test_documentation.py"),
     "text": (1, "tests/apps/test_text.py"),
     "trained-models": (1, "tests/apps/test_trained_models.py"),
+    "tutorial-launch": (1, "tests/python/test_launch_command.py"),
     "tutorial-python": (5, "tests/python/test_documentation.py"),
     "with-other-tools": (7, "tests/python/test_other_tools.py"),
 }
@@ -63,6 +65,7 @@ ELSEWHERE = {
     "python3 phones.py >> mine.toml": "tests/apps/test_phones.py",
     "cd docs/gallery": "tests/python/test_gallery.py",
     "python3 spectral_gap.py": "tests/python/test_gallery.py",
+    "consim launch cluster.toml train.py *": "tests/python/test_launch_command.py",
     "sbatch job.sh": "tests/apps/test_slurm.py",
 }
 NOT_RUN = {

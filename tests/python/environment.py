@@ -5,12 +5,16 @@ import unittest
 
 import torch
 
+from consim.launcher import OLDEST_PYTORCH
+
 _VERSION = tuple(map(int, torch.__version__.split(".")[:2]))
 _LIBRARIES = ("peft", "timm", "torchvision", "transformers")
 
 # Debian 12 has PyTorch 1.13, and Debian 13 has 2.6.
 IS_CURRENT = _VERSION > (2, 6) and all(importlib.util.find_spec(name) for name in _LIBRARIES)
 current = unittest.skipUnless(IS_CURRENT, "needs a current PyTorch")
+CAN_LAUNCH = _VERSION >= OLDEST_PYTORCH
+launches = unittest.skipUnless(CAN_LAUNCH, "needs a current PyTorch")
 
 # Debian 13's build starts a thread for a placeholder device, after which a forked process can't run autograd.
 _HAS_FORKS = not ("debian" in torch.__version__ and _VERSION >= (2, 6))

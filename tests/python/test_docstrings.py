@@ -7,6 +7,8 @@ import os
 import tempfile
 import unittest
 
+from environment import CAN_LAUNCH
+
 import consim
 
 PUBLIC = {name: getattr(consim, name) for name in consim.__all__ if name not in ("__version__", "InputError")}
@@ -27,6 +29,8 @@ class Docstrings(unittest.TestCase):
         os.environ["MPLBACKEND"] = "agg"
         with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
             for name, value in PUBLIC.items():
+                if name == "launch" and not CAN_LAUNCH:
+                    continue
                 runner = doctest.DocTestRunner(verbose=False)
                 for test in doctest.DocTestFinder().find(value, name, globs={"consim": consim}):
                     runner.run(test)

@@ -12,7 +12,7 @@ import matplotlib
 import matplotlib.pyplot as plt
 import reference
 import torch
-from environment import current
+from environment import current, launches
 from torch.nn.utils import parameters_to_vector, vector_to_parameters
 
 import consim
@@ -104,6 +104,13 @@ class Gallery(unittest.TestCase):
         self.assertLess(final["DiLoCo, H = 20"].test_perplexity, 2.2)
         self.assertLess(rare.test_perplexity, baseline.test_perplexity)
         self.assertLess(rare.bytes_sent, 0.02 * baseline.bytes_sent)
+
+    @launches
+    def test_three_regions(self) -> None:
+        near, far, local = self.run_script("three_regions")["final"].values()
+        self.assertEqual(far.test_accuracy, near.test_accuracy)
+        self.assertGreater(far.simulated_time, max(10 * near.simulated_time, 5 * local.simulated_time))
+        self.assertAlmostEqual(local.test_accuracy, far.test_accuracy, delta=0.02)
 
     def test_churn(self) -> None:
         found = self.run_script("churn")

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from consim.results import Result
     from consim.runs import Scenario
 
-OLDEST_PYTORCH = (2, 16)
+OLDEST_PYTORCH = (2, 8)
 
 
 class LaunchError(RuntimeError):

@@ -18,8 +18,8 @@ Tensors = Sequence[Tensor]
 class SimulatedGroup(torch_internals.ProcessGroup):
     """Expresses each collective by the blocks that the rank contributes and receives (`exchange._sources`)."""
 
-    def __init__(self, rank: Rank, group: Group, backend: str, store: Any) -> None:
-        super().__init__(store, group.ranks.index(rank.number), len(group.ranks), group.name, backend)
+    def __init__(self, rank: Rank, group: Group, store: Any) -> None:
+        super().__init__(store, group.ranks.index(rank.number), len(group.ranks), group.name)
         self._own, self._group = rank, group
 
     def _post(self, operation: str, inputs: Tensors, outputs: Tensors, opts: Any, value: Tensors = ()) -> Work:

@@ -137,7 +137,9 @@ class _Counter(operators.Counter):
         self.device += times[1]
 
     def __torch_dispatch__(self, function: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
-        if any(one is not Tensor for one in types):
+        if torch_internals.is_inferring_shapes():
+            return function(*args, **kwargs or {})
+        if types and any(one.__torch_dispatch__ is not Tensor.__torch_dispatch__ for one in types):
             return NotImplemented  # a DTensor, for example, calls operators on its local shard
         return super().__torch_dispatch__(function, types, args, kwargs)
 

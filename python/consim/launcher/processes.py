@@ -25,7 +25,7 @@ class Processes:
     def __init__(self) -> None:
         if multiprocessing.current_process().daemon:
             raise _engine.InputError("launch can't start ranks from a multiprocessing.Pool; use ProcessPoolExecutor")
-        self.folder = tempfile.mkdtemp(prefix="consim-launch-")
+        self.folder = os.path.abspath(tempfile.mkdtemp(prefix="consim-launch-"))
         self.started: list[BaseProcess] = []
         reading, self._alive = os.pipe()
         words, stdin = ["sh", "-c", _GUARD, self.folder], (os.POSIX_SPAWN_DUP2, reading, 0)

@@ -148,7 +148,8 @@ class Program:
     def _init_process_group(self, original: Callable[..., None], *args: Any, **kwargs: Any) -> None:
         given = inspect.signature(original).bind(*args, **kwargs).arguments
         number, size = (
-            int(os.environ[name.upper()] if given.get(name, -1) == -1 else given[name]) for name in ("rank", "world_size")
+            int(os.environ[name.upper()] if given.get(name, -1) == -1 else given[name])
+            for name in ("rank", "world_size")
         )
         if size != self._size or not 0 <= number < size:
             raise ValueError(f"init_process_group has rank {number} of {size}, but topology.nodes is {self._size}")
@@ -168,7 +169,7 @@ class Program:
         self._number, self._rank, self._clock.rank = number, rank, rank
         self._steps = Steps(rank, self._settings["record_every"])
         torch_internals.register_backends(
-            lambda backend, name, ranks, store: SimulatedGroup(rank, wire.Group(name, ranks), backend, store)
+            lambda name, ranks, store: SimulatedGroup(rank, wire.Group(name, ranks), store)
         )
 
     def _after_fork(self) -> None:

@@ -149,7 +149,11 @@ class Steps:
         def with_model() -> StepReport:
             if any(map(torch_internals.is_sharded, parameters)):
                 return report
-            with self._rank.meter.paused(), torch_internals.without_function_modes(), torch.autocast("cpu", enabled=False):
+            with (
+                self._rank.meter.paused(),
+                torch_internals.without_function_modes(),
+                torch.autocast("cpu", enabled=False),
+            ):
                 return report._replace(model=Block.of(sketch.summary(parameters)))
 
         return with_model

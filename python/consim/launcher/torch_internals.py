@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import importlib
+import inspect
 import sys
 from collections.abc import Callable
 from types import SimpleNamespace
@@ -17,8 +18,17 @@ from torch.utils._python_dispatch import _disable_current_modes
 from torch.utils.data.dataloader import _BaseDataLoaderIter
 
 BACKENDS = ("gloo", "nccl")
+_BACKEND = "simulated"  # replaces them
 
 MOVES = {torch.Tensor.to: 1, torch._C._nn._parse_to: 0}  # functions, and the position of their device argument
+
+_FORMER_METHODS = {
+    "_allgather_base": "all_gather_single",
+    "allgather_into_tensor_coalesced": "all_gather_single_coalesced",
+    "_reduce_scatter_base": "reduce_scatter_single",
+    "reduce_scatter_tensor_coalesced": "reduce_scatter_single_coalesced",
+    "alltoall_base": "all_to_all_single",
+}
 
 DataLoaderIterator = _BaseDataLoaderIter
 Future = torch._C.Future  # the class of all futures, including those that `then` returns
@@ -57,12 +67,16 @@ class ProcessGroup(dist.ProcessGroup):
 
     _device_types = [torch.device("cpu")]
 
-    def __init__(self, store: Any, rank: int, size: int, name: str, backend: str) -> None:
+    def __init_subclass__(cls) -> None:
+        for former, name in _FORMER_METHODS.items():
+            setattr(cls, former, getattr(cls, name))
+
+    def __init__(self, store: Any, rank: int, size: int, name: str) -> None:
         super().__init__(rank, size)
-        self._store, self._name, self._description, self._backend = store, name, "", backend
+        self._store, self._name, self._description = store, name, ""
 
     def getBackendName(self) -> str:
-        return self._backend
+        return _BACKEND
 
     def getGroupName(self) -> str:
         return self._name
@@ -86,16 +100,24 @@ class ProcessGroup(dist.ProcessGroup):
         raise NotImplementedError("consim launch doesn't support _coalescing_manager with a device")
 
 
-def register_backends(make: Callable[[str, str, tuple[int, ...], Any], ProcessGroup]) -> None:
-    """Makes new groups with `make(backend, group name, global ranks, store)`."""
+def register_backends(make: Callable[[str, tuple[int, ...], Any], ProcessGroup]) -> None:
+    """Makes new groups with `make(group name, global ranks, store)`."""
+    c10d = dist.distributed_c10d
 
-    def create(backend: str, options: Any, backend_options: Any) -> ProcessGroup:
+    def create(options: Any, backend_options: Any) -> ProcessGroup:
         ranks = tuple(options.global_ranks_in_group or range(options.group_size))
-        return make(backend, options.group_id, ranks, options.store)
+        return make(options.group_id, ranks, options.store)
 
-    for backend in BACKENDS:
-        dist.Backend._plugins[backend.upper()] = dist.Backend._BackendPlugin(functools.partial(create, backend), True)
-        dist.Backend.backend_capability[backend] = ["cpu", "cuda"]
+    def new_group(original: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
+        given = inspect.signature(original).bind(*args, **kwargs).arguments
+        group, store = original(**{**given, "backend": _BACKEND, "device_id": None})
+        if isinstance(group, ProcessGroup):
+            c10d._world.pg_map[group] = given["backend"], store  # for get_backend
+        return group, store
+
+    dist.Backend.register_backend(_BACKEND, create, extended_api=True, devices=["cpu", "cuda"])
+    wrap(c10d, "_new_process_group_helper", new_group)
+    vars(c10d)["_maybe_attach_flight_recorder"] = lambda *args, **kwargs: None  # it needs a C++ backend
 
 
 def is_in_backward() -> bool:
@@ -114,6 +136,11 @@ def is_moving_gradients() -> bool:
     """Whether the backward pass is storing a parameter's gradient, or has computed all of them."""
     node = torch._C._current_autograd_node()
     return is_in_backward() if node is None else hasattr(node, "variable")
+
+
+def is_inferring_shapes() -> bool:
+    """Whether operators run on fake tensors, as when a DTensor plans its sharding."""
+    return torch._C._get_dispatch_mode(torch._C._TorchDispatchModeKey.FAKE) is not None
 
 
 def is_sharded(parameter: torch.Tensor) -> bool:

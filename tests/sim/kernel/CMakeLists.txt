@@ -8,5 +8,5 @@ consim_compile_settings(consim_timing_support)
 
 consim_add_test(kernel
   SOURCES collectives.cpp engine.cpp event_queue.cpp
-    node_account.cpp toy_algorithms.cpp ../../support/toy_learner.cpp
+    node_account.cpp replay.cpp toy_algorithms.cpp ../../support/toy_learner.cpp
   LINK consim::kernel consim_timing_support rapidcheck)
