@@ -17,6 +17,9 @@ int run_program(int argc, char** argv);
 struct OwnProgram {
   std::string file = "/proc/self/exe";
   std::vector<std::string> words = {"consim"};  ///< arguments before the subcommand
+  /// Loads PyTorch once and forks, which saves each run that trains a model seconds. Returns as
+  /// fork(2) does; −1 declines. May be null.
+  int (*fork_with_pytorch)() = nullptr;
 };
 
 /// Returns the command with which a batch starts its runs. Set it before run_program() if `consim`

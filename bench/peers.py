@@ -1,14 +1,13 @@
-"""Training speed of `consim run`, compared with plain PyTorch loops. To compare with the latest PyTorch:
+"""Training speed of consim, compared with plain PyTorch loops. It needs the Python package:
 
-    python3 -m venv build/pytorch && build/pytorch/bin/pip install torch
-    build/pytorch/bin/python bench/peers.py build/release/apps/consim [NETWORK...]
+    python3 bench/peers.py build/release/apps/consim [NETWORK...]
 
-consim trains 8 nodes on a ring with two threads. The baselines train a single model, either with two threads or in two
-single-threaded processes. All use the same model, batch size, optimizer and precision, and channels-last images. For
-small models, a third baseline trains all nodes at once with batched matrix products.
+consim trains nodes on a ring with two threads: as the Python package, with a built-in model and with the same one passed
+as `model=`, and as the native build. The baselines train a single model, either with two threads or in two
+single-threaded processes. All use the same model, batch size, optimizer and precision, and channels-last images, and
+malloc keeps freed memory. For small models, a third baseline trains all nodes at once with batched matrix products.
 
-The cases are run alternately, several times. The table shows medians and the ratio to the fastest baseline. On CPUs
-with AVX512_BF16, consim also runs in bfloat16; the ratio ignores that run.
+The cases are run alternately, several times. The table shows medians, and their ratios to the fastest baseline.
 """
 
 from __future__ import annotations
@@ -20,9 +19,9 @@ import pathlib
 import random
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
+import tomllib
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
@@ -31,8 +30,8 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "python" / "consim"))
-import networks  # noqa: E402
+import consim
+from consim import networks, torch_state
 
 BATCH, CONTEXT, RATE, MOMENTUM = 32, 64, 0.01, 0.9
 SAMPLES = 2048
@@ -55,11 +54,14 @@ class System:
     def is_text(self) -> bool:
         return len(self.shape) == 1
 
+    def samples(self) -> int:
+        return max(SAMPLES, BATCH * self.nodes)
+
     def data(self) -> tuple[Tensor, Tensor]:
         if self.is_text():
             text = torch.randint(97, 123, (SAMPLES, CONTEXT + 1))
             return text[:, :-1], text[:, 1:]
-        return torch.randn(SAMPLES, *self.shape), torch.randint(10, (SAMPLES,))
+        return torch.randn(self.samples(), *self.shape), torch.randint(10, (self.samples(),))
 
     def scenario(self, folder: pathlib.Path) -> str:
         workload = {"model": self.model, "batch_size": BATCH}
@@ -69,7 +71,7 @@ class System:
             workload |= {"dataset": "text", "file": "letters.txt", "context": CONTEXT}
         else:
             sizes = dict(zip(("channels", "height", "width"), self.shape))
-            workload |= {"dataset": "synthetic_images", "train_samples": SAMPLES, "test_samples": 10, **sizes}
+            workload |= {"dataset": "synthetic_images", "train_samples": self.samples(), "test_samples": 10, **sizes}
         sections: dict[str, Any] = {
             "topology": {"family": "ring", "nodes": self.nodes},
             "workload": workload,
@@ -98,17 +100,34 @@ SYSTEMS = [
     System("gpt", (CONTEXT,), {"name": "gpt", "width": 128, "layers": 2, "heads": 4, "dropout": 0.0}, 10),
     System("small mlp, 16 nodes", (1, 28, 28), {"name": "mlp", "hidden": [64]}, 700, 16),
     System("small mlp, 64 nodes", (1, 28, 28), {"name": "mlp", "hidden": [64]}, 200, 64),
+    System("small mlp, 1024 nodes", (1, 28, 28), {"name": "mlp", "hidden": [64]}, 25, 1024),
 ]
 
 
-def consim(program: str, system: System, precision: str = "float32") -> float:
+def package(system: System, is_custom: bool) -> float:
+    """Return the samples per second of `consim.run`."""
+    with tempfile.TemporaryDirectory() as folder:
+        file = pathlib.Path(folder) / "scenario.toml"
+        file.write_text(system.scenario(file.parent))
+        if not is_custom:
+            return float(consim.run(file, threads=2).summary["samples_per_second"])
+        scenario, data = tomllib.loads(file.read_text()) | {"workload": {"batch_size": BATCH}}, system.data()
+    loss = _token_loss if system.is_text() else F.cross_entropy
+    result = consim.run(scenario, model=system.network(), loss=loss, train=data, test=data, threads=2)
+    return float(result.summary["samples_per_second"])
+
+
+def _token_loss(logits: Tensor, targets: Tensor) -> Tensor:
+    return F.cross_entropy(logits.flatten(0, 1), targets.flatten())
+
+
+def native(program: str, system: System) -> float:
     """Return the samples per second of `consim run`."""
     with tempfile.TemporaryDirectory() as folder:
         scenario = pathlib.Path(folder) / "scenario.toml"
         scenario.write_text(system.scenario(scenario.parent))
         output = scenario.with_suffix(".h5")
         command = [program, "run", str(scenario), "-o", str(output), "--threads", "2", "--json", "--quiet"]
-        command += ["--set", f"workload.precision={precision}"]
         return json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout)["samples_per_second"]
 
 
@@ -126,6 +145,7 @@ def plain_loops(system: System, processes: int) -> float:
     return BATCH * steps * processes / (time.perf_counter() - begin)
 
 
+@torch_state.state.kept()  # configures malloc as consim does
 def _loop(system: System, steps: int, threads: int, ready: Any) -> None:
     torch.set_num_threads(threads)
     network, (inputs, targets) = system.network(), system.data()
@@ -136,13 +156,14 @@ def _loop(system: System, steps: int, threads: int, ready: Any) -> None:
     for step in range(steps + 5):
         if step == 5:  # warm-up is over
             ready.wait()
-        drawn = torch.randint(SAMPLES, (BATCH,))
+        drawn = torch.randint(len(inputs), (BATCH,))
         optimizer.zero_grad()
         F.cross_entropy(network(inputs[drawn]).flatten(0, -2), targets[drawn].flatten()).backward()
         optimizer.step()
     ready.wait()
 
 
+@torch_state.state.kept()
 def stacked(system: System) -> float:
     """Return the samples per second of one batched loop over all nodes, for a one-hidden-layer MLP without mixing."""
     torch.set_num_threads(2)
@@ -157,7 +178,7 @@ def stacked(system: System) -> float:
     for step in range(system.steps + 5):
         if step == 5:
             begin = time.perf_counter()
-        drawn = torch.randint(SAMPLES, (nodes, BATCH))
+        drawn = torch.randint(len(inputs), (nodes, BATCH))
         optimizer.zero_grad()
         values = torch.baddbmm(layers[0][1], inputs[drawn], layers[0][0]).relu()
         outputs = torch.baddbmm(layers[1][1], values, layers[1][0])
@@ -178,22 +199,22 @@ def main() -> None:
         if options.networks and not any(part in system.name for part in options.networks):
             continue
         programs: dict[str, Callable[[], float]] = {
-            "consim": functools.partial(consim, options.program, system),
+            "consim from pip": functools.partial(package, system, False),
+            "consim with model=": functools.partial(package, system, True),
+            "consim native": functools.partial(native, options.program, system),
             "one loop, two threads": functools.partial(plain_loops, system, 1),
             "two loops": functools.partial(plain_loops, system, 2),
         }
         if system.nodes > 8:
             programs["all nodes in one loop"] = functools.partial(stacked, system)
-        if "avx512_bf16" in pathlib.Path("/proc/cpuinfo").read_text():
-            programs["consim in bfloat16"] = functools.partial(consim, options.program, system, "bfloat16")
         found: dict[str, list[float]] = {name: [] for name in programs}
         for _ in range(options.rounds):
             for name, program in programs.items():
                 found[name].append(program())
         rates = {name: statistics.median(values) for name, values in found.items()}
         best = max(rate for name, rate in rates.items() if not name.startswith("consim"))
-        print(f"{system.name:20}", *(f"{name} {rate:.0f}," for name, rate in rates.items()),
-              f"ratio {rates['consim'] / best:.2f}", flush=True)  # fmt: skip
+        columns = (f"{name} {rate:.0f} ({rate / best:.2f})" for name, rate in rates.items())
+        print(f"{system.name:22}", "; ".join(columns), flush=True)
 
 
 if __name__ == "__main__":

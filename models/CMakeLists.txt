@@ -14,6 +14,7 @@ consim_add_module(models
   PUBLIC consim::learning consim::base consim::description
   PRIVATE LibArchive::LibArchive ZLIB::ZLIB Boost::headers ${CMAKE_DL_LIBS})
 target_compile_definitions(consim_models PRIVATE CONSIM_VERSION="${PROJECT_VERSION}")
+add_subdirectory(kernels)
 
 # Modules that are loaded on demand, for subword tokenization and for downloads.
 if(TARGET consim_sentencepiece)

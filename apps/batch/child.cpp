@@ -11,6 +11,7 @@
 #include <cerrno>
 #include <cmath>
 #include <csignal>
+#include <cstdio>
 #include <cstdlib>
 #include <cstring>
 #include <sstream>
@@ -136,7 +137,7 @@ struct Settings {
   }
 };
 
-std::vector<std::string> words_of(const Launch& launch) {
+std::vector<std::string> words_of(const Launch& launch, const std::vector<std::string>& first) {
   std::vector<std::string> words = {"run",
                                     launch.scenario.string(),
                                     "-o",
@@ -149,7 +150,6 @@ std::vector<std::string> words_of(const Launch& launch) {
                                     launch.device,
                                     "--batch-parent",
                                     std::to_string(getpid())};
-  const std::vector<std::string>& first = own_program().words;
   words.insert(words.begin(), first.begin(), first.end());
   if (launch.until < 1) words.push_back(fmt::format("--until={}", launch.until));
   for (const std::size_t phase : launch.keep_phases)
@@ -175,27 +175,69 @@ void drain(int& descriptor, std::string& text) {
   }
 }
 
+std::vector<char*> pointers_to(std::vector<std::string>& words) {
+  std::vector<char*> arguments;
+  for (std::string& word : words) arguments.push_back(word.data());
+  arguments.push_back(nullptr);
+  return arguments;
+}
+
+// Returns 0, or an error number.
+int spawn_run(const Launch& launch, int output, int errors, pid_t& pid) {
+  Settings settings;
+  settings.own_signals();
+  posix_spawn_file_actions_addopen(&settings.files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+  posix_spawn_file_actions_adddup2(&settings.files, output, STDOUT_FILENO);
+  posix_spawn_file_actions_adddup2(&settings.files, errors, STDERR_FILENO);
+  if (launch.held_open >= 0)
+    posix_spawn_file_actions_adddup2(&settings.files, launch.held_open, launch.held_open);
+  std::vector<std::string> words = words_of(launch, own_program().words);
+  return posix_spawn(&pid, own_program().file.c_str(), &settings.files, &settings.attributes,
+                     pointers_to(words).data(), environ);
+}
+
+// Gives a fork the files and signals that spawn_run() would. Other descriptors are redirected and
+// not closed, since objects of the parent still have their numbers.
+void detach_from_batch(const Launch& launch, int output, int errors) {
+  setpgid(0, 0);
+  dup2(open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO);
+  dup2(output, STDOUT_FILENO);
+  dup2(errors, STDERR_FILENO);
+  std::vector<int> inherited;
+  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd"))
+    inherited.push_back(std::stoi(entry.path().filename()));
+  for (const int one : inherited)
+    if (one != launch.held_open && fcntl(one, F_GETFD) == FD_CLOEXEC)
+      dup3(STDIN_FILENO, one, O_CLOEXEC);
+  for (int number = 1; number < SIGSYS; ++number)
+    if (std::signal(number, SIG_DFL) == SIG_IGN && number != SIGTERM) std::signal(number, SIG_IGN);
+}
+
+// Returns the child's pid, or −1 if the run must be spawned.
+pid_t fork_run(const Launch& launch, int output, int errors) {
+  if (!launch.needs_pytorch || own_program().fork_with_pytorch == nullptr) return -1;
+  std::vector<std::string> words = words_of(launch, {"consim"});
+  sigset_t all, before;  // the child must not run the batch's handlers
+  sigfillset(&all);
+  pthread_sigmask(SIG_SETMASK, &all, &before);
+  std::fflush(nullptr);
+  const pid_t pid = own_program().fork_with_pytorch();
+  if (pid == 0) detach_from_batch(launch, output, errors);
+  pthread_sigmask(SIG_SETMASK, &before, nullptr);
+  if (pid == 0) _exit(run_program(static_cast<int>(words.size()), pointers_to(words).data()));
+  return pid;
+}
+
 }  // namespace
 
 Child::Child(const Launch& launch) : threads_(launch.threads) {
   const Pipe output, errors;
   fcntl(output.write, F_SETFL, O_NONBLOCK);
-  Settings settings;
-  settings.own_signals();
-  posix_spawn_file_actions_addopen(&settings.files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-  posix_spawn_file_actions_adddup2(&settings.files, output.write, STDOUT_FILENO);
-  posix_spawn_file_actions_adddup2(&settings.files, errors.write, STDERR_FILENO);
-  if (launch.held_open >= 0)
-    posix_spawn_file_actions_adddup2(&settings.files, launch.held_open, launch.held_open);
-  std::vector<std::string> words = words_of(launch);
-  std::vector<char*> arguments;
-  for (std::string& word : words) arguments.push_back(word.data());
-  arguments.push_back(nullptr);
   // Idle OpenBLAS threads busy-wait. With the default timeout that is 30 % of a short run's CPU
   // time.
   setenv("OPENBLAS_THREAD_TIMEOUT", "4", 0);
-  const int error = posix_spawn(&pid_, own_program().file.c_str(), &settings.files,
-                                &settings.attributes, arguments.data(), environ);
+  pid_ = fork_run(launch, output.write, errors.write);
+  const int error = pid_ > 0 ? 0 : spawn_run(launch, output.write, errors.write, pid_);
   close(output.write);
   close(errors.write);
   output_ = output.read;

@@ -79,6 +79,7 @@ struct Launch {
   std::vector<std::size_t> keep_phases = {};  ///< save a checkpoint before these phases
   std::filesystem::path branch_from = {};     ///< another run's output; empty: none
   int held_open = -1;                         ///< descriptor that the child holds until it exits
+  bool needs_pytorch = false;
 };
 
 class Child {

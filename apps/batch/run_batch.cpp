@@ -301,16 +301,19 @@ class Scheduler {
     PlannedRun& run = runs_[claimed.run];
     write_scenario(run);
     waiting_[claimed.run] = false;
-    auto child =
-        std::make_unique<Child>(Launch{.scenario = scenario_file(run),
-                                       .output = run.output,
-                                       .threads = threads,
-                                       .device = device_of_process(options_.device, started_++),
-                                       .until = run.until,
-                                       .overwrite = run.replaces(),
-                                       .keep_phases = run.keep_phases,
-                                       .branch_from = branch_from(run),
-                                       .held_open = claimed.claim.descriptor()});
+    const bool has_model =
+        std::holds_alternative<scenarios::NetworkWorkload>(run.scenario.workload);
+    auto child = std::make_unique<Child>(Launch{
+        .scenario = scenario_file(run),
+        .output = run.output,
+        .threads = threads,
+        .device = device_of_process(options_.device, started_++),
+        .until = run.until,
+        .overwrite = run.replaces(),
+        .keep_phases = run.keep_phases,
+        .branch_from = branch_from(run),
+        .held_open = claimed.claim.descriptor(),
+        .needs_pytorch = run.scenario.script || (has_model && !run.scenario.run.timing_only)});
     running_.push_back({claimed.run, std::move(claimed.claim), std::move(child)});
     run.state = {.status = RunStatus::kRunning};
   }

@@ -5,7 +5,7 @@
 #include <cmath>
 #include <numeric>
 
-#include "models/torch/norm_loops.h"
+#include "models/kernels/norm_loops.h"
 #include "models/torch/own_kernels.h"
 
 namespace consim::models {

@@ -4,8 +4,8 @@
 #include <torch/csrc/autograd/autograd.h>
 #include <torch/csrc/autograd/custom_function.h>
 
+#include "models/kernels/pool_loops.h"
 #include "models/torch/own_kernels.h"
-#include "models/torch/pool_loops.h"
 
 namespace consim::models {
 namespace {

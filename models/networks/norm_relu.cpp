@@ -5,10 +5,9 @@
 #include <torch/csrc/autograd/autograd.h>
 #include <torch/csrc/autograd/custom_function.h>
 
-#include <cmath>
 #include <limits>
 
-#include "models/torch/norm_loops.h"
+#include "models/kernels/fused_norm.h"
 #include "models/torch/own_kernels.h"
 
 namespace consim::models {
@@ -42,92 +41,27 @@ at::Tensor by_operators(const at::Tensor& x, const variable_list& parameters, st
                               /*momentum=*/0, kNormEpsilon, /*cudnn_enabled=*/false);
 }
 
-// The images that are normalized together: one for group norm, the whole batch for batch norm.
-struct Set {
-  Set(const at::Tensor& x, std::int64_t groups)
-      : image{x.size(1), x.size(2) * x.size(3), groups > 0 ? groups : x.size(1)},
-        count(groups > 0 ? 1 : x.size(0)) {}
-
-  FeatureMap all() const { return {image.channels, image.pixels * count, image.groups}; }
-  std::int64_t size() const { return all().size(); }
-  // Calls `add_up_one` for each image and returns the per-channel totals.
-  template <class AddUp>
-  TwoSums add_up_all(const AddUp& add_up_one) const {
-    TwoSums sums{Numbers(static_cast<std::size_t>(image.channels)),
-                 Numbers(static_cast<std::size_t>(image.channels))};
-    for (std::int64_t i = 0; i < size(); i += image.size()) {
-      TwoSums strips{image.strip_of_zeros(), image.strip_of_zeros()};
-      add_up_one(i, strips);
-      const auto add = [&](const Numbers& strip, Numbers& to) {
-        const Numbers channels = gather(image, strip);
-        for (std::size_t c = 0; c < to.size(); ++c) to[c] += channels[c];
-      };
-      add(strips.first, sums.first);
-      add(strips.second, sums.second);
-    }
-    return sums;
-  }
-
-  FeatureMap image;
-  std::int64_t count;
-};
-
-// Per-channel mean and variance.
-struct SetMoments {
-  Numbers mean, variance;
-};
-
-// Sums are shifted by the first image's mean, to avoid cancellation in the variance.
-SetMoments moments_of(const Set& set, const float* x) {
-  Numbers strip = set.image.strip_of_zeros();
-  add_up(set.image, x, strip);
-  Numbers mean = gather(set.image, strip);
-  average_in_groups(set.image, mean);
-  const Numbers point = spread(set.image, mean);
-  auto [sums, squares] =
-      set.add_up_all([&](std::int64_t i, TwoSums& to) { add_up(set.image, x + i, point, to); });
-  average_in_groups(set.all(), sums);
-  average_in_groups(set.all(), squares);
-  for (std::size_t c = 0; c < mean.size(); ++c) {
-    mean[c] += sums[c];
-    squares[c] -= sums[c] * sums[c];
-  }
-  return {std::move(mean), std::move(squares)};
-}
-
-double inverse_std(double variance) { return 1 / std::sqrt(variance + kNormEpsilon); }
-
 // `parameters` has one row each for the weight and the bias.
-Scaling scaling_of(const FeatureMap& image, const SetMoments& moments, const at::Tensor& parameters,
-                   const NormKind& kind) {
-  const float *weights = parameters.data_ptr<float>(), *biases = weights + image.channels;
-  Numbers factor = moments.variance, offset = moments.mean;
-  for (std::size_t c = 0; c < factor.size(); ++c) {
-    const double by = weights[c] * inverse_std(moments.variance[c]);
-    factor[c] = static_cast<float>(by);
-    offset[c] = static_cast<float>(biases[c] - by * moments.mean[c]);
-  }
-  return {spread(image, factor), spread(image, offset), kind.minimum()};
+NormLayer norm_layer(const at::Tensor& x, const at::Tensor& parameters, const NormKind& kind) {
+  const float* weight = data_of(parameters);
+  return {x.size(0), x.size(1),          x.size(2) * x.size(3), kind.groups,
+          weight,    weight + x.size(1), kNormEpsilon,          kind.minimum()};
 }
 
 // Applies batch norm in evaluation mode, without gradients.
 at::Tensor by_running_moments(const BatchNormRelu& norm, const at::Tensor& given,
                               const Shortcut& shortcut, const NormKind& kind) {
-  const auto numbers = [](const at::Tensor& row) {
-    return Numbers(data_of(row), data_of(row) + row.numel());
-  };
   const at::Tensor x = channels_last(given), y = at::empty_like(x),
                    added = shortcut ? channels_last(*shortcut) : at::Tensor();
-  const FeatureMap all = Set(x, 0).all();
-  const Numbers mean = numbers(norm.running_mean), variance = numbers(norm.running_var);
-  scale(all, {data_of(x), data_of(added), data_of(y)},
-        scaling_of(all, {mean, variance}, at::stack({norm.weight, norm.bias}), kind));
+  normalize(norm_layer(x, at::stack({norm.weight, norm.bias}), kind),
+            {data_of(x), data_of(added), data_of(y)}, data_of(norm.running_mean),
+            data_of(norm.running_var));
   return y;
 }
 
 struct NormTask {
   NormKind kind;
-  at::Tensor moments;  ///< output: a row of means and a row of variances for each Set
+  at::Tensor moments;  ///< output: see fused_norm.h
 };
 
 struct FusedNormRelu : torch::autograd::Function<FusedNormRelu> {
@@ -138,18 +72,8 @@ struct FusedNormRelu : torch::autograd::Function<FusedNormRelu> {
     const at::Tensor &given = inputs[0], &parameters = inputs[1];
     const at::Tensor x = channels_last(given), y = at::empty_like(x),
                      added = has_shortcut ? channels_last(inputs[2]) : at::Tensor();
-    const Set set(x, kind.groups);
-    float* row = moments.data_ptr<float>();
-    for (std::int64_t i = 0; i < x.numel(); i += set.size()) {
-      const SetMoments found = moments_of(set, x.data_ptr<float>() + i);
-      const Scaling scaling = scaling_of(set.image, found, parameters, kind);
-      scale(set.all(),
-            {x.data_ptr<float>() + i, has_shortcut ? added.data_ptr<float>() + i : nullptr,
-             y.data_ptr<float>() + i},
-            scaling);
-      row = std::ranges::copy(found.mean, row).out;
-      row = std::ranges::copy(found.variance, row).out;
-    }
+    normalize(norm_layer(x, parameters, kind), {data_of(x), data_of(added), data_of(y)},
+              data_of(moments));
     // Without a ReLU, y isn't needed and may later be modified in place, so it isn't saved.
     context->save_for_backward({given, parameters, kind.has_relu ? y : given, moments});
     context->saved_data["groups"] = kind.groups;
@@ -184,41 +108,16 @@ struct FusedNormRelu : torch::autograd::Function<FusedNormRelu> {
     return grads;
   }
 
-  // Computes the gradients with fused loops. With d the gradient before the ReLU, r = 1 /
-  // sqrt(variance + ε), and means over a Set:
-  //   dx = r (γ d − mean(γ d) − r² (x − x̄) mean(γ d (x − x̄)))
+  // Computes the gradients with fused loops.
   static variable_list differentiated(const variable_list& saved, const NormKind& kind,
                                       const at::Tensor& given, bool has_shortcut) {
     const at::Tensor x = channels_last(saved[0]), y = channels_last(saved[2]),
                      dy = channels_last(given), dx = at::empty_like(x),
                      d = has_shortcut ? at::empty_like(x) : dx,
                      of_parameters = at::zeros_like(saved[1]);
-    const Set set(x, kind.groups);
-    const float *weights = saved[1].data_ptr<float>(), *row = saved[3].data_ptr<float>();
-    float *of_weight = of_parameters.data_ptr<float>(), *of_bias = of_weight + x.size(1);
-    for (std::int64_t i = 0; i < x.numel(); i += set.size(), row += 2 * set.image.channels) {
-      const Numbers mean = spread(set.image, row);
-      const auto backward_at = [&](std::int64_t k) {
-        const auto in = [&](const at::Tensor& all) { return all.data_ptr<float>() + i + k; };
-        return NormBackward{in(x), in(y), in(dy), kind.minimum(), in(d), in(dx)};
-      };
-      auto [offset, back] = set.add_up_all(
-          [&](std::int64_t k, TwoSums& to) { add_up(set.image, backward_at(k), mean, to); });
-      Numbers factor(offset.size());
-      for (std::size_t c = 0; c < factor.size(); ++c) {
-        const auto r = static_cast<float>(inverse_std(row[set.image.channels + std::int64_t(c)]));
-        of_bias[c] += offset[c];
-        of_weight[c] += r * back[c];
-        factor[c] = weights[c] * r;
-        offset[c] *= factor[c];
-        back[c] *= factor[c] * r * r;
-      }
-      average_in_groups(set.all(), offset);
-      average_in_groups(set.all(), back);
-      const Back by{mean, spread(set.image, factor), spread(set.image, offset),
-                    spread(set.image, back)};
-      differentiate(set.all(), backward_at(0), by);
-    }
+    differentiate(norm_layer(x, saved[1], kind),
+                  {data_of(x), data_of(y), data_of(dy), kind.minimum(), data_of(d), data_of(dx)},
+                  data_of(saved[3]), data_of(of_parameters));
     return {dx, of_parameters, d};
   }
 };

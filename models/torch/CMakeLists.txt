@@ -15,29 +15,6 @@ consim_add_module(torch_learner
 target_compile_options(consim_torch_learner PRIVATE -ffp-contract=off)
 consim_optimise_less(consim_torch_learner) # the hot loops are inside LibTorch
 
-add_library(consim_plain_loops OBJECT mlp_gradient.cpp mlp_gradient.h norm_loops.cpp norm_loops.h pool_loops.cpp
-  pool_loops.h)
-consim_compile_settings(consim_plain_loops)
-target_include_directories(consim_plain_loops PRIVATE "${PROJECT_SOURCE_DIR}")
-target_compile_options(consim_plain_loops PRIVATE -ffp-contract=off)
-target_sources(consim_torch_learner PRIVATE $<TARGET_OBJECTS:consim_plain_loops>)
-
-# Compiles the folder `kernels` once per instruction set. The variant is selected at run time.
-function(consim_add_kernels name)
-  add_library(consim_kernels_${name} OBJECT kernels/convolution.h kernels/patches.cpp kernels/product.cpp
-    kernels/product.h kernels/vectors.h kernels/winograd.cpp)
-  consim_compile_settings(consim_kernels_${name})
-  target_include_directories(consim_kernels_${name} PRIVATE "${PROJECT_SOURCE_DIR}")
-  # These flags let the compiler drop terms with a factor of 0.
-  target_compile_options(consim_kernels_${name} PRIVATE -fno-signed-zeros -ffinite-math-only ${ARGN})
-  target_sources(consim_torch_learner PRIVATE $<TARGET_OBJECTS:consim_kernels_${name}>)
-endfunction()
-if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
-  # The flags choose the namespace (kernels/vectors.h), and a user's -march=native may switch AVX-512 on.
-  consim_add_kernels(avx2 -mavx2 -mfma -mno-avx512f)
-  consim_add_kernels(avx512 -mavx512f -mavx2 -mfma)
-endif()
-
 # The module that is loaded on first use (models/module_file.h). It is built into the build tree's folder `models`.
 consim_add_module(models_torch
   KIND MODULE

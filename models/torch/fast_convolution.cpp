@@ -17,20 +17,6 @@
 namespace consim::models {
 namespace {
 
-// Selects the kernel for a layer. Returns null to fall back to LibTorch.
-const kernels::Convolution* method_for(const kernels::Layer& layer) {
-  constexpr std::int64_t kFewestPixels = 512;    // below this, packing the filters dominates
-  constexpr std::int64_t kMaxWeights = 1 << 16;  // kPatches needs the weights in the L2 cache
-  constexpr std::int64_t kShortestLine = 4;      // shorter output rows leave the FMA units idle
-  const auto [x, y, size, stride, padding, filters] = layer;
-  if (y.channels % kernels::kGroup != 0 || y.count * y.height * y.width < kFewestPixels)
-    return nullptr;
-  if ((size == 3 || size == 5) && stride == 1 && x.channels % kernels::kGroup == 0)
-    return cpu_kernels().winograd;
-  const bool fits = size * size * x.channels * y.channels <= kMaxWeights;
-  return fits && y.width >= kShortestLine ? cpu_kernels().patches : nullptr;
-}
-
 at::Tensor empty_images(const kernels::BatchShape& p) {
   return at::empty({p.count, p.channels, p.height, p.width}, at::kFloat,
                    at::MemoryFormat::ChannelsLast);

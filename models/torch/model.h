@@ -12,8 +12,8 @@
 #include <string>
 #include <vector>
 
+#include "models/kernels/mlp_gradient.h"
 #include "models/network.h"
-#include "models/torch/mlp_gradient.h"
 #include "sim/learning/learner.h"
 
 namespace consim::models {

@@ -54,6 +54,8 @@ def dataset(name: str, *, augment: bool = False, seed: int = 1, **keys: Any) -> 
 class Split(Samples):
     """The training or test set of a built-in dataset: (input, target) pairs, which a DataLoader also accepts."""
 
+    is_in_memory = True
+
     def __init__(
         self, data: _engine.Data, of_training: bool, augment: bool, origin: tuple[Mapping[str, Any], int] | None = None
     ) -> None:

@@ -61,6 +61,7 @@ def estimate(
     threads: int | None = None,
     processes: int | None = None,
     device: str = "cpu",
+    kernels: bool = True,
 ) -> Estimate:
     """Predicts the time, memory and disk space of `consim.run` with the same arguments.
 
@@ -85,6 +86,7 @@ def estimate(
         set: Scenario keys to override.
         threads: The number of threads that compute gradients; by default one per available core.
         processes: The number of worker processes.
+        kernels: Use consim's faster CPU kernels, as for `consim.run`.
         device: The device that computes gradients. Its own memory isn't estimated.
 
     Returns:

@@ -39,6 +39,7 @@ _MOVEMENTS = """
     sparse_mask stack to to_dense to_sparse to_sparse_csr tril triu unfold unsafe_index upsample_bicubic
     upsample_bilinear upsample_linear upsample_nearest upsample_nearest_exact upsample_trilinear
 """
+_OF_OPTIMIZERS = ("_foreach_", "_fused_ada", "_fused_sgd")
 _KNOWN = frozenset(f"{_POINTWISE} {_REDUCTIONS} {_LOSSES} {_FILLS} {_MOVEMENTS}".split())
 
 
@@ -46,7 +47,7 @@ def is_limited_by_memory(operator: Any) -> bool:
     """Whether the operator is known to do a few floating-point operations for each element, at most."""
     namespace, _, name = operator._schema.name.partition("::")
     tagged = any(tag.name in ("pointwise", "reduction", "view_copy") for tag in operator.tags)
-    return tagged or (namespace == "aten" and (name.startswith("_foreach_") or _stem(name) in _KNOWN))
+    return tagged or (namespace == "aten" and (name.startswith(_OF_OPTIMIZERS) or _stem(name) in _KNOWN))
 
 
 def _stem(name: str) -> str:

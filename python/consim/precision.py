@@ -27,6 +27,7 @@ class Precision:
         self._around = autocast_type(device.type)
         self._type = _TYPES.get(name, self._around)
         self.loss_scales = [1024.0 / 4**k for k in range(6)] if self._type == torch.float16 else [1.0]
+        self.is_float32 = self._type is None
         self.tolerance = 3e-2 if self._type is not None or name == "tf32" else 1e-4
         if name in ("tf32", "float16") and device.type == "cpu":
             raise _engine.InputError(f'workload.precision: "{name}" needs a GPU; expected "float32" or "bfloat16"')

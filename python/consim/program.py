@@ -6,6 +6,7 @@ keeps the wheel small: PyTorch, downloads, subword tokenization, and conversion 
 from __future__ import annotations
 
 import contextlib
+import functools
 import gc
 import hashlib
 import importlib
@@ -49,6 +50,24 @@ def import_torch() -> Any:
             gc.freeze()
             gc.enable()
     return sys.modules["torch"]
+
+
+@functools.cache
+def _preload_pytorch() -> bool:
+    """Returns whether forks can train, which they may not if this process has used PyTorch for anything else."""
+    if "torch" in sys.modules:
+        return False
+    import_torch()
+    importlib.import_module("consim.built_in")
+    return True
+
+
+def fork_with_pytorch() -> int:
+    """Forks for a run of a batch. Returns -1 if the run needs a new process, which then reports any error."""
+    with contextlib.suppress(Exception):
+        if _preload_pytorch():
+            return os.fork()
+    return -1
 
 
 def torch_version() -> str:
@@ -189,6 +208,7 @@ def _vl_convert() -> Any:
 
 
 _PARTS = (
+    fork_with_pytorch,
     torch_version,
     make_task,
     write_script,

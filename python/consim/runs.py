@@ -68,6 +68,7 @@ def run(
     threads: int | None = None,
     processes: int | None = None,
     device: str = "cpu",
+    kernels: bool = True,
     resume: bool = False,
     overwrite: bool = False,
     version: str | None = None,
@@ -113,6 +114,8 @@ def run(
             can't be copied, the workers are processes.
         processes: The number of worker processes, for models that spend their time in Python.
         device: The device that computes gradients: `"cpu"`, `"cuda"`, `"cuda:1"`, or `"auto"` for a GPU if available.
+        kernels: Use consim's faster CPU kernels for convolutions, normalization layers and plain MLPs. They differ from
+            PyTorch's only in rounding.
         resume: Resume an interrupted run of the same scenario from its checkpoint, or extend a finished run that
             has `output.extendable` to more steps.
         overwrite: Replace an existing result.
@@ -171,6 +174,7 @@ def run(
 def _unused_workers(work: Work, summary: Mapping[str, Any]) -> list[str]:
     """Returns notes on `threads`, `processes` and `device` if the run computes no gradients with PyTorch."""
     given = {"threads": work.threads, "processes": work.processes, "device": str(work.device) != "cpu"}
+    given["kernels"] = not work.kernels
     if summary["timing_only"]:
         cause = "a timing-only run computes no gradients"
     elif summary["is_script"]:
@@ -204,6 +208,7 @@ class Work:
     scheduler: Any = None
     metrics: Any = None
     callbacks: Any = None
+    kernels: bool = True
 
     @staticmethod
     def of(arguments: Mapping[str, Any]) -> Work:
@@ -238,7 +243,7 @@ def execute(
 
             settings["device"] = prepare_pytorch()
             tasks.append(built_in.task(data, model, **settings, in_processes=_in_processes(work)))
-            tasks[-1].threads = work.workers
+            tasks[-1].threads, tasks[-1].allows_kernels = work.workers, bool(work.kernels)
             return tasks[-1]
 
         def alone(seed: int) -> contextlib.AbstractContextManager[None]:
@@ -248,7 +253,7 @@ def execute(
         if work.model is not None:
             prepare_pytorch()
             tasks.append(task_of(work))
-            tasks[0].threads = work.workers
+            tasks[0].threads, tasks[0].allows_kernels = work.workers, bool(work.kernels)
             kept.callback(tasks[0].close)
         elif rule is not None and "torch" in sys.modules:  # for `Outbox.call`
             kept.enter_context(torch_state.state.kept())

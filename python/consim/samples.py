@@ -42,6 +42,7 @@ class Samples(ABC):
     """A training or test set that can be read in batches."""
 
     labels: numpy.ndarray  # the class of each sample; empty without classes
+    is_in_memory = False  # batches are pairs of tensors, and reading them runs none of the user's code
     augments = False  # whether training batches already have the augmentation of `workload.augment`
     generators: Sequence[Any] = ()  # the dataset's own random generators, which the run seeds
     collate: Callable[[list[Any]], Any] | None = None  # if set, `read` returns single samples for it
@@ -73,6 +74,8 @@ class Samples(ABC):
 
 class Arrays(Samples):
     """Inputs and targets in memory, with samples along the first dimension."""
+
+    is_in_memory = True
 
     def __init__(self, inputs: Tensor, targets: Tensor) -> None:
         self.inputs, self.targets = map(collation.single_precision, (inputs, targets))
@@ -229,7 +232,7 @@ class Selection(Samples):
     def __init__(self, whole: Samples, indices: numpy.ndarray) -> None:
         self._whole, self._indices = whole, torch.from_numpy(indices)
         self.labels = whole.labels[indices] if len(whole.labels) else NO_LABELS
-        self.collate = whole.collate
+        self.collate, self.is_in_memory = whole.collate, whole.is_in_memory
 
     def __len__(self) -> int:
         return len(self._indices)

@@ -9,6 +9,7 @@ rejected with the cause. The parts that keep it:
     Objective        the loss of a batch, from `loss=` or `step=` (objectives.py)
     hidden_state     distinguishes state that a node must keep from temporary values
     micro_batches    gradient accumulation
+    kernels          faster convolutions and norms on CPUs; plain_mlp.py has faster MLPs
     Optimizer        a `torch.optim` optimizer for each node, from `optimizer=` (optimizers.py)
     Worker           gradients and evaluations for one thread (worker.py) or process (processes.py)
 """
@@ -26,12 +27,13 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional as F
 
-from consim import _engine, legacy_identity, node_state, processes, reach, torch_state
+from consim import _engine, kernels, legacy_identity, node_state, processes, reach, torch_state
 from consim.batches import Batch, Batches, Data, Settings
 from consim.nested import as_containers, tensors_in
 from consim.objectives import Objective
 from consim.operators import Call
 from consim.optimizers import Optimizer, Recipe
+from consim.plain_mlp import PlainMlp
 from consim.precision import Precision
 from consim.processes import ProcessWorker
 from consim.replica import Discovery, Findings, Rows, iterator_error
@@ -50,6 +52,7 @@ class Task:
     objective: type[Objective] = Objective  # how `loss` is called; it may be a step function
     loader_batch_size: int | None = None  # that of a DataLoader that was passed as `train`
     optimizer: Recipe | None = None  # by default, the scenario's
+    allows_kernels = True
     learning_rate = 0.0  # the scenario's peak, which the engine sets
 
     def __init__(self, model: nn.Module, loss: Loss, data: Data, device: str, in_processes: bool | None = None) -> None:
@@ -160,6 +163,7 @@ class Training:
         self.local_samples = task.data.local_test.sizes if task.data.local_test else numpy.zeros(0, numpy.int64)
         self.labels, self.inputs = self.batches.train.labels, self.batches.inputs
         self.classes = self.inputs.outputs if len(self.labels) else 0
+        self.uses_kernels = task.allows_kernels and self._suits_kernels()
         if is_first:
             with task.train.unopened():
                 self._try_steps(min(task.trial_size or settings.batch_size, self.train_samples))
@@ -190,6 +194,12 @@ class Training:
         for note in [] if self._task.has_step_time else counter.notes:
             self._task.findings.note(note)
         return [call for call in counter.calls if call.name not in self._task.uncounted]
+
+    def _suits_kernels(self) -> bool:
+        task, replica = self._task, self.replicas.first
+        if task.device != "cpu" or self.threads_per_gradient > 1 or not self.precision.is_float32:
+            return False
+        return kernels.suit(replica.model) or (self.micro_batch_size is None and PlainMlp.of(replica) is not None)
 
     def _make_optimizer(self, recipe: Recipe) -> Optimizer:
         task, initial = self._task, self._initial_rows().parameters

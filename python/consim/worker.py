@@ -12,7 +12,7 @@ import numpy
 import torch
 from torch import Tensor, nn
 
-from consim import _engine, hidden_state, micro_batches, scoring, torch_state
+from consim import _engine, hidden_state, kernels, micro_batches, scoring, torch_state
 from consim.batches import Batch, Batches
 from consim.criteria import Observer
 from consim.custom_metrics import Meter
@@ -20,6 +20,7 @@ from consim.nested import each, tensors_in, to_device
 from consim.networks import Arranged
 from consim.objectives import Objective, output_bytes
 from consim.operators import Counter
+from consim.plain_mlp import PlainMlp
 from consim.precision import Precision
 from consim.replica import Outcome, Replica, Rows
 from consim.replicas import Replicas
@@ -42,6 +43,7 @@ class Setup(Protocol):
     shared_generators: list[Any]
     micro_batch_size: int | None
     metrics: dict[str, Any]
+    uses_kernels: bool
 
 
 class Worker:
@@ -55,6 +57,10 @@ class Worker:
         self._objective = training.objective(replica.model, replica.loss)
         self._scorer = scoring.Scorer(self._objective)
         self._meter = Meter(training.metrics) if training.metrics else None
+        self._mlp = PlainMlp.of(replica) if training.uses_kernels else None
+        self._forward: Callable[[], Any] = self._precision.forward
+        if training.uses_kernels and self._mlp is None:
+            self._forward = kernels.Kernels
         self._evaluates_with_gradients = False
         self._needs_plain_kernels: set[str] = set()  # the names of the derivatives that do
 
@@ -72,6 +78,11 @@ class Worker:
         def batch() -> Batch:
             return self._batches.training(samples, place)
 
+        if self._mlp is not None and wanted == len(samples):
+            is_plain = self._batches.train.is_in_memory  # so reading draws no random numbers
+            loss = self._mlp.gradient(rows, *(batch().content if is_plain else self._run(seed, lambda: self._pair(batch()))))
+            if loss is not None:
+                return loss, [], None
         loss, outcome = self._run(seed, lambda: self.train_step(rows, batch(), wanted, is_audit))
         if outcome.unexplained or (is_audit and self._findings.scratch):
             self.examine(rows, seed, batch, len(samples))
@@ -277,7 +288,7 @@ class Worker:
         if self._micro_batch_size is not None:
             return self._accumulate(batch, wanted, scale, self._micro_batch_size)
         pair = self._pair(batch)
-        with self._precision.forward():
+        with self._forward():
             loss = self._checked(self._objective.loss(*self._outputs_of_first(pair, batch, wanted)))
         (loss if scale == 1 else scale * loss).backward()
         return float(loss.detach())
@@ -296,7 +307,7 @@ class Worker:
 
     def _add_micro_batch(self, mean: micro_batches.Mean, batch: Batch, wanted: int, scale: float) -> None:
         in_model, in_loss, pair = Observer(), Observer(), self._pair(batch)
-        with self._precision.forward():
+        with self._forward():
             with in_model if self._findings.computes_loss else contextlib.nullcontext():
                 outputs, targets = self._outputs_of_first(pair, batch, wanted)
             with in_loss:
@@ -334,7 +345,7 @@ class Worker:
         collated = to_device(batch.collated(), self._replica.device)
         while True:
             with self._replica.loaded(rows):
-                with self._objective.evaluating(), self._precision.forward():
+                with self._objective.evaluating(), self._forward():
                     found = self._scorer.forward(collated)
                 if found is not None:
                     return use(found)

@@ -22,6 +22,7 @@
 #include "python/engine/callback.h"
 #include "python/engine/caught_signals.h"
 #include "python/engine/counted_work.h"
+#include "python/engine/cpu_kernels.h"
 #include "python/engine/data.h"
 #include "python/engine/given.h"
 #include "python/engine/program.h"
@@ -172,6 +173,7 @@ NB_MODULE(_engine, module) {
   bind_data(module);
   bind_counted_work(module);
   bind_program(module);
+  bind_kernels(module);
   bind_script(module);
   bind_estimate(module);
   module.def("usable_cores", &base::usable_cores);

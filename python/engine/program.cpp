@@ -128,7 +128,9 @@ int run_program(std::vector<std::string> words, std::vector<std::string> itself,
   models::provide_module("consim_download_module", &kDownloads);
   models::provide_module("consim_subwords_module", &kSubwords);
   models::provide_module("consim_svg_module", &kSvgModule);
-  apps::own_program() = {.file = itself[0], .words = std::move(itself)};
+  apps::own_program() = {.file = itself[0], .words = std::move(itself), .fork_with_pytorch = [] {
+                           return from_python<int>("fork_with_pytorch");
+                         }};
   std::vector<char*> arguments;
   for (std::string& word : words) arguments.push_back(word.data());
   arguments.push_back(nullptr);

@@ -225,6 +225,7 @@ PythonLearner::PythonLearner(nb::object task, models::NetworkLearnerConfig confi
   library_.version = nb::cast<std::string>(task_.attr("library"));
   library_.numerics =
       "PyTorch " + library_.version + ", kernels " + std::to_string(base::kKernelsVersion);
+  if (nb::cast<bool>(training_.attr("uses_kernels"))) library_.numerics += " in use";
   if (data != nullptr) {
     use_dataset(*data, nb::cast<bool>(task_.attr("translates")));
     counting_fingerprint_ = nb::cast<std::uint64_t>(task_.attr("counting_fingerprint"));

@@ -80,15 +80,6 @@ Collectives::Started Collectives::start(std::vector<Open>::iterator found, base:
   return started;
 }
 
-base::Time Collectives::reserve(std::span<const NodeId> group, base::Duration duration,
-                                base::Time now, Outages& outages) {
-  base::Time begin = std::max(now, free_at(group));
-  if (outages.any())
-    for (const NodeId node : group) begin = std::max(begin, outages.back(node, now));
-  for (const NodeId node : group) free_at_[static_cast<std::size_t>(node)] = begin + duration;
-  return begin + duration;
-}
-
 base::Time Collectives::free_at(std::span<const NodeId> group) const {
   base::Time time = group.empty() ? std::ranges::max(free_at_) : base::kStart;
   for (const NodeId node : group) time = std::max(time, free_at_[static_cast<std::size_t>(node)]);

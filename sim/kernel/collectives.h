@@ -62,9 +62,6 @@ class Collectives {
   Progress join(const Contribution& from, const Join& what, base::Time now, Outages& outages);
   /// Starts the average with this tag, unless it has started because all nodes joined in time.
   std::optional<Started> end_grace(Tag tag, base::Time now, Outages& outages);
-  /// Occupies a group for a collective whose members and cost the caller tracks. Returns its end.
-  base::Time reserve(std::span<const NodeId> group, base::Duration duration, base::Time now,
-                     Outages& outages);
 
   template <class Archive>
   void persist(Archive& archive) {

@@ -418,9 +418,11 @@ void Engine::begin(const Collectives::Started& collective) {
 }
 
 base::Time Engine::run_collective(std::span<const NodeId> nodes, std::span<const Tag> tags,
-                                  const GroupCost& cost) {
+                                  const GroupCost& cost, base::Time earliest) {
   if (time_exhausted_) return base::kEndOfTime;
-  const base::Time end = collectives_.reserve(nodes, cost.duration, now_, outages_);
+  for (const NodeId node : nodes)
+    earliest = std::max(earliest, outages_.any() ? outages_.back(node, now_) : now_);
+  const base::Time end = earliest + cost.duration;
   for (std::size_t i = 0; i < nodes.size() && reaches(end); ++i)
     take_part({.time = end, .target = nodes[i], .tag = tags[i]}, cost.sent[i], cost.received[i]);
   return end;

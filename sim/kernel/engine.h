@@ -122,9 +122,10 @@ class Engine {
   /// Gives an idle node ComputeDone after `delay`, or when it is next online.
   void wake(NodeId node, base::Duration delay);
   void transfer(NodeId from, NodeId to, Tag tag, base::Bytes size);
-  /// Runs a collective, after the nodes' earlier ones. Returns its end. Each node has its own tag.
+  /// Runs a collective once it is `earliest` and all nodes are online, and returns its end. Each
+  /// node has its own tag.
   base::Time run_collective(std::span<const NodeId> nodes, std::span<const Tag> tags,
-                            const GroupCost& cost);
+                            const GroupCost& cost, base::Time earliest);
   /// Whether another event is due at the current time.
   bool has_event_now() { return !queue_.empty() && queue_.next().time == now_; }
 

@@ -155,9 +155,9 @@ void Replay::start_collective(Group& group) {
   if (group.costs.size() == kCachedCosts) group.costs.clear();
   const auto [cost, is_new] = group.costs.try_emplace(call);
   if (is_new) cost->second = group_cost(subcluster(cluster_, group.members), call);
-  const base::Time end = engine_.run_collective(group.members, tags, cost->second);
+  group.free_at = engine_.run_collective(group.members, tags, cost->second, group.free_at);
   for (std::size_t i = 0; i < tags.size(); ++i) {
-    at(group.members[i]).completions[tags[i].round] = {end};
+    at(group.members[i]).completions[tags[i].round] = {group.free_at};
     look_ahead(group.members[i]);
   }
 }

@@ -14,7 +14,7 @@
 // Communication is nonblocking. A node posts a request under a new number, and may wait for it
 // once. A message starts when both its send and its receive are posted, and completes both when it
 // has arrived. As in MPI, it matches the earliest receive on its channel that accepts the sender.
-// A collective starts when all members have posted it.
+// A collective starts when all members have posted it and the group's previous one has ended.
 //
 // Requires valid nodes, no permanent message loss, and that the members of a group post the same
 // collectives in the same order. Complexity: O(log pending) per call, plus O(unmatched requests of
@@ -134,6 +134,7 @@ class Replay final : private Algorithm, private Observer {
     /// For each member, the step and the call of the collectives that haven't started.
     std::map<NodeId, std::deque<std::pair<std::uint32_t, PostCollective>>> posted = {};
     std::map<GroupCall, GroupCost> costs = {};  ///< a cache
+    base::Time free_at = base::kStart;
   };
 
   // These return whether the node continues with its next call at once.

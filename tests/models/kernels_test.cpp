@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/random.h"
-#include "models/torch/kernels/convolution.h"
+#include "models/kernels/convolution.h"
 
 BOOST_AUTO_TEST_SUITE(kernels)
 

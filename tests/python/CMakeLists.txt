@@ -20,7 +20,7 @@ endforeach()
 
 # Beside the newest PyTorch, Debian's runs the files that depend most on its version, and the tests that need TorchScript.
 if(CONSIM_TEST_PYTHON)
-  foreach(name built_in counted_work custom_models launch_command networks)
+  foreach(name built_in counted_work custom_models kernels launch_command networks)
     consim_add_python_test(python_debian_${name} test_${name}.py "${Python_EXECUTABLE}")
   endforeach()
   foreach(name program two_builds)

@@ -97,6 +97,25 @@ class Communication(unittest.TestCase):
 
         assert_allclose(returned(body), [(value, 2 * MESSAGE) for value in (2, 2, 6, 6)], atol=TICKS)
 
+    def test_background_communication_does_not_delay_ddp(self):
+        def body(rank):
+            model, outer = DDP(nn.Linear(2, 2)), dist.new_group()
+            future = dist.all_reduce(torch.zeros(250_000), group=outer, async_op=True).get_future()
+            start = time.perf_counter()
+            train(model, 10)
+            future.wait()
+            return time.perf_counter() - start
+
+        assert_allclose(returned(body, nodes=2), 1 + 2 * LATENCY, atol=TICKS)
+
+    def test_a_collective_reads_the_output_of_a_pending_one(self):
+        def body(rank):
+            dist.all_reduce(x := torch.ones(2), async_op=True)
+            dist.all_reduce(x[1:])
+            return x.tolist()
+
+        self.assertEqual(returned(body, nodes=2), [[2, 4]] * 2)
+
     def test_a_message_starts_when_its_receive_is_posted_and_tags_select(self):
         def body(rank):
             x, y = torch.full([1000], 1.0), torch.full([1000], 2.0)
@@ -127,7 +146,7 @@ class Communication(unittest.TestCase):
         first, second = launch(body), launch(body)
         order, seconds, last = first.summary["return_values"][0]
         self.assertEqual((order, last), ([3, -3, 2, -2], 1))
-        self.assertTrue(3 + MESSAGE <= seconds < 3 + MESSAGE + 1 / 32, seconds)
+        self.assertTrue(3 + MESSAGE <= seconds < 3 + MESSAGE + 1 / 256, seconds)
         self.assertEqual(first.summary["trajectory_hash"], second.summary["trajectory_hash"])
 
     def test_results_do_not_depend_on_the_timing_of_the_host(self):
@@ -165,8 +184,9 @@ class Training(unittest.TestCase):
                 assert_allclose(found[column].diff()[2:], expected[column].diff()[2:], rtol=1e-6, err_msg=kind)
 
     def test_counted_operators_take_as_long_as_in_a_built_in_run(self):
-        batch = torch.randn(4, 3, 16, 16).to(memory_format=torch.channels_last), torch.arange(4)
+        batch = torch.randn(4, 3, 16, 16), torch.arange(4)
         model = consim.network("resnet8", batch)
+        model.arranged = nn.Identity()  # consim.run doesn't charge this change of the layout
         scenario = {"topology": {"family": "complete", "nodes": 1}, "workload": {"batch_size": 4}, "run": {"steps": 3}}
         expected = consim.run(scenario, model=model, loss=nn.functional.cross_entropy, train=batch, test=batch)
         found = launch(lambda rank: train(DDP(model, broadcast_buffers=False), 5, batch=batch), nodes=1, cluster={})
@@ -195,6 +215,45 @@ class Training(unittest.TestCase):
         self.assertEqual(list(steps.step), [2, 4, 5])
         assert_allclose(steps.simulated_time, STEP * steps.step)
         assert_allclose(steps.consensus_distance, 3**0.5 / 2 * steps.step)
+
+    def test_sparse_manual_updates_are_steps_beside_an_outer_optimizer(self):
+        def body(rank):
+            torch.manual_seed(0)
+            table, scaler = nn.Embedding(5000, 2), torch.amp.GradScaler("cpu")
+            outer = torch.optim.SGD(table.parameters())
+            for step in range(1, 10):
+                scaler.scale(0 * table(torch.tensor(step)).sum() + 3).backward()
+                table.weight.data[step] += 1
+                if step % 3 == 0:
+                    outer.step()
+
+        self.assertEqual(list(launch(body, nodes=1).steps.train_loss), [3] * 9)
+
+    def test_a_server_logs_at_the_step_of_its_clients_and_loses_no_value(self):
+        def body(rank):
+            for number, steps in enumerate((2, 0, 1)):
+                train(nn.Linear(2, 2), rank * steps)
+                dist.barrier()
+                consim.log(**{} if rank else {"round/number": number})
+
+        rows = launch(body, nodes=2).evaluations[["step", "round_number"]]
+        self.assertEqual(rows.values.tolist(), [[2, 0], [2, 1], [3, 2]])
+
+    def test_offloading_copies_and_batch_norm_synchronizes(self):
+        def normalized(norm, inputs):
+            norm(inputs.requires_grad_()).sin().sum().backward()
+            return inputs.grad[:3].cpu(), norm.running_var.cpu()
+
+        def body(rank):
+            ones = torch.ones(1, device="cuda")
+            offloaded = ones.cpu()
+            ones.cuda().add_(1), offloaded.to(ones.device).add_(5)
+            return (ones.item(), offloaded.item()), normalized(nn.SyncBatchNorm(2).cuda(), x.split(3)[rank].cuda())
+
+        x = torch.randn(5, 2, 4)
+        values, found = returned(body, nodes=2)[0]
+        self.assertEqual(values, (2, 1))
+        torch.testing.assert_close(found, normalized(nn.BatchNorm1d(2), x))
 
     def test_large_models_are_sketched_and_say_so(self):
         for width, tolerance in ((100, 1e-12), (1100, 0.01)):  # 3.6 standard errors

@@ -1,6 +1,7 @@
 """`consim launch` as a command: against torchrun, in sweeps, when it is stopped, and in its tutorial."""
 
 import contextlib
+import gzip
 import json
 import os
 import pathlib
@@ -39,9 +40,24 @@ ENDLESS = """
 import os, subprocess, time, torch.distributed as dist, consim
 dist.init_process_group("gloo")
 dist.barrier()
-print(os.getpid(), subprocess.Popen(["sleep", "600"]).pid)
-while True:
-    time.sleep(1)
+try:
+    print(os.getpid(), subprocess.Popen(["sleep", "600"]).pid)
+    while True:
+        time.sleep(1)
+except KeyboardInterrupt:
+    open("saved", "w")
+"""
+
+SPAWNING = """
+import gzip, torch
+torch.manual_seed(5)
+def main(rank):
+    global file
+    torch.distributed.init_process_group(rank=rank, world_size=4)
+    print(torch.initial_seed(), file=(file := gzip.open(f"{rank}.gz", "wt")))
+if __name__ == "__main__":
+    torch.manual_seed(6)
+    torch.multiprocessing.spawn(main, nprocs=4)
 """
 
 
@@ -98,6 +114,13 @@ class Command(unittest.TestCase):
             self.assertEqual([len(select.select([one], [], [], 60)[0]) for one in processes], [1] * 8)
             self.assertEqual(list(pathlib.Path("temporary").glob("consim*")), [])
             self.assertEqual(consim.open_result("cluster.h5").status, status)
+            self.assertTrue(os.path.exists("saved"))
+
+    @launches
+    def test_spawned_ranks_have_the_seed_that_importing_the_script_sets(self):
+        pathlib.Path("spawning.py").write_text(SPAWNING)
+        consim.launch("spawning.py", "cluster.toml")
+        self.assertEqual(gzip.decompress(pathlib.Path("2.gz").read_bytes()), b"5\n")
 
     @launches
     def test_the_tutorial(self):

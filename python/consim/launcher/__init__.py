@@ -5,7 +5,7 @@ as they exist, while the engine replays the same calls in simulated order (sim/k
 engine only if its next action depends on time.
 
     in the launching process    coordinator, exchange (tensors), table (result rows), processes
-    in a rank                   program, rank, backend, steps, compute, clock, devices
+    in a rank                   program, rank, backend, steps, compute, clock, devices, without_gpu
     in both                     wire, sketch
     private parts of PyTorch    torch_internals
 """
@@ -115,11 +115,11 @@ def launch(
 def log(**values: SupportsFloat) -> None:
     """Records numbers in the result of a launched program, at its current step. Does nothing outside the simulator.
 
-    Values of the same step and name are averaged, also across ranks.
+    The ranks' values of the same step and name are averaged.
 
     Args:
         **values: Numbers or one-element tensors. Names such as `test_accuracy` (a fraction), `test_loss` and `epoch`
-            fill these columns of `Result.evaluations`, and other names add columns.
+            fill these columns of `Result.evaluations`, and other names add columns; "val/loss" becomes `val_loss`.
 
     Raises:
         InputError: A value isn't a number, or a name is reserved.

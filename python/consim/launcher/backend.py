@@ -29,6 +29,7 @@ class SimulatedGroup(torch_internals.ProcessGroup):
         if name and opts is not None:
             given = opts if reduction is None else reduction
             name = getattr(given, "op", given).name
+        self._own.complete_writers(inputs)
         with self._own.meter.paused():
             blocks = [Block.of(one) for one in inputs]
         call = Collective(operation, root, name, blocks, [Spec(one.dtype, one.shape) for one in outputs])

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import mmap
 import sys
+import threading
 import time
+import timeit
 from collections.abc import Callable
 from typing import Any
 
@@ -12,7 +14,9 @@ from consim.launcher.rank import Rank, is_own
 
 # These modules of libraries only report the speed of training.
 REPORTERS = {"transformers.trainer", "transformers.trainer_utils"}
-BUSY_READINGS = 10_000  # more readings of the same time count as a busy loop
+TICK, MAX_LEAD = 1000, 100_000  # ns: the minimum difference between readings, and how far these may run ahead
+
+Globals = list[dict[str, Any]]
 
 
 class _ForOwnCode:
@@ -25,18 +29,20 @@ class _ForOwnCode:
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
         frame = sys._getframe().f_back
-        is_simulated = frame is not None and (is_own(frame) or frame.f_globals.get("__name__") in REPORTERS)
+        also = REPORTERS if self.__module__ == "time" else ()
+        is_simulated = frame is not None and (is_own(frame) or frame.f_globals.get("__name__") in also)
         return (self._simulated if is_simulated else self.__wrapped__)(*args, **kwargs)
 
     def __reduce__(self) -> str:
         return self.__name__
 
 
-def replace_for_own_code(owner: Any, name: str, simulated: Callable[..., Any], imported: dict[str, Any]) -> None:
+def replace_for_own_code(owner: Any, name: str, simulated: Callable[..., Any], imported: Globals) -> None:
     """`imported` holds the globals of code that may have imported the function before the launch."""
     real = getattr(owner, name)
     setattr(owner, name, _ForOwnCode(real, simulated))
-    imported.update({key: getattr(owner, name) for key, value in imported.items() if value is real})
+    for names in imported:
+        names.update({key: getattr(owner, name) for key, value in names.items() if value is real})
 
 
 class Clock:
@@ -47,9 +53,11 @@ class Clock:
         self._epoch = int(time.time()) * 10**9
         self._real_sleep = time.sleep
         self._ends = memoryview(mmap.mmap(-1, 8 * ranks)).cast("q")  # of spawned ranks, for their parent
-        self._slept = self._time = self._last = self._repeats = 0
+        self._slept = self._last = 0
+        self._of_thread = threading.local()  # the time until which another thread has slept
 
-    def install(self, imported: dict[str, Any]) -> None:
+    def install(self, imported: Globals) -> None:
+        imported = [*imported, vars(timeit)]
         for name, origin in (("time", self._epoch), ("monotonic", 0), ("perf_counter", 0)):
             replace_for_own_code(time, name, lambda origin=origin: (origin + self.read()) / 10**9, imported)
             replace_for_own_code(time, f"{name}_ns", lambda origin=origin: origin + self.read(), imported)
@@ -59,12 +67,11 @@ class Clock:
         """Returns the time in nanoseconds."""
         rank = self.rank
         if rank and not rank.is_its_thread():
-            return self._last
-        now = rank.now() if rank else max(self._ends)
-        self._repeats = self._repeats + 1 if now == self._time else 0
-        if rank and self._repeats > BUSY_READINGS and now + self._slept < self._last:
-            rank.tell("sleep", (self._last - self._slept - now) / 1e9)  # catches up with the readings
-        self._time, self._last = now, max(now + self._slept, self._last + 1000)
+            return max(self._last, getattr(self._of_thread, "time", 0))
+        now = self._slept + (rank.now() if rank else max(self._ends))
+        self._last = max(now, self._last + TICK)
+        if rank and self._last - now >= MAX_LEAD:  # a busy loop
+            rank.tell("sleep", (self._last - now) / 1e9)
         return self._last
 
     def _sleep(self, seconds: float) -> None:
@@ -75,6 +82,7 @@ class Clock:
                 self.rank.tell("sleep", float(seconds))
         else:
             self._real_sleep(seconds)
+            self._of_thread.time = self.read() + round(seconds * 1e9)
             self._slept += 0 if self.rank else round(seconds * 1e9)
 
     def publish_end(self, rank: Rank) -> None:

@@ -147,7 +147,8 @@ class _Counter(operators.Counter):
         if _is_free(function) or (function in _BUCKET_COPIES and torch_internals.is_moving_gradients()):
             return
         with torch_internals.without_function_modes():
-            key = function, self._meter.is_in_optimizer, _signature((*args, *kwargs, result))
+            is_squared = len(args) > 1 and args[0] is args[1]
+            key = function, self._meter.is_in_optimizer, is_squared, _signature((*args, *kwargs, result))
         if (times := self._times.get(key)) is None:
             self.seconds()
             super()._count(function, args, kwargs, result)
@@ -172,7 +173,7 @@ def _signature(values: Sequence[Any]) -> Hashable:
     parts: list[Hashable] = []
     for value in values:
         if isinstance(value, Tensor):
-            parts += (value.shape, value.dtype) if value.layout is torch.strided and not value.is_nested else [object()]
+            parts += (value.shape, value.stride(), value.dtype) if value.layout is torch.strided and not value.is_nested else [object()]
         elif isinstance(value, (list, tuple)):
             parts.append(_signature(value))
         elif isinstance(value, (bool, str)):

@@ -6,10 +6,12 @@ import collections
 import contextlib
 import dataclasses
 import functools
+import math
 import pickle
 import select
 import socket
 import sys
+import time
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
@@ -67,6 +69,7 @@ class Coordinator:
         self._channels: dict[tuple[Group, int], int] = collections.defaultdict(lambda: len(self._channels))
         self._group_id = functools.cache(lambda group: run.add_group(group.ranks))
         self._reached: dict[tuple[Group, int], int] = {}  # by group and rank: the last collective in simulated time
+        self._reminder = math.inf  # host time at which to mention missing ranks
         self._spawns = False  # whether the first process starts the ranks itself
 
     def execute(self) -> None:
@@ -106,6 +109,7 @@ class Coordinator:
             is_finished = self._advance()
             if problem := self._run.check_output():
                 raise Failure(problem)
+        self._processes.interrupt([rank.connection for rank in self._connected.values()])
         return "interrupted", "stopped by a signal"
 
     def _have_ended(self) -> bool:
@@ -117,6 +121,10 @@ class Coordinator:
                 raise Failure(f"{who} {ending(self._processes.started[number])}")
             if code == 0 and (missing := set(range(self._size) if self._spawns else [number]) - set(self._ranks)):
                 raise Failure(f"rank {min(missing)} ended without calling torch.distributed.init_process_group")
+        if self._ranks and len(self._ranks) < self._size and time.monotonic() > self._reminder:
+            absent = _listed([str(number) for number in range(self._size) if number not in self._ranks])
+            print(f"consim: still waiting for {absent} to call init_process_group", file=sys.stderr, flush=True)
+            self._reminder = math.inf
         return None not in codes
 
     def _read(self, timeout: float) -> bool:
@@ -190,6 +198,7 @@ class Coordinator:
             raise Failure(f"a second process calls init_process_group as rank {number}; launch one job at a time")
         rank.number, self._ranks[number] = number, rank
         rank.reply(None)
+        self._reminder = time.monotonic() + 20
         if len(self._ranks) == 1:
             self._spawns = is_spawned
             for other in () if is_spawned else range(1, self._size):
@@ -232,11 +241,14 @@ class Coordinator:
         rank.step += 1
         return functools.partial(self._table.end_step, rank.number, report)
 
+    def on_update(self, rank: _Rank) -> Any:
+        return lambda progress: self._table.update(rank.number)
+
     def on_last_step(self, rank: _Rank, report: StepReport) -> Any:
         return lambda progress: self._table.add_last_step(rank.number, report)
 
     def on_log(self, rank: _Rank, step: int | None, values: dict[str, float]) -> Any:
-        return functools.partial(self._table.log, step, values)
+        return functools.partial(self._table.log, rank.number, step, values)
 
     def on_note(self, rank: _Rank, text: str) -> Any:
         return lambda progress: self._table.note(text)

@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
-import contextlib
 import inspect
 import os
-import warnings
 from collections.abc import Callable
-from types import SimpleNamespace
 from typing import Any
 
 import torch
 from torch import Tensor
-from torch.distributed import device_mesh
 
-from consim.launcher.clock import Clock, replace_for_own_code
-from consim.launcher.torch_internals import MOVES, wrap, wrap_everywhere
+from consim.launcher import without_gpu
+from consim.launcher.clock import Clock, Globals, replace_for_own_code
+from consim.launcher.torch_internals import MOVES, has_memory, without_dispatch_modes, wrap
 
-NOTE = "the program asks for CUDA and runs on the CPU, without CUDA's autocast; its memory statistics are 0"
+_ON_CPU = (
+    "the program asks for CUDA and runs on the CPU: autocast is off, memory statistics are placeholders, and .cuda() "
+    "copies only what came from .cpu()"
+)
 
 
 class Devices(torch.overrides.TorchFunctionMode):
@@ -27,7 +27,7 @@ class Devices(torch.overrides.TorchFunctionMode):
         super().__init__()
         self._ranks, self._clock, self._gpus = ranks, clock, torch.cuda.device_count()
         self._current = 0
-        self.has_replaced_cuda = False
+        self.notes: dict[str, None] = {}
 
     def actual(self, device: Any) -> Any:
         """Returns the device that stands in for a CUDA device, and any other value unchanged."""
@@ -36,35 +36,44 @@ class Devices(torch.overrides.TorchFunctionMode):
         if not isinstance(device, (str, torch.device)) or not str(device).startswith("cuda"):
             return device
         if not self._gpus:
-            self.has_replaced_cuda = True
+            self.notes[_ON_CPU] = None
             return "cpu"
         index = torch.device(device).index
         return device if index is None else f"cuda:{index % self._gpus}"
 
     def __torch_function__(self, function: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
-        kwargs = kwargs or {}
+        kwargs, target = kwargs or {}, None
+        if function is Tensor.to or function is Tensor.cpu:
+            target = "cpu" if function is Tensor.cpu else kwargs.get("device", args[1] if len(args) > 1 else None)
         if "device" in kwargs:
             kwargs = {**kwargs, "device": self.actual(kwargs["device"])}
         if "pin_memory" in kwargs and not self._gpus:
             kwargs = {**kwargs, "pin_memory": False}
         if (index := MOVES.get(function)) is not None and len(args) > index:
             args = (*args[:index], self.actual(args[index]), *args[index + 1 :])
-        return function(*args, **kwargs)
+        result = function(*args, **kwargs)
+        is_transfer = isinstance(target, (str, int, torch.device)) and _ON_CPU in self.notes
+        return self._transfer(result, args[0], target) if is_transfer else result
 
-    def install(self, imported: dict[str, Any]) -> None:
+    def install(self, imported: Globals) -> None:
+        if not self._gpus:
+            os.environ.setdefault("ACCELERATE_USE_CPU", "true")  # or else Hugging Face would train on one rank
         if os.environ.get("CUDA_VISIBLE_DEVICES") in ("", "-1"):
             return
-        replace_for_own_code(torch.cuda, "is_available", lambda: True, imported)
-        replace_for_own_code(torch.cuda, "device_count", lambda: self._ranks, imported)
-        replace_for_own_code(torch.cuda, "current_device", lambda: self._current, imported)
-        wrap(torch.cuda, "set_device", self._set_device)
-        wrap(torch.cuda, "synchronize", self._synchronize)
+        for module, suffix in ((torch.cuda, "device"), (torch.accelerator, "device_index")):
+            replace_for_own_code(module, "is_available", lambda: True, imported)
+            replace_for_own_code(module, "device_count", lambda: self._ranks, imported)
+            replace_for_own_code(module, f"current_{suffix}", lambda: self._current, imported)
+            wrap(module, f"set_{suffix}", self._set_device)
+            wrap(module, "synchronize", self._synchronize)
         wrap(torch, "set_default_device", lambda original, device: original(self.actual(device)))
         wrap(torch, "load", self._load)
         wrap(Tensor, "cuda", lambda _, x, device=None, *a, **k: x.to("cuda" if device is None else device))
         wrap(torch.nn.parallel.DistributedDataParallel, "__init__", self._make_ddp)
         if not self._gpus:
-            self._stand_in_for_cuda(imported)
+            without_gpu.install(self._clock, self.actual, imported)
+            for name in ("manual_seed", "manual_seed_all"):
+                replace_for_own_code(torch.cuda, name, self._manual_seed, imported)
         self.__enter__()
 
     def _set_device(self, original: Callable[..., Any], device: Any) -> None:
@@ -79,7 +88,7 @@ class Devices(torch.overrides.TorchFunctionMode):
             original(self.actual(device))
 
     def _load(self, original: Callable[..., Any], f: Any, map_location: Any = None, *args: Any, **kwargs: Any) -> Any:
-        if not self._gpus and (map_location is None or isinstance(map_location, dict)):
+        if not self._gpus and not isinstance(map_location, (str, torch.device)):
             map_location = "cpu"
         elif isinstance(map_location, dict):
             map_location = {key: self.actual(value) for key, value in map_location.items()}
@@ -93,73 +102,19 @@ class Devices(torch.overrides.TorchFunctionMode):
             given.update(device_ids=ids and list(map(self.actual, ids)), output_device=self.actual(output))
         original(*call.args, **call.kwargs)
 
-    def _stand_in_for_cuda(self, imported: dict[str, Any]) -> None:
-        name, stream = "simulated GPU", _Stream(self._clock)
-        constants = {
-            **dict.fromkeys(["memory_allocated", "max_memory_allocated", "memory_reserved", "max_memory_reserved"], 0),
-            **dict.fromkeys(["current_stream", "default_stream"], stream),
-            "stream": contextlib.nullcontext(),
-            "reset_peak_memory_stats": None,
-            "is_bf16_supported": True,
-            "get_device_name": name,
-            "get_device_capability": (8, 0),
-            "get_device_properties": SimpleNamespace(name=name, major=8, minor=0, total_memory=0),
-        }
-        for key, value in constants.items():
-            replace_for_own_code(torch.cuda, key, lambda *args, _value=value, **kwargs: _value, imported)
-        replace_for_own_code(torch.cuda, "get_rng_state", lambda device=None: torch.get_rng_state(), imported)
-        replace_for_own_code(torch.cuda, "set_rng_state", lambda state, device=0: torch.set_rng_state(state), imported)
-        _replace_class(torch.cuda, "Event", lambda *args, **kwargs: _Event(self._clock))
-        _replace_class(torch.cuda, "Stream", lambda *args, **kwargs: stream)
-        _replace_class(torch.cuda, "device", lambda device: contextlib.nullcontext())
-        _replace_class(torch, "Generator", lambda device="cpu", make=torch.Generator: make(self.actual(device)))
-        wrap(Tensor, "pin_memory", lambda _, tensor, *args, **kwargs: tensor)
-        wrap(Tensor, "record_stream", lambda *args: None)
-        wrap_everywhere(device_mesh, "init_device_mesh", lambda make, device_type, *a, **k: make("cpu", *a, **k))
-        warnings.filterwarnings("ignore", ".*(CUDA is not available|'pin_memory' argument is set)")  # see NOTE
+    def _transfer(self, result: Tensor, tensor: Tensor, target: Any) -> Tensor:
+        """Copies where a GPU would. Memory counts as the GPU's unless it has come from `.cpu()` or `.to("cpu")`."""
+        if result is not tensor or type(tensor) not in (Tensor, torch.nn.Parameter) or not has_memory(tensor):
+            return result
+        is_to_host = isinstance(target, str) and target == "cpu"
+        if is_to_host != hasattr(tensor.untyped_storage(), "is_on_host"):
+            with without_dispatch_modes():
+                result = tensor.clone()
+            if is_to_host:
+                vars(result.untyped_storage())["is_on_host"] = True
+        return result
 
-
-def _replace_class(owner: Any, name: str, make: Callable[..., Any]) -> None:
-    """Replaces a constructor by a class that still works in annotations and `isinstance`."""
-    original = getattr(owner, name)
-    methods = {
-        "__call__": lambda cls, *args, **kwargs: make(*args, **kwargs),
-        "__instancecheck__": lambda cls, value: isinstance(value, original),
-        "__getattr__": lambda cls, key: getattr(original, key),
-    }
-    setattr(owner, name, type("Constructor", (type,), methods)(name, (), {"__module__": owner.__name__}))
-
-
-class _Event:
-    def __init__(self, clock: Clock) -> None:
-        self._clock, self._time = clock, 0
-
-    def record(self, stream: Any = None) -> None:
-        self._time = self._clock.read()
-
-    def elapsed_time(self, end: _Event) -> float:
-        return (end._time - self._time) / 1e6
-
-    def query(self, stream: Any = None) -> bool:
-        return True
-
-    synchronize = wait = query
-
-
-class _Stream(contextlib.nullcontext):  # type: ignore[type-arg]
-    """The only stream of the device, so there is nothing to wait for."""
-
-    def __init__(self, clock: Clock) -> None:
-        super().__init__(self)
-        self._clock = clock
-
-    def record_event(self, event: _Event | None = None) -> _Event:
-        event = event or _Event(self._clock)
-        event.record()
-        return event
-
-    def wait_stream(self, other: Any = None) -> None:
-        if self._clock.rank:
-            self._clock.rank.note("CUDA streams don't overlap in simulated time; only async_op and isend do")
-
-    synchronize = wait_event = wait_stream
+    def _manual_seed(self, seed: int) -> None:
+        if seed != torch.initial_seed():
+            self.notes["torch.cuda.manual_seed seeds the CPU's generator, which is the only one"] = None
+        torch.manual_seed(seed)

@@ -6,9 +6,12 @@ import concurrent.futures
 import gc
 import multiprocessing
 import os
+import resource
 import signal
+import socket
 import tempfile
 import threading
+import time
 from collections.abc import Callable
 from multiprocessing.process import BaseProcess
 
@@ -17,6 +20,7 @@ from consim import _engine
 # Waits for the end of its input, which comes however the launching process ends. Python's resource tracker ignores
 # SIGTERM, and removes the program's shared memory once the other processes are gone.
 _GUARD = """trap '' HUP INT TERM; read -r _; kill -TERM 0; sleep 0.1; rm -rf -- "$0"; kill -KILL 0"""
+GRACE = 30  # seconds
 
 
 class Processes:
@@ -25,11 +29,13 @@ class Processes:
     def __init__(self) -> None:
         if multiprocessing.current_process().daemon:
             raise _engine.InputError("launch can't start ranks from a multiprocessing.Pool; use ProcessPoolExecutor")
+        most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+        resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))  # each rank takes several descriptors
         self.folder = os.path.abspath(tempfile.mkdtemp(prefix="consim-launch-"))
         self.started: list[BaseProcess] = []
         reading, self._alive = os.pipe()
         words, stdin = ["sh", "-c", _GUARD, self.folder], (os.POSIX_SPAWN_DUP2, reading, 0)
-        self._guard = os.posix_spawn("/bin/sh", words, {"PATH": os.defpath}, file_actions=[stdin], setpgroup=0)
+        self._guard = os.posix_spawn("/bin/sh", words, {"PATH": os.defpath}, file_actions=[stdin], setpgroup=0, setsigmask=[signal.SIGINT])
         os.close(reading)
 
     def start(self, main: Callable[[], None]) -> None:
@@ -58,6 +64,15 @@ class Processes:
             signal.signal(number, signal.SIG_IGN)
         signal.signal(signal.SIGINT, signal.default_int_handler)
         main()
+
+    def interrupt(self, connections: list[socket.socket]) -> None:
+        """Raises KeyboardInterrupt in the program, and gives it time to save its work, but not to communicate."""
+        os.killpg(self._guard, signal.SIGINT)
+        for connection in connections:
+            connection.shutdown(socket.SHUT_RDWR)
+        end = time.monotonic() + GRACE
+        for process in self.started:
+            process.join(max(0, end - time.monotonic()))
 
     def close(self) -> None:
         for process in self.started:

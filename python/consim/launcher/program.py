@@ -13,7 +13,7 @@ import gc
 import importlib
 import inspect
 import io
-import multiprocessing
+import multiprocessing.spawn
 import os
 import pickle
 import random
@@ -35,7 +35,7 @@ from consim.launcher import devices, torch_internals, wire
 from consim.launcher.backend import SimulatedGroup
 from consim.launcher.clock import Clock
 from consim.launcher.compute import CountedTime, GivenTime
-from consim.launcher.rank import Rank, fail, is_own, own_packages
+from consim.launcher.rank import Rank, fail, is_own, own_globals, own_packages
 from consim.launcher.steps import Steps
 from consim.launcher.torch_internals import wrap
 
@@ -80,7 +80,7 @@ class Program:
     def _intercept(self) -> None:
         function = inspect.unwrap(self._function.call.func) if self._function else None
         own_packages.add((self._settings["module"] or getattr(function, "__module__", "")).partition(".")[0])
-        imported = getattr(function, "__globals__", {})
+        imported = [*own_globals(), getattr(function, "__globals__", {})]
         self._clock.install(imported)
         self._devices = devices.Devices(self._size, self._clock)
         self._devices.install(imported)
@@ -94,7 +94,8 @@ class Program:
         wrap(torch_internals.Future, "done", self._poll_future)
         with contextlib.suppress(ImportError, AttributeError):
             wrap(importlib.import_module("torch.distributed.rpc"), "init_rpc", _reject_rpc)
-        _fork_instead_of_spawning(self._settings["seed"], self._number)
+        self._depth = len(multiprocessing.current_process()._identity)
+        _fork_instead_of_spawning()
         wrap(multiprocessing.process.BaseProcess, "_bootstrap", self._start_child)
         os.register_at_fork(after_in_child=self._after_fork)
 
@@ -107,13 +108,16 @@ class Program:
                 return self._function.call()
             sys.argv = [path or module, *self._settings["arguments"], *words]
             sys.path.insert(0, os.path.dirname(os.path.realpath(path)) if path else os.getcwd())
-            if path:
-                self._globals = runpy.run_path(path, run_name="__main__")
-            else:
-                self._globals = runpy.run_module(module, run_name="__main__", alter_sys=True)
+            self._run_script("__main__")
         except SystemExit as request:
             if request.code:
                 raise
+
+    def _run_script(self, name: str) -> None:
+        if path := self._settings["path"]:
+            self._globals = runpy.run_path(path, run_name=name)
+        elif module := self._settings["module"]:
+            self._globals = runpy.run_module(module, run_name=name, alter_sys=True)
 
     def _finish(self, returned: Any = None) -> None:
         if not self._is_spawned:
@@ -123,7 +127,7 @@ class Program:
             self._steps.finish()
             if work := next(iter(rank.pending.values()), None):
                 rank.note(f"a {work.kind} ({work.caller.place}) was never waited for, so its tensors didn't change")
-            for text in [*self._notes, *rank.meter.notes(), *[devices.NOTE] * self._devices.has_replaced_cuda]:
+            for text in [*self._notes, *rank.meter.notes(), *self._devices.notes]:
                 rank.note(text)
             if self._is_spawned:
                 self._clock.publish_end(rank)
@@ -142,6 +146,8 @@ class Program:
         lines = traceback.format_exception(type(error), error, trace or error.__traceback__)
         reason = f"{who} raised {type(error).__name__}: {error}".splitlines()[0]
         _flush_files()
+        if isinstance(error, KeyboardInterrupt):
+            os._exit(130)
         connection = self._rank.connection if self._rank else wire.connect(self._folder)
         fail(connection, reason, "" if isinstance(error, SystemExit) else "".join(lines))
 
@@ -186,7 +192,15 @@ class Program:
         return original(process, *args, **kwargs)
 
     def _run_child(self, run: Callable[[], None]) -> None:
+        process: Any = multiprocessing.current_process()
+        keys = self._settings["seed"], self._number, *process._identity[self._depth :]
         try:
+            random.seed(str(keys))  # Python has reseeded it from the system
+            if isinstance(process, _Spawned):  # a new interpreter would import the script, which may set seeds
+                _seed(*keys)
+                process._inheriting = True
+                self._run_script("__mp_main__")
+                del process._inheriting
             run()
         except BaseException as error:
             is_error = not isinstance(error, SystemExit) or error.code
@@ -240,18 +254,16 @@ def _seed(*keys: int) -> None:
     torch.manual_seed(seed)
 
 
-def _fork_instead_of_spawning(*keys: int) -> None:
+class _Spawned(ForkProcess):
+    def start(self) -> None:
+        vars(multiprocessing.spawn)["_check_not_importing_main"]()
+        super().start()
+
+
+def _fork_instead_of_spawning() -> None:
     """Makes all start methods fork, since a new interpreter would use the real backends."""
-
-    class Seeded(ForkProcess):
-        @staticmethod
-        def _Popen(process: Any) -> Any:
-            wrap(process, "run", lambda run: (_seed(*keys, *process._identity[depth:]), run()))
-            return ForkProcess._Popen(process)
-
-    depth = len(multiprocessing.current_process()._identity)
     context: Any = ForkContext()
-    context.Process = Seeded
+    context.Process = _Spawned
     vars(multiprocessing.context)["_concrete_contexts"].update(spawn=context, forkserver=context)
     multiprocessing.set_start_method(None, force=True)
     vars(multiprocessing.context)["_default_context"]._default_context = multiprocessing.get_context("fork")
@@ -259,10 +271,13 @@ def _fork_instead_of_spawning(*keys: int) -> None:
 
 def _flush_files() -> None:
     """Flushes the files that the program has left open, as the interpreter would on exit."""
-    for one in [sys.stdout, sys.stderr, *gc.get_objects()]:  # without the inherited objects, which are frozen
-        if issubclass(type(one), (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom)):
-            with contextlib.suppress(OSError, ValueError):
-                one.flush()
+    objects = gc.get_objects()  # without the inherited ones, which are frozen
+    kinds = {kind for kind in set(map(type, objects)) if issubclass(kind, io.IOBase)}
+    files = [sys.stdout, sys.stderr, *(one for one in objects if type(one) in kinds)]
+    flushes = [one.flush for one in files]
+    for action in [*flushes, *(one.close for one in files if type(one).__module__ in ("gzip", "bz2", "lzma")), *flushes]:
+        with contextlib.suppress(Exception):  # it may be closed
+            action()
 
 
 def _reject_rpc(*args: Any, **kwargs: Any) -> NoReturn:

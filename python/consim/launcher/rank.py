@@ -32,6 +32,12 @@ def is_own(frame: FrameType) -> bool:
     return _is_own(frame.f_code.co_filename, str(frame.f_globals.get("__name__")))
 
 
+def own_globals() -> list[dict[str, Any]]:
+    """Returns the globals of the user's modules that are already imported."""
+    modules = {name: vars(module) for name, module in list(sys.modules.items()) if type(module) is type(sys)}
+    return [names for name, names in modules.items() if _is_own(names.get("__file__") or "<frozen>", name)]
+
+
 @functools.cache
 def _is_own(file: str, module: str) -> bool:
     package = module.partition(".")[0]
@@ -51,7 +57,7 @@ class Rank:
         self.number, self.meter, self._folder = number, meter, folder
         self.connection = wire.connect(folder)
         self.pending: dict[int, Work] = {}  # the requests that haven't been waited for, in order
-        self.has_received = False
+        self.has_communicated = False
         self.time = 0  # the last reading of the clock, in nanoseconds
         self._is_time_current = False
         self._thread = threading.get_ident()
@@ -67,7 +73,7 @@ class Rank:
     def tell(self, name: str, *arguments: Any) -> None:
         """Sends a call, together with the computation that precedes it."""
         if not self.is_its_thread():
-            reason = f"rank {self.number} ({place()}) communicates from a second thread; use async_op or isend instead"
+            reason = f"rank {self.number} ({place()}) communicates from a second thread, which can't be simulated"
             fail(wire.connect(self._folder), reason)
         computed = self.meter.take()
         if computed or name in ("wait", "sleep"):
@@ -96,11 +102,13 @@ class Rank:
         return self.time
 
     def poll_failed(self, what: Hashable) -> None:
-        """Lets time pass in a busy loop, which then ends at most 1/32 too late."""
+        """Lets time pass in a busy loop, which then ends at most 1/256 too late."""
         if what in self._polled:
-            waited, pause = self._busy_wait, max(1e-6, self._busy_wait / 32)
+            waited, pause = self._busy_wait, max(1e-6, self._busy_wait / 256)
             if waited > MAX_BUSY_WAIT:
                 fail(self.connection, f"deadlock: rank {self.number} ({place()}) has polled for 100 simulated hours")
+            if waited > 0.01:
+                self.note(f"polls without computation in between ({place()}) count as a busy loop, in which time passes")
             self.tell("sleep", pause)
             self._busy_wait = waited + pause
         self._polled.add(what)
@@ -109,7 +117,9 @@ class Rank:
         """Starts a send, receive or collective, whose results will be copied to `outputs`."""
         caller = Caller(self.number, next(self._requests), place())
         self.tell(name, caller, *arguments)
-        self.has_received |= name == "receive"
+        self.has_communicated = True
+        if name == "collective" and any(one.kind == name and one.group != group for one in self.pending.values()):
+            self.note("collectives of different groups overlap, and each of them gets the full bandwidth")
         work = Work(self, caller, name, group, outputs)
         if name != "send":
             self.pending[caller.request] = work
@@ -120,14 +130,22 @@ class Rank:
         works = [work for work in self.pending.values() if work.future is not None]
         return min(works, key=lambda work: work.future is not wanted, default=None)
 
-    def complete_futures(self) -> None:
-        while work := self.next_with_future():
-            work.wait()
+    def complete_writers(self, tensors: Sequence[torch.Tensor]) -> None:
+        """Waits for the collectives whose outputs these are. NCCL's stream would order them first."""
+        spans = [_span(one) for one in tensors] if self.pending else []
+        for work in list(self.pending.values()):
+            if any(max(a, c) < min(b, d) for a, b in work.spans for c, d in spans):
+                work.wait()
 
     def complete_collectives(self) -> None:
         for work in list(self.pending.values()):
             if work.kind == "collective":
                 work.wait()
+
+
+def _span(tensor: torch.Tensor) -> tuple[int, int]:
+    """Returns the range of addresses of a dense tensor."""
+    return (tensor.data_ptr(), tensor.data_ptr() + tensor.nbytes) if tensor.layout == torch.strided else (0, 0)
 
 
 def fail(connection: Any, reason: str, traceback: str = "") -> NoReturn:
@@ -144,8 +162,9 @@ class Work(torch_internals.Work):
 
     def __init__(self, rank: Rank, caller: Caller, kind: str, group: wire.Group, outputs: Sequence[Any]) -> None:
         super().__init__()
-        self._rank, self.caller, self.kind, self._group, self._outputs = rank, caller, kind, group, outputs
+        self._rank, self.caller, self.kind, self.group, self._outputs = rank, caller, kind, group, outputs
         self.value = list(outputs)  # of its future
+        self.spans = [_span(one) for one in outputs] if kind == "collective" else []
         self.future: Any = None
         self._is_done, self._source = False, ANY_SOURCE
 
@@ -154,7 +173,7 @@ class Work(torch_internals.Work):
             self._rank.note("the timeout of Work.wait has no effect; poll is_completed() to give up after a time")
         if self.kind == "collective":  # a group completes them in order
             for request, other in list(self._rank.pending.items()):
-                if request < self.caller.request and (other.kind, other._group) == (self.kind, self._group):
+                if request < self.caller.request and (other.kind, other.group) == (self.kind, self.group):
                     other._complete()
         self._complete()
         return True
@@ -184,7 +203,7 @@ class Work(torch_internals.Work):
                 self.future.set_result(self.value)
             else:
                 self._rank.pending[self.caller.request] = self
-                torch_internals.before_end_of_backward(self._rank.complete_futures)  # DDP then waits in C++, unseen
+                torch_internals.before_end_of_backward(self.wait)  # DDP then waits in C++, unseen
         return self.future
 
     def synchronize(self) -> None:
@@ -196,4 +215,4 @@ class Work(torch_internals.Work):
 
     def source_rank(self) -> int:
         self.wait()
-        return self._group.ranks.index(self._source)
+        return self.group.ranks.index(self._source)

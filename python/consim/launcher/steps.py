@@ -1,13 +1,14 @@
 """Finds the training steps of a rank, and reports their loss and parameters.
 
 A step consists of backward passes and an update. It ends when the next forward pass begins, so that it includes the
-gossip or averaging after the update. Until the first `Optimizer.step`, a change of the parameters counts as an update.
+gossip or averaging after the update. Unless `Optimizer.step` is in use, a change of the parameters counts as an update.
 """
 
 from __future__ import annotations
 
 import math
 import re
+import zlib
 from collections.abc import Callable, Mapping
 from typing import Any
 
@@ -33,10 +34,14 @@ class Steps:
         self._backward_depth = self._optimizer_depth = 0
         self._forward_hook: Any = None
         self._sizes: tuple[int, ...] = ()
-        self._unreported: Callable[[], StepReport] | None = None
+        self._unreported: StepReport | None = None
+        self._model: nn.Module | None = None  # the first module with parameters in the latest forward pass
+        self._loss_scale = 1.0
         self._clear()
         torch_internals.wrap(torch.autograd, "backward", self._backward)
         torch_internals.wrap(torch.autograd, "grad", self._grad)
+        torch_internals.wrap(torch.amp.GradScaler, "scale", self._scale)
+        self._watch_forward()
         register_optimizer_step_pre_hook(self._before_update)
         register_optimizer_step_post_hook(self._after_update)
 
@@ -45,10 +50,14 @@ class Steps:
         self._leaves: dict[int, Tensor] = {}  # the tensors that these have differentiated, by id
         self._optimizers: list[Any] = []
         self._learning_rate = math.nan
-        self._probes: dict[int, bytes] = {}
+        self._probes: dict[int, int] = {}
 
     def _is_observing(self) -> bool:
         return self.is_active and self._rank.is_its_thread()
+
+    def _scale(self, original: Callable[..., Any], scaler: Any, *args: Any, **kwargs: Any) -> Any:
+        self._loss_scale = scaler.get_scale()
+        return original(scaler, *args, **kwargs)
 
     def _grad(self, original: Callable[..., Any], outputs: Any, *args: Any, **kwargs: Any) -> Any:
         if kwargs.get("create_graph"):  # a part of the loss, such as a gradient penalty
@@ -56,14 +65,16 @@ class Steps:
         return self._backward(original, outputs, *args, **kwargs)
 
     def _backward(self, original: Callable[..., Any], tensors: Any, *args: Any, **kwargs: Any) -> Any:
-        if self._backward_depth or not self._is_observing():
+        if self._backward_depth or not self._is_observing() or torch_internals.is_preparing_pipeline():
             return original(tensors, *args, **kwargs)
         self._end_if_updated()
         roots = [one for one in (tensors if isinstance(tensors, (list, tuple)) else [tensors]) if torch.is_tensor(one)]
         leaves = _leaves(roots)
         self._leaves.update({id(leaf): leaf for leaf in leaves})
         with self._rank.meter.paused():
-            self._losses.append(float(roots[0].detach()) if len(roots) == 1 and roots[0].numel() == 1 else None)
+            is_loss = len(roots) == 1 and roots[0].numel() == 1
+            self._losses.append(float(roots[0].detach()) / self._loss_scale if is_loss else None)
+        self._loss_scale = 1.0
         self._backward_depth += 1
         try:
             with self._rank.meter.backward(leaves):
@@ -73,21 +84,35 @@ class Steps:
             self._probes = self._probe()
             self._watch_forward()
 
-    def _probe(self) -> dict[int, bytes]:
-        """Returns some values of each parameter, since updates through `.data` leave no other trace."""
+    def _probe(self) -> dict[int, int]:
+        """Returns a checksum of each parameter, since updates through `.data` leave no other trace."""
         if self._uses_optimizer:
             return {}
         with self._rank.meter.paused():
             return {
-                key: Block.of(leaf.detach().flatten()[:: 1 + leaf.numel() // 64]).data.tobytes()
+                key: zlib.crc32(Block.of(leaf).data)
                 for key, leaf in self._leaves.items()
                 if type(leaf) in (Tensor, nn.Parameter) and not leaf.is_sparse and leaf.untyped_storage().nbytes()
             }
 
-    def _before_update(self, optimizer: Any, args: Any, kwargs: Any) -> None:
+    def _before_update(self, optimizer: Any, args: Any, kwargs: Any) -> Any:
         if self._is_observing():
             self._optimizer_depth += 1
             self._rank.meter.is_in_optimizer = True
+            named = {key: self._as_closure(one) if key == "closure" else one for key, one in kwargs.items()}
+            return (args[0], *map(self._as_closure, args[1:2]), *args[2:]), named
+
+    def _as_closure(self, argument: Any) -> Any:
+        """The operators of a closure aren't those of the optimizer."""
+
+        def closure(*args: Any, **kwargs: Any) -> Any:
+            self._rank.meter.is_in_optimizer = False
+            try:
+                return argument(*args, **kwargs)
+            finally:
+                self._rank.meter.is_in_optimizer = True
+
+        return closure if callable(argument) and not isinstance(argument, nn.Module) else argument
 
     def _after_update(self, optimizer: Any, args: Any, kwargs: Any) -> None:
         if not self._is_observing():
@@ -99,8 +124,11 @@ class Steps:
                 rate = optimizer.param_groups[0].get("lr")
                 self._learning_rate = math.nan if rate is None else float(rate)
             self._optimizers.append(optimizer)
-            self._uses_optimizer = True
+            if self._done == 1 and not self._uses_optimizer:
+                self._rank.note("a change of the parameters before the first Optimizer.step counts as an extra step")
+            self._uses_optimizer |= self._done <= 1  # otherwise it is the outer optimizer of manual steps
             self._rank.meter.update()
+            self._rank.tell("update")
             self._watch_forward()
 
     def _watch_forward(self) -> None:
@@ -109,9 +137,10 @@ class Steps:
 
     def _before_forward(self, module: nn.Module, inputs: Any) -> None:
         if self._is_observing() and not self._backward_depth:
-            self._forward_hook.remove()
-            self._forward_hook = None
-            self._end_if_updated()
+            if next(module.parameters(), None) is not None:
+                self._forward_hook.remove()
+                self._end_if_updated()
+                self._forward_hook, self._model = None, module
 
     def _is_updated(self) -> bool:
         return bool(self._optimizers) or any(self._probes.get(key, now) != now for key, now in self._probe().items())
@@ -120,10 +149,10 @@ class Steps:
         if not self._is_updated():
             return
         self._done += 1
-        report = self._reporter()
+        report = self._report()
         self._unreported = report if self._done % self._record_every else None
         self._rank.meter.update()
-        self._rank.tell("step", None if self._unreported else report())
+        self._rank.tell("step", None if self._unreported else report)
         self._rank.meter.begin_step(len(self._losses))
         self._clear()
 
@@ -133,10 +162,12 @@ class Steps:
         used = [ones for ones in lists if any(id(one) in self._leaves for one in ones)] or lists[:1]
         if not used:
             leaves = list(self._leaves.values())
-            return [one for one in leaves if isinstance(one, nn.Parameter)] or leaves
+            leaves = [one for one in leaves if isinstance(one, nn.Parameter)] or leaves
+            of_model = [] if self._model is None else list(self._model.parameters())
+            return of_model if set(map(id, leaves)) <= set(map(id, of_model)) else leaves
         return list({id(one): one for ones in used for one in ones}.values())
 
-    def _reporter(self) -> Callable[[], StepReport]:
+    def _report(self) -> StepReport:
         parameters, losses = self._parameters(), [one for one in self._losses if one is not None]
         sizes = tuple(one.numel() for one in parameters)
         if self._sizes and sizes != self._sizes:
@@ -145,30 +176,22 @@ class Steps:
             self._rank.note("train_loss is the sum of the losses of all backward passes in a step")
         self._sizes = sizes
         report = StepReport(self._done, sum(losses) if losses else None, self._learning_rate, sizes, None)
-
-        def with_model() -> StepReport:
-            if any(map(torch_internals.is_sharded, parameters)):
-                return report
-            with (
-                self._rank.meter.paused(),
-                torch_internals.without_function_modes(),
-                torch.autocast("cpu", enabled=False),
-            ):
-                return report._replace(model=Block.of(sketch.summary(parameters)))
-
-        return with_model
+        if any(map(torch_internals.is_sharded, parameters)):
+            return report
+        with self._rank.meter.paused(), torch_internals.without_function_modes(), torch.autocast("cpu", enabled=False):
+            return report._replace(model=Block.of(sketch.summary(parameters)))
 
     def log(self, values: Mapping[str, Any]) -> None:
         with self._rank.meter.paused():
-            numbers = {name: _number(name, value) for name, value in values.items()}
+            numbers = {(key := re.sub(r"[/. -]", "_", name)): _number(key, value) for name, value in values.items()}
         step = self._done + bool(self._losses)
         if numbers:
-            self._rank.tell("log", None if step == 0 and self._rank.has_received else step, numbers)
+            self._rank.tell("log", None if step == 0 and self._rank.has_communicated else step, numbers)
 
     def finish(self) -> None:
         self._end_if_updated()
         if self._unreported:
-            self._rank.tell("last_step", self._unreported())
+            self._rank.tell("last_step", self._unreported)
         if self._losses:
             self._rank.note("the last backward passes led to no update of the parameters, so they belong to no step")
         self.is_active = False

@@ -6,7 +6,6 @@ Reports arrive in simulated order, so sums are reproducible.
 
 from __future__ import annotations
 
-import collections
 import dataclasses
 import math
 from typing import Any, NamedTuple
@@ -50,6 +49,11 @@ class _Step:
         self.squares += float(difference.square_().sum()) * (count - 1) / count
 
 
+class _Evaluation(NamedTuple):
+    progress: dict[str, float]
+    values: dict[str, dict[int, float]]  # by name and rank
+
+
 class Table:
     def __init__(self, run: _engine.ScriptRun, ranks: int) -> None:
         self._run = run
@@ -59,7 +63,8 @@ class Table:
         self._running = set(range(ranks))
         self._open: dict[int, _Step] = {}
         self._open_numbers = 0
-        self._logged: dict[int, tuple[dict[str, float], dict[str, list[float]]]] = {}
+        self._logged: dict[int, list[_Evaluation]] = {}  # by step
+        self._furthest = 0  # the last step that any rank has updated its parameters in
         self._names: set[str] = set()
         self._notes: set[str] = set()
         self._ended: dict[int, dict[str, float]] = {}  # when each rank ended its latest step
@@ -114,16 +119,24 @@ class Table:
         self._open_numbers -= 0 if row.mean is None else len(row.mean)
         row.mean = None
 
-    def log(self, step: int | None, values: dict[str, float], progress: dict[str, float]) -> None:
-        """`step` is None for a server, which logs at the step of the fastest rank."""
+    def update(self, rank: int) -> None:
+        self._furthest = max(self._furthest, self.steps[rank] + 1)
+
+    def log(self, rank: int, step: int | None, values: dict[str, float], progress: dict[str, float]) -> None:
+        """`step` is None for a server, which logs at the step of the fastest rank. A repeated name starts a row."""
         self._names.update(values)
         if len(self._names) > MAX_NAMES:
             raise Failure(f"consim.log: there are more than {MAX_NAMES} names")
-        step = max(self.steps) if step is None else step
-        when, lists = self._logged.setdefault(step, ({}, collections.defaultdict(list)))
-        when.update(progress)
+        step = max(self._furthest, *self.steps) if step is None else step
+        rows = self._logged.setdefault(step, [])
         for name, value in values.items():
-            lists[name].append(value)
+            index = len(rows)
+            while index > 0 and rank not in rows[index - 1].values.get(name, ()):
+                index -= 1
+            if index == len(rows):
+                rows.append(_Evaluation({}, {}))
+            rows[index].progress.update(progress)
+            rows[index].values.setdefault(name, {})[rank] = value
 
     def exit(self, rank: int) -> None:
         self._running.remove(rank)
@@ -165,11 +178,12 @@ class Table:
         self._release(row)
 
     def _write_evaluation(self, step: int) -> None:
-        when, lists = self._logged.pop(step)
-        row = {name: _mean(lists.pop(name)) for name in _engine.columns["evaluations"] if name in lists}
-        row.setdefault("generalization_gap", row.get("train_accuracy", math.nan) - row.get("test_accuracy", math.nan))
-        others = {name: (_mean(values), min(values), max(values)) for name, values in lists.items()}
-        self._run.append_evaluation({**row, **when, "step": step}, others)
+        for progress, values in self._logged.pop(step):
+            lists = {name: list(by_rank.values()) for name, by_rank in values.items()}
+            row = {name: _mean(lists.pop(name)) for name in _engine.columns["evaluations"] if name in lists}
+            gap = row.get("train_accuracy", math.nan) - row.get("test_accuracy", math.nan)
+            others = {name: (_mean(ones), min(ones), max(ones)) for name, ones in lists.items()}
+            self._run.append_evaluation({"generalization_gap": gap, **row, **progress, "step": step}, others)
 
 
 def _mean(values: list[float]) -> float:

@@ -7,6 +7,7 @@ import functools
 import importlib
 import inspect
 import sys
+import traceback
 from collections.abc import Callable
 from types import SimpleNamespace
 from typing import Any
@@ -32,6 +33,7 @@ _FORMER_METHODS = {
 
 DataLoaderIterator = _BaseDataLoaderIter
 Future = torch._C.Future  # the class of all futures, including those that `then` returns
+has_memory = torch._C._has_storage
 is_done = Future.done
 without_dispatch_modes = _disable_current_modes
 without_function_modes = torch._C.DisableTorchFunction
@@ -124,7 +126,7 @@ def is_in_backward() -> bool:
     return bool(torch._C._current_graph_task_id() != -1)
 
 
-def before_end_of_backward(callback: Callable[[], None]) -> None:
+def before_end_of_backward(callback: Callable[[], Any]) -> None:
     """Calls back after the last gradient, or at once if that is already computed. Needs a running backward pass."""
     if torch._C._current_autograd_node() is not None:
         torch.autograd.Variable._execution_engine.queue_callback(callback)
@@ -141,6 +143,18 @@ def is_moving_gradients() -> bool:
 def is_inferring_shapes() -> bool:
     """Whether operators run on fake tensors, as when a DTensor plans its sharding."""
     return torch._C._get_dispatch_mode(torch._C._TorchDispatchModeKey.FAKE) is not None
+
+
+def is_preparing_pipeline() -> bool:
+    """Whether a pipeline stage is running trial passes, on uninitialized tensors, to learn their shapes."""
+    if "torch.distributed.pipelining" not in sys.modules:
+        return False
+    codes = (frame.f_code for frame, _ in traceback.walk_stack(sys._getframe()))
+    return any("/pipelining/" in code.co_filename and "inference" in code.co_name for code in codes)
+
+
+def allow_sync_batch_norm_on_cpu() -> None:
+    wrap(torch.nn.parallel.DistributedDataParallel, "_passing_sync_batchnorm_handle", lambda *args: None)
 
 
 def is_sharded(parameter: torch.Tensor) -> bool:

@@ -9,7 +9,7 @@
 
 #include <cstdint>
 
-#include "models/torch/kernels/convolution.h"
+#include "models/kernels/convolution.h"
 
 namespace consim::models {
 

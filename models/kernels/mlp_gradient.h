@@ -13,8 +13,8 @@
 #include <span>
 #include <vector>
 
+#include "models/kernels/product.h"
 #include "models/loss.h"
-#include "models/torch/kernels/product.h"
 
 namespace consim::models {
 

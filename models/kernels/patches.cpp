@@ -4,7 +4,7 @@
 //
 // A row of P is a patch of x: r lines of r × C contiguous elements each. P is therefore never
 // materialized. For one line of y, it consists of r strided blocks of the zero-padded image.
-#include "models/torch/kernels/vectors.h"
+#include "models/kernels/vectors.h"
 
 namespace consim::models::kernels::CONSIM_INSTRUCTIONS {
 namespace {

@@ -1,4 +1,4 @@
-#include "models/torch/mlp_gradient.h"
+#include "models/kernels/mlp_gradient.h"
 
 #include <algorithm>
 #include <cmath>

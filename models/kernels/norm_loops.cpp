@@ -1,4 +1,4 @@
-#include "models/torch/norm_loops.h"
+#include "models/kernels/norm_loops.h"
 
 #include <algorithm>
 #include <bit>

@@ -1,6 +1,6 @@
-#include "models/torch/kernels/product.h"
+#include "models/kernels/product.h"
 
-#include "models/torch/kernels/vectors.h"
+#include "models/kernels/vectors.h"
 
 namespace consim::models::kernels::CONSIM_INSTRUCTIONS {
 namespace {

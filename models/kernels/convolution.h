@@ -23,7 +23,7 @@
 
 #include <cstdint>
 
-#include "models/torch/kernels/product.h"
+#include "models/kernels/product.h"
 
 namespace consim::models::kernels {
 

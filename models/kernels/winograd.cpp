@@ -1,4 +1,4 @@
-#include "models/torch/kernels/vectors.h"
+#include "models/kernels/vectors.h"
 
 namespace consim::models::kernels::CONSIM_INSTRUCTIONS {
 namespace {

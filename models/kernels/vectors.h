@@ -5,7 +5,7 @@
 // might use their AVX copy in code that has to run on any CPU.
 #pragma once
 
-#include "models/torch/kernels/convolution.h"
+#include "models/kernels/convolution.h"
 
 #ifdef __AVX512F__
 #define CONSIM_INSTRUCTIONS avx512

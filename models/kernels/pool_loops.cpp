@@ -1,4 +1,4 @@
-#include "models/torch/pool_loops.h"
+#include "models/kernels/pool_loops.h"
 
 #include <algorithm>
 

@@ -1,0 +1,178 @@
+"""Runs a model's convolutions and normalization layers with the CPU kernels of models/kernels.
+
+Results equal PyTorch's to rounding, and have the same memory layout. PyTorch computes whatever the kernels don't cover,
+including second derivatives. Only the thread within `with Kernels():` is affected.
+"""
+
+from __future__ import annotations
+
+import functools
+from typing import Any
+
+import torch
+from torch import Tensor, nn
+from torch.nn import functional as F
+
+from consim import _engine
+
+_LAST = torch.channels_last
+_FEWEST_ELEMENTS = 1 << 14  # of a normalized tensor; below this, the call costs more than it saves
+_saved_tensor_hooks: Any = getattr(torch._C._autograd, "_top_saved_tensors_default_hooks", None)
+
+
+def suit(model: nn.Module) -> bool:
+    """Whether the model may have layers for the kernels, and PyTorch is recent enough to tell when they are safe."""
+    modules = list(model.modules())
+    is_compiled = any(hasattr(one, "_orig_mod") or getattr(one, "_compiled_call_impl", None) for one in modules)
+    has_layers = any(isinstance(one, nn.Conv2d) and one.out_channels % 16 == 0 for one in modules)
+    return has_layers and not is_compiled and _saved_tensor_hooks is not None
+
+
+class Kernels(torch.overrides.TorchFunctionMode):
+    def __torch_function__(self, function: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
+        kwargs = kwargs or {}
+        replacement = None if torch.compiler.is_compiling() else _REPLACEMENTS.get(function)
+        result = replacement(*args, **kwargs) if replacement and _is_plain_autograd() else None
+        return function(*args, **kwargs) if result is None else result
+
+
+def _is_plain_autograd() -> bool:
+    """Activation checkpointing, which has hooks, would repeat the forward pass without the kernels."""
+    return not (
+        torch.is_autocast_enabled("cpu")
+        or torch._C._are_functorch_transforms_active()
+        or torch.autograd.forward_ad._current_level >= 0
+        or _saved_tensor_hooks(False)
+    )
+
+
+def _is_plain(tensor: Any, dimensions: int) -> bool:
+    return bool(
+        type(tensor) in (Tensor, nn.Parameter)
+        and (tensor.dtype, tensor.layout, tensor.dim()) == (torch.float32, torch.strided, dimensions)
+        and tensor.is_cpu
+        and not (tensor.is_nested or tensor.is_neg())
+    )
+
+
+def _are_vectors(size: int, *tensors: Any) -> bool:
+    return all(_is_plain(one, 1) and one.numel() == size and one.is_contiguous() for one in tensors)
+
+
+def _empty(*shape: int, layout: Any = torch.contiguous_format) -> Tensor:
+    return torch.empty(shape, dtype=torch.float32, device="cpu", memory_format=layout)
+
+
+def _call(kernel: Any, tensors: list[Tensor | None], *options: Any) -> None:
+    kernel([0 if one is None else one.data_ptr() for one in tensors], *options)
+
+
+def _conv2d(input: Any, weight: Any, bias: Any = None, *settings: Any, **named: Any) -> Tensor | None:
+    if named or len(settings) != 4 or list in map(type, settings) or not (_is_plain(input, 4) and _is_plain(weight, 4)):
+        return None  # nn.Conv2d passes stride, padding and dilation as tuples, and then groups
+    plan = _plan(input.shape, input.stride(), weight.shape, weight.stride(), settings)
+    if plan is None or not (bias is None or _are_vectors(weight.shape[0], bias)):
+        return None
+    return _Convolution.apply(input, weight, bias, plan)
+
+
+@functools.lru_cache(4096)
+def _plan(x: Any, x_strides: Any, filters: Any, filter_strides: Any, settings: Any) -> Any:
+    """Returns the kernel, the shape and layout of the output, and the settings; None without a kernel."""
+    strides, paddings, dilation, groups = settings
+    if not (isinstance(strides, tuple) and isinstance(paddings, tuple)) or (dilation, groups) != ((1, 1), 1):
+        return None
+    size, stride, padding = filters[2], strides[0], paddings[0]
+    is_square = (filters[3], strides, paddings) == (size, (stride, stride), (padding, padding))
+    is_valid = x[1] == filters[1] and stride > 0 and min(x[2:]) + 2 * padding >= size and min(*x, *filters) > 0
+    if not (is_square and is_valid and 0 <= padding < size):
+        return None
+    y = (x[0], filters[0], *((length + 2 * padding - size) // stride + 1 for length in x[2:]))
+    kernel = _engine.ConvolutionKernel.find(tuple(x), y, size, stride, padding)
+    if kernel is None:
+        return None
+    examples = (_empty(0).new_empty_strided(*one).zero_() for one in ((x, x_strides), (filters, filter_strides)))
+    is_contiguous = F.conv2d(*examples, None, *settings).is_contiguous()  # PyTorch's rules for the layout are subtle
+    return kernel, y, torch.contiguous_format if is_contiguous else _LAST, settings
+
+
+class _Convolution(torch.autograd.Function):
+    @staticmethod
+    def forward(context: Any, x: Tensor, weight: Tensor, bias: Tensor | None, plan: Any) -> Tensor:
+        kernel, shape, layout, _ = context.plan = plan
+        context.save_for_backward(x, weight)
+        y = _empty(*shape, layout=_LAST)
+        _call(kernel.forward, [x.contiguous(memory_format=_LAST), weight.contiguous(), y, _empty(kernel.memory)])
+        return (y if bias is None else y.add_(bias.view(-1, 1, 1))).contiguous(memory_format=layout)
+
+    @staticmethod
+    def backward(context: Any, *gradients: Tensor) -> Any:
+        (x, weight), (kernel, _, layout, settings) = context.saved_tensors, context.plan
+        (dy,), wanted = gradients, context.needs_input_grad[:3]
+        if not _is_first_derivative(dy):
+            arguments = dy, x, weight, weight.shape[:1], *settings[:3], False, (0, 0), 1, wanted
+            return *torch.ops.aten.convolution_backward(*arguments), None
+        x, dy = x.contiguous(memory_format=_LAST), dy.contiguous(memory_format=_LAST)
+        dx = _empty(*x.shape, layout=_LAST) if wanted[0] else None
+        of_weight = _empty(*weight.shape) if wanted[1] else None
+        _call(kernel.backward, [x, weight.contiguous(), dy, dx, of_weight, _empty(kernel.memory)])
+        of_bias = dy.sum((0, 2, 3)) if wanted[2] else None
+        return None if dx is None else dx.contiguous(memory_format=layout), of_weight, of_bias, None
+
+
+def _is_first_derivative(dy: Tensor) -> bool:
+    """Whether the gradient is an ordinary one: neither differentiated again, nor batched by vmap."""
+    return not torch.is_grad_enabled() and _is_plain(dy, 4) and torch._C._has_storage(dy) and dy.data_ptr() != 0
+
+
+def _can_normalize(x: Any, *vectors: Any) -> bool:
+    is_large = _is_plain(x, 4) and x.numel() >= _FEWEST_ELEMENTS
+    return is_large and x.is_contiguous(memory_format=_LAST) and not x.is_contiguous() and _are_vectors(x.shape[1], *vectors)
+
+
+def _batch_norm(x: Any, *running: Any, weight: Any, bias: Any, training: bool, momentum: Any, eps: float) -> Any:
+    tracked = () if running[0] is None and running[1] is None else running
+    if training and eps > 0 and _can_normalize(x, weight, bias, *tracked):
+        return _Norm.apply(x, weight, bias, (0, eps, running, momentum))
+
+
+def _group_norm(x: Any, groups: int, *, weight: Any, bias: Any, eps: float) -> Any:
+    if _can_normalize(x, weight, bias) and groups > 0 and x.shape[1] % groups == 0:
+        return _Norm.apply(x, weight, bias, (groups, eps, (None, None), 0))
+
+
+class _Norm(torch.autograd.Function):
+    @staticmethod
+    def forward(context: Any, x: Tensor, weight: Tensor, bias: Tensor, options: Any) -> Tensor:
+        groups, eps, running, momentum = context.options = options
+        context.kernel = _engine.NormKernel(tuple(x.shape), groups, eps, False)
+        y, moments = torch.empty_like(x), _empty(x.shape[0] if groups else 1, 2, x.shape[1])
+        _call(context.kernel.forward, [x, None, y, weight, bias, moments, *running], float(momentum))
+        context.save_for_backward(x, weight, moments)
+        return y
+
+    @staticmethod
+    def backward(context: Any, *gradients: Tensor) -> Any:
+        (x, weight, moments), (dy,) = context.saved_tensors, gradients
+        if not _is_first_derivative(dy):
+            return *_norm_gradients(x, weight, dy, *context.options[:2]), None
+        dy, dx, of_parameters = dy.contiguous(memory_format=_LAST), torch.empty_like(x), _empty(2, x.shape[1])
+        _call(context.kernel.backward, [x, x, dy, dx, dx, weight, moments, of_parameters])
+        return dx, *of_parameters.unbind(), None
+
+
+def _norm_gradients(x: Tensor, weight: Tensor, dy: Tensor, groups: int, eps: float) -> tuple[Tensor, ...]:
+    """The formula of models/kernels/fused_norm.cpp, in differentiable operators."""
+
+    def mean(values: Tensor) -> Tensor:
+        if groups == 0:
+            return values.mean((0, 2, 3), keepdim=True)
+        return values.reshape(len(x), groups, -1, 1).mean(2, keepdim=True).repeat_interleave(x.shape[1] // groups, 1)
+
+    centered, d = x - mean(x), dy * weight.view(-1, 1, 1)
+    r = (mean(centered.square()) + eps).rsqrt()
+    z = centered * r
+    return r * (d - mean(d) - z * mean(d * z)), (dy * z).sum((0, 2, 3)), dy.sum((0, 2, 3))
+
+
+_REPLACEMENTS: dict[Any, Any] = {F.conv2d: _conv2d, F.batch_norm: _batch_norm, F.group_norm: _group_norm}

@@ -1,0 +1,100 @@
+"""consim's CPU kernels in Python models, against PyTorch's operators in double precision."""
+
+import contextlib
+import copy
+import itertools
+import unittest
+from unittest import mock
+
+import torch
+from environment import current
+from torch import nn
+from torch.nn import functional as F
+from torch.utils.checkpoint import checkpoint
+
+import consim
+from consim import _engine, kernels, plain_mlp
+
+HAS_AVX2 = _engine.MlpKernel.find([1, 1], 0.0) is not None
+SCENARIO = {"topology": {"family": "ring", "nodes": 3}, "workload": {"batch_size": 8}, "run": {"steps": 4}}
+
+
+def derivatives(model, x, mode, twice=False):
+    x = x.clone().requires_grad_()
+    with mode:
+        y = model(x)
+    loss = y.sin().sum()
+    if twice:
+        loss = sum(one.square().sum() for one in torch.autograd.grad(loss, [x, *model.parameters()], create_graph=True))
+    return [y, *torch.autograd.grad(loss, [x, *model.parameters()]), *model.buffers()]
+
+
+class Checkpointed(nn.Sequential):
+    def forward(self, x):
+        return checkpoint(super().forward, x, use_reentrant=False)
+
+
+@current
+class Layers(unittest.TestCase):
+    def test_values_layouts_and_two_derivatives_are_those_of_pytorch(self):
+        torch.manual_seed(0)
+        covered = [nn.Conv2d(16, 32, *one) for one in ((3, 1, 1), (5, 1, 0), (3, 2, 1), (1, 2, 0))]
+        covered += [nn.BatchNorm2d(16, 0.1, 0.3), nn.BatchNorm2d(16, track_running_stats=False), nn.GroupNorm(4, 16)]
+        others = [nn.Conv2d(16, 16, 3, **one) for one in ({"groups": 2}, {"dilation": 2}, {"padding": "same"})]
+        others += [nn.Conv2d(16, 16, (3, 1)), nn.BatchNorm2d(16).eval(), Checkpointed(nn.Conv2d(16, 16, 3))]
+        layouts = torch.contiguous_format, torch.channels_last
+        for layer, layout, twice in itertools.product(covered + others, layouts, (False, True)):
+            with self.subTest(layer=layer, layout=layout, twice=twice):
+                x = (torch.randn(8, 16, 17, 19) + 1).contiguous(memory_format=layout)
+                for parameter in layer.parameters():
+                    nn.init.normal_(parameter, std=0.2)
+                expected = derivatives(copy.deepcopy(layer).double(), x.double(), contextlib.nullcontext(), twice)
+                found = derivatives(layer, x, kernels.Kernels(), twice)
+                for one, exact in zip(found, expected, strict=True):  # Winograd's method loses two of seven digits
+                    self.assertLessEqual((one - exact).double().norm(), 1e-4 * exact.double().norm())
+                self.assertEqual(found[0].stride(), layer(x).stride())
+                if HAS_AVX2 and layout == torch.channels_last:
+                    self.assertEqual(found[0].grad_fn.name().startswith("_"), layer in covered)
+
+
+class Runs(unittest.TestCase):
+    def compare(self, model, loss=F.cross_entropy, label=0):
+        """Returns whether the kernels were used."""
+        data = torch.randn(48, 3, 12, 12), torch.tensor([label, 1, 2] * 16)
+        task = {"model": model, "loss": loss, "train": data, "test": data}
+        one, two = (consim.run(SCENARIO, **task, threads=threads) for threads in (1, 2))
+        with mock.patch.object(plain_mlp.PlainMlp, "gradient", None), mock.patch.object(kernels, "Kernels", None):
+            plain = consim.run(SCENARIO, **task, kernels=False)
+        self.assertEqual(one.summary["trajectory_hash"], two.summary["trajectory_hash"])
+        torch.testing.assert_close(one.state_dict(), plain.state_dict(), rtol=1e-4, atol=1e-5)
+        return one.summary["trajectory_hash"] != plain.summary["trajectory_hash"]
+
+    def test_only_plain_mlps_bypass_autograd(self):
+        def mlp(activation=nn.ReLU):
+            torch.manual_seed(0)
+            return nn.Sequential(nn.Flatten(), nn.Linear(432, 7), activation(), nn.Linear(7, 3))
+
+        self.assertEqual(self.compare(mlp()), HAS_AVX2)
+        self.assertEqual(self.compare(mlp(), nn.CrossEntropyLoss(label_smoothing=0.2)), HAS_AVX2)
+        self.compare(mlp(), label=-100)
+        self.assertFalse(self.compare(mlp(), nn.CrossEntropyLoss(torch.tensor([1.0, 2.0, 3.0]))))
+        hooked, scaled, frozen = mlp(), mlp(), mlp()
+        hooked[2].register_forward_hook(lambda module, inputs, y: 2 * y)
+        scaled[1].weight.register_hook(lambda gradient: 2 * gradient)
+        frozen[1].bias.requires_grad_(False)
+        for model in (hooked, scaled, frozen, mlp(nn.Tanh)):
+            self.assertFalse(self.compare(model))
+
+    @current
+    def test_a_convolutional_model_trains_as_without_them(self):
+        torch.manual_seed(0)
+        layers = nn.Conv2d(3, 16, 3), nn.BatchNorm2d(16), nn.Tanh(), nn.Conv2d(16, 16, 3), nn.AvgPool2d(8), nn.Flatten()
+        self.assertEqual(self.compare(nn.Sequential(*layers)), HAS_AVX2)
+
+    def test_a_run_without_a_model_says_that_the_argument_has_no_effect(self):
+        with self.assertWarnsRegex(UserWarning, "kernels has no effect"):
+            consim.run("quadratic-ring", kernels=False)
+
+
+if __name__ == "__main__":
+    unittest.main()
