@@ -12,6 +12,7 @@
 #include "analysis/quantity.h"
 #include "analysis/report/report_parts.h"
 #include "analysis/result_table.h"
+#include "analysis/run_chart.h"
 #include "analysis/svg.h"
 
 namespace consim::analysis {
@@ -57,6 +58,8 @@ void add_rows(const ReportSeries& series, const std::string& rows, Json& out) {
   for (const char* axis : kAxes) quantities.push_back({.group = rows, .column = axis});
   for (const Shown& shown : kShown)
     if (shown.rows == rows) quantities.push_back(quantity(shown));
+  if (rows == "steps" && !out["values"].contains("train_loss"))  // as in a launched script
+    quantities.push_back({.group = rows, .column = "train_loss"});
   const SeedMeans means = seed_means(series.seeds, quantities);
   for (std::size_t k = 0; k < kAxes.size(); ++k)
     out["axes"][rows][kAxes[k]] = list(means.columns[k].mean);
@@ -130,6 +133,13 @@ void add_times(const ReportSeries& series, Json& out) {
     out["time"] = {number(mean[0] / count), number(mean[1] / count), number(mean[2] / count)};
 }
 
+void add_generalization(const ReportSeries& series, Json& out) {
+  out["gap"] = at_end(series, parse_quantity("generalization_gap"));
+  out["distances"] = Json::array();
+  for (std::size_t i = 0; i < series.seeds.front()->phases.size(); ++i)
+    out["distances"].push_back(at_end(series, distance_in_phase(i)));
+}
+
 struct Column {
   std::string title;
   Quantity value;
@@ -173,6 +183,7 @@ Json data_of(const Report& report) {
     for (const char* rows : {"evaluations", "steps"}) add_rows(series, rows, one);
     together = std::max(together, one["rows_a_point"].get<std::size_t>());
     add_times(series, one);
+    add_generalization(series, one);
     one["scenario"] = series.seeds.front()->scenario;
   }
   std::vector<Column> columns;
@@ -183,7 +194,9 @@ Json data_of(const Report& report) {
     if (varies(data, shown.column))
       data["figures"].push_back(
           {{"name", shown.column}, {"title", title}, {"percent", is_fraction(quantity(shown))}});
-    if (columns.size() < 3) columns.push_back({title, quantity(shown)});
+    const Json& first = *std::ranges::find_if(data["series"], has);
+    const auto rows = first["values"][shown.column]["rows"].get<std::string>();
+    if (columns.size() < 3) columns.push_back({title, {.group = rows, .column = shown.column}});
   }
   const Quantity time{.column = "simulated_seconds"},
       sent{.group = "steps", .column = "bytes_sent"};

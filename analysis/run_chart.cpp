@@ -97,7 +97,7 @@ class Builder {
   }
 
   Curve scattered(const Seeds& seeds, const Quantity& value) {
-    const auto& against = std::get<Quantity>(request_.against);
+    const Quantity against = seeds.front()->against.value_or(std::get<Quantity>(request_.against));
     Curve curve;
     for (const ChartRun* seed : seeds) {
       if (!outcome_of(seed->file->summary).empty()) continue;
@@ -222,6 +222,22 @@ RunChart chart_of(const std::vector<ChartRun>& runs, const ChartRequest& request
     if (!any) refuse(value);
   }
   return {std::move(chart), builder.rows_a_point, builder.left_out, builder.without};
+}
+
+Quantity distance_in_phase(std::size_t phase) {
+  return parse_quantity("phases/max_consensus_distance:" + std::to_string(phase));
+}
+
+RunChart chart_by_phase(const std::vector<ChartRun>& runs, ChartRequest request) {
+  std::vector<ChartRun> points;
+  for (const ChartRun& run : runs)
+    for (std::size_t i = 0; i < run.file->phases.size(); ++i)
+      points.push_back(
+          {run.file, run.label, "phase " + std::to_string(i), "", distance_in_phase(i)});
+  request.against = distance_in_phase(0);
+  RunChart made = chart_of(points, request);
+  made.chart.x.label = "maximum consensus distance";
+  return made;
 }
 
 }  // namespace consim::analysis

@@ -23,6 +23,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <limits>
+#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -35,9 +36,10 @@ namespace consim::analysis {
 
 struct ChartRun {
   const results::ResultFile* file = nullptr;
-  std::string label;        ///< label of its curve
-  std::string column = {};  ///< title of its column of panels
-  std::string key = {};     ///< its value of KeyAxis::key
+  std::string label;                     ///< label of its curve
+  std::string column = {};               ///< title of its column of panels
+  std::string key = {};                  ///< its value of KeyAxis::key
+  std::optional<Quantity> against = {};  ///< replaces the quantity of a scatter plot's x axis
 };
 
 enum class Progress : std::uint8_t { kEpoch, kStep, kTime, kBytes };
@@ -63,5 +65,11 @@ struct RunChart {
 };
 
 RunChart chart_of(const std::vector<ChartRun>& runs, const ChartRequest& request);
+
+/// Returns the maximum consensus distance of a phase, counted from 0.
+Quantity distance_in_phase(std::size_t phase);
+/// Plots the values against that distance, with a column of panels for each phase and a point for
+/// each run. The runs' own columns and `request.against` are ignored.
+RunChart chart_by_phase(const std::vector<ChartRun>& runs, ChartRequest request);
 
 }  // namespace consim::analysis

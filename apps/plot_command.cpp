@@ -30,6 +30,7 @@ struct PlotOptions {
   std::string shown;  ///< y-axis range; empty: automatic
   std::string script;
   std::string timeline;  ///< steps; empty: no timeline
+  bool by_phase = false;
   bool wide = false;
   bool overwrite = false;
 };
@@ -104,7 +105,8 @@ void note(const std::vector<ComparedRun>& runs, const analysis::RunChart& made) 
 }
 
 double width_of(const PlotOptions& options) {
-  return options.wide ? analysis::Chart::kPageWidth : analysis::Chart::kColumnWidth;
+  return options.wide || options.by_phase ? analysis::Chart::kPageWidth
+                                          : analysis::Chart::kColumnWidth;
 }
 
 analysis::Range shown_range(const PlotOptions& options) {
@@ -159,7 +161,9 @@ int run(const PlotOptions& options) {
   std::vector<ComparedRun> runs = read_runs(options.results, {"seed", options.columns});
   if (!options.columns.empty()) require_key("--columns", options.columns, runs);
   for (const std::string& key : options.by) require_key("--by", key, runs);
-  if (values.empty()) values = {analysis::parse_quantity(default_metric(runs))};
+  if (values.empty())
+    values = {
+        analysis::parse_quantity(options.by_phase ? "generalization_gap" : default_metric(runs))};
   require_values_exist(values, runs);
   const Against against = against_of(options.against, runs);
   require_room(options, runs);
@@ -170,13 +174,15 @@ int run(const PlotOptions& options) {
     for (ComparedRun& one : runs) one.column = column_title(options.columns, one.column);
   rename_runs(runs, options.labels);
   note_mixed_configs(runs, axis == nullptr ? "" : axis->key);
-  const analysis::RunChart made = analysis::chart_of(
-      chart_runs(runs, against), {.values = values,
-                                  .against = against,
-                                  .log_x = options.logarithmic.find('x') != std::string::npos,
-                                  .log_y = options.logarithmic.find('y') != std::string::npos,
-                                  .width = width_of(options),
-                                  .shown = shown_range(options)});
+  const analysis::ChartRequest request{.values = values,
+                                       .against = against,
+                                       .log_x = options.logarithmic.find('x') != std::string::npos,
+                                       .log_y = options.logarithmic.find('y') != std::string::npos,
+                                       .width = width_of(options),
+                                       .shown = shown_range(options)};
+  const std::vector<analysis::ChartRun> drawn = chart_runs(runs, against);
+  const analysis::RunChart made =
+      options.by_phase ? chart_by_phase(drawn, request) : chart_of(drawn, request);
   write_figure(options.output, draw(made.chart), options.overwrite);
   if (!options.script.empty())
     write_file(options.script, matplotlib_script(made.chart, options.output), options.overwrite);
@@ -220,6 +226,9 @@ Command plot_command(CLI::App& program) {
   app->add_option("--script", options->script,
                   "also write a Python script that draws the figure with matplotlib");
   app->add_flag("--overwrite", options->overwrite, "replace existing files");
+  app->add_flag("--by-phase", options->by_phase,
+                "plot the generalization gap, or --value, against each phase's consensus distance")
+      ->excludes("--against", "--columns", "--timeline");
   for (const char* curves :
        {"--value", "--against", "--by", "--columns", "--label", "--log", "--script", "--ylim"})
     app->get_option("--timeline")->excludes(curves);

@@ -95,7 +95,7 @@ class Figure {
       if (!is_line || points.length <= 15)  // short curves get markers
         for (const [cx, cy] of points.map(p => this.place(p))) shape(panel, "circle", {cx, cy, r: is_line ? 2.5 : 4.5, fill: ink});
     }
-    if (options.points) this.draw_front();
+    if ("rises" in options) this.draw_front();
     this.guide = shape(panel, "line",
       {stroke: "currentColor", "stroke-opacity": 0.5, y1: top, y2: height - bottom, visibility: "hidden"});
   }
@@ -116,7 +116,7 @@ class Figure {
       rule(at, bottom, at, bottom + 4);
       words(at, bottom + 16, format_value(axis, tick), "middle");
     }
-    words(width / 2, bottom + 31, AXES[axis], "middle");
+    words(width / 2, bottom + 31, AXES[axis] ?? axis, "middle");
   }
 
   // Draws the Pareto front of score against cost.
@@ -147,7 +147,7 @@ class Figure {
     this.values.textContent = "";
     const table = element(this.values, "table"), axis = this.options.x_name || state.axis;
     const head = element(table, "tr");
-    element(head, "th", AXES[axis]);
+    element(head, "th", AXES[axis] ?? axis);
     element(head, "td", format_value(axis, at));
     for (const p of there.sort((a, b) => b.y - a.y).slice(0, 12)) {
       const row = element(table, "tr");
@@ -273,6 +273,18 @@ function times(parent) {
   });
 }
 
+function generalization(parent) {
+  const points = phase => data.series.flatMap(({gap, distances}, k) =>
+    gap === null || !Number.isFinite(distances[phase]) ? [] : [{series: k, points: [{x: distances[phase], y: gap}]}]);
+  if (points(0).length < 2) return;
+  element(parent, "h2", "Generalization versus consensus distance");
+  element(parent, "p", "The final training accuracy minus the test accuracy, as the mean over seeds.");
+  const grid = element(parent, "div", undefined, {class: "figures"});
+  for (let phase = 0; points(phase).length > 1; ++phase)
+    new Figure(grid, {name: "generalization_gap", title: `generalization gap [%], phase ${phase}`, percent: true,
+      x_name: "maximum consensus distance", points: true, curves: () => points(phase)});
+}
+
 function draw_all() { for (const figure of figures) figure.draw(); }
 
 function build() {
@@ -294,6 +306,7 @@ function build() {
         curves: () => data.series.flatMap((series, k) => series.end[cost] === null || series.end.score === null ? [] :
           [{series: k, points: [{x: series.end[cost], y: series.end.score}]}])});
   }
+  generalization(main);
   times(main);
   element(main, "h2", "Topologies and scenarios");
   for (const svg of data.topologies)

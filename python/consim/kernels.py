@@ -1,4 +1,4 @@
-"""Runs a model's convolutions and normalization layers with the CPU kernels of models/kernels.
+"""Runs a model's convolutions, normalization layers and mid-sized linear layers with the CPU kernels of models/kernels.
 
 Results equal PyTorch's to rounding, and have the same memory layout. PyTorch computes whatever the kernels don't cover,
 including second derivatives. Only the thread within `with Kernels():` is affected.
@@ -17,6 +17,7 @@ from consim import _engine
 
 _LAST = torch.channels_last
 _FEWEST_ELEMENTS = 1 << 14  # of a normalized tensor; below this, the call costs more than it saves
+_FEWEST_ROWS, _FEWEST_WEIGHTS = 256, 1 << 14  # likewise for a linear layer
 _saved_tensor_hooks: Any = getattr(torch._C._autograd, "_top_saved_tensors_default_hooks", None)
 
 
@@ -25,6 +26,10 @@ def suit(model: nn.Module) -> bool:
     modules = list(model.modules())
     is_compiled = any(hasattr(one, "_orig_mod") or getattr(one, "_compiled_call_impl", None) for one in modules)
     has_layers = any(isinstance(one, nn.Conv2d) and one.out_channels % 16 == 0 for one in modules)
+    if any(isinstance(one, (nn.Embedding, nn.LayerNorm)) for one in modules):  # a row per token
+        has_layers |= any(
+            isinstance(one, nn.Linear) and _is_mid_sized(one.in_features * one.out_features) for one in modules
+        )
     return has_layers and not is_compiled and _saved_tensor_hooks is not None
 
 
@@ -122,12 +127,17 @@ class _Convolution(torch.autograd.Function):
 
 def _is_first_derivative(dy: Tensor) -> bool:
     """Whether the gradient is an ordinary one: neither differentiated again, nor batched by vmap."""
-    return not torch.is_grad_enabled() and _is_plain(dy, 4) and torch._C._has_storage(dy) and dy.data_ptr() != 0
+    return not torch.is_grad_enabled() and _is_plain(dy, dy.dim()) and torch._C._has_storage(dy) and dy.data_ptr() != 0
 
 
 def _can_normalize(x: Any, *vectors: Any) -> bool:
     is_large = _is_plain(x, 4) and x.numel() >= _FEWEST_ELEMENTS
-    return is_large and x.is_contiguous(memory_format=_LAST) and not x.is_contiguous() and _are_vectors(x.shape[1], *vectors)
+    return (
+        is_large
+        and x.is_contiguous(memory_format=_LAST)
+        and not x.is_contiguous()
+        and _are_vectors(x.shape[1], *vectors)
+    )
 
 
 def _batch_norm(x: Any, *running: Any, weight: Any, bias: Any, training: bool, momentum: Any, eps: float) -> Any:
@@ -145,9 +155,9 @@ class _Norm(torch.autograd.Function):
     @staticmethod
     def forward(context: Any, x: Tensor, weight: Tensor, bias: Tensor, options: Any) -> Tensor:
         groups, eps, running, momentum = context.options = options
-        context.kernel = _engine.NormKernel(tuple(x.shape), groups, eps, False)
+        context.kernel = _engine.NormKernel(tuple(x.shape), groups, eps)
         y, moments = torch.empty_like(x), _empty(x.shape[0] if groups else 1, 2, x.shape[1])
-        _call(context.kernel.forward, [x, None, y, weight, bias, moments, *running], float(momentum))
+        _call(context.kernel.forward, [x, y, weight, bias, moments, *running], float(momentum))
         context.save_for_backward(x, weight, moments)
         return y
 
@@ -157,7 +167,7 @@ class _Norm(torch.autograd.Function):
         if not _is_first_derivative(dy):
             return *_norm_gradients(x, weight, dy, *context.options[:2]), None
         dy, dx, of_parameters = dy.contiguous(memory_format=_LAST), torch.empty_like(x), _empty(2, x.shape[1])
-        _call(context.kernel.backward, [x, x, dy, dx, dx, weight, moments, of_parameters])
+        _call(context.kernel.backward, [x, dy, dx, weight, moments, of_parameters])
         return dx, *of_parameters.unbind(), None
 
 
@@ -175,4 +185,50 @@ def _norm_gradients(x: Tensor, weight: Tensor, dy: Tensor, groups: int, eps: flo
     return r * (d - mean(d) - z * mean(d * z)), (dy * z).sum((0, 2, 3)), dy.sum((0, 2, 3))
 
 
-_REPLACEMENTS: dict[Any, Any] = {F.conv2d: _conv2d, F.batch_norm: _batch_norm, F.group_norm: _group_norm}
+def _is_mid_sized(weights: int) -> bool:
+    return _FEWEST_WEIGHTS <= weights <= _engine.largest_factor
+
+
+def _linear(input: Any, weight: Any, bias: Any = None, **others: Any) -> Tensor | None:
+    if others or not (_is_plain(weight, 2) and _is_mid_sized(weight.numel()) and _is_plain(input, max(2, input.dim()))):
+        return None
+    outputs, inputs = weight.shape
+    fits = input.shape[-1] == inputs and (bias is None or _are_vectors(outputs, bias))
+    if not fits or input.numel() < _FEWEST_ROWS * inputs:
+        return None
+    rows = input.contiguous().view(-1, inputs)
+    return _Linear.apply(rows, weight.contiguous(), bias).view(*input.shape[:-1], outputs)
+
+
+def _product(left: Tensor, right: Tensor, bias: Tensor | None = None) -> Tensor:
+    """Each factor must be contiguous or transposed."""
+    if 1 in (*left.shape, *right.shape):  # its strides are arbitrary
+        return F.linear(left, right.T, bias)
+    out = _empty(left.shape[0], right.shape[1])
+    _call(_engine.multiply, [left, right, bias, out], (*left.shape, *left.stride()), (*right.shape, *right.stride()))
+    return out
+
+
+class _Linear(torch.autograd.Function):
+    @staticmethod
+    def forward(context: Any, x: Tensor, weight: Tensor, bias: Tensor | None) -> Tensor:
+        context.save_for_backward(x if context.needs_input_grad[1] else None, weight)
+        return _product(x, weight.T, bias)
+
+    @staticmethod
+    def backward(context: Any, *gradients: Tensor) -> Any:
+        (x, weight), dy, wanted = context.saved_tensors, gradients[0].contiguous(), context.needs_input_grad
+        product: Any = _product if _is_first_derivative(dy) else torch.mm
+        return (
+            product(dy, weight) if wanted[0] else None,
+            product(dy.T, x) if wanted[1] else None,
+            dy.sum(0) if wanted[2] else None,
+        )
+
+
+_REPLACEMENTS: dict[Any, Any] = {
+    F.linear: _linear,
+    F.conv2d: _conv2d,
+    F.batch_norm: _batch_norm,
+    F.group_norm: _group_norm,
+}

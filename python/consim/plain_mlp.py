@@ -24,7 +24,7 @@ class PlainMlp:
     """Not thread-safe: each worker has its own."""
 
     def __init__(self, kernel: _engine.MlpKernel, flattens: bool) -> None:
-        self._kernel, self._flattens = kernel, flattens
+        self.kernel, self._flattens = kernel, flattens
 
     @staticmethod
     def of(replica: Replica) -> PlainMlp | None:
@@ -48,7 +48,7 @@ class PlainMlp:
             return None
         if (x.dtype, y.dtype, y.shape) != (torch.float32, torch.int64, x.shape[:1]) or not (x.is_cpu and y.is_cpu):
             return None
-        return self._kernel(x.numpy(), y.numpy(), rows.parameters, rows.out) if self._flattens or x.dim() == 2 else None
+        return self.kernel(x.numpy(), y.numpy(), rows.parameters, rows.out) if self._flattens or x.dim() == 2 else None
 
 
 def _is_unchanged(module: nn.Module) -> bool:

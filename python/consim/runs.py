@@ -114,7 +114,7 @@ def run(
             can't be copied, the workers are processes.
         processes: The number of worker processes, for models that spend their time in Python.
         device: The device that computes gradients: `"cpu"`, `"cuda"`, `"cuda:1"`, or `"auto"` for a GPU if available.
-        kernels: Use consim's faster CPU kernels for convolutions, normalization layers and plain MLPs. They differ from
+        kernels: Use consim's faster CPU kernels for convolutions, normalization and linear layers. They differ from
             PyTorch's only in rounding.
         resume: Resume an interrupted run of the same scenario from its checkpoint, or extend a finished run that
             has `output.extendable` to more steps.

@@ -57,9 +57,9 @@ class Worker:
         self._objective = training.objective(replica.model, replica.loss)
         self._scorer = scoring.Scorer(self._objective)
         self._meter = Meter(training.metrics) if training.metrics else None
-        self._mlp = PlainMlp.of(replica) if training.uses_kernels else None
+        self.mlp = PlainMlp.of(replica) if training.uses_kernels else None
         self._forward: Callable[[], Any] = self._precision.forward
-        if training.uses_kernels and self._mlp is None:
+        if training.uses_kernels and self.mlp is None:
             self._forward = kernels.Kernels
         self._evaluates_with_gradients = False
         self._needs_plain_kernels: set[str] = set()  # the names of the derivatives that do
@@ -78,9 +78,11 @@ class Worker:
         def batch() -> Batch:
             return self._batches.training(samples, place)
 
-        if self._mlp is not None and wanted == len(samples):
+        if self.mlp is not None and wanted == len(samples):
             is_plain = self._batches.train.is_in_memory  # so reading draws no random numbers
-            loss = self._mlp.gradient(rows, *(batch().content if is_plain else self._run(seed, lambda: self._pair(batch()))))
+            loss = self.mlp.gradient(
+                rows, *(batch().content if is_plain else self._run(seed, lambda: self._pair(batch())))
+            )
             if loss is not None:
                 return loss, [], None
         loss, outcome = self._run(seed, lambda: self.train_step(rows, batch(), wanted, is_audit))

@@ -56,15 +56,13 @@ struct ConvolutionKernel {
 };
 
 struct NormKernel {
-  NormKernel(Sizes x, int groups, double epsilon, bool has_relu)
-      : layer{x[0],        x[1],
-              x[2] * x[3], groups,
-              nullptr,     nullptr,
-              epsilon,     has_relu ? 0 : -std::numeric_limits<float>::infinity()} {}
+  NormKernel(Sizes x, int groups, double epsilon)
+      : layer{x[0],    x[1],    x[2] * x[3], groups,
+              nullptr, nullptr, epsilon,     -std::numeric_limits<float>::infinity()} {}
   // Also updates the running statistics of batch norm, if there are any.
-  void forward(const Addresses<8>& addresses, float momentum) const {
-    const auto [x, added, y, weight, bias, moments, mean, variance] = pointers(addresses);
-    normalize(with(weight, bias), {x, added, y}, moments);
+  void forward(const Addresses<7>& addresses, float momentum) const {
+    const auto [x, y, weight, bias, moments, mean, variance] = pointers(addresses);
+    normalize(with(weight, bias), {x, nullptr, y}, moments);
     const auto count = static_cast<float>(layer.images * layer.pixels);
     for (std::int64_t c = 0; c < layer.channels && mean != nullptr; ++c) {
       mean[c] = (1 - momentum) * mean[c] + momentum * moments[c];
@@ -72,10 +70,10 @@ struct NormKernel {
                     momentum * count / (count - 1) * moments[layer.channels + c];
     }
   }
-  void backward(const Addresses<8>& addresses) const {
-    const auto [x, y, dy, d, dx, weight, moments, of_parameters] = pointers(addresses);
+  void backward(const Addresses<6>& addresses) const {
+    const auto [x, dy, dx, weight, moments, of_parameters] = pointers(addresses);
     std::fill_n(of_parameters, 2 * layer.channels, 0.0F);
-    differentiate(with(weight, nullptr), {x, y, dy, layer.minimum, d, dx}, moments, of_parameters);
+    differentiate(with(weight, nullptr), {x, x, dy, layer.minimum, dx, dx}, moments, of_parameters);
   }
   models::NormLayer with(const float* weight, const float* bias) const {
     models::NormLayer result = layer;
@@ -86,6 +84,13 @@ struct NormKernel {
 
   models::NormLayer layer;
 };
+
+// Each factor has rows, columns and two strides.
+void multiply_matrices(const Addresses<4>& addresses, Sizes a, Sizes b) {
+  const auto [left, right, bias, out] = pointers(addresses);
+  models::cpu_kernels().product({left, a[0], a[1], a[2], a[3]}, {right, b[0], b[1], b[2], b[3]},
+                                bias, out);
+}
 
 struct MlpKernel {
   static std::optional<MlpKernel> find(const std::vector<std::int64_t>& widths, double smoothing) {
@@ -119,14 +124,36 @@ struct MlpKernel {
 
 }  // namespace
 
+BuiltInMlp::BuiltInMlp(nb::handle kernel, const models::Dataset& data,
+                       const models::NetworkLearnerConfig& config)
+    : config_(config),
+      assembler_(data.train, data.statistics),
+      gradient_(nb::cast<const MlpKernel&>(kernel).gradient),
+      loss_(nb::cast<const MlpKernel&>(kernel).loss),
+      width_(static_cast<std::size_t>(models::count_of(data.shape().input))) {}
+
+double BuiltInMlp::operator()(sim::BatchPlace place, std::span<const std::int64_t> samples,
+                              sim::ConstRow parameters, sim::Row gradient) {
+  inputs_.resize(samples.size() * width_);
+  classes_.resize(samples.size());
+  assembler_.inputs(samples, inputs_);
+  assembler_.targets(samples, classes_);
+  if (config_.augmentation) assembler_.augment({}, config_.seed, place, inputs_);
+  return gradient_({inputs_, classes_, loss_}, parameters.as<float>().data(),
+                   gradient.as<float>().data());
+}
+
 void bind_kernels(nb::module_& module) {
+  module.attr("largest_factor") =
+      models::cpu_kernels().product ? models::kernels::kLargestFactor : 0;
+  module.def("multiply", &multiply_matrices, WithoutGil());
   nb::class_<ConvolutionKernel>(module, "ConvolutionKernel")
       .def_static("find", &ConvolutionKernel::find)
       .def_prop_ro("memory", &ConvolutionKernel::memory)
       .def("forward", &ConvolutionKernel::forward, WithoutGil())
       .def("backward", &ConvolutionKernel::backward, WithoutGil());
   nb::class_<NormKernel>(module, "NormKernel")
-      .def(nb::init<Sizes, int, double, bool>())
+      .def(nb::init<Sizes, int, double>())
       .def("forward", &NormKernel::forward, WithoutGil())
       .def("backward", &NormKernel::backward, WithoutGil());
   nb::class_<MlpKernel>(module, "MlpKernel")

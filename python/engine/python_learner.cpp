@@ -16,6 +16,7 @@
 #include "python/engine/arrays.h"
 #include "python/engine/callback.h"
 #include "python/engine/counted_work.h"
+#include "python/engine/cpu_kernels.h"
 #include "python/engine/values.h"
 
 namespace consim::python {
@@ -87,8 +88,10 @@ nb::object start_training(const nb::object& task, const models::NetworkLearnerCo
 class PythonWorker final : public sim::LearnerWorker {
  public:
   /// Requires the GIL.
-  PythonWorker(const PythonLearner& learner, const nb::object& worker)
+  PythonWorker(const PythonLearner& learner, const nb::object& worker,
+               std::unique_ptr<BuiltInMlp> mlp)
       : learner_(learner),
+        mlp_(std::move(mlp)),
         gradient_(worker.attr("gradient")),
         evaluate_(worker.attr("evaluate")),
         translate_(worker.attr("translate")),
@@ -108,7 +111,11 @@ class PythonWorker final : public sim::LearnerWorker {
 
   double loss_and_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
                            sim::Row gradient) override {
-    return train(place, learner_.samples().batch_size(place.node), {parameters, buffers, gradient});
+    const std::int64_t size = learner_.samples().batch_size(place.node);
+    if (!mlp_) return train(place, size, {parameters, buffers, gradient});
+    learner_.samples().batch(place, batch_);
+    return (*mlp_)(place, std::span(batch_).first(static_cast<std::size_t>(size)), parameters,
+                   gradient);
   }
   sim::StepEffects effects() override { return std::move(effects_); }
   void half_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
@@ -208,6 +215,7 @@ class PythonWorker final : public sim::LearnerWorker {
   }
 
   const PythonLearner& learner_;
+  std::unique_ptr<BuiltInMlp> mlp_;  ///< null for other models
   nb::object gradient_, evaluate_, translate_, metrics_, statistics_, sample_gradient_,
       hessian_product_;
   std::vector<std::int64_t> batch_;
@@ -221,6 +229,7 @@ PythonLearner::PythonLearner(nb::object task, models::NetworkLearnerConfig confi
     : ModelLearner(std::move(config)),
       task_(std::move(task)),
       training_(start_training(task_, this->config())),
+      built_in_data_(data),
       device_(nb::cast<std::string>(task_.attr("device"))) {
   library_.version = nb::cast<std::string>(task_.attr("library"));
   library_.numerics =
@@ -356,7 +365,12 @@ sim::StepWork PythonLearner::work() const {
 
 std::unique_ptr<sim::LearnerWorker> PythonLearner::make_worker() const {
   const nb::gil_scoped_acquire lock;
-  return std::make_unique<PythonWorker>(*this, training_.attr("make_worker")());
+  const nb::object worker = training_.attr("make_worker")();
+  const nb::object known = nb::getattr(worker, "mlp", nb::none());
+  std::unique_ptr<BuiltInMlp> mlp;
+  if (!known.is_none() && built_in_data_ != nullptr && config().flipped_labels.empty())
+    mlp = std::make_unique<BuiltInMlp>(known.attr("kernel"), *built_in_data_, config());
+  return std::make_unique<PythonWorker>(*this, worker, std::move(mlp));
 }
 
 }  // namespace consim::python

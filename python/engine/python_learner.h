@@ -74,6 +74,7 @@ class PythonLearner final : public models::ModelLearner {
   void write_initial(sim::Row parameters) const;
 
   nb::object task_, training_;
+  const models::Dataset* built_in_data_;
   std::vector<std::int32_t> labels_;
   std::vector<std::int64_t> sizes_;  ///< of the nodes' training sets, if the caller gives them
   std::vector<LocalPart> local_parts_;

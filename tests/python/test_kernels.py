@@ -40,6 +40,7 @@ class Layers(unittest.TestCase):
         torch.manual_seed(0)
         covered = [nn.Conv2d(16, 32, *one) for one in ((3, 1, 1), (5, 1, 0), (3, 2, 1), (1, 2, 0))]
         covered += [nn.BatchNorm2d(16, 0.1, 0.3), nn.BatchNorm2d(16, track_running_stats=False), nn.GroupNorm(4, 16)]
+        covered += [nn.Linear(19, 870)]
         others = [nn.Conv2d(16, 16, 3, **one) for one in ({"groups": 2}, {"dilation": 2}, {"padding": "same"})]
         others += [nn.Conv2d(16, 16, (3, 1)), nn.BatchNorm2d(16).eval(), Checkpointed(nn.Conv2d(16, 16, 3))]
         layouts = torch.contiguous_format, torch.channels_last
@@ -54,7 +55,8 @@ class Layers(unittest.TestCase):
                     self.assertLessEqual((one - exact).double().norm(), 1e-4 * exact.double().norm())
                 self.assertEqual(found[0].stride(), layer(x).stride())
                 if HAS_AVX2 and layout == torch.channels_last:
-                    self.assertEqual(found[0].grad_fn.name().startswith("_"), layer in covered)
+                    nodes = found[0].grad_fn, found[0].grad_fn.next_functions[0][0]
+                    self.assertEqual(any(node.name().startswith("_") for node in nodes), layer in covered)
 
 
 class Runs(unittest.TestCase):
@@ -90,6 +92,12 @@ class Runs(unittest.TestCase):
         torch.manual_seed(0)
         layers = nn.Conv2d(3, 16, 3), nn.BatchNorm2d(16), nn.Tanh(), nn.Conv2d(16, 16, 3), nn.AvgPool2d(8), nn.Flatten()
         self.assertEqual(self.compare(nn.Sequential(*layers)), HAS_AVX2)
+
+    def test_the_built_in_mlp_trains_as_without_them(self):
+        keys = {"workload.dataset": "digits", "workload.model": "mlp", "workload.augment": True}
+        fast, plain = (consim.run(SCENARIO, set=keys, kernels=flag).steps for flag in (True, False))
+        for column in ("train_loss", "gradient_norm"):
+            torch.testing.assert_close(fast[column].tolist(), plain[column].tolist(), rtol=1e-5, atol=0)
 
     def test_a_run_without_a_model_says_that_the_argument_has_no_effect(self):
         with self.assertWarnsRegex(UserWarning, "kernels has no effect"):

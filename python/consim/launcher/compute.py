@@ -173,7 +173,11 @@ def _signature(values: Sequence[Any]) -> Hashable:
     parts: list[Hashable] = []
     for value in values:
         if isinstance(value, Tensor):
-            parts += (value.shape, value.stride(), value.dtype) if value.layout is torch.strided and not value.is_nested else [object()]
+            parts += (
+                (value.shape, value.stride(), value.dtype)
+                if value.layout is torch.strided and not value.is_nested
+                else [object()]
+            )
         elif isinstance(value, (list, tuple)):
             parts.append(_signature(value))
         elif isinstance(value, (bool, str)):

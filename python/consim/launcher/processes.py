@@ -35,7 +35,9 @@ class Processes:
         self.started: list[BaseProcess] = []
         reading, self._alive = os.pipe()
         words, stdin = ["sh", "-c", _GUARD, self.folder], (os.POSIX_SPAWN_DUP2, reading, 0)
-        self._guard = os.posix_spawn("/bin/sh", words, {"PATH": os.defpath}, file_actions=[stdin], setpgroup=0, setsigmask=[signal.SIGINT])
+        self._guard = os.posix_spawn(
+            "/bin/sh", words, {"PATH": os.defpath}, file_actions=[stdin], setpgroup=0, setsigmask=[signal.SIGINT]
+        )
         os.close(reading)
 
     def start(self, main: Callable[[], None]) -> None:

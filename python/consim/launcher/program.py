@@ -275,7 +275,11 @@ def _flush_files() -> None:
     kinds = {kind for kind in set(map(type, objects)) if issubclass(kind, io.IOBase)}
     files = [sys.stdout, sys.stderr, *(one for one in objects if type(one) in kinds)]
     flushes = [one.flush for one in files]
-    for action in [*flushes, *(one.close for one in files if type(one).__module__ in ("gzip", "bz2", "lzma")), *flushes]:
+    for action in [
+        *flushes,
+        *(one.close for one in files if type(one).__module__ in ("gzip", "bz2", "lzma")),
+        *flushes,
+    ]:
         with contextlib.suppress(Exception):  # it may be closed
             action()
 

@@ -108,7 +108,9 @@ class Rank:
             if waited > MAX_BUSY_WAIT:
                 fail(self.connection, f"deadlock: rank {self.number} ({place()}) has polled for 100 simulated hours")
             if waited > 0.01:
-                self.note(f"polls without computation in between ({place()}) count as a busy loop, in which time passes")
+                self.note(
+                    f"polls without computation in between ({place()}) count as a busy loop, in which time passes"
+                )
             self.tell("sleep", pause)
             self._busy_wait = waited + pause
         self._polled.add(what)
