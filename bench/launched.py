@@ -19,7 +19,7 @@ def task(name: str) -> tuple[nn.Module, torch.Tensor, torch.Tensor]:
     if name == "mlp":
         layers = [one for _ in range(8) for one in (nn.Linear(256, 256, bias=False), nn.Tanh())]
         return nn.Sequential(*layers), torch.randn(32, 256), torch.arange(32)
-    batch = torch.randn(32, 3, 32, 32).to(memory_format=torch.channels_last), torch.arange(32) % 10
+    batch = torch.randn(32, 3, 32, 32).contiguous(memory_format=torch.channels_last), torch.arange(32) % 10
     model = consim.network(name, batch)
     model.arranged = nn.Identity()  # the batch is channels-last already
     return model, *batch

@@ -2,8 +2,8 @@
 
     python3 bench/peers.py build/release/apps/consim [NETWORK...]
 
-consim trains nodes on a ring with two threads: as the Python package, with a built-in model and with the same one passed
-as `model=`, and as the native build. The baselines train a single model, either with two threads or in two
+consim trains nodes on a ring with two threads: as the Python package, with a built-in model and with the same one
+passed as `model=`, and as the native build. The baselines train a single model, either with two threads or in two
 single-threaded processes. All use the same model, batch size, optimizer and precision, and channels-last images, and
 malloc keeps freed memory. For small models, a third baseline trains all nodes at once with batched matrix products.
 

@@ -5,6 +5,8 @@ consim_embed(digits consim::models::embedded_digits models/datasets/digits.h dat
 consim_add_module(models
   HEADERS batch_assembly.h clients.h dataset.h dataset_files.h download.h loss.h model_learner.h module_file.h network.h network_learner.h draws.h
           operator_work.h partition.h quadratic.h sample_plan.h samples.h subwords.h networks/norm.h ${networks_headers} ${datasets_headers}
+          kernels/convolution.h kernels/fused_norm.h kernels/mlp_gradient.h kernels/norm_loops.h kernels/pool_loops.h
+          kernels/product.h kernels/selection.h
           partitions/dealing.h ${partitions_headers}
           files/data_file_keys.h files/data_files.h files/packed_file.h files/npy_file.h
   SOURCES batch_assembly.cpp clients.cpp dataset.cpp download.cpp loss.cpp model_learner.cpp module_file.cpp network.cpp

@@ -1,6 +1,6 @@
 # CPU kernels. They need no LibTorch, so both the native build and the Python package use them.
-add_library(consim_plain_loops OBJECT fused_norm.cpp fused_norm.h selection.h mlp_gradient.cpp mlp_gradient.h norm_loops.cpp norm_loops.h pool_loops.cpp
-  pool_loops.h)
+# In a unity build, the loops must be defined before fused_norm.cpp uses them, since they have several versions.
+add_library(consim_plain_loops OBJECT norm_loops.cpp pool_loops.cpp fused_norm.cpp mlp_gradient.cpp)
 consim_compile_settings(consim_plain_loops)
 target_include_directories(consim_plain_loops PRIVATE "${PROJECT_SOURCE_DIR}")
 target_compile_options(consim_plain_loops PRIVATE -ffp-contract=off)

@@ -160,6 +160,7 @@ class BuiltInTask(Task):
         counting_fingerprint: The fingerprint of release 5e45d5a9, whose rows held the counters.
     """
 
+    checks_kernels = False  # the native build always uses them
     uncounted = ("aten::masked_fill_", "aten::index_put_")  # of label smoothing; the native build leaves them out too
 
     def __init__(self, model: nn.Module, loss: Loss, train: Split, test: Split, *options: Any) -> None:

@@ -36,7 +36,7 @@ def suit(model: nn.Module) -> bool:
 class Kernels(torch.overrides.TorchFunctionMode):
     def __torch_function__(self, function: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
         kwargs = kwargs or {}
-        replacement = None if torch.compiler.is_compiling() else _REPLACEMENTS.get(function)
+        replacement = None if torch.compiler.is_compiling() else _REPLACEMENTS.get(function)  # type: ignore[attr-defined]
         result = replacement(*args, **kwargs) if replacement and _is_plain_autograd() else None
         return function(*args, **kwargs) if result is None else result
 
@@ -44,7 +44,7 @@ class Kernels(torch.overrides.TorchFunctionMode):
 def _is_plain_autograd() -> bool:
     """Activation checkpointing, which has hooks, would repeat the forward pass without the kernels."""
     return not (
-        torch.is_autocast_enabled("cpu")
+        torch.is_autocast_enabled("cpu")  # type: ignore[call-arg]
         or torch._C._are_functorch_transforms_active()
         or torch.autograd.forward_ad._current_level >= 0
         or _saved_tensor_hooks(False)
@@ -96,8 +96,10 @@ def _plan(x: Any, x_strides: Any, filters: Any, filter_strides: Any, settings: A
     kernel = _engine.ConvolutionKernel.find(tuple(x), y, size, stride, padding)
     if kernel is None:
         return None
-    examples = (_empty(0).new_empty_strided(*one).zero_() for one in ((x, x_strides), (filters, filter_strides)))
-    is_contiguous = F.conv2d(*examples, None, *settings).is_contiguous()  # PyTorch's rules for the layout are subtle
+    zeros, weight = (_empty(0).new_empty_strided(*one).zero_() for one in ((x, x_strides), (filters, filter_strides)))
+    is_contiguous = F.conv2d(
+        zeros, weight, None, *settings
+    ).is_contiguous()  # PyTorch's rules for the layout are subtle
     return kernel, y, torch.contiguous_format if is_contiguous else _LAST, settings
 
 

@@ -1,7 +1,7 @@
 """Computes the gradients of a plain MLP classifier without autograd, by models/kernels/mlp_gradient.h.
 
-A model qualifies only if all its code is known: linear layers and ReLUs in `nn.Sequential`, or the built-in MLP, without
-hooks, and with the cross-entropy as its loss. It then has no state, so its steps need no replica and no checks.
+A model qualifies only if all its code is known: linear layers and ReLUs in `nn.Sequential`, or the built-in MLP,
+without hooks, and with the cross-entropy as its loss. It then has no state, so its steps need no checks.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ class PlainMlp:
         """Writes the gradient and returns the loss, or returns None if PyTorch has to handle this batch."""
         if type(x) is not Tensor or type(y) is not Tensor or x.layout != torch.strided or x.requires_grad:
             return None
-        if (x.dtype, y.dtype, y.shape) != (torch.float32, torch.int64, x.shape[:1]) or not (x.is_cpu and y.is_cpu):
+        if (x.dtype, y.dtype, y.shape) != (torch.float32, torch.int64, x.shape[:1]) or not (x.is_cpu and y.is_cpu):  # type: ignore[attr-defined]
             return None
         return self.kernel(x.numpy(), y.numpy(), rows.parameters, rows.out) if self._flattens or x.dim() == 2 else None
 

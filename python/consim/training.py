@@ -53,6 +53,7 @@ class Task:
     loader_batch_size: int | None = None  # that of a DataLoader that was passed as `train`
     optimizer: Recipe | None = None  # by default, the scenario's
     allows_kernels = True
+    checks_kernels = True  # against PyTorch, in a trial step
     learning_rate = 0.0  # the scenario's peak, which the engine sets
 
     def __init__(self, model: nn.Module, loss: Loss, data: Data, device: str, in_processes: bool | None = None) -> None:
@@ -243,6 +244,19 @@ class Training:
             raise iterator_error(iterators[0][0].name)
         if not is_repeatable:
             findings.note(_UNREPEATABLE.format("model: the same step gives different losses"))
+        if self.uses_kernels and worker.mlp is None and self._task.checks_kernels:
+            self.uses_kernels = self._task.allows_kernels = self._kernels_agree(batch)
+
+    def _kernels_agree(self, batch: Batch) -> bool:
+        """Compares a gradient with PyTorch's. The kernels round exact zeros, which matters to a ReLU or a sign."""
+        replica, gradients = self.replicas.first, []
+        for flag in (True, False):
+            self.uses_kernels, rows = flag, self._initial_rows()
+            Worker(self, replica).trial_step(rows, 1, batch)
+            gradients.append(torch.from_numpy(rows.out))
+        noise = 1e-4 * gradients[1].norm()  # such as the gradient of a bias before batch norm
+        pairs = zip(*map(replica.split, gradients))
+        return all((fast - exact).norm() <= 0.03 * exact.norm() + noise for fast, exact in pairs)
 
     def _try_reading(self, size: int) -> tuple[Batch, bool]:
         """Returns a batch, and whether reading it drew random numbers."""

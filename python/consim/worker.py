@@ -61,6 +61,9 @@ class Worker:
         self._forward: Callable[[], Any] = self._precision.forward
         if training.uses_kernels and self.mlp is None:
             self._forward = kernels.Kernels
+        # The kernels would turn off an encoder's fast path, which evaluates padding differently.
+        has_encoder = any(isinstance(one, nn.TransformerEncoder) for one in replica.model.modules())
+        self._evaluation: Callable[[], Any] = self._precision.forward if has_encoder else self._forward
         self._evaluates_with_gradients = False
         self._needs_plain_kernels: set[str] = set()  # the names of the derivatives that do
 
@@ -347,7 +350,7 @@ class Worker:
         collated = to_device(batch.collated(), self._replica.device)
         while True:
             with self._replica.loaded(rows):
-                with self._objective.evaluating(), self._forward():
+                with self._objective.evaluating(), self._evaluation():
                     found = self._scorer.forward(collated)
                 if found is not None:
                     return use(found)

@@ -76,7 +76,7 @@ nb::tuple advance(ScriptRun& run) {
 
 template <class Call, class... Fields>
 void submit(ScriptRun& run, int rank, Fields... fields) {
-  run.replay().submit(rank, Call{fields...});
+  run.replay().submit(rank, Call{std::move(fields)...});
 }
 
 void bind_calls(nb::class_<ScriptRun>& type) {

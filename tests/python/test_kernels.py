@@ -93,6 +93,18 @@ class Runs(unittest.TestCase):
         layers = nn.Conv2d(3, 16, 3), nn.BatchNorm2d(16), nn.Tanh(), nn.Conv2d(16, 16, 3), nn.AvgPool2d(8), nn.Flatten()
         self.assertEqual(self.compare(nn.Sequential(*layers)), HAS_AVX2)
 
+    @current
+    def test_a_model_that_depends_on_exact_zeros_keeps_pytorch(self):
+        class Sign(nn.Module):
+            def forward(self, x):
+                return x.sign()
+
+        torch.manual_seed(0)
+        binary = nn.Conv2d(16, 16, 3, bias=False).requires_grad_(False)
+        binary.weight.sign_()
+        layers = nn.Conv2d(3, 16, 3), Sign(), binary, Sign(), nn.Flatten(), nn.Linear(1024, 3)
+        self.assertFalse(self.compare(nn.Sequential(*layers)))
+
     def test_the_built_in_mlp_trains_as_without_them(self):
         keys = {"workload.dataset": "digits", "workload.model": "mlp", "workload.augment": True}
         fast, plain = (consim.run(SCENARIO, set=keys, kernels=flag).steps for flag in (True, False))

@@ -51,6 +51,7 @@ except KeyboardInterrupt:
 SPAWNING = """
 import gzip, torch
 torch.manual_seed(5)
+torch.library.define("mine::defined_once", "(Tensor x) -> Tensor")
 def main(rank):
     global file
     torch.distributed.init_process_group(rank=rank, world_size=4)

@@ -5,7 +5,7 @@ as they exist, while the engine replays the same calls in simulated order (sim/k
 engine only if its next action depends on time.
 
     in the launching process    coordinator, exchange (tensors), table (result rows), processes
-    in a rank                   program, rank, backend, steps, compute, clock, devices, without_gpu
+    in a rank                   program, rank, backend, steps, compute, clock, seeds, devices, without_gpu
     in both                     wire, sketch
     private parts of PyTorch    torch_internals
 """

@@ -63,16 +63,16 @@ class SimulatedGroup(torch_internals.ProcessGroup):
 
     allreduce_coalesced = allreduce
 
-    def reduce(self, tensors: Tensors, opts: Any = None) -> Work:
+    def reduce(self, tensors: Tensors, opts: Any = None) -> Work:  # type: ignore[override]
         return self._post("reduce", tensors, tensors if self._is_root(opts) else [], opts, tensors)
 
-    def broadcast(self, tensors: Tensors, opts: Any = None) -> Work:
+    def broadcast(self, tensors: Tensors, opts: Any = None) -> Work:  # type: ignore[override]
         if isinstance(tensors, Tensor):
             raise TypeError("call torch.distributed.broadcast, instead of the group's method")
         inputs, outputs = (tensors, ()) if self._is_root(opts) else ((), tensors)
         return self._post("broadcast", inputs, outputs, opts, tensors)
 
-    def allgather(self, outputs: Sequence[Tensors], inputs: Tensors, opts: Any = None) -> Work:
+    def allgather(self, outputs: Sequence[Tensors], inputs: Tensors, opts: Any = None) -> Work:  # type: ignore[override]
         return self._post("all_gather", inputs, self._one_each(outputs[0]), opts)
 
     def allgather_coalesced(self, outputs: Sequence[Tensors], inputs: Tensors, opts: Any = None) -> Work:
@@ -84,16 +84,16 @@ class SimulatedGroup(torch_internals.ProcessGroup):
     def all_gather_single_coalesced(self, outputs: Tensors, inputs: Tensors, opts: Any = None) -> Work:
         return _last([self.all_gather_single(*pair, opts) for pair in zip(outputs, inputs)])
 
-    def gather(self, outputs: Sequence[Tensors], inputs: Tensors, opts: Any = None) -> Work:
+    def gather(self, outputs: Sequence[Tensors], inputs: Tensors, opts: Any = None) -> Work:  # type: ignore[override]
         return self._post("gather", inputs, self._one_each(outputs[0]) if self._is_root(opts) else [], opts)
 
     def gather_single(self, output: Tensor, input: Tensor, opts: Any = None) -> Work:
         return self._post("gather", [input], self._split(output) if self._is_root(opts) else [], opts, [output])
 
-    def scatter(self, outputs: Tensors, inputs: Sequence[Tensors], opts: Any = None) -> Work:
+    def scatter(self, outputs: Tensors, inputs: Sequence[Tensors], opts: Any = None) -> Work:  # type: ignore[override]
         return self._post("scatter", self._one_each(inputs[0]) if self._is_root(opts) else [], outputs, opts)
 
-    def reduce_scatter(self, outputs: Tensors, inputs: Sequence[Tensors], opts: Any = None) -> Work:
+    def reduce_scatter(self, outputs: Tensors, inputs: Sequence[Tensors], opts: Any = None) -> Work:  # type: ignore[override]
         return self._post("reduce_scatter", self._one_each(inputs[0]), outputs, opts)
 
     def reduce_scatter_single(self, output: Tensor, input: Tensor, opts: Any = None) -> Work:

@@ -56,8 +56,8 @@ class Meter:
 class GivenTime(Meter):
     """Spreads the step time over as many passes as the previous step had. Every step gets exactly its time.
 
-    A third of a pass precedes `backward`. The rest advances with the size of the gradients that are ready, so that DDP's
-    buckets leave as in `gradient_cost` of sim/cluster/network_cost.h.
+    A third of a pass precedes `backward`. The rest advances with the size of the gradients that are ready, so that
+    DDP's buckets leave as in `gradient_cost` of sim/cluster/network_cost.h.
     """
 
     def __init__(self) -> None:

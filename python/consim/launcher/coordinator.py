@@ -80,7 +80,7 @@ class Coordinator:
                 stack.callback(torch.set_num_threads, torch.get_num_threads())
                 torch.set_num_threads(1)
                 stack.callback(self._table.finish)
-                stack.callback(lambda: [rank.connection.close() for rank in self._connected.values()])
+                stack.callback(self._disconnect)
                 self._listener = stack.enter_context(socket.socket(socket.AF_UNIX))
                 self._processes = stack.enter_context(contextlib.closing(Processes()))
                 status, reason = self._serve()
@@ -91,6 +91,10 @@ class Coordinator:
         finally:
             reason = reason.encode(errors="replace").decode()
             self._run.close(status, reason, self._table.steps, self._table.parameters)
+
+    def _disconnect(self) -> None:
+        for rank in self._connected.values():
+            rank.connection.close()
 
     def _serve(self) -> tuple[str, str]:
         with wire.address(self._processes.folder) as path:

@@ -60,7 +60,7 @@ class Devices(torch.overrides.TorchFunctionMode):
             os.environ.setdefault("ACCELERATE_USE_CPU", "true")  # or else Hugging Face would train on one rank
         if os.environ.get("CUDA_VISIBLE_DEVICES") in ("", "-1"):
             return
-        for module, suffix in ((torch.cuda, "device"), (torch.accelerator, "device_index")):
+        for module, suffix in ((torch.cuda, "device"), (torch.accelerator, "device_index")):  # type: ignore[attr-defined]
             replace_for_own_code(module, "is_available", lambda: True, imported)
             replace_for_own_code(module, "device_count", lambda: self._ranks, imported)
             replace_for_own_code(module, f"current_{suffix}", lambda: self._current, imported)
@@ -107,11 +107,11 @@ class Devices(torch.overrides.TorchFunctionMode):
         if result is not tensor or type(tensor) not in (Tensor, torch.nn.Parameter) or not has_memory(tensor):
             return result
         is_to_host = isinstance(target, str) and target == "cpu"
-        if is_to_host != hasattr(tensor.untyped_storage(), "is_on_host"):
+        if is_to_host != hasattr(tensor.untyped_storage(), "is_on_host"):  # type: ignore[attr-defined]
             with without_dispatch_modes():
                 result = tensor.clone()
             if is_to_host:
-                vars(result.untyped_storage())["is_on_host"] = True
+                result.untyped_storage().is_on_host = True  # type: ignore[attr-defined]
         return result
 
     def _manual_seed(self, seed: int) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import collections
 import dataclasses
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
 import torch
@@ -13,7 +13,7 @@ from consim.launcher.wire import Block, Collective, Failure, Group, Spec
 
 ANY_SOURCE = -1
 
-_REDUCTIONS = {
+_REDUCTIONS: dict[str, Callable[..., torch.Tensor]] = {
     "SUM": torch.add,
     "AVG": torch.add,
     "PRODUCT": torch.mul,

@@ -20,7 +20,7 @@ from consim import _engine
 # Waits for the end of its input, which comes however the launching process ends. Python's resource tracker ignores
 # SIGTERM, and removes the program's shared memory once the other processes are gone.
 _GUARD = """trap '' HUP INT TERM; read -r _; kill -TERM 0; sleep 0.1; rm -rf -- "$0"; kill -KILL 0"""
-GRACE = 30  # seconds
+GRACE = 10  # seconds
 
 
 class Processes:

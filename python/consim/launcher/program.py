@@ -13,10 +13,9 @@ import gc
 import importlib
 import inspect
 import io
-import multiprocessing.spawn
+import multiprocessing
 import os
 import pickle
-import random
 import runpy
 import sys
 import traceback
@@ -26,7 +25,6 @@ from collections.abc import Callable, Mapping
 from multiprocessing.context import ForkContext, ForkProcess
 from typing import Any, NoReturn
 
-import numpy
 import torch
 import torch.distributed as dist
 
@@ -36,6 +34,7 @@ from consim.launcher.backend import SimulatedGroup
 from consim.launcher.clock import Clock
 from consim.launcher.compute import CountedTime, GivenTime
 from consim.launcher.rank import Rank, fail, is_own, own_globals, own_packages
+from consim.launcher.seeds import Seeds
 from consim.launcher.steps import Steps
 from consim.launcher.torch_internals import wrap
 
@@ -65,7 +64,7 @@ class Program:
         os.environ.update(MASTER_ADDR="127.0.0.1", MASTER_PORT="29500")
         os.environ.update(TORCHELASTIC_RUN_ID="consim", TORCHELASTIC_RESTART_COUNT="0")
         torch.set_num_threads(int(os.environ.setdefault("OMP_NUM_THREADS", "1").partition(",")[0] or 1))
-        _seed(self._settings["seed"], self._number)
+        self._seeds = Seeds((self._settings["seed"], self._number), self._function is None)
         # The exit handlers of the launching process must not run here.
         atexit._clear()
         finalize: Any = weakref.finalize
@@ -87,7 +86,7 @@ class Program:
         launcher.log_handler = self._log
         torch_internals.wrap_everywhere(dist, "init_process_group", self._init_process_group)
         wrap(torch, "compile", self._compile)
-        torch.compiler.set_stance("force_eager")
+        torch.compiler.set_stance("force_eager")  # type: ignore[attr-defined]
         wrap(torch.autocast, "__init__", self._autocast)
         wrap(torch_internals.DataLoaderIterator, "__next__", self._uncounted)
         wrap(torch_internals.Future, "wait", self._wait_for_future)
@@ -97,7 +96,7 @@ class Program:
         self._depth = len(multiprocessing.current_process()._identity)
         _fork_instead_of_spawning()
         wrap(multiprocessing.process.BaseProcess, "_bootstrap", self._start_child)
-        os.register_at_fork(after_in_child=self._after_fork)
+        os.register_at_fork(before=self._seeds.end_import, after_in_child=self._after_fork)
 
     def _run(self) -> Any:
         path, module = self._settings["path"], self._settings["module"]
@@ -108,16 +107,13 @@ class Program:
                 return self._function.call()
             sys.argv = [path or module, *self._settings["arguments"], *words]
             sys.path.insert(0, os.path.dirname(os.path.realpath(path)) if path else os.getcwd())
-            self._run_script("__main__")
+            if path:
+                self._globals = runpy.run_path(path, run_name="__main__")  # keeps its open files for _finish
+            else:
+                self._globals = runpy.run_module(module, run_name="__main__", alter_sys=True)
         except SystemExit as request:
             if request.code:
                 raise
-
-    def _run_script(self, name: str) -> None:
-        if path := self._settings["path"]:
-            self._globals = runpy.run_path(path, run_name=name)
-        elif module := self._settings["module"]:
-            self._globals = runpy.run_module(module, run_name=name, alter_sys=True)
 
     def _finish(self, returned: Any = None) -> None:
         if not self._is_spawned:
@@ -192,15 +188,10 @@ class Program:
         return original(process, *args, **kwargs)
 
     def _run_child(self, run: Callable[[], None]) -> None:
-        process: Any = multiprocessing.current_process()
-        keys = self._settings["seed"], self._number, *process._identity[self._depth :]
+        process = multiprocessing.current_process()
+        seed = self._seeds.in_spawned if isinstance(process, _Spawned) else self._seeds.in_forked
+        seed(process._identity[self._depth :])
         try:
-            random.seed(str(keys))  # Python has reseeded it from the system
-            if isinstance(process, _Spawned):  # a new interpreter would import the script, which may set seeds
-                _seed(*keys)
-                process._inheriting = True
-                self._run_script("__mp_main__")
-                del process._inheriting
             run()
         except BaseException as error:
             is_error = not isinstance(error, SystemExit) or error.code
@@ -246,18 +237,8 @@ class Program:
         return original(future)
 
 
-def _seed(*keys: int) -> None:
-    """Gives a process its own reproducible random numbers, in case the program sets no seed."""
-    seed = int(numpy.random.SeedSequence([len(keys), *keys]).generate_state(1)[0])
-    random.seed(seed)
-    numpy.random.seed(seed)
-    torch.manual_seed(seed)
-
-
 class _Spawned(ForkProcess):
-    def start(self) -> None:
-        vars(multiprocessing.spawn)["_check_not_importing_main"]()
-        super().start()
+    """A process that the program wanted to spawn."""
 
 
 def _fork_instead_of_spawning() -> None:

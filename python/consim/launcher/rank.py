@@ -146,8 +146,11 @@ class Rank:
 
 
 def _span(tensor: torch.Tensor) -> tuple[int, int]:
-    """Returns the range of addresses of a dense tensor."""
-    return (tensor.data_ptr(), tensor.data_ptr() + tensor.nbytes) if tensor.layout == torch.strided else (0, 0)
+    """Returns the range of addresses that holds a dense tensor."""
+    if tensor.layout != torch.strided or tensor.numel() == 0:
+        return 0, 0
+    extent = 1 + sum((size - 1) * stride for size, stride in zip(tensor.shape, tensor.stride()))
+    return tensor.data_ptr(), tensor.data_ptr() + extent * tensor.element_size()
 
 
 def fail(connection: Any, reason: str, traceback: str = "") -> NoReturn:

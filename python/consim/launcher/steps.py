@@ -14,7 +14,7 @@ from typing import Any
 
 import torch
 from torch import Tensor, nn
-from torch.optim.optimizer import register_optimizer_step_post_hook, register_optimizer_step_pre_hook
+from torch.optim.optimizer import register_optimizer_step_post_hook, register_optimizer_step_pre_hook  # type: ignore[attr-defined]
 
 from consim import _engine
 from consim.launcher import sketch, torch_internals
@@ -40,7 +40,7 @@ class Steps:
         self._clear()
         torch_internals.wrap(torch.autograd, "backward", self._backward)
         torch_internals.wrap(torch.autograd, "grad", self._grad)
-        torch_internals.wrap(torch.amp.GradScaler, "scale", self._scale)
+        torch_internals.wrap(torch.amp.GradScaler, "scale", self._scale)  # type: ignore[attr-defined]
         self._watch_forward()
         register_optimizer_step_pre_hook(self._before_update)
         register_optimizer_step_post_hook(self._after_update)
@@ -92,7 +92,7 @@ class Steps:
             return {
                 key: zlib.crc32(Block.of(leaf).data)
                 for key, leaf in self._leaves.items()
-                if type(leaf) in (Tensor, nn.Parameter) and not leaf.is_sparse and leaf.untyped_storage().nbytes()
+                if type(leaf) in (Tensor, nn.Parameter) and not leaf.is_sparse and leaf.untyped_storage().nbytes()  # type: ignore[attr-defined]
             }
 
     def _before_update(self, optimizer: Any, args: Any, kwargs: Any) -> Any:
@@ -163,7 +163,7 @@ class Steps:
         if not used:
             leaves = list(self._leaves.values())
             leaves = [one for one in leaves if isinstance(one, nn.Parameter)] or leaves
-            of_model = [] if self._model is None else list(self._model.parameters())
+            of_model: list[Tensor] = [] if self._model is None else list(self._model.parameters())
             return of_model if set(map(id, leaves)) <= set(map(id, of_model)) else leaves
         return list({id(one): one for ones in used for one in ones}.values())
 

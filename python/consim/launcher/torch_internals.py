@@ -15,7 +15,7 @@ from typing import Any
 import torch
 import torch._dynamo  # optimizers import it; doing so before the fork saves each rank seconds and over 100 MB
 import torch.distributed as dist
-from torch.utils._python_dispatch import _disable_current_modes
+from torch.utils._python_dispatch import _disable_current_modes  # type: ignore[attr-defined]
 from torch.utils.data.dataloader import _BaseDataLoaderIter
 
 BACKENDS = ("gloo", "nccl")
@@ -74,7 +74,7 @@ class ProcessGroup(dist.ProcessGroup):
             setattr(cls, former, getattr(cls, name))
 
     def __init__(self, store: Any, rank: int, size: int, name: str) -> None:
-        super().__init__(rank, size)
+        super().__init__(rank, size)  # type: ignore[call-arg]
         self._store, self._name, self._description = store, name, ""
 
     def getBackendName(self) -> str:
@@ -104,7 +104,7 @@ class ProcessGroup(dist.ProcessGroup):
 
 def register_backends(make: Callable[[str, tuple[int, ...], Any], ProcessGroup]) -> None:
     """Makes new groups with `make(group name, global ranks, store)`."""
-    c10d = dist.distributed_c10d
+    c10d: Any = dist.distributed_c10d
 
     def create(options: Any, backend_options: Any) -> ProcessGroup:
         ranks = tuple(options.global_ranks_in_group or range(options.group_size))
@@ -117,18 +117,18 @@ def register_backends(make: Callable[[str, tuple[int, ...], Any], ProcessGroup])
             c10d._world.pg_map[group] = given["backend"], store  # for get_backend
         return group, store
 
-    dist.Backend.register_backend(_BACKEND, create, extended_api=True, devices=["cpu", "cuda"])
+    dist.Backend.register_backend(_BACKEND, create, extended_api=True, devices=["cpu", "cuda"])  # type: ignore[call-arg]
     wrap(c10d, "_new_process_group_helper", new_group)
     vars(c10d)["_maybe_attach_flight_recorder"] = lambda *args, **kwargs: None  # it needs a C++ backend
 
 
 def is_in_backward() -> bool:
-    return bool(torch._C._current_graph_task_id() != -1)
+    return bool(torch._C._current_graph_task_id() != -1)  # type: ignore[attr-defined]
 
 
 def before_end_of_backward(callback: Callable[[], Any]) -> None:
     """Calls back after the last gradient, or at once if that is already computed. Needs a running backward pass."""
-    if torch._C._current_autograd_node() is not None:
+    if torch._C._current_autograd_node() is not None:  # type: ignore[attr-defined]
         torch.autograd.Variable._execution_engine.queue_callback(callback)
     elif is_in_backward():
         callback()
@@ -136,13 +136,13 @@ def before_end_of_backward(callback: Callable[[], Any]) -> None:
 
 def is_moving_gradients() -> bool:
     """Whether the backward pass is storing a parameter's gradient, or has computed all of them."""
-    node = torch._C._current_autograd_node()
+    node = torch._C._current_autograd_node()  # type: ignore[attr-defined]
     return is_in_backward() if node is None else hasattr(node, "variable")
 
 
 def is_inferring_shapes() -> bool:
     """Whether operators run on fake tensors, as when a DTensor plans its sharding."""
-    return torch._C._get_dispatch_mode(torch._C._TorchDispatchModeKey.FAKE) is not None
+    return torch._C._get_dispatch_mode(torch._C._TorchDispatchModeKey.FAKE) is not None  # type: ignore[attr-defined]
 
 
 def is_preparing_pipeline() -> bool:
@@ -171,4 +171,4 @@ def leave_modes() -> None:
     """Stops counting operators for good, in a forked child."""
     with contextlib.suppress(RuntimeError):
         while torch._C._len_torch_dispatch_stack():
-            torch._C._pop_torch_dispatch_stack(None)
+            torch._C._pop_torch_dispatch_stack(None)  # type: ignore[call-arg]

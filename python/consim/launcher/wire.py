@@ -27,7 +27,7 @@ class Spec(NamedTuple):
 
     @property
     def bytes(self) -> int:
-        return int(self.shape.numel() * self.dtype.itemsize)
+        return int(self.shape.numel() * self.dtype.itemsize)  # type: ignore[attr-defined]
 
     def __str__(self) -> str:
         return f"{str(self.dtype).removeprefix('torch.')}{list(self.shape)}"
@@ -43,7 +43,7 @@ class Block(NamedTuple):
     def of(tensor: torch.Tensor) -> Block:
         if tensor.layout != torch.strided:
             raise NotImplementedError("consim launch can't send sparse tensors; use to_dense(), or sparse=False")
-        dense = (tensor if tensor.is_cpu else tensor.cpu()).detach().resolve_conj().resolve_neg().contiguous()
+        dense = (tensor if tensor.is_cpu else tensor.cpu()).detach().resolve_conj().resolve_neg().contiguous()  # type: ignore[attr-defined]
         flat = dense.as_strided([dense.numel()], [1])
         return Block(Spec(tensor.dtype, tensor.shape), flat.view(torch.uint8).numpy())
 

@@ -13,7 +13,7 @@ from typing import Any
 import torch
 import torch.distributed as dist
 from torch import Tensor, nn
-from torch.distributed import device_mesh, fsdp, pipelining
+from torch.distributed import device_mesh, fsdp, pipelining  # type: ignore[attr-defined]
 
 from consim.launcher.clock import Clock, Globals, replace_for_own_code
 from consim.launcher.torch_internals import allow_sync_batch_norm_on_cpu, wrap, wrap_everywhere
@@ -24,7 +24,7 @@ _NAME, _MEMORY = "simulated GPU", 16 << 30
 def install(clock: Clock, actual: Callable[[Any], Any], imported: Globals) -> None:
     """`actual` maps a device to the one that replaces it."""
     stream, cpu = _Stream(clock), torch.device("cpu")
-    constants = {
+    constants: dict[str, Any] = {
         **dict.fromkeys(["memory_allocated", "max_memory_allocated", "memory_reserved", "max_memory_reserved"], 0),
         **dict.fromkeys(["current_stream", "default_stream"], stream),
         **dict.fromkeys(["get_device_name", "memory_summary"], _NAME),
