@@ -17,7 +17,8 @@ if TYPE_CHECKING:
     from consim.built_in import dataset, network
     from consim.callbacks import Callback, EarlyStopping
     from consim.estimates import Estimate, estimate
-    from consim.launcher import LaunchError, launch, log
+    from consim.launcher import LaunchError, log
+    from consim.launches import launch
     from consim.results import Result, open_result
     from consim.rule import Exchange, Message, Outbox, Rule, Step, Variable
     from consim.runs import run
@@ -58,7 +59,8 @@ _MODULES = {
     "built_in": ("dataset", "network"),
     "callbacks": ("Callback", "EarlyStopping"),
     "estimates": ("Estimate", "estimate"),
-    "launcher": ("LaunchError", "launch", "log"),
+    "launcher": ("LaunchError", "log"),
+    "launches": ("launch",),
     "results": ("Result", "open_result"),
     "rule": ("Exchange", "Message", "Outbox", "Rule", "Step", "Variable"),
     "runs": ("run",),

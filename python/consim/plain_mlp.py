@@ -78,10 +78,8 @@ def _layers(module: Any) -> Iterator[tuple[str, Any]]:
 
 def _label_smoothing(loss: Any) -> float | None:
     """Returns None unless the loss is an unweighted mean cross-entropy."""
-    from consim.built_in import Loss  # which imports this module
-
     if type(loss) is nn.CrossEntropyLoss and _is_unchanged(loss):
         return loss.label_smoothing if loss.weight is None and loss.ignore_index < 0 else None
-    if type(loss) is Loss:
+    if (type(loss).__module__, type(loss).__name__) == ("consim.built_in", "Loss"):  # that module imports this one
         return loss.label_smoothing
     return 0.0 if loss is F.cross_entropy else None

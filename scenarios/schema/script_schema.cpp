@@ -89,7 +89,7 @@ Format<ScriptConfig> script_format() {
       .add(&ScriptConfig::path, optional(path("the path of a file"), "none"),
            {.name = "path", .doc = "the Python script that each rank runs"})
       .add(&ScriptConfig::module, optional(any_text(), "none"),
-           {.name = "module", .doc = "a module to run instead, as with `python -m`"})
+           {.name = "module", .doc = "an importable module to run instead of a file"})
       .add(&ScriptConfig::function, optional(any_text(), "none"),
            {.name = "function", .doc = "the name of the function, which `consim.launch` sets"})
       .add(&ScriptConfig::arguments, list_of(any_text()),

@@ -85,7 +85,7 @@ class Metrics(unittest.TestCase):
             return {"loss": F.cross_entropy(logits, batch[1]), "logits": logits}
 
         keys = {"run.evaluate_local_models": "always", "cluster.step_time": ["1 ms", "1 ms", "1 ms", "9 ms"]}
-        own = {"metrics": METRICS, "set": keys}
+        own = {"metrics": METRICS, "set": keys, "kernels": False}  # a step function can't use the MLP's kernel
         expected = run(**own).evaluations
         for name, result in {
             "threads": run(**own, threads=3),

@@ -31,7 +31,8 @@ def cycle_in(sources: Mapping[str, str]) -> list[str]:
 
 class Imports(unittest.TestCase):
     def test_the_package_has_no_import_cycle(self):
-        sources = {path.stem: path.read_text(encoding="utf-8") for path in PACKAGE.glob("*.py")}
+        names = {path: ".".join(path.relative_to(PACKAGE).with_suffix("").parts) for path in PACKAGE.rglob("*.py")}
+        sources = {name: path.read_text(encoding="utf-8") for path, name in names.items()}
         self.assertIn("training", sources)
         self.assertEqual(cycle_in(sources), [])
 

@@ -15,16 +15,14 @@ from __future__ import annotations
 import contextvars
 import dataclasses
 import functools
-import os
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, SupportsFloat
 
 from consim import _engine
 
 if TYPE_CHECKING:
     from consim.results import Result
-    from consim.runs import Scenario
 
 OLDEST_PYTORCH = (2, 8)
 
@@ -47,69 +45,8 @@ class Function:
     returned: dict[int, Any] = dataclasses.field(default_factory=dict)
 
 
-_function: contextvars.ContextVar[Function | None] = contextvars.ContextVar("function", default=None)
+launched_function: contextvars.ContextVar[Function | None] = contextvars.ContextVar("function", default=None)
 log_handler: Callable[[Mapping[str, Any]], None] | None = None  # set in the processes of a launched program
-
-
-def launch(
-    program: Callable[..., Any] | str | os.PathLike[str],
-    scenario: Scenario,
-    *,
-    args: Sequence[Any] = (),
-    set: Mapping[str, Any] | None = None,
-    output: str | os.PathLike[str] | None = None,
-    overwrite: bool = False,
-) -> Result:
-    """Runs a `torch.distributed` program on a simulated cluster, in place of `torchrun`.
-
-    Args:
-        program: A function, or the path of a script. Each rank runs it in a process of its own, with the environment
-            variables of `torchrun`. It must call `torch.distributed.init_process_group`.
-        scenario: A scenario file or dict with `topology.nodes`, and optionally `cluster` and `output`.
-        args: The arguments of the function, or the command-line arguments of the script.
-        set: Scenario keys to override, such as `{"cluster.network.bandwidth": "1 Gbit/s"}`.
-        output: Path of the result file. By default, a temporary file that is deleted with the returned object.
-        overwrite: Replace an existing result.
-
-    Returns:
-        The result. For a function, `summary["return_values"]` lists what it returned in each rank.
-
-    Raises:
-        InputError: An argument or scenario key is invalid, or PyTorch is too old.
-        LaunchError: A rank failed, or the ranks deadlocked.
-
-    Example:
-        >>> import torch, torch.distributed as dist
-        >>> def count_ranks():
-        ...     dist.init_process_group("gloo")
-        ...     dist.all_reduce(total := torch.ones(1))
-        ...     return total.item()
-        >>> consim.launch(count_ranks, {"topology": {"nodes": 2}}).summary["return_values"]
-        [2.0, 2.0]
-    """
-    from consim import runs
-
-    if isinstance(args, (str, bytes, Mapping)):
-        raise _engine.InputError(f"args: found {type(args).__name__}; expected a list with one entry per argument")
-    function, keys = None, dict(set or {})
-    if callable(program):
-        function = Function(functools.partial(program, *args))
-        keys["script.function"] = getattr(function.call.func, "__qualname__", type(program).__name__)
-    elif isinstance(program, (str, os.PathLike)) and not callable(scenario):
-        keys["script.path"] = os.path.abspath(program)
-        keys.update({"script.arguments": [str(one) for one in args]} if args else {})
-    else:
-        raise _engine.InputError("program: expected a function or a script, followed by the scenario")
-    token = _function.set(function)
-    try:
-        result = runs.run(scenario, set=keys, output=output, overwrite=overwrite, progress=False)
-    except KeyboardInterrupt:
-        raise KeyboardInterrupt from None  # without the advice to resume
-    finally:
-        _function.reset(token)
-    if function:
-        result.summary["return_values"] = [function.returned.get(rank) for rank in range(result.summary["nodes"])]
-    return result
 
 
 def log(**values: SupportsFloat) -> None:
@@ -135,7 +72,7 @@ def execute(run: _engine.ScriptRun) -> None:
     """Runs the ranks of a scenario with a script, and closes its result. The engine calls this function."""
     from consim.program import import_torch
 
-    torch, settings, function = import_torch(), run.settings(), _function.get()
+    torch, settings, function = import_torch(), run.settings(), launched_function.get()
     if tuple(map(int, torch.__version__.split(".")[:2])) < OLDEST_PYTORCH or not torch.distributed.is_available():
         oldest = ".".join(map(str, OLDEST_PYTORCH))
         raise _engine.InputError(f"launch needs PyTorch {oldest} or newer with distributed; found {torch.__version__}")
