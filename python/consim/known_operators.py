@@ -47,6 +47,7 @@ def is_limited_by_memory(operator: Any) -> bool:
     """Whether the operator is known to do a few floating-point operations for each element, at most."""
     namespace, _, name = operator._schema.name.partition("::")
     tagged = any(tag.name in ("pointwise", "reduction", "view_copy") for tag in operator.tags)
+    tagged |= namespace == "fsdp"  # its operators only copy
     return tagged or (namespace == "aten" and (name.startswith(_OF_OPTIMIZERS) or _stem(name) in _KNOWN))
 
 
