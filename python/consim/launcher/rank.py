@@ -9,6 +9,7 @@ import os
 import sys
 import sysconfig
 import threading
+import time
 from collections.abc import Hashable, Sequence
 from types import FrameType
 from typing import TYPE_CHECKING, Any, NoReturn
@@ -81,15 +82,15 @@ class Rank:
             self._polled.clear()
         try:
             wire.send(self.connection, (computed, name, arguments))
-        except ConnectionError:  # the coordinator was killed
-            os._exit(1)
+        except ConnectionError:
+            _leave()
 
     def ask(self, name: str, *arguments: Any) -> Any:
         self.tell(name, *arguments)
         try:
             return wire.receive(self.connection)[0]
         except ConnectionError:
-            os._exit(1)
+            _leave()
 
     def note(self, text: str) -> None:
         if text not in self._notes and self.is_its_thread():
@@ -143,6 +144,12 @@ class Rank:
         for work in list(self.pending.values()):
             if work.kind == "collective":
                 work.wait()
+
+
+def _leave() -> NoReturn:
+    """Exits without the coordinator. If that was interrupted, a KeyboardInterrupt is on its way and comes first."""
+    time.sleep(1)
+    os._exit(1)
 
 
 def _span(tensor: torch.Tensor) -> tuple[int, int]:
