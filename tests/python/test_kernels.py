@@ -68,6 +68,7 @@ class Runs(unittest.TestCase):
         with mock.patch.object(plain_mlp.PlainMlp, "gradient", None), mock.patch.object(kernels, "Kernels", None):
             plain = consim.run(SCENARIO, **task, kernels=False)
         self.assertEqual(one.summary["trajectory_hash"], two.summary["trajectory_hash"])
+        # Winograd's method loses two of float32's seven digits, and the errors of four steps add up.
         torch.testing.assert_close(one.state_dict(), plain.state_dict(), rtol=1e-4, atol=1e-5)
         return one.summary["trajectory_hash"] != plain.summary["trajectory_hash"]
 
@@ -108,7 +109,7 @@ class Runs(unittest.TestCase):
     def test_the_built_in_mlp_trains_as_without_them(self):
         keys = {"workload.dataset": "digits", "workload.model": "mlp", "workload.augment": True}
         fast, plain = (consim.run(SCENARIO, set=keys, kernels=flag).steps for flag in (True, False))
-        for column in ("train_loss", "gradient_norm"):
+        for column in ("train_loss", "gradient_norm"):  # the kernel sums in another order, in float32
             torch.testing.assert_close(fast[column].tolist(), plain[column].tolist(), rtol=1e-5, atol=0)
 
     def test_a_run_without_a_model_says_that_the_argument_has_no_effect(self):

@@ -181,6 +181,7 @@ class Training(unittest.TestCase):
             for column in ("train_loss", "consensus_distance", "parameter_norm"):  # to float32's rounding
                 assert_allclose(found[column], expected[column], rtol=1e-4, atol=1e-7, err_msg=f"{kind} {column}")
             for column in ("simulated_time", "bytes_sent"):  # DDP sets itself up in the first two steps
+                # Each part of a step is rounded to a nanosecond.
                 assert_allclose(found[column].diff()[2:], expected[column].diff()[2:], rtol=1e-6, err_msg=kind)
 
     def test_counted_operators_take_as_long_as_in_a_built_in_run(self):
@@ -256,7 +257,7 @@ class Training(unittest.TestCase):
         torch.testing.assert_close(found, normalized(nn.BatchNorm1d(2), x))
 
     def test_large_models_are_sketched_and_say_so(self):
-        for width, tolerance in ((100, 1e-12), (1100, 0.01)):  # 3.6 standard errors
+        for width, tolerance in ((100, 1e-12), (1100, 0.01)):  # float64's rounding; 3.6 standard errors
             result = launch(lambda rank, width=width: train(nn.Linear(width, 1000), 1), nodes=2)
             assert_allclose(result.steps.consensus_distance, distance(result.summary["return_values"]), rtol=tolerance)
             self.assertEqual("sketches" in result.attributes["script_notes"], width > 1000)
