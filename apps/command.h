@@ -41,6 +41,7 @@ Command estimate_command(CLI::App& program);
 Command topology_command(CLI::App& program);
 Command info_command(CLI::App& program);
 Command profile_command(CLI::App& program);
+Command benchmark_command(CLI::App& program);
 Command calibrate_command(CLI::App& program);
 Command diff_command(CLI::App& program);
 Command watch_command(CLI::App& program);

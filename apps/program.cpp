@@ -141,7 +141,7 @@ std::vector<Command> all_commands(CLI::App& program, const std::vector<std::stri
         export_command(program)}},
       {"Inspect and calibrate",
        {topology_command(program), profile_command(program), calibrate_command(program),
-        list_command(program), data_command(program)}},
+        benchmark_command(program), list_command(program), data_command(program)}},
       {"Set up and repair",
        {completion_command(program), schema_command(program), repair_command(program)}},
       {"", {complete_command(program)}}};  // hidden

@@ -20,6 +20,8 @@ struct OwnProgram {
   /// Loads PyTorch once and forks, which saves each run that trains a model seconds. Returns as
   /// fork(2) does; −1 declines. May be null.
   int (*fork_with_pytorch)() = nullptr;
+  /// Runs `consim benchmark` and returns whether its checks pass. Null in the native build.
+  bool (*benchmark)(const std::string& device, int nodes, int steps) = nullptr;
 };
 
 /// Returns the command with which a batch starts its runs. Set it before run_program() if `consim`

@@ -7,6 +7,7 @@
 #include "base/random.h"
 #include "models/draws.h"
 #include "models/model_learner.h"
+#include "sim/learning/backend.h"
 
 namespace consim::models {
 
@@ -121,6 +122,11 @@ class ClientLearner final : public sim::Learner, public EarlierReleases {
   std::string device() const override { return learner_->device(); }
   std::unique_ptr<sim::LearnerWorker> make_worker() const override {
     return std::make_unique<ClientWorker>(learner_->make_worker(), sampler_);
+  }
+  std::shared_ptr<sim::Backend> make_backend(sim::Store& store,
+                                             const sim::BackendOptions& options) const override {
+    const auto client = [this](BatchPlace place) { return sampler_.client(place); };
+    return learner_->make_backend(store, {options.is_synchronous, client});
   }
 
  private:

@@ -408,7 +408,9 @@ std::unique_ptr<sim::Swarm> make_swarm(const Scenario& scenario, const Assembly&
               scenario.run.scratch ? sim::Storage{*scenario.run.scratch, true} : sim::Storage{},
           .clients = std::move(states),
           .in_lock_step = attacks_in_lock_step(scenario),
-          .clip_after_average = scenario.optimizer.clip_after_average});
+          .clip_after_average = scenario.optimizer.clip_after_average,
+          .is_synchronous =
+              !sim::is_asynchronous(sim::rule_of(parts.phases.front().algorithm.rule)->mixing())});
 }
 
 }  // namespace consim::run

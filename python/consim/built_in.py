@@ -13,6 +13,7 @@ from torch import Tensor, nn
 from torch.nn import functional as F
 
 from consim import _engine, batches, networks, torch_state
+from consim.built_in_loss import Loss
 from consim.given_data import samples_of
 from consim.samples import NO_TARGET, Inputs, Place, Samples
 from consim.training import Task
@@ -133,21 +134,6 @@ def _make(shape: Sequence[int], outputs: int, keys: Mapping[str, Any]) -> nn.Mod
         return networks.make(shape=shape, outputs=outputs, **keys)
     except ValueError as error:
         raise _engine.InputError(f"model: {error}") from None
-
-
-class Loss:
-    """The loss of built-in models, with the formulas of models/loss.h. Evaluations report it without smoothing."""
-
-    def __init__(self, label_smoothing: float | None) -> None:
-        """`label_smoothing` is None for the squared error."""
-        self.label_smoothing = label_smoothing
-
-    def __call__(self, outputs: Tensor, targets: Tensor) -> Tensor:
-        outputs = outputs.float()
-        if self.label_smoothing is None:
-            return F.mse_loss(outputs, targets)
-        smoothing = self.label_smoothing if torch.is_grad_enabled() else 0.0
-        return F.cross_entropy(outputs.flatten(0, -2), targets.flatten(), label_smoothing=smoothing)
 
 
 class BuiltInTask(Task):

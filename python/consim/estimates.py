@@ -61,6 +61,7 @@ def estimate(
     threads: int | None = None,
     processes: int | None = None,
     device: str = "cpu",
+    backend: str = "auto",
     kernels: bool = True,
 ) -> Estimate:
     """Predicts the time, memory and disk space of `consim.run` with the same arguments.
@@ -86,6 +87,7 @@ def estimate(
         set: Scenario keys to override.
         threads: The number of threads that compute gradients; by default one per available core.
         processes: The number of worker processes.
+        backend: Where the nodes' state is kept, as for `consim.run`.
         kernels: Use consim's faster CPU kernels, as for `consim.run`.
         device: The device that computes gradients. Its own memory isn't estimated.
 

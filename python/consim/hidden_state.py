@@ -149,7 +149,7 @@ def _replay(
     replica: Replica, rows: Rows, steps: list[Step], between: Callable[[Change], None] | None = None
 ) -> _Replay:
     """Runs steps at the same parameters, and calls `between` with each change that a row doesn't keep."""
-    gradient = numpy.empty_like(rows.parameters)
+    gradient = numpy.empty(len(rows.parameters), numpy.float32)
     with replica.loaded(rows):
         for step in steps:
             replica.clear_gradients()

@@ -7,14 +7,16 @@ including second derivatives. Only the thread within `with Kernels():` is affect
 from __future__ import annotations
 
 import functools
+import types
 from typing import Any
 
 import torch
 from torch import Tensor, nn
 from torch.nn import functional as F
 
-from consim import _engine
+from consim import _engine, networks
 
+_HOOKS = ("_forward_hooks", "_forward_pre_hooks", "_backward_hooks", "_backward_pre_hooks")
 _LAST = torch.channels_last
 _FEWEST_ELEMENTS = 1 << 14  # of a normalized tensor; below this, the call costs more than it saves
 _FEWEST_ROWS, _FEWEST_WEIGHTS = 256, 1 << 14  # likewise for a linear layer
@@ -33,7 +35,16 @@ def suit(model: nn.Module) -> bool:
     return has_layers and not is_compiled and _saved_tensor_hooks is not None
 
 
+def is_unchanged(module: nn.Module) -> bool:
+    """Whether calling the module runs only its class's own code."""
+    hooks = (getattr(module, name, None) or getattr(nn.modules.module, f"_global{name}", None) for name in _HOOKS)
+    is_original = type(module).forward.__module__ == type(module).__module__ and "forward" not in vars(module)
+    return is_original and not any(hooks)
+
+
 class Kernels(torch.overrides.TorchFunctionMode):
+    fuses_blocks = True
+
     def __torch_function__(self, function: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
         kwargs = kwargs or {}
         replacement = None if torch.compiler.is_compiling() else _REPLACEMENTS.get(function)  # type: ignore[attr-defined]
@@ -145,32 +156,59 @@ def _can_normalize(x: Any, *vectors: Any) -> bool:
 def _batch_norm(x: Any, *running: Any, weight: Any, bias: Any, training: bool, momentum: Any, eps: float) -> Any:
     tracked = () if running[0] is None and running[1] is None else running
     if training and eps > 0 and _can_normalize(x, weight, bias, *tracked):
-        return _Norm.apply(x, weight, bias, (0, eps, running, momentum))
+        return _Norm.apply(x, weight, bias, None, (0, eps, False, running, momentum))
 
 
 def _group_norm(x: Any, groups: int, *, weight: Any, bias: Any, eps: float) -> Any:
     if _can_normalize(x, weight, bias) and groups > 0 and x.shape[1] % groups == 0:
-        return _Norm.apply(x, weight, bias, (groups, eps, (None, None), 0))
+        return _Norm.apply(x, weight, bias, None, (groups, eps, False, (None, None), 0))
+
+
+def _residual_block(block: Any, x: Tensor) -> Tensor:
+    """The basic block of the built-in ResNets, with its addition and ReLUs in the passes of batch norm."""
+    y = _layers(x, block.conv1, block.bn1, block.relu)
+    if block.is_projected:
+        with Kernels():
+            x = block.shortcut(networks._arranged_for_projection(x))
+    return _layers(y, block.conv2, block.bn2, block.relu, x)
+
+
+def _layers(x: Tensor, conv: Any, norm: Any, relu: Any, shortcut: Any = None) -> Any:
+    """Returns relu(norm(conv(x)) + shortcut), for any modules."""
+    with Kernels():
+        x = conv(x)
+    if (type(norm), type(relu)) == (nn.BatchNorm2d, nn.ReLU) and is_unchanged(norm) and is_unchanged(relu):
+        weight, bias, running = norm.weight, norm.bias, (norm.running_mean, norm.running_var)
+        is_usual = norm.training and norm.track_running_stats and norm.momentum is not None and norm.eps > 0
+        fits = shortcut is None or (_can_normalize(shortcut) and shortcut.shape == x.shape)
+        if is_usual and fits and _can_normalize(x, weight, bias, *running):
+            norm.num_batches_tracked.add_(1)
+            return _Norm.apply(x, weight, bias, shortcut, (0, norm.eps, True, running, norm.momentum))
+    with Kernels():
+        return relu(norm(x) if shortcut is None else norm(x).add_(shortcut))
 
 
 class _Norm(torch.autograd.Function):
     @staticmethod
-    def forward(context: Any, x: Tensor, weight: Tensor, bias: Tensor, options: Any) -> Tensor:
-        groups, eps, running, momentum = context.options = options
-        context.kernel = _engine.NormKernel(tuple(x.shape), groups, eps)
+    def forward(context: Any, x: Tensor, weight: Tensor, bias: Tensor, shortcut: Any, options: Any) -> Tensor:
+        groups, eps, has_relu, running, momentum = context.options = options
+        context.kernel = _engine.NormKernel(tuple(x.shape), groups, eps, has_relu)
         y, moments = torch.empty_like(x), _empty(x.shape[0] if groups else 1, 2, x.shape[1])
-        _call(context.kernel.forward, [x, y, weight, bias, moments, *running], float(momentum))
-        context.save_for_backward(x, weight, moments)
+        _call(context.kernel.forward, [x, shortcut, y, weight, bias, moments, *running], float(momentum))
+        context.save_for_backward(x, y if has_relu else x, weight, moments)
         return y
 
     @staticmethod
     def backward(context: Any, *gradients: Tensor) -> Any:
-        (x, weight, moments), (dy,) = context.saved_tensors, gradients
+        (x, y, weight, moments), (dy,), has_shortcut = context.saved_tensors, gradients, context.needs_input_grad[3]
         if not _is_first_derivative(dy):
-            return *_norm_gradients(x, weight, dy, *context.options[:2]), None
+            groups, eps, has_relu = context.options[:3]
+            d = dy * (y > 0) if has_relu else dy
+            return *_norm_gradients(x, weight, d, groups, eps), d if has_shortcut else None, None
         dy, dx, of_parameters = dy.contiguous(memory_format=_LAST), torch.empty_like(x), _empty(2, x.shape[1])
-        _call(context.kernel.backward, [x, dy, dx, weight, moments, of_parameters])
-        return dx, *of_parameters.unbind(), None
+        d = torch.empty_like(x) if has_shortcut else dx
+        _call(context.kernel.backward, [x, y, dy, d, dx, weight, moments, of_parameters])
+        return dx, *of_parameters.unbind(), d if has_shortcut else None, None
 
 
 def _norm_gradients(x: Tensor, weight: Tensor, dy: Tensor, groups: int, eps: float) -> tuple[Tensor, ...]:
@@ -228,7 +266,25 @@ class _Linear(torch.autograd.Function):
         )
 
 
+def _any_linear(*arguments: Any, **named: Any) -> Tensor:
+    result = _linear(*arguments, **named)
+    return F.linear(*arguments, **named) if result is None else result
+
+
+def _with_linear_kernel(function: Any, **others: Any) -> Any:
+    """Returns a copy of a function of torch.nn.functional that calls the kernel, since a mode is off within it."""
+    names = {**function.__globals__, "linear": _any_linear, **others}
+    copy = types.FunctionType(function.__code__, names, None, function.__defaults__, function.__closure__)
+    copy.__kwdefaults__ = function.__kwdefaults__
+    return copy
+
+
 _REPLACEMENTS: dict[Any, Any] = {
+    networks._Block.forward: _residual_block,
+    F.multi_head_attention_forward: _with_linear_kernel(
+        F.multi_head_attention_forward,
+        **{name: _with_linear_kernel(one) for name, one in vars(F).items() if name.startswith("_in_projection")},
+    ),
     F.linear: _linear,
     F.conv2d: _conv2d,
     F.batch_norm: _batch_norm,

@@ -39,6 +39,11 @@ def tensors_in(value: Any) -> Iterator[Tensor]:
         yield from tensors_in(fields)
 
 
+def tensor_of(values: Any) -> Tensor:
+    """Returns a tensor as it is, or a NumPy array as a tensor in the same memory."""
+    return values if isinstance(values, Tensor) else torch.from_numpy(values)
+
+
 def rebuilt(container: Any, parts: Any) -> Any:
     """Returns a container of the same type with other parts."""
     if isinstance(container, collections.defaultdict):

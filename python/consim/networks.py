@@ -13,6 +13,7 @@ from typing import Any
 import torch
 from torch import Tensor, nn
 from torch.nn import functional as F
+from torch.overrides import handle_torch_function, has_torch_function_unary
 
 PADDING, BEGIN, END = 0, 2, 3  # special tokens
 
@@ -161,6 +162,11 @@ def _arranged_for_projection(x: Tensor) -> Tensor:
     return x if x.shape[1] % 8 == 0 else x.contiguous()
 
 
+def _mode_fuses_blocks() -> bool:
+    """Whether the active TorchFunctionMode computes whole blocks, as that of kernels.py does."""
+    return hasattr(torch.overrides._get_current_function_mode(), "fuses_blocks")
+
+
 class _Block(nn.Module):
     def __init__(self, inputs: int, width: int, stride: int, norm: str) -> None:
         super().__init__()
@@ -173,6 +179,9 @@ class _Block(nn.Module):
         self.is_projected = len(self.shortcut) > 0
 
     def forward(self, x: Tensor) -> Tensor:
+        if has_torch_function_unary(None):  # a mode is active; TorchScript omits such a branch
+            if _mode_fuses_blocks():
+                return handle_torch_function(_Block.forward, (), self, x)
         y = self.bn2(self.conv2(self.relu(self.bn1(self.conv1(x)))))
         y += self.shortcut(_arranged_for_projection(x)) if self.is_projected else x
         return self.relu(y)

@@ -27,7 +27,8 @@ _PLAIN = {
 class Archive:
     """Saves and loads the state of newly made optimizers and of their `parameters`."""
 
-    def __init__(self, optimizers: Sequence[Any], parameters: Sequence[Tensor]) -> None:
+    def __init__(self, optimizers: Sequence[Any], parameters: Sequence[Tensor], device: torch.device) -> None:
+        self._device = device
         self._optimizers, self._known = list(optimizers), [*optimizers, *parameters]
         self._places = {id(one): i for i, one in enumerate(self._known)}
         for optimizer in self._optimizers:  # wrappers add the optimizers within them
@@ -41,7 +42,7 @@ class Archive:
         def reference(value: Any) -> Any:
             if id(value) in self._places:
                 return self._places[id(value)]
-            return _packed(value, seen) if isinstance(value, Tensor) else None
+            return _packed(value, seen, self._device) if isinstance(value, Tensor) else None
 
         return self._pickle([vars(one) for one in self._optimizers], reference)
 
@@ -50,7 +51,11 @@ class Archive:
 
         class Unpickler(pickle.Unpickler):
             def persistent_load(self, reference: Any) -> Any:
-                return archive._known[reference] if isinstance(reference, int) else _unpacked(reference, storages)
+                return (
+                    archive._known[reference]
+                    if isinstance(reference, int)
+                    else _unpacked(reference, storages, archive._device)
+                )
 
             def find_class(self, module: str, name: str) -> Any:
                 package = module.partition(".")[0]
@@ -94,19 +99,25 @@ class Archive:
 def memory_of(tensor: Tensor) -> Tensor:
     """Returns the bytes of a tensor's whole storage, which its views share."""
     storage = tensor.untyped_storage() if hasattr(tensor, "untyped_storage") else tensor.storage().untyped()  # type: ignore[attr-defined]
+    if tensor.device.type != "cpu":  # not all devices implement set_
+        return tensor.detach().as_strided([storage.nbytes() // tensor.element_size()], [1], 0).view(torch.uint8)
     return torch.empty(0, dtype=torch.uint8).set_(storage)
 
 
-def _packed(tensor: Tensor, seen: dict[Any, int]) -> tuple[Any, ...]:
+def _packed(tensor: Tensor, seen: dict[Any, int], device: torch.device) -> tuple[Any, ...]:
+    """If the parameters aren't on the CPU, a last entry says whether the tensor is on their device."""
     memory = memory_of(tensor)
     is_new = memory.data_ptr() not in seen
     number = seen.setdefault(memory.data_ptr(), len(seen))
-    content = memory.clone().numpy().tobytes() if is_new else None  # .numpy() would forbid resizing the storage
-    return number, content, tensor.dtype, tuple(tensor.shape), tensor.stride(), tensor.storage_offset()
+    content = memory.to("cpu", copy=True).numpy().tobytes() if is_new else None  # .numpy() forbids resizing a storage
+    place = [] if device.type == "cpu" else [tensor.device.type != "cpu"]
+    return number, content, tensor.dtype, tuple(tensor.shape), tensor.stride(), tensor.storage_offset(), *place
 
 
-def _unpacked(packed: tuple[Any, ...], storages: dict[int, Tensor]) -> Tensor:
-    number, content, dtype, shape, stride, offset = packed
-    if content is not None:  # a clone is aligned as the original was, which can decide how kernels round
-        storages[number] = torch.frombuffer(bytearray(content or bytes(16)), dtype=torch.uint8).clone()
+def _unpacked(packed: tuple[Any, ...], storages: dict[int, Tensor], device: torch.device) -> Tensor:
+    number, content, dtype, shape, stride, offset, *place = packed
+    if content is not None:  # a copy is aligned as the original was, which can decide how kernels round
+        is_on_device = place[0] if place else len(shape) > 0  # torch.optim keeps step counters on the CPU
+        memory = torch.frombuffer(bytearray(content or bytes(16)), dtype=torch.uint8)
+        storages[number] = memory.to(device if is_on_device else "cpu", copy=True)
     return storages[number].view(dtype).as_strided(shape, stride, offset)

@@ -25,7 +25,7 @@ import torch
 from torch import Tensor, nn
 
 from consim import _engine, torch_state
-from consim.nested import tensors_in
+from consim.nested import tensor_of, tensors_in
 from consim.operators import Counter
 from consim.optimizer_state import Archive, memory_of
 
@@ -96,18 +96,25 @@ class Recipe:
 class _Node:
     """One node's optimizers."""
 
-    def __init__(self, recipe: Recipe, shapes: Shapes, row: numpy.ndarray, rate: float) -> None:
+    def __init__(self, recipe: Recipe, shapes: Shapes, row: Tensor, rate: float) -> None:
+        self._device = row.device
         self._shapes, self._sizes = shapes, [math.prod(shape) for _, shape in shapes]
-        self._nothing = [torch.zeros(()).expand(list(shape)) for _, shape in shapes]
-        values = dict(zip((name for name, _ in shapes), self._split(row.copy())))
+        self._nothing = [row.new_zeros(()).expand(list(shape)) for _, shape in shapes]
+        values = dict(zip((name for name, _ in shapes), self._split(row.clone())))
         self.model, self.optimizers = recipe.make(values, rate)
         found = dict(self.model.named_parameters())
         self.parameters = [found.get(name, nn.Parameter(value)) for name, value in values.items()]
         self._unbind()
-        self.archive = Archive(self.optimizers, list(self.model.parameters()))
+        self.archive = Archive(self.optimizers, list(self.model.parameters()), row.device)
 
-    def step(self, row: numpy.ndarray, gradient: numpy.ndarray, idle: Sequence[int] = ()) -> None:
-        """Updates `row` in place. No tensor refers to either array afterwards."""
+    def step(self, row: Any, gradient: Any, idle: Sequence[int] = ()) -> None:
+        """Updates `row` in place. Both are arrays, to which no tensor refers afterwards, or tensors on the device."""
+        if isinstance(row, Tensor) or self._device.type != "cpu":
+            x, g = (tensor_of(one).to(self._device) for one in (row, gradient))
+            self._step(self._split(x), self._split(g), frozenset(idle))
+            self._unbind()
+            tensor_of(row).copy_(x)
+            return
         lent = [row[:], gradient[:]]
         alive = [weakref.ref(one) for one in lent]
         try:
@@ -150,8 +157,8 @@ class _Node:
                 "in; keep a .clone() instead"
             )
 
-    def _split(self, row: numpy.ndarray) -> list[Tensor]:
-        parts = torch.from_numpy(row).split(self._sizes)
+    def _split(self, row: Any) -> list[Tensor]:
+        parts = tensor_of(row).split(self._sizes)
         # A detached view lets go of the row when its data are replaced.
         return [part.view(list(shape)).detach() for part, (_, shape) in zip(parts, self._shapes)]
 
@@ -164,7 +171,10 @@ class Optimizer:
         kernels: How a GPU would run them: "loop", "foreach" or "fused".
         state_bytes: The size of a node's state.
         unknown: Notes on operators whose work is unknown.
+        device: Where the nodes' optimizers run. Trial updates run on the CPU.
     """
+
+    device = torch.device("cpu")
 
     def __init__(
         self,
@@ -206,13 +216,14 @@ class Optimizer:
     def make_node(self, row: numpy.ndarray | None = None) -> _Node:
         """Makes a node's optimizers, for the parameters in `row` or for zeros."""
         size = sum(math.prod(shape) for _, shape in self._shapes)
-        return _Node(self._recipe, self._shapes, numpy.zeros(size, numpy.float32) if row is None else row, self._rate)
+        values = tensor_of(numpy.zeros(size, numpy.float32) if row is None else row)
+        return _Node(self._recipe, self._shapes, values.to(self.device), self._rate)
 
     def run(self, seed: int, work: Callable[[], None], is_random: bool = False) -> None:
         """Runs `work`, with seeded random numbers if the optimizer draws any."""
         with torch_state.plain_modes(self._threads):
-            if self._draws or is_random:
-                with torch_state.seeded(seed):
+            if self._draws or is_random or self.device.type != "cpu":  # draws on a device can't be detected
+                with torch_state.seeded(seed, self.device):
                     work()
             elif torch_state.unseeded(work)[1]:
                 self._note(
@@ -276,7 +287,7 @@ class NodeOptimizers:
         self._optimizer = optimizer
         self._nodes: dict[int, _Node] = {}
 
-    def update(self, place: tuple[int, int], seed: int, rate: float, rows: Any, idle: Sequence[int]) -> None:
+    def update(self, place: tuple[int, int], seed: int, rate: float, idle: Sequence[int], rows: Any) -> None:
         node, step = place
 
         def work() -> None:

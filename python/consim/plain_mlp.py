@@ -15,9 +15,9 @@ from torch import Tensor, nn
 from torch.nn import functional as F
 
 from consim import _engine, networks
+from consim.built_in_loss import Loss
+from consim.kernels import is_unchanged
 from consim.replica import Replica, Rows
-
-_HOOKS = ("_forward_hooks", "_forward_pre_hooks", "_backward_hooks", "_backward_pre_hooks")
 
 
 class PlainMlp:
@@ -51,16 +51,10 @@ class PlainMlp:
         return self.kernel(x.numpy(), y.numpy(), rows.parameters, rows.out) if self._flattens or x.dim() == 2 else None
 
 
-def _is_unchanged(module: nn.Module) -> bool:
-    hooks = (getattr(module, name, None) or getattr(nn.modules.module, f"_global{name}", None) for name in _HOOKS)
-    is_original = type(module).forward.__module__ == type(module).__module__ and "forward" not in vars(module)
-    return is_original and not any(hooks)
-
-
 def _layers(module: Any) -> Iterator[tuple[str, Any]]:
     """Yields the layers in the order of execution, as F (flatten), L (linear), R (ReLU) or ? (anything else)."""
     kind: Any = type(module)
-    if kind not in (nn.Sequential, networks.Mlp, nn.Flatten, nn.Linear, nn.ReLU) or not _is_unchanged(module):
+    if kind not in (nn.Sequential, networks.Mlp, nn.Flatten, nn.Linear, nn.ReLU) or not is_unchanged(module):
         yield "?", module
     elif kind is nn.Sequential:
         for child in module:
@@ -78,8 +72,8 @@ def _layers(module: Any) -> Iterator[tuple[str, Any]]:
 
 def _label_smoothing(loss: Any) -> float | None:
     """Returns None unless the loss is an unweighted mean cross-entropy."""
-    if type(loss) is nn.CrossEntropyLoss and _is_unchanged(loss):
+    if type(loss) is nn.CrossEntropyLoss and is_unchanged(loss):
         return loss.label_smoothing if loss.weight is None and loss.ignore_index < 0 else None
-    if (type(loss).__module__, type(loss).__name__) == ("consim.built_in", "Loss"):  # that module imports this one
+    if type(loss) is Loss:
         return loss.label_smoothing
     return 0.0 if loss is F.cross_entropy else None

@@ -83,7 +83,17 @@ def make_task(data: _engine.Data, model: Mapping[str, Any], *, device: str, **se
     if chosen != "cpu":
         torch_state.state.make_deterministic()
     in_processes = False if torch_state.obstacle_to_processes(chosen) else None
-    return built_in.task(data, model, **settings, device=chosen, in_processes=in_processes)
+    task = built_in.task(data, model, **settings, device=chosen, in_processes=in_processes)
+    task.backend = os.environ.get("CONSIM_BACKEND") or "auto"
+    torch_state.check_backend("CONSIM_BACKEND", task.backend)
+    return task
+
+
+def benchmark(device: str, nodes: int, steps: int) -> bool:
+    import_torch()
+    from consim import device_benchmark
+
+    return device_benchmark.run(device, nodes, steps)
 
 
 def write_script(
@@ -211,6 +221,7 @@ _PARTS = (
     fork_with_pytorch,
     torch_version,
     make_task,
+    benchmark,
     write_script,
     fetch,
     md5_of,

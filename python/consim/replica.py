@@ -17,6 +17,7 @@ from torch import Tensor, nn
 
 from consim import _engine, reach
 from consim.frozen import constant_buffers
+from consim.nested import tensor_of
 from consim.node_state import Form, NodeState
 from consim.snapshot import Change, Contents, Snapshot, position, same_bits
 from consim.state_dicts import LOSS
@@ -25,7 +26,9 @@ _LARGE_ROW, _LARGE_PARAMETER = 1 << 21, 1 << 16  # elements; below these, a hook
 
 
 class Rows(NamedTuple):
-    """Views of a node's rows in the engine's memory, valid during one call."""
+    """Views of a node's rows in the engine's memory, valid during one call.
+
+    For a training step, `parameters` and `out` may instead be tensors on a device other than the CPU."""
 
     parameters: numpy.ndarray
     state: numpy.ndarray
@@ -131,7 +134,7 @@ class Replica:
     @contextlib.contextmanager
     def loaded(self, rows: Rows) -> Iterator[None]:
         """Gives the model a node's parameters and state, and undoes all changes afterwards."""
-        self._loaded = torch.from_numpy(rows.parameters).to(self.device)
+        self._loaded = tensor_of(rows.parameters).to(self.device)
         self._changes = None
         try:
             self.row.copy_(self._loaded)
@@ -220,7 +223,7 @@ class Replica:
 
     def take_gradient(self, out: numpy.ndarray) -> None:
         """Writes the gradient to `out`."""
-        row = torch.from_numpy(out)
+        row = tensor_of(out)
         if self.device.type != "cpu":
             row.copy_(torch.cat([_dense_gradient(one).reshape(-1) for one in self._parameters]))
         elif not self.is_large:

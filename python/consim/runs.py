@@ -68,6 +68,7 @@ def run(
     threads: int | None = None,
     processes: int | None = None,
     device: str = "cpu",
+    backend: str = "auto",
     kernels: bool = True,
     resume: bool = False,
     overwrite: bool = False,
@@ -114,8 +115,10 @@ def run(
             can't be copied, the workers are processes.
         processes: The number of worker processes, for models that spend their time in Python.
         device: The device that computes gradients: `"cpu"`, `"cuda"`, `"cuda:1"`, or `"auto"` for a GPU if available.
-        kernels: Use consim's faster CPU kernels for convolutions, normalization and linear layers. They differ from
-            PyTorch's only in rounding.
+        backend: Where the nodes' state is kept, updated and mixed: `"device"`, `"host"`, or `"auto"` for the device
+            unless it is the CPU. With `"host"`, nodes never share a call of the model.
+        kernels: Use consim's faster CPU kernels, and compute several nodes in one call of a small model. Both change
+            the rounding, and a convolution's exact zeros may become tiny numbers.
         resume: Resume an interrupted run of the same scenario from its checkpoint, or extend a finished run that
             has `output.extendable` to more steps.
         overwrite: Replace an existing result.
@@ -174,7 +177,7 @@ def run(
 def _unused_workers(work: Work, summary: Mapping[str, Any]) -> list[str]:
     """Returns notes on `threads`, `processes` and `device` if the run computes no gradients with PyTorch."""
     given = {"threads": work.threads, "processes": work.processes, "device": str(work.device) != "cpu"}
-    given["kernels"] = not work.kernels
+    given.update(kernels=not work.kernels, backend=work.backend != "auto")
     if summary["timing_only"]:
         cause = "a timing-only run computes no gradients"
     elif summary["is_script"]:
@@ -209,12 +212,17 @@ class Work:
     metrics: Any = None
     callbacks: Any = None
     kernels: bool = True
+    backend: str = "auto"
 
     @staticmethod
     def of(arguments: Mapping[str, Any]) -> Work:
         """Selects its fields from the arguments of `run`, `sweep` or `estimate`."""
         check_callbacks(arguments.get("callbacks"))
+        torch_state.check_backend("backend", arguments["backend"])
         return Work(**{field.name: arguments.get(field.name) for field in dataclasses.fields(Work)})  # type: ignore[arg-type]
+
+    def configure(self, task: Task) -> None:
+        task.threads, task.allows_kernels, task.backend = self.workers, bool(self.kernels), self.backend
 
     @property
     def workers(self) -> int:
@@ -243,7 +251,7 @@ def execute(
 
             settings["device"] = prepare_pytorch()
             tasks.append(built_in.task(data, model, **settings, in_processes=_in_processes(work)))
-            tasks[-1].threads, tasks[-1].allows_kernels = work.workers, bool(work.kernels)
+            work.configure(tasks[-1])
             return tasks[-1]
 
         def alone(seed: int) -> contextlib.AbstractContextManager[None]:
@@ -253,7 +261,7 @@ def execute(
         if work.model is not None:
             prepare_pytorch()
             tasks.append(task_of(work))
-            tasks[0].threads, tasks[0].allows_kernels = work.workers, bool(work.kernels)
+            work.configure(tasks[0])
             kept.callback(tasks[0].close)
         elif rule is not None and "torch" in sys.modules:  # for `Outbox.call`
             kept.enter_context(torch_state.state.kept())

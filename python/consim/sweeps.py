@@ -88,6 +88,7 @@ def sweep(
     threads: int | None = None,
     processes: int | None = None,
     device: str = "cpu",
+    backend: str = "auto",
     kernels: bool = True,
     version: str | None = None,
 ) -> Sweep:
@@ -121,6 +122,7 @@ def sweep(
         rule: A custom algorithm, as for `consim.run`.
         threads: The number of workers per run.
         processes: The number of worker processes per run.
+        backend: Where the nodes' state is kept, as for `consim.run`.
         kernels: Use consim's faster CPU kernels, as for `consim.run`.
         device: The device that computes gradients.
         version: A label for the model, loss, data and rule, which replaces their fingerprints when results are reused.

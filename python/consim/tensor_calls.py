@@ -17,6 +17,7 @@ from torch import Tensor
 
 from consim import _engine, torch_state
 from consim.nested import tensors_in
+from consim.snapshot import same_bits
 
 Shapes = Sequence[tuple[str, Sequence[int]]]
 
@@ -31,30 +32,38 @@ class Call:
             raise TypeError(f"out.call takes a function, not {type(function).__name__}")
         self._function, self._step, self._seed, self.by_name = function, step, seed, by_name
         self._place = 2 if inspect.ismethod(function) else 1  # of the first tensor among its parameters
-        self._name = getattr(function, "__name__", type(function).__name__)
+        self.name = getattr(function, "__name__", type(function).__name__)
 
     def __call__(self, inputs: list[numpy.ndarray], outputs: list[numpy.ndarray], shapes: Shapes) -> None:
         """`inputs` are the rows that it reads, and the previous values of `outputs`. An empty row stands for zeros."""
-        code = getattr(self._function, "__code__", type(self._function))
-        with torch_state.plain_modes(threads=1), torch.no_grad():
-            if _draws.get(code) is False:
-                if not torch_state.unseeded(lambda: self._run(inputs, outputs, shapes))[1]:
-                    return
-            with torch_state.seeded(self._seed):
-                before = torch_state.generator_states()
-                self._run(inputs, outputs, shapes)
-                _draws[code] = _draws.get(code) or torch_state.generator_states() != before
+        given = [torch.from_numpy(one if one.size else numpy.zeros_like(outputs[0])) for one in inputs]
+        for row, out in zip(self.results(given, len(outputs), shapes), outputs):
+            out[:] = row.numpy()
 
-    def _run(self, inputs: list[numpy.ndarray], outputs: list[numpy.ndarray], shapes: Shapes) -> None:
-        rows = [torch.from_numpy(one.copy() if one.size else numpy.zeros_like(outputs[0])) for one in inputs]
+    def results(self, inputs: list[Tensor], writes: int, shapes: Shapes) -> list[Tensor]:
+        """Returns the new values of the last `writes` inputs, on their device."""
+        code, device = getattr(self._function, "__code__", type(self._function)), inputs[0].device
+        with torch_state.plain_modes(threads=1), torch.no_grad():
+            if _draws.get(code) is False and device.type == "cpu":
+                results, drew = torch_state.unseeded(lambda: self._run(inputs, writes, shapes))
+                if not drew:
+                    return results
+            with torch_state.seeded(self._seed, device):
+                before = torch_state.generator_states()
+                results = self._run(inputs, writes, shapes)
+                _draws[code] = _draws.get(code) or torch_state.generator_states() != before
+        return results
+
+    def _run(self, inputs: list[Tensor], writes: int, shapes: Shapes) -> list[Tensor]:
+        rows = [one.clone() for one in inputs]
         arguments = [_by_name(row, shapes) if self.by_name else row[:] for row in rows]
         addresses = [one.data_ptr() for one in tensors_in(arguments)]
         returned = self._function(self._step, *arguments)
-        reads = len(inputs) - len(outputs)
+        reads = len(inputs) - writes
         for k in range(reads, len(inputs)):
             if rows[k]._version == 0 and (name := _rebound(getattr(self._function, "__code__", None), self._place + k)):
                 warnings.warn(
-                    f"rule: the function {self._name} of out.call assigns to {name}, which changes no variable; "
+                    f"rule: the function {self.name} of out.call assigns to {name}, which changes no variable; "
                     f"use {name}.copy_(…)",
                     stacklevel=1,
                 )
@@ -63,13 +72,12 @@ class Call:
         if not set(map(id, tensors_in(returned))) <= set(map(id, tensors_in(arguments[reads:]))):
             self._fail("returns a tensor, which would be lost; change those of writes in place, as with .copy_(…)")
         for k, (row, given) in enumerate(zip(rows[:reads], inputs)):
-            if (_bits(row.numpy()) != (_bits(given) if given.size else 0)).any():
+            if not same_bits(row, given):
                 self._fail(f"changes reads[{k}]; list that variable in writes instead")
-        for row, out in zip(rows[reads:], outputs):
-            out[:] = row.numpy()
+        return rows[reads:]
 
     def _fail(self, problem: str) -> None:
-        raise _engine.InputError(f"rule: the function {self._name} of out.call {problem}")
+        raise _engine.InputError(f"rule: the function {self.name} of out.call {problem}")
 
 
 @functools.cache
@@ -89,7 +97,3 @@ def _rebound(code: types.CodeType | None, place: int) -> str:
 def _by_name(row: Tensor, shapes: Shapes) -> dict[str, Tensor]:
     parts = row.split([math.prod(shape) for _, shape in shapes])
     return {name: part.view(list(shape)) for (name, shape), part in zip(shapes, parts)}
-
-
-def _bits(row: numpy.ndarray) -> numpy.ndarray:
-    return row.view(f"i{row.itemsize}")

@@ -221,6 +221,11 @@ def device_named(name: str) -> str:
     return name
 
 
+def check_backend(key: str, name: Any) -> None:
+    if name not in ("auto", "host", "device"):
+        raise _engine.InputError(f'{key}: found {name!r}; expected "auto", "host" or "device"')
+
+
 def obstacle_to_processes(device: str) -> str:
     """Returns the reason why gradients can't be computed in forked processes, or "" if they can."""
     import torch

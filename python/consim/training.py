@@ -12,6 +12,7 @@ rejected with the cause. The parts that keep it:
     kernels          faster convolutions and norms on CPUs; plain_mlp.py has faster MLPs
     Optimizer        a `torch.optim` optimizer for each node, from `optimizer=` (optimizers.py)
     Worker           gradients and evaluations for one thread (worker.py) or process (processes.py)
+    Backend          many nodes in one call, and their state on a device (backend/)
 """
 
 from __future__ import annotations
@@ -28,6 +29,8 @@ from torch import Tensor, nn
 from torch.nn import functional as F
 
 from consim import _engine, kernels, legacy_identity, node_state, processes, reach, torch_state
+from consim.backend import Backend, choice
+from consim.backend.rows import Host
 from consim.batches import Batch, Batches, Data, Settings
 from consim.nested import as_containers, tensors_in
 from consim.objectives import Objective
@@ -52,6 +55,8 @@ class Task:
     objective: type[Objective] = Objective  # how `loss` is called; it may be a step function
     loader_batch_size: int | None = None  # that of a DataLoader that was passed as `train`
     optimizer: Recipe | None = None  # by default, the scenario's
+    backend = "auto"
+    batching: choice.Batching | None = None  # found by its first run
     allows_kernels = True
     checks_kernels = True  # against PyTorch, in a trial step
     learning_rate = 0.0  # the scenario's peak, which the engine sets
@@ -165,9 +170,15 @@ class Training:
         self.labels, self.inputs = self.batches.train.labels, self.batches.inputs
         self.classes = self.inputs.outputs if len(self.labels) else 0
         self.uses_kernels = task.allows_kernels and self._suits_kernels()
+        self._holds_rows = choice.holds_rows(task.backend, replica)
+        self._only_worker: Worker | None = None  # that of a backend
         if is_first:
             with task.train.unopened():
                 self._try_steps(min(task.trial_size or settings.batch_size, self.train_samples))
+                if task.allows_kernels and (self._holds_rows or (task.backend, task.device) == ("auto", "cpu")):
+                    task.batching = choice.find_batching(self, settings.batch_size, settings.nodes, self._holds_rows)
+            if self._holds_rows and task.in_processes is None:
+                task.in_processes = False
             task.in_processes = self._wants_processes() if task.in_processes is None else task.in_processes
             if task.in_processes and not processes.can_train_in_forks():
                 task.in_processes = False
@@ -176,8 +187,27 @@ class Training:
                 )
         self.optimizer = task.optimizer and self._make_optimizer(task.optimizer)
 
+    @property
+    def numerics(self) -> str:
+        """The choices that affect rounding, as a suffix to the version of the kernels."""
+        batching = self._task.batching
+        calls = f", up to {batching.max_nodes} nodes per call" if batching else ""
+        return " in use" * self.uses_kernels + calls + ", device backend" * self._holds_rows
+
+    def make_backend(self, host: Any, nodes: int) -> Backend | None:
+        """Returns None if the host does all the work. `nodes` is the number of nodes that can share calls."""
+        batching = self._task.batching
+        if batching and nodes < batching.min_nodes:
+            batching = None
+        if not (self._holds_rows or batching):
+            return None
+        if self._task.in_processes:
+            self._task.findings.note('processes has no effect, since one thread computes all nodes; see backend="host"')
+        worker = self._only_worker = self.make_local_worker()
+        return Backend(worker, Host(*host), self._holds_rows, batching.for_nodes(worker, nodes) if batching else None)
+
     def make_worker(self) -> Worker | ProcessWorker:
-        worker = ProcessWorker(self) if self._task.in_processes else self.make_local_worker()
+        worker = self._only_worker or (ProcessWorker(self) if self._task.in_processes else self.make_local_worker())
         if self.replicas.first.snapshot.has_large_tensors:
             self._task.unverified.append(worker)
         return worker
@@ -185,7 +215,7 @@ class Training:
     def make_local_worker(self) -> Worker:
         torch.get_num_threads()  # a thread's first such call resets it to the last count that any thread has set
         torch.set_num_threads(self.threads_per_gradient)  # for this thread
-        with self.precision.step():
+        with self.precision.step(), self.replicas.turn():
             return Worker(self, self.replicas.make())
 
     def count_work(self, samples: list[int]) -> list[Call]:
@@ -207,6 +237,8 @@ class Training:
         made = Optimizer(
             recipe, self.parameters, initial, task.learning_rate, self.threads_per_gradient, task.findings.note
         )
+        if self._holds_rows:
+            made.device = self.replicas.first.device
         for note in [] if task.has_step_time else made.unknown:
             task.findings.note(note)
         return made

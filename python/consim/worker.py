@@ -16,7 +16,7 @@ from consim import _engine, hidden_state, kernels, micro_batches, scoring, torch
 from consim.batches import Batch, Batches
 from consim.criteria import Observer
 from consim.custom_metrics import Meter
-from consim.nested import each, tensors_in, to_device
+from consim.nested import each, tensor_of, tensors_in, to_device
 from consim.networks import Arranged
 from consim.objectives import Objective, output_bytes
 from consim.operators import Counter
@@ -50,20 +50,20 @@ class Worker:
     """Computes for any node. Results are functions of the arguments, so they don't depend on the worker."""
 
     def __init__(self, training: Setup, replica: Replica) -> None:
-        self._replica, self._replicas, self._findings = replica, training.replicas, replica.findings
-        self._batches, self._precision = training.batches, training.precision
+        self.replica, self._replicas, self._findings = replica, training.replicas, replica.findings
+        self._batches, self.precision = training.batches, training.precision
         self._micro_batch_size = training.micro_batch_size
         self._generators = [*replica.inside.generators, *training.shared_generators]
-        self._objective = training.objective(replica.model, replica.loss)
-        self._scorer = scoring.Scorer(self._objective)
+        self.objective = training.objective(replica.model, replica.loss)
+        self._scorer = scoring.Scorer(self.objective)
         self._meter = Meter(training.metrics) if training.metrics else None
         self.mlp = PlainMlp.of(replica) if training.uses_kernels else None
-        self._forward: Callable[[], Any] = self._precision.forward
+        self._forward: Callable[[], Any] = self.precision.forward
         if training.uses_kernels and self.mlp is None:
             self._forward = kernels.Kernels
         # The kernels would turn off an encoder's fast path, which evaluates padding differently.
         has_encoder = any(isinstance(one, nn.TransformerEncoder) for one in replica.model.modules())
-        self._evaluation: Callable[[], Any] = self._precision.forward if has_encoder else self._forward
+        self._evaluation: Callable[[], Any] = self.precision.forward if has_encoder else self._forward
         self._evaluates_with_gradients = False
         self._needs_plain_kernels: set[str] = set()  # the names of the derivatives that do
 
@@ -82,10 +82,7 @@ class Worker:
             return self._batches.training(samples, place)
 
         if self.mlp is not None and wanted == len(samples):
-            is_plain = self._batches.train.is_in_memory  # so reading draws no random numbers
-            loss = self.mlp.gradient(
-                rows, *(batch().content if is_plain else self._run(seed, lambda: self._pair(batch())))
-            )
+            loss = self.mlp.gradient(rows, *self.read(seed, samples, place))
             if loss is not None:
                 return loss, [], None
         loss, outcome = self._run(seed, lambda: self.train_step(rows, batch(), wanted, is_audit))
@@ -99,12 +96,18 @@ class Worker:
         rows.state[:] = outcome.state
         return loss, outcome.idle, outcome.change
 
+    def read(self, seed: int, samples: numpy.ndarray, place: Place) -> Any:
+        """Returns the collated batch that `gradient` would train on."""
+        if self._batches.train.is_in_memory:  # so reading draws no random numbers
+            return self._batches.training(samples, place).collated()
+        return self._run(seed, lambda: self._batches.training(samples, place).collated())
+
     def evaluate(self, arrays: Any, seed: int, samples: numpy.ndarray, source: str, is_first: bool) -> scoring.Score:
         """Scores a batch of `source` (Batches.plain). The first batch of a test set resets the custom metrics."""
         meter = None if source == "train" else self._meter
 
         def score(found: scoring.Forward) -> tuple[scoring.Score, Any]:
-            with self._precision.forward(), torch.no_grad():
+            with self.precision.forward(), torch.no_grad():
                 score = self._scorer.score(len(samples), found)
             if (
                 math.isnan(score.correct)
@@ -112,7 +115,7 @@ class Worker:
                 and scoring.looks_like_classes(found.targets, found.criteria)
             ):
                 self._findings.note(scoring.NO_ACCURACY)
-            return score, meter and each(self._objective.prediction(found.outputs, found.targets), _copy)
+            return score, meter and each(self.objective.prediction(found.outputs, found.targets), _copy)
 
         def work() -> tuple[scoring.Score, Any]:
             with torch.set_grad_enabled(self._evaluates_with_gradients):
@@ -126,7 +129,7 @@ class Worker:
             self._evaluates_with_gradients = True  # it calls autograd itself, as for a gradient penalty
             result, prediction = self._run(seed, work)
         if meter is not None:
-            with self._exclusive(seed):  # an update can't be repeated if it turns out to draw random numbers
+            with self.exclusive(seed):  # an update can't be repeated if it turns out to draw random numbers
                 if is_first:
                     meter.reset()
                 meter.update(*prediction)
@@ -135,16 +138,16 @@ class Worker:
     def metrics(self, seed: int) -> list[float]:
         """Returns the custom metrics of the test set whose batches it has just evaluated."""
         assert self._meter is not None
-        with self._exclusive(seed):
+        with self.exclusive(seed):
             return self._meter.compute()
 
     def translate(self, arrays: Any, seed: int, samples: numpy.ndarray, count: int) -> numpy.ndarray:
         """Translates the first `count` of these test samples with a built-in model. Returns all rows of tokens."""
-        model: Any = self._replica.model
+        model: Any = self.replica.model
         vocabulary = self._batches.inputs.outputs
 
         def work() -> Tensor:
-            with self._replica.loaded(Rows(*arrays)), torch.no_grad(), self._precision.forward():
+            with self.replica.loaded(Rows(*arrays)), torch.no_grad(), self.precision.forward():
                 return model.eval().translate(self._pair(self._batches.plain(samples, "test"))[0][:count, 0])
 
         found = self._run(seed, work).cpu()
@@ -158,8 +161,8 @@ class Worker:
 
     def statistics(self, arrays: Any, seed: int, samples: numpy.ndarray) -> None:
         """Replaces the running statistics of the batch norms that aren't frozen by those of these samples."""
-        rows, replica = Rows(*arrays), self._replica
-        is_step = self._objective.argument == "step"  # it may call autograd, and the model several times
+        rows, replica = Rows(*arrays), self.replica
+        is_step = self.objective.argument == "step"  # it may call autograd, and the model several times
         norms = {
             name: module
             for name, module in replica.model.named_modules()
@@ -167,11 +170,11 @@ class Worker:
         }
 
         def work() -> numpy.ndarray:
-            with replica.loaded(rows), torch.set_grad_enabled(is_step), self._precision.forward():
+            with replica.loaded(rows), torch.set_grad_enabled(is_step), self.precision.forward():
                 for norm in norms.values():
                     norm.reset_running_stats()
                     norm.momentum = None if is_step else 1.0  # type: ignore[assignment]
-                self._objective.outputs(self._pair(self._batches.plain(samples))[0])
+                self.objective.outputs(self._pair(self._batches.plain(samples))[0])
                 return replica.state.current(replica.snapshot.changes())
 
         if norms:
@@ -185,7 +188,7 @@ class Worker:
 
     def hessian_product(self, arrays: Any, seed: int, samples: numpy.ndarray) -> int:
         """Replaces the vector by its product with the Hessian of that loss. Returns the number of its terms."""
-        rows, replica = Rows(*arrays), self._replica
+        rows, replica = Rows(*arrays), self.replica
         vector = replica.split(torch.from_numpy(rows.out).to(replica.device, copy=True))
 
         def multiply(loss: Tensor) -> None:
@@ -198,12 +201,12 @@ class Worker:
 
     def verify(self) -> None:
         """Makes the checks that steps leave to the end of the run."""
-        self._replica.verify()
+        self.replica.verify()
 
     def count_work(self, rows: Rows, samples: numpy.ndarray) -> Counter:
         """Lists the operators of one step. The memory layout makes no difference to the simulated time."""
-        replica = self._replica
-        with self._exclusive(0), replica.loaded(rows):
+        replica = self.replica
+        with self.exclusive(0), replica.loaded(rows):
             for module in replica.model.modules():
                 if isinstance(module, Arranged):
                     module.pixels_together = False
@@ -212,14 +215,14 @@ class Worker:
             parts = each(parts, _contiguous)
             with Counter(replica.model) as counter:
                 for inputs, targets in parts:
-                    with self._precision.forward(is_counted=True):
-                        loss = self._objective.loss(self._objective.outputs(inputs), targets)
+                    with self.precision.forward(is_counted=True):
+                        loss = self.objective.loss(self.objective.outputs(inputs), targets)
                     loss.backward()
         return counter
 
     def trial_step(self, rows: Rows, seed: int, batch: Batch) -> tuple[float, bool]:
         """Runs and examines a step whose results aren't kept. Returns its loss, and whether it drew random numbers."""
-        with self._exclusive(seed):
+        with self.exclusive(seed):
             before = torch_state.generator_states()
             loss, outcome = self.train_step(rows, batch.copy(), batch.size, thorough=True)
             drew = torch_state.generator_states() != before
@@ -233,7 +236,7 @@ class Worker:
         At initialization, most weightings give the same loss, so the gradients of the outputs are compared too."""
         batch = batch.part(0, 4 * size)
         mean = micro_batches.Mean(batch.size)
-        with self._exclusive(0), contextlib.suppress(Exception):  # an evaluation reports its own errors
+        with self.exclusive(0), contextlib.suppress(Exception):  # an evaluation reports its own errors
             with torch.no_grad():
                 whole, again = (self._evaluated(rows, batch, self._loss_and_norm) for _ in range(2))
             square = 0.0
@@ -246,7 +249,7 @@ class Worker:
 
                 square += self._evaluated(rows, part, add)
             pairs = zip(whole, (mean.loss, mean.correction * math.sqrt(square)))
-            tolerance = self._precision.tolerance
+            tolerance = self.precision.tolerance
             if whole == again and not all(math.isclose(one, other, rel_tol=tolerance) for one, other in pairs):
                 self._findings.note(micro_batches.INEXACT)
 
@@ -256,8 +259,8 @@ class Worker:
         leaves = [one for one in tensors_in(outputs) if one.requires_grad]
         if not leaves or any(one.dim() == 0 for one in leaves):
             return float(found.loss.detach()), 0.0
-        with torch.enable_grad(), self._precision.forward():
-            loss = self._objective.loss(outputs, found.targets)
+        with torch.enable_grad(), self.precision.forward():
+            loss = self.objective.loss(outputs, found.targets)
             parts = torch.autograd.grad(loss, leaves, allow_unused=True)
         return float(loss.detach()), math.hypot(
             *(float(one.float().norm(dim=-1).double().norm()) for one in parts if one is not None)
@@ -265,36 +268,36 @@ class Worker:
 
     def train_step(self, rows: Rows, batch: Batch, wanted: int, thorough: bool) -> tuple[float, Outcome]:
         """Writes the gradient to `rows.out`. The loss is that of the first `wanted` samples."""
-        replica, scales = self._replica, self._precision.loss_scales
+        replica, scales = self.replica, self.precision.loss_scales
         for scale in scales:
             with replica.loaded(rows):
                 with replica.gradient_in(rows.out):
                     loss = self._backward(batch if scale == scales[-1] else batch.copy(), wanted, scale)
                 replica.take_gradient(rows.out)
                 outcome = replica.outcome(thorough)
-            if scale == 1 or not math.isfinite(loss) or numpy.isfinite(rows.out).all():
+            if scale == 1 or not math.isfinite(loss) or tensor_of(rows.out).isfinite().all():
                 break
         if scale != 1:
-            numpy.divide(rows.out, scale, out=rows.out)
+            tensor_of(rows.out).div_(scale)
         return loss, outcome
 
     def examine(self, rows: Rows, seed: int, batch: Callable[[], Batch], size: int) -> None:
         other = functools.partial(self._batches.plain, self._batches.trial(size, 1))
 
         def step(own_seed: int, make: Callable[[], Batch]) -> float:
-            torch_state.seed_all(own_seed, self._replica.device, self._generators)
+            torch_state.seed_all(own_seed, self.replica.device, self._generators)
             torch.clear_autocast_cache()
             return self._backward(make(), size, 1.0)
 
-        with self._exclusive(seed):
-            hidden_state.examine(self._replica, rows, lambda: step(seed, batch), lambda: step(seed + 1, other))
+        with self.exclusive(seed):
+            hidden_state.examine(self.replica, rows, lambda: step(seed, batch), lambda: step(seed + 1, other))
 
     def _backward(self, batch: Batch, wanted: int, scale: float) -> float:
         if self._micro_batch_size is not None:
             return self._accumulate(batch, wanted, scale, self._micro_batch_size)
         pair = self._pair(batch)
         with self._forward():
-            loss = self._checked(self._objective.loss(*self._outputs_of_first(pair, batch, wanted)))
+            loss = self._checked(self.objective.loss(*self._outputs_of_first(pair, batch, wanted)))
         (loss if scale == 1 else scale * loss).backward()
         return float(loss.detach())
 
@@ -302,7 +305,7 @@ class Worker:
         mean, computed_loss = micro_batches.Mean(wanted), self._findings.computes_loss
         for first, part in zip(range(0, wanted, size), batch.split(size)):
             self._add_micro_batch(mean, part, min(part.size, wanted - first), scale)
-        for parameter in self._replica.trained.values():
+        for parameter in self.replica.trained.values():
             if parameter.grad is not None and mean.correction != 1:
                 parameter.grad.mul_(mean.correction)
         is_first_trial = computed_loss != self._findings.computes_loss  # it missed the first micro-batch's criteria
@@ -316,7 +319,7 @@ class Worker:
             with in_model if self._findings.computes_loss else contextlib.nullcontext():
                 outputs, targets = self._outputs_of_first(pair, batch, wanted)
             with in_loss:
-                loss = self._objective.loss(outputs, targets)
+                loss = self.objective.loss(outputs, targets)
         self._checked(loss)
         if not in_loss.criteria and any(one.dim() == 0 for one in tensors_in(outputs)):
             self._findings.computes_loss = True  # found in a trial step
@@ -326,14 +329,14 @@ class Worker:
             (scale * weight * loss).backward()
 
     def _checked(self, loss: Any) -> Tensor:
-        checked = self._objective.checked(loss)
-        self._replicas.check_leaves(self._replica, checked)
+        checked = self.objective.checked(loss)
+        self._replicas.check_leaves(self.replica, checked)
         return checked
 
     def _outputs_of_first(self, pair: tuple[Any, Any], batch: Batch, wanted: int) -> tuple[Any, Any]:
         """Returns outputs and targets. Batch statistics stay those of the whole batch, if the outputs can be split."""
         inputs, targets = pair
-        outputs = self._objective.outputs(inputs)
+        outputs = self.objective.outputs(inputs)
         if self._findings.output_bytes == 0:
             self._findings.output_bytes = max(1, output_bytes(outputs) // batch.size)
         if wanted == batch.size:
@@ -343,14 +346,14 @@ class Worker:
         if is_by_sample and not self._replicas.is_borrowed:  # a loss that refers to the model may read more from it
             return each((outputs, targets), lambda tensor: tensor[:wanted])
         inputs, targets = self._pair(batch.part(0, wanted))
-        return self._objective.outputs(inputs), targets
+        return self.objective.outputs(inputs), targets
 
     def _evaluated(self, rows: Rows, batch: Batch, use: Callable[[scoring.Forward], Value]) -> Value:
         """Calls `use` with a forward pass in evaluation mode."""
-        collated = to_device(batch.collated(), self._replica.device)
+        collated = to_device(batch.collated(), self.replica.device)
         while True:
-            with self._replica.loaded(rows):
-                with self._objective.evaluating(), self._evaluation():
+            with self.replica.loaded(rows):
+                with self.objective.evaluating(), self._evaluation():
                     found = self._scorer.forward(collated)
                 if found is not None:
                     return use(found)
@@ -360,7 +363,7 @@ class Worker:
             count = scoring.weight_of(found, len(samples))
             if count > 0:
                 backward(count * found.loss)
-            self._replica.take_gradient(rows.out)
+            self.replica.take_gradient(rows.out)
             return count
 
         def work() -> int:
@@ -371,7 +374,7 @@ class Worker:
                 return self._run(seed, work)
             except RuntimeError:  # fused attention has no second derivative, and cuDNN's RNNs none in evaluation mode
                 self._needs_plain_kernels.add(backward.__name__)
-        with self._exclusive(seed), torch_state.plain_kernels():
+        with self.exclusive(seed), torch_state.plain_kernels():
             return work()
 
     def _run(self, seed: int, work: Callable[[], Value]) -> Value:
@@ -380,22 +383,22 @@ class Worker:
         The generators belong to the whole process, so seeded work runs alone. Work that hasn't drawn a number so far
         runs alongside other work, and is repeated with the seed if it turns out to draw one."""
         if not self._findings.draws:
-            with self._replicas.turn(), self._precision.step():
+            with self._replicas.turn(), self.precision.step():
                 result, drew = torch_state.unseeded(work)
             if not drew:
                 return result
             self._findings.draws = True
-        with self._exclusive(seed):
+        with self.exclusive(seed):
             return work()
 
     @contextlib.contextmanager
-    def _exclusive(self, seed: int) -> Iterator[None]:
-        with self._replicas.turn(), self._precision.step():
-            with torch_state.seeded(seed, self._replica.device, self._generators):
+    def exclusive(self, seed: int) -> Iterator[None]:
+        with self._replicas.turn(), self.precision.step():
+            with torch_state.seeded(seed, self.replica.device, self._generators):
                 yield
 
     def _pair(self, batch: Batch) -> tuple[Any, Any]:
-        return self._objective.pair(to_device(batch.collated(), self._replica.device))
+        return self.objective.pair(to_device(batch.collated(), self.replica.device))
 
 
 def _differentiate(loss: Tensor) -> None:

@@ -56,13 +56,15 @@ struct ConvolutionKernel {
 };
 
 struct NormKernel {
-  NormKernel(Sizes x, int groups, double epsilon)
-      : layer{x[0],    x[1],    x[2] * x[3], groups,
-              nullptr, nullptr, epsilon,     -std::numeric_limits<float>::infinity()} {}
+  NormKernel(Sizes x, int groups, double epsilon, bool has_relu)
+      : layer{x[0],        x[1],
+              x[2] * x[3], groups,
+              nullptr,     nullptr,
+              epsilon,     has_relu ? 0 : -std::numeric_limits<float>::infinity()} {}
   // Also updates the running statistics of batch norm, if there are any.
-  void forward(const Addresses<7>& addresses, float momentum) const {
-    const auto [x, y, weight, bias, moments, mean, variance] = pointers(addresses);
-    normalize(with(weight, bias), {x, nullptr, y}, moments);
+  void forward(const Addresses<8>& addresses, float momentum) const {
+    const auto [x, shortcut, y, weight, bias, moments, mean, variance] = pointers(addresses);
+    normalize(with(weight, bias), {x, shortcut, y}, moments);
     const auto count = static_cast<float>(layer.images * layer.pixels);
     for (std::int64_t c = 0; c < layer.channels && mean != nullptr; ++c) {
       mean[c] = (1 - momentum) * mean[c] + momentum * moments[c];
@@ -70,10 +72,11 @@ struct NormKernel {
                     momentum * count / (count - 1) * moments[layer.channels + c];
     }
   }
-  void backward(const Addresses<6>& addresses) const {
-    const auto [x, dy, dx, weight, moments, of_parameters] = pointers(addresses);
+  void backward(const Addresses<8>& addresses) const {
+    const auto [x, y, dy, of_shortcut, dx, weight, moments, of_parameters] = pointers(addresses);
     std::fill_n(of_parameters, 2 * layer.channels, 0.0F);
-    differentiate(with(weight, nullptr), {x, x, dy, layer.minimum, dx, dx}, moments, of_parameters);
+    differentiate(with(weight, nullptr), {x, y, dy, layer.minimum, of_shortcut, dx}, moments,
+                  of_parameters);
   }
   models::NormLayer with(const float* weight, const float* bias) const {
     models::NormLayer result = layer;
@@ -153,7 +156,7 @@ void bind_kernels(nb::module_& module) {
       .def("forward", &ConvolutionKernel::forward, WithoutGil())
       .def("backward", &ConvolutionKernel::backward, WithoutGil());
   nb::class_<NormKernel>(module, "NormKernel")
-      .def(nb::init<Sizes, int, double>())
+      .def(nb::init<Sizes, int, double, bool>())
       .def("forward", &NormKernel::forward, WithoutGil())
       .def("backward", &NormKernel::backward, WithoutGil());
   nb::class_<MlpKernel>(module, "MlpKernel")

@@ -131,6 +131,9 @@ int run_program(std::vector<std::string> words, std::vector<std::string> itself,
   apps::own_program() = {.file = itself[0], .words = std::move(itself), .fork_with_pytorch = [] {
                            return from_python<int>("fork_with_pytorch");
                          }};
+  apps::own_program().benchmark = [](const std::string& device, int nodes, int steps) {
+    return from_python<bool>("benchmark", device, nodes, steps);
+  };
   std::vector<char*> arguments;
   for (std::string& word : words) arguments.push_back(word.data());
   arguments.push_back(nullptr);

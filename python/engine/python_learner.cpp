@@ -17,6 +17,7 @@
 #include "python/engine/callback.h"
 #include "python/engine/counted_work.h"
 #include "python/engine/cpu_kernels.h"
+#include "python/engine/python_backend.h"
 #include "python/engine/values.h"
 
 namespace consim::python {
@@ -51,6 +52,7 @@ bool is_custom(const models::NetworkLearnerConfig& config) {
 nb::dict python_keys(const models::NetworkLearnerConfig& config) {
   nb::dict settings;
   settings["seed"] = config.seed;
+  settings["nodes"] = config.nodes;
   settings["batch_size"] = config.batch_size;
   if (config.micro_batch_size) settings["micro_batch_size"] = *config.micro_batch_size;
   settings["threads_per_gradient"] = config.threads_per_gradient;
@@ -98,8 +100,7 @@ class PythonWorker final : public sim::LearnerWorker {
         metrics_(worker.attr("metrics")),
         statistics_(worker.attr("statistics")),
         sample_gradient_(worker.attr("sample_gradient")),
-        hessian_product_(worker.attr("hessian_product")),
-        batch_(static_cast<std::size_t>(learner.batch_size())) {}
+        hessian_product_(worker.attr("hessian_product")) {}
   ~PythonWorker() override {
     const nb::gil_scoped_acquire lock;
     for (nb::object* method : {&gradient_, &evaluate_, &translate_, &metrics_, &statistics_,
@@ -113,9 +114,7 @@ class PythonWorker final : public sim::LearnerWorker {
                            sim::Row gradient) override {
     const std::int64_t size = learner_.samples().batch_size(place.node);
     if (!mlp_) return train(place, size, {parameters, buffers, gradient});
-    learner_.samples().batch(place, batch_);
-    return (*mlp_)(place, std::span(batch_).first(static_cast<std::size_t>(size)), parameters,
-                   gradient);
+    return (*mlp_)(place, learner_.batch(place), parameters, gradient);
   }
   sim::StepEffects effects() override { return std::move(effects_); }
   void half_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
@@ -130,7 +129,8 @@ class PythonWorker final : public sim::LearnerWorker {
   void statistics(std::int64_t part, sim::ConstRow parameters, sim::Row buffers) override {
     const auto samples = learner_.samples().evaluation_samples(sim::Split::kTrain, part);
     const nb::gil_scoped_acquire lock;
-    invoke_method(statistics_, {parameters, buffers, {}}, seed({0, part}), view_of(samples));
+    invoke_method(statistics_, {parameters, buffers, {}}, learner_.seed({0, part}),
+                  view_of(samples));
   }
   sim::Score evaluate(sim::Split split, std::int64_t part, sim::ConstRow parameters,
                       sim::ConstRow buffers) override {
@@ -142,7 +142,8 @@ class PythonWorker final : public sim::LearnerWorker {
     const std::vector<std::int64_t>& samples = found.samples;
     const bool of_training = split == sim::Split::kTrain;
     const Rows rows{parameters, buffers, {}};
-    const std::uint64_t own_seed = seed({of_training ? 0 : 1, part}, base::Purpose::kValidation);
+    const std::uint64_t own_seed =
+        learner_.seed({of_training ? 0 : 1, part}, base::Purpose::kValidation);
     const nb::gil_scoped_acquire lock;
     const auto [loss, weight, correct, among_5, scored, log_loss] = nb::cast<std::array<double, 6>>(
         invoke_method(evaluate_, rows, own_seed, view_of(samples), found.source, found.is_first));
@@ -185,40 +186,26 @@ class PythonWorker final : public sim::LearnerWorker {
                 arguments...);
   }
 
-  // Returns the seed for the randomness of the model and the dataset; it depends on node and step
-  // only.
-  std::uint64_t seed(sim::BatchPlace place, base::Purpose use = base::Purpose::kNetwork) const {
-    const base::DrawPlace at{static_cast<std::uint64_t>(place.node),
-                             static_cast<std::uint64_t>(place.step)};
-    return base::RandomStream(learner_.config().seed, use, at).bits64() >> 1;
-  }
-
   double train(sim::BatchPlace place, std::int64_t count, const Rows& rows) {
-    learner_.samples().batch(place, batch_);
+    const std::vector<std::int64_t> batch = learner_.batch(place);
     const nb::gil_scoped_acquire lock;
-    const auto size = static_cast<std::size_t>(learner_.samples().batch_size(place.node));
-    const nb::object step =
-        invoke_method(gradient_, rows, seed(place), view_of(batch_.data(), size),
-                      nb::make_tuple(place.node, place.step), count);
-    const nb::object change = step[2];
-    effects_ = {.idle = nb::cast<std::vector<std::int32_t>>(step[1])};
-    if (!change.is_none()) effects_.change = numbers<float>(change);
-    CONSIM_ASSERT(change.is_none() || std::ssize(effects_.change) == rows.parameters.size());
+    const nb::object step = invoke_method(gradient_, rows, learner_.seed(place), view_of(batch),
+                                          nb::make_tuple(place.node, place.step), count);
+    effects_ = learner_.effects_of(step[1], step[2]);
     return nb::cast<double>(step[0]);
   }
 
   std::int64_t on_sample(const nb::object& method, std::int64_t part, const Rows& rows) {
     const auto samples = learner_.samples().gradient_samples(part);
     const nb::gil_scoped_acquire lock;
-    return nb::cast<std::int64_t>(
-        invoke_method(method, rows, seed({0, part}, base::Purpose::kSharpness), view_of(samples)));
+    return nb::cast<std::int64_t>(invoke_method(
+        method, rows, learner_.seed({0, part}, base::Purpose::kSharpness), view_of(samples)));
   }
 
   const PythonLearner& learner_;
   std::unique_ptr<BuiltInMlp> mlp_;  ///< null for other models
   nb::object gradient_, evaluate_, translate_, metrics_, statistics_, sample_gradient_,
       hessian_product_;
-  std::vector<std::int64_t> batch_;
   sim::StepEffects effects_;
 };
 
@@ -234,7 +221,7 @@ PythonLearner::PythonLearner(nb::object task, models::NetworkLearnerConfig confi
   library_.version = nb::cast<std::string>(task_.attr("library"));
   library_.numerics =
       "PyTorch " + library_.version + ", kernels " + std::to_string(base::kKernelsVersion);
-  if (nb::cast<bool>(training_.attr("uses_kernels"))) library_.numerics += " in use";
+  library_.numerics += nb::cast<std::string>(training_.attr("numerics"));
   if (data != nullptr) {
     use_dataset(*data, nb::cast<bool>(task_.attr("translates")));
     counting_fingerprint_ = nb::cast<std::uint64_t>(task_.attr("counting_fingerprint"));
@@ -289,6 +276,26 @@ PythonLearner::Part PythonLearner::part_of(sim::Split split, std::int64_t part) 
   std::vector<std::int64_t> indices(static_cast<std::size_t>(local.count));
   std::iota(indices.begin(), indices.end(), local.first);
   return {"local_test", std::move(indices), local.is_first, local.is_last};
+}
+
+std::vector<std::int64_t> PythonLearner::batch(sim::BatchPlace place) const {
+  std::vector<std::int64_t> indices(static_cast<std::size_t>(batch_size()));
+  samples().batch(place, indices);
+  indices.resize(static_cast<std::size_t>(samples().batch_size(place.node)));
+  return indices;
+}
+
+std::uint64_t PythonLearner::seed(sim::BatchPlace place, base::Purpose use) const {
+  const base::DrawPlace at{static_cast<std::uint64_t>(place.node),
+                           static_cast<std::uint64_t>(place.step)};
+  return base::RandomStream(config().seed, use, at).bits64() >> 1;
+}
+
+sim::StepEffects PythonLearner::effects_of(nb::handle idle, nb::handle change) const {
+  sim::StepEffects effects{.idle = nb::cast<std::vector<std::int32_t>>(idle)};
+  if (!change.is_none()) effects.change = numbers<float>(change);
+  CONSIM_ASSERT(change.is_none() || std::ssize(effects.change) == layout().dimension);
+  return effects;
 }
 
 PythonLearner::~PythonLearner() {
@@ -371,6 +378,11 @@ std::unique_ptr<sim::LearnerWorker> PythonLearner::make_worker() const {
   if (!known.is_none() && built_in_data_ != nullptr && config().flipped_labels.empty())
     mlp = std::make_unique<BuiltInMlp>(known.attr("kernel"), *built_in_data_, config());
   return std::make_unique<PythonWorker>(*this, worker, std::move(mlp));
+}
+
+std::shared_ptr<sim::Backend> PythonLearner::make_backend(
+    sim::Store& store, const sim::BackendOptions& options) const {
+  return make_python_backend(*this, training_, store, options);
 }
 
 }  // namespace consim::python

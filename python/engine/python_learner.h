@@ -19,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include "base/random.h"
 #include "models/model_learner.h"
 #include "python/engine/python_optimizer.h"
 
@@ -49,6 +50,8 @@ class PythonLearner final : public models::ModelLearner {
   sim::Library library() const override { return library_; }
   std::string device() const override { return device_; }
   std::unique_ptr<sim::LearnerWorker> make_worker() const override;
+  std::shared_ptr<sim::Backend> make_backend(sim::Store& store,
+                                             const sim::BackendOptions& options) const override;
   sim::PartRange local_parts(sim::BatchPlace place) const override;
   std::vector<std::string> metric_names() const override { return metric_names_; }
   const sim::CustomOptimizer* custom_optimizer() const override {
@@ -62,6 +65,12 @@ class PythonLearner final : public models::ModelLearner {
     bool is_first, is_last;  ///< among the parts on which one model is evaluated
   };
   Part part_of(sim::Split split, std::int64_t part) const;
+  /// Returns the indices of the samples of a mini-batch.
+  std::vector<std::int64_t> batch(sim::BatchPlace place) const;
+  /// Returns the seed for the random numbers of the model and the dataset.
+  std::uint64_t seed(sim::BatchPlace place, base::Purpose use = base::Purpose::kNetwork) const;
+  /// Converts a list of blocks, and an array or None. Requires the GIL.
+  sim::StepEffects effects_of(nb::handle idle, nb::handle change) const;
 
  private:
   struct LocalPart {

@@ -23,14 +23,18 @@ class PythonNodeOptimizers final : public sim::NodeOptimizers {
       : nodes_(std::move(nodes)), seed_(seed) {}
 
   void update(const Update& update, sim::Row x, sim::Row gradient) override {
+    const nb::gil_scoped_acquire lock;
+    call(bound(update), nb::make_tuple(view_of(x), view_of(gradient)));
+  }
+  nb::object bound(const Update& update) const {
     // A fresh optimizer restarts the count in each round, but must not repeat its noise.
     const std::int64_t number = std::max(update.count, update.step + 1);
     const base::DrawPlace at{static_cast<std::uint64_t>(update.node),
                              static_cast<std::uint64_t>(number)};
     const std::uint64_t seed = base::RandomStream(seed_, base::Purpose::kOptimizer, at).bits64();
-    const nb::gil_scoped_acquire lock;
-    call(nodes_->attr("update"), nb::make_tuple(update.node, update.step), seed >> 1,
-         update.learning_rate, nb::make_tuple(view_of(x), view_of(gradient)), update.idle);
+    return call(nb::module_::import_("functools").attr("partial"), nodes_->attr("update"),
+                nb::make_tuple(update.node, update.step), seed >> 1, update.learning_rate,
+                update.idle);
   }
   std::string save(sim::NodeId node) override {
     const nb::gil_scoped_acquire lock;
@@ -82,6 +86,11 @@ std::vector<double> PythonOptimizer::learning_rates(std::int64_t steps) const {
 std::unique_ptr<sim::NodeOptimizers> PythonOptimizer::start() const {
   const nb::gil_scoped_acquire lock;
   return std::make_unique<PythonNodeOptimizers>(call(optimizer_->attr("start")), seed_);
+}
+
+nb::object bound_update(const sim::NodeOptimizers& optimizers,
+                        const sim::NodeOptimizers::Update& update) {
+  return dynamic_cast<const PythonNodeOptimizers&>(optimizers).bound(update);
 }
 
 // A sweep plans its scenarios with this function, and each run applies it again, without notes.

@@ -43,4 +43,9 @@ class PythonOptimizer final : public sim::CustomOptimizer {
 std::vector<std::string> put_optimizer(const nb::object& recipe, scenarios::Scenario& scenario,
                                        bool has_rate_key);
 
+/// Returns a Python function that carries out the update on a pair (x, gradient). Requires the GIL,
+/// and optimizers from PythonOptimizer::start.
+nb::object bound_update(const sim::NodeOptimizers& optimizers,
+                        const sim::NodeOptimizers::Update& update);
+
 }  // namespace consim::python

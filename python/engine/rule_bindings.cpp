@@ -83,6 +83,7 @@ class PythonFunction final : public sim::TensorFunction {
         shapes.append(nb::make_tuple(block.name, block.shape));
     python::call(*call_, from, to, shapes);
   }
+  const nb::object& object() const { return *call_; }
 
  private:
   HeldObject call_;
@@ -285,6 +286,10 @@ void bind_rules(nb::module_& module) {
           "variable"_a, "weight"_a = 1.0,
           "Returns the sender's variable times `weight`, for `Outbox.combine` or `Outbox.call`.");
   bind_outbox(module);
+}
+
+const nb::object& call_of(const sim::TensorFunction& function) {
+  return dynamic_cast<const PythonFunction&>(function).object();
 }
 
 }  // namespace consim::python

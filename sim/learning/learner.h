@@ -270,7 +270,10 @@ struct Library {
   std::string numerics = {};  ///< equal strings imply equal results on the same machine
 };
 
+class Backend;
 class CustomOptimizer;
+class Store;
+struct BackendOptions;
 
 class Learner {
  public:
@@ -331,6 +334,8 @@ class Learner {
   virtual std::string device() const { return "cpu"; }
   /// Called on the thread that will use the worker.
   virtual std::unique_ptr<LearnerWorker> make_worker() const = 0;
+  /// Returns a backend for the store's rows (backend.h), or null to run each task on the host.
+  virtual std::shared_ptr<Backend> make_backend(Store&, const BackendOptions&) const { return {}; }
 };
 
 inline std::int64_t LearnerWorker::sample_gradient(std::int64_t part, ConstRow, ConstRow, Row) {

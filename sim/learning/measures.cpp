@@ -29,6 +29,31 @@ std::vector<ColumnRange> gram_parts(std::int64_t dimension, std::int64_t nodes) 
   return parts;
 }
 
+std::vector<TaskRef> submit_gram(TensorWork& work, std::span<const RowId> rows, GramState& state) {
+  Store& store = work.store;
+  std::vector<TaskRef> after, tasks;
+  for (const RowId row : rows) after.push_back(store.writer(row));
+  state.columns = gram_parts(store.dimension, store.nodes);
+  state.parts.assign(work.device() ? 1 : state.columns.size(),
+                     std::vector<double>(rows.size() * rows.size() + 1));
+  if (work.device()) {
+    const auto compute = [rows, &state](Backend& backend) {
+      backend.gram({rows.begin(), rows.end()}, state.parts.front());
+    };
+    return {work.submit(CallFunction{.on_backend = compute}, after)};
+  }
+  for (const RowId row : rows) state.rows.push_back(store.pool.data(row));
+  for (std::size_t part = 0; part < state.parts.size(); ++part)
+    tasks.push_back(work.submit(GramPart{&state, part}, after));
+  return tasks;
+}
+
+UseMean add_square_to(StageMoments& stage) {
+  return [&sum = stage.square_of_mean](std::int64_t, std::span<const double> mean) {
+    sum = std::inner_product(mean.begin(), mean.end(), mean.begin(), sum);
+  };
+}
+
 // Sums the parts, which are lower triangles, into the symmetric Gram matrix.
 void add_up(const GramState& state, Measurement& result) {
   const std::size_t n = result.nodes;
@@ -101,6 +126,7 @@ StepMoments& Measures::at(std::uint32_t step) {
 // Parameters before and after a step's exchange are in memory until all nodes are there, unless a
 // node is a step ahead. Other rows wait while they are no larger than the running mean would be.
 bool Measures::can_wait(const StepMoments& step, const StageMoments& stage) const {
+  if (folds_on_device(work_, stage)) return true;
   if (!work_.store.saves_memory || (&stage == &step.gradient && step.probed)) return false;
   const auto first =
       std::ranges::find_if(open_steps_, [](const auto& open) { return !open.second.is_settled; });
@@ -147,13 +173,10 @@ void Measures::fold_buffers(StepMoments& step, StageMoments& stage, NodeId node)
 
 void Measures::add_displacement(StepMoments& step, NodeId node, RowId before, RowId after) {
   Store& store = work_.store;
-  const auto add = [&store, before, after, squares = displacement(step, node)] {
-    sim::add_displacement(store, before, after, {0, store.dimension}, squares);
-  };
   store.pool.use(before);
   store.pool.use(after);
   ++step.pending;
-  work_.submit(CallFunction{add, {before, after}, &step},
+  work_.submit(Displacement{before, after, displacement(step, node), &step},
                {store.writer(before), store.writer(after)});
 }
 
@@ -277,7 +300,7 @@ void Measures::measure_deviations(StepMoments& step) {
   for (const RowId row : std::exchange(step.kept, {})) {
     if (row != kNoRow) {  // else the node isn't measured
       ++step.pending;
-      work_.submit(Deviation{row, &step, squares, mean_.data()}, {work_.store.writer(row)});
+      work_.submit(Deviation{row, &step, squares, mean().data()}, {work_.store.writer(row)});
     }
     squares += pieces(work_.store.dimension);
   }
@@ -302,22 +325,31 @@ void Measures::settle(TensorWork::Lock& lock, StepMoments& step) {
     step.after.square_of_mean = square;
     step.square_of_update = moved;
   };
-  const UseMean add_square = [&sum = step.gradient.square_of_mean](std::int64_t,
-                                                                   std::span<const double> mean) {
-    sum = std::inner_product(mean.begin(), mean.end(), mean.begin(), sum);
-  };
+  const bool has_mean = step.after.folded > 0, is_on_device = folds_on_device(work_, step.after);
+  if (!is_on_device) download_mean();
   fold_waiting(work_, segments_, step, step.before_mixing);
   fold_waiting(work_, segments_, step, step.after_mixing);
   const bool uses_after = fold_waiting(work_, segments_, step, step.after, replace_mean);
-  const bool uses_gradient = fold_waiting(work_, segments_, step, step.gradient, add_square);
-  work_.wait_for(lock, std::array{step.gradient.last});
-  if (!uses_gradient) add_square(0, step.gradient.mean);
+  if (!fold_waiting(work_, segments_, step, step.gradient, add_square_to(step.gradient))) {
+    work_.wait_for(lock, std::array{step.gradient.last});
+    add_square_to(step.gradient)(0, step.gradient.mean);
+  }
   work_.help_until(lock, [&] { return step.pending == 0; });
   if (!uses_after) replace_mean(0, step.after.mean);
+  if (!is_on_device) upload_mean();
+  is_mean_stale_ |= is_on_device && has_mean;
   for (StageMoments* stage : {&step.before_mixing, &step.after_mixing, &step.after, &step.gradient})
     if (stage != &step.gradient || !step.probed) stage->mean = std::vector<double>();
   measure_deviations(step);
   work_.help_until(lock, [&] { return step.pending == 0; });
+}
+
+void Measures::download_mean() const {
+  if (std::exchange(is_mean_stale_, false)) work_.device()->download_mean(mean_);
+}
+
+void Measures::upload_mean() {
+  if (work_.device()) work_.device()->upload_mean(mean_);
 }
 
 std::vector<RowId> Measures::rows_in_use() const {
@@ -377,18 +409,12 @@ Measurement Measures::measure_all(TensorWork::Lock& lock, std::uint32_t step,
                                   std::span<const RowId> rows) {
   Store& store = work_.store;
   const std::size_t n = rows.size();
-  GramState state{{}, gram_parts(store.dimension, store.nodes), {}};
-  std::vector<TaskRef> after;
-  for (const RowId row : rows) {
-    state.rows.push_back(store.pool.data(row));
-    after.push_back(store.writer(row));
-  }
-  state.parts.assign(state.columns.size(), std::vector<double>(n * n + 1));
-  std::vector<TaskRef> tasks;
-  for (std::size_t part = 0; part < state.parts.size(); ++part)
-    tasks.push_back(work_.submit(GramPart{&state, part}, after));
+  GramState state;
+  std::vector<TaskRef> tasks = submit_gram(work_, rows, state);
   StepMoments& of_step = at(step);
   const bool spread = of_step.probed && of_step.gradient.folded == of_step.members;
+  if (spread)
+    fold_waiting(work_, segments_, of_step, of_step.gradient, add_square_to(of_step.gradient));
   if (spread) tasks.push_back(of_step.gradient.last);
   work_.wait_for(lock, tasks);
   if (std::cmp_less(n, store.nodes)) {  // the other nodes' gradients may still be running

@@ -4,7 +4,8 @@
 // When a node ends a step, a task adds its parameters to running moments (moments.h). When all have
 // ended it, the step is settled: its sums are completed, and its mean replaces the previous one. To
 // save memory (Storage::saves_memory), the parameters wait for that moment instead, so the only
-// model-sized buffers are the last averaged model and, in recorded steps, the mean gradient.
+// model-sized buffers are the last averaged model and, in recorded steps, the mean gradient. On a
+// device (backend.h), all rows wait, and the averaged model is downloaded only when it is read.
 //
 // Evaluation steps also have per-node metrics (`spread`). A node's distance to the mean is known
 // only when all nodes have ended the step, so their final rows are retained until then. This takes
@@ -98,7 +99,10 @@ class Measures {
   void score_rest(TensorWork::Lock& lock);
 
   /// Returns the averaged model of the last settled step, or the mean of the initial models.
-  const std::vector<double>& mean() const { return mean_; }
+  const std::vector<double>& mean() const {
+    download_mean();
+    return mean_;
+  }
   /// Results of the last measured step, or initially of the initial models: the averaged model's
   /// buffers, the scores of local models and, in evaluation steps, per-node and per-layer metrics.
   std::vector<double>& mean_buffers() { return mean_buffers_; }
@@ -118,7 +122,9 @@ class Measures {
   /// Includes everything that an evaluation needs, since it may happen only after resuming.
   template <class Archive>
   void persist(Archive& archive) {
+    download_mean();
     archive.in_place(mean_);
+    if constexpr (Archive::kLoading) upload_mean();
     archive(mean_buffers_);
     std::vector<std::uint32_t> steps;
     for (const auto& [step, open] : open_steps_) steps.push_back(step);
@@ -139,6 +145,8 @@ class Measures {
   void measure_deviations(StepMoments& step);
   void evaluate_node(StepMoments& step, const NodeModel& model);
   EvaluateNode evaluation_of(const NodeModel& model, StepMoments& moments, Score& score);
+  void download_mean() const;
+  void upload_mean();
   void require_sizes() const;
   void exclude_unmeasured(std::uint32_t step, StepMoments& moments) const;
   void mask_absent(std::uint32_t step, Spread& spread) const;
@@ -147,7 +155,8 @@ class Measures {
   Config config_;
   LayerSegments segments_;
   std::map<std::uint32_t, StepMoments> open_steps_;
-  std::vector<double> mean_;
+  mutable std::vector<double> mean_;
+  mutable bool is_mean_stale_ = false;  ///< the device has a newer averaged model
   std::vector<double> mean_buffers_;
   std::vector<Score> local_test_, local_test_before_mixing_;
   Spread spread_;

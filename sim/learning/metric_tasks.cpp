@@ -68,6 +68,18 @@ std::vector<double> folded_mean(std::span<const Fold> folds, Store& store, Colum
   return mean;
 }
 
+// Each sum goes to the first of its pieces or segments.
+Backend::Moments moments_job(const Store& store, const LayerSegments& segments, StepMoments& step,
+                             StageMoments& stage) {
+  Backend::Moments job{stage.waiting, stage.squares.data(), &stage.square_of_mean};
+  if (&stage == &step.after) job.square_of_update = &step.square_of_update;
+  for (std::size_t s = 0; s < stage.by_segment.size(); ++s)
+    if (const std::size_t block = job.by_block.size();
+        block < store.blocks.size() && segments.columns(s).begin == store.blocks[block].offset)
+      job.by_block.push_back(&stage.by_segment[s]);
+  return job;
+}
+
 }  // namespace
 
 bool fold_waiting(TensorWork& work, const LayerSegments& segments, StepMoments& step,
@@ -81,6 +93,15 @@ bool fold_waiting(TensorWork& work, const LayerSegments& segments, StepMoments& 
     folds->push_back({row, &step, &stage, &segments, ++k});
     writers.push_back(store.writer(row));
   }
+  ++step.pending;
+  if (folds_on_device(work, stage)) {
+    const auto fold = [job = moments_job(store, segments, step, stage)](Backend& backend) {
+      backend.moments(job);
+    };
+    stage.last =
+        work.submit(CallFunction{{}, std::exchange(stage.waiting, {}), &step, fold}, writers);
+    return true;
+  }
   const TaskRef written = work.submit(CallFunction{}, writers);
   for (std::int64_t begin = 0; begin < store.dimension; begin += kFoldedColumns) {
     const ColumnRange columns{begin, std::min(store.dimension, begin + kFoldedColumns)};
@@ -93,7 +114,6 @@ bool fold_waiting(TensorWork& work, const LayerSegments& segments, StepMoments& 
     stage.last = work.submit(CallFunction{pass_on},
                              {stage.last, work.submit(CallFunction{compute}, {written})});
   }
-  ++step.pending;
   stage.last = work.submit(CallFunction{{}, std::exchange(stage.waiting, {}), &step}, {stage.last});
   return true;
 }
@@ -118,6 +138,16 @@ void add_displacement(Store& store, RowId before, RowId after, ColumnRange colum
                               {store.block<T>(before, piece), piece.size()});
     });
   });
+}
+
+void Displacement::run(Store& store, Workspace&) const {
+  add_displacement(store, before, after, {0, store.dimension}, squares);
+}
+
+void Displacement::finish(RowPool& pool) const {
+  pool.release(before);
+  pool.release(after);
+  --moments->pending;
 }
 
 void CallFunction::finish(RowPool& pool) const {

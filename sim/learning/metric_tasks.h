@@ -3,7 +3,7 @@
 //   fold_waiting(work, segments, step, step.after,
 //                [](std::int64_t begin, std::span<const double> mean) { … });
 //
-// The tasks Fold, Deviation and GramPart of tensor_task.h are implemented here too.
+// The tasks Fold, Deviation, Displacement and GramPart of tensor_task.h are implemented here too.
 #pragma once
 
 #include <cstdint>
@@ -18,9 +18,16 @@ namespace consim::sim {
 /// Receives a part of a mean over nodes, which starts at column `begin`.
 using UseMean = std::function<void(std::int64_t begin, std::span<const double> mean)>;
 
+/// Whether the backend folds a stage's rows. The host completes a running mean from its checkpoint.
+inline bool folds_on_device(const TensorWork& work, const StageMoments& stage) {
+  return work.device() != nullptr && stage.mean.empty();
+}
+
 /// Submits tasks that fold in a stage's waiting rows and release them. The final mean isn't stored,
 /// so the stage must get no further rows; `use` receives its parts one at a time, in order. Returns
-/// false, and does nothing, if no rows wait. Requires the lock.
+/// false, and does nothing, if no rows wait. Requires the lock. On a device, `use` isn't called:
+/// the backend measures the norms of the mean, and keeps that of `step.after` as the averaged
+/// model.
 bool fold_waiting(TensorWork& work, const LayerSegments& segments, StepMoments& step,
                   StageMoments& stage, const UseMean& use = {});
 

@@ -31,7 +31,9 @@ GradientSpread gradient_spread(const StepMoments& moments) {
   if (!moments.probed) return {};
   const auto n = static_cast<double>(moments.gradient.folded);
   const double length = norm(moments.gradient.mean);
-  return {sum(moments.gradient.squares) / (n - 1), length * length, moments.probe};
+  const double square =
+      moments.gradient.mean.empty() ? moments.gradient.square_of_mean : length * length;
+  return {sum(moments.gradient.squares) / (n - 1), square, moments.probe};
 }
 
 StepMeasurement measure(const StepMoments& moments) {

@@ -139,12 +139,14 @@ std::size_t NodeVariables::max_rows() const {
   return per_node * nodes_.size() + measures_.kept_rows() + clients_.rows().size();
 }
 
-// Returns a fresh row. At the limit, it first waits until tasks have freed a batch of rows.
+// Returns a fresh row. At the limit, it first waits until tasks have freed a batch of rows. A
+// backend has no limit, which would split its batches.
 RowId NodeVariables::take(Lock& lock) {
   const RowPool& pool = work_.store.pool;
   const std::size_t limit = max_rows();
   const std::size_t enough = limit - (nodes_.size() + 1) / 2;
-  if (pool.in_use() >= limit) work_.help_until(lock, [&] { return pool.in_use() <= enough; });
+  if (pool.in_use() >= limit && !work_.takes_batches())
+    work_.help_until(lock, [&] { return pool.in_use() <= enough; });
   return work_.store.take();
 }
 
@@ -204,7 +206,7 @@ TaskRef NodeVariables::submit_gradient(const NodeGradient& gradient, TensorTask&
   if (gradient.copy == kNoRow) return ref;
   store.writer(gradient.copy) = ref;
   const TaskRef fold = measures_.fold(*gradient.moments, gradient.moments->gradient, gradient.copy);
-  if (store.saves_memory) folds_.push_back(fold);
+  if (store.saves_memory && !work_.takes_batches()) folds_.push_back(fold);
   store.pool.release(gradient.copy);
   return ref;
 }
@@ -276,8 +278,11 @@ void NodeVariables::clip_direction(Lock& lock, NodeId id, Variable direction) {
                              [&](T value) { return value * static_cast<T>(factor); });
     });
   };
+  const auto on_backend = [from, out, this](Backend& backend) {
+    backend.clip(from, out, config_.direction_norm);
+  };
   after_ = {store.writer(from)};
-  store.writer(out) = work_.submit(CallFunction{clip, {from}}, after_);
+  store.writer(out) = work_.submit(CallFunction{clip, {from}, nullptr, on_backend}, after_);
 }
 
 void NodeVariables::apply(Lock& lock, NodeId id, Variable direction) {
@@ -485,6 +490,9 @@ void NodeVariables::call(Lock& lock, const Operation& operation) {
         if (function) return function->call(layout, from, to);
         for (const Row row : to) std::memset(row.data(), 0, store.pool.row_bytes());
       }};
+  task.on_backend = [inputs, outputs, function = operation.call->function](Backend& backend) {
+    backend.call(*function, inputs, outputs);
+  };
   std::ranges::remove_copy(inputs, std::back_inserter(task.reads), kNoRow);
   after_.clear();
   for (const RowId row : task.reads) after_.push_back(store.writer(row));

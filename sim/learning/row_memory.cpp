@@ -17,7 +17,7 @@ namespace consim::sim {
 namespace {
 
 constexpr std::align_val_t kRowAlignment{64};
-constexpr std::size_t kHugePage = std::size_t{2} << 20;
+constexpr std::size_t kHugePage = std::size_t{2} << 20, kSlab = 8 * kHugePage;
 
 std::size_t rounded_up(std::size_t bytes, std::size_t unit) {
   return (std::max<std::size_t>(bytes, 1) + unit - 1) / unit * unit;
@@ -45,6 +45,7 @@ std::byte* RowMemory::take() {
   if (free_.empty()) allocate();
   std::byte* row = free_.back();
   free_.pop_back();
+  peak_ = std::max(peak_, rows_ - free_.size());
   return row;
 }
 
@@ -55,18 +56,26 @@ void RowMemory::give_back(std::byte* row) {
 
 std::size_t RowMemory::rows() const {
   const std::lock_guard guard(mutex_);
-  return rows_;
+  return peak_;
 }
 
+// Once small rows are many, they share huge pages, which saves page faults and TLB misses.
 void RowMemory::allocate() {
   if (file_ >= 0) return allocate_in_file();
-  if (stride_ < kHugePage)
+  if (stride_ < kHugePage && rows_ * stride_ < kSlab) {
     allocations_.emplace_back(::operator new(stride_, kRowAlignment),
                               [](void* row) { ::operator delete(row, kRowAlignment); });
-  else
-    madvise(map(stride_), stride_, MADV_HUGEPAGE);
-  free_.push_back(static_cast<std::byte*>(allocations_.back().get()));
-  ++rows_;
+    return add_rows(static_cast<std::byte*>(allocations_.back().get()), stride_);
+  }
+  const std::size_t bytes = stride_ < kHugePage ? kSlab : stride_;
+  std::byte* first = map(bytes);
+  madvise(first, bytes, MADV_HUGEPAGE);
+  add_rows(first, bytes);
+}
+
+void RowMemory::add_rows(std::byte* first, std::size_t bytes) {
+  for (std::size_t row = bytes / stride_; row-- > 0; ++rows_)
+    free_.push_back(first + row * stride_);
 }
 
 // Small rows share a mapping, since a process may have only about 65,000. The disk space is
@@ -81,8 +90,7 @@ void RowMemory::allocate_in_file() {
                       std::string("can't hold the state of the nodes: ") + std::strerror(error));
   std::byte* first = map(bytes);
   file_bytes_ += bytes;
-  for (std::size_t offset = 0; offset + stride_ <= bytes; offset += stride_, ++rows_)
-    free_.push_back(first + offset);
+  add_rows(first, bytes);
 }
 
 // Forked worker processes don't inherit the mapping, or they would keep a copy of every page that

@@ -30,12 +30,13 @@ class RowMemory {
 
   std::byte* take();
   void give_back(std::byte* row);
-  /// Returns the number of allocated rows.
+  /// Returns the peak number of rows in use.
   std::size_t rows() const;
 
  private:
   void allocate();
   void allocate_in_file();
+  void add_rows(std::byte* first, std::size_t bytes);
   std::byte* map(std::size_t bytes);
 
   std::size_t stride_;  ///< bytes of a row, rounded up to its alignment
@@ -45,7 +46,7 @@ class RowMemory {
   mutable std::mutex mutex_;
   std::vector<std::shared_ptr<void>> allocations_;
   std::vector<std::byte*> free_;
-  std::size_t rows_ = 0;
+  std::size_t rows_ = 0, peak_ = 0;
 };
 
 /// A row of temporary values, which is given back at the end of the scope.

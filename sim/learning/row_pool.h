@@ -34,6 +34,15 @@ namespace consim::sim {
 using RowId = std::int32_t;
 inline constexpr RowId kNoRow = -1;
 
+/// Holds copies of rows outside the pool, such as on a GPU.
+class RowMirror {
+ public:
+  virtual ~RowMirror() = default;
+  virtual void download(RowId id, std::byte* out) = 0;
+  /// Drops the copy of a row that is free or that the host has overwritten, if there is one.
+  virtual void discard(RowId id) = 0;
+};
+
 class RowPool {
  public:
   /// `scratch` is the folder that holds the rows, or empty for RAM (row_memory.h).
@@ -58,7 +67,14 @@ class RowPool {
   }
   std::byte* data(RowId id) {
     std::byte* data = slot(id).data.load(std::memory_order_acquire);
-    return data != nullptr ? data : attach(slot(id));
+    return data != nullptr ? data : attach(id);
+  }
+  /// With a mirror, only one thread may use the pool.
+  void set_mirror(RowMirror* mirror) { mirror_ = mirror; }
+  /// Declares that only the mirror has the row's values, so that `data` has to download them.
+  void written_elsewhere(RowId id) {
+    detach(used(id));
+    slot(id).is_elsewhere = true;
   }
   TemporaryRow temporary() { return TemporaryRow(shared_->memory); }
   std::size_t row_bytes() const { return row_bytes_; }
@@ -99,6 +115,7 @@ class RowPool {
   struct Slot {
     std::atomic<std::byte*> data = nullptr;
     std::int32_t uses = 0;
+    bool is_elsewhere = false;
   };
 
   // Slots live in segments of 64, 64, 128, 256, … that never move, so `data` needs no lock.
@@ -116,14 +133,25 @@ class RowPool {
     return slot(id);
   }
   // Several threads may start on different columns of a new row at once.
-  std::byte* attach(Slot& slot) {
+  std::byte* attach(RowId id) {
     const std::lock_guard guard(shared_->attaching);
-    if (slot.data == nullptr) slot.data.store(shared_->memory.take(), std::memory_order_release);
-    return slot.data;
+    Slot& row = slot(id);
+    if (row.data == nullptr) row.data.store(shared_->memory.take(), std::memory_order_release);
+    if (row.is_elsewhere) mirror_->download(id, row.data);
+    return row.data;
+  }
+  void detach(Slot& row) {
+    if (std::byte* data = row.data) shared_->memory.give_back(data);
+    row.data.store(nullptr, std::memory_order_relaxed);
+  }
+  void forget_copy(RowId id) {
+    if (mirror_ == nullptr) return;
+    mirror_->discard(id);
+    slot(id).is_elsewhere = false;
   }
   void make_free(RowId id) {
-    if (std::byte* data = slot(id).data) shared_->memory.give_back(data);
-    slot(id).data.store(nullptr, std::memory_order_relaxed);
+    detach(slot(id));
+    forget_copy(id);
     free_.push_back(id);
   }
   void set_uses(std::span<const std::int32_t> uses) {
@@ -132,6 +160,7 @@ class RowPool {
     for (std::size_t i = rows_; i-- > 0;) {
       const auto id = static_cast<RowId>(i);
       slot(id).uses = i < uses.size() ? uses[i] : 0;
+      forget_copy(id);
       if (slot(id).uses == 0) make_free(id);
     }
   }
@@ -144,6 +173,7 @@ class RowPool {
 
   std::size_t row_bytes_;
   std::unique_ptr<Shared> shared_;  ///< on the heap, so that a pool can be moved
+  RowMirror* mirror_ = nullptr;
   std::size_t rows_ = 0;
   std::array<std::unique_ptr<Slot[]>, 26> segments_;
   std::vector<RowId> free_;

@@ -100,6 +100,11 @@ class Store {
     TaskRef writer, fold, evaluation;  ///< the most recent task of each kind
   };
   BufferTasks& buffer_tasks(NodeId node) { return buffer_tasks_[static_cast<std::size_t>(node)]; }
+  /// Stores the side effects of a node's gradient. Throws InputError if earlier ones would be lost.
+  void keep_effects(NodeId node, StepEffects last);
+  /// Describes a step of a custom optimizer, and resets the optimizer if the step is its first.
+  NodeOptimizers::Update begin_custom_update(const OptimizerStep& step, NodeId node,
+                                             std::vector<std::int32_t> idle);
   /// Clears all task dependencies, after loading a checkpoint.
   void forget_tasks() {
     writers_.assign(pool.rows(), {});

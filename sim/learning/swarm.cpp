@@ -25,11 +25,11 @@ std::vector<OptimizerChange> optimizers_of(const Swarm::Config& config) {
 
 Swarm::Swarm(const Learner& learner, const Config& config)
     : plan_(config.plan),
-      runs_by_node_(!config.storage.scratch.empty() && !config.clients.any()),
       in_lock_step_(config.in_lock_step),
       members_(learner.nodes(), config.stays),
       adversary_({config.attack, config.attackers, config.client, config.seed}, members_),
-      work_(learner, config.threads, config.storage),
+      work_(learner, config.threads, config.storage, {config.is_synchronous}),
+      runs_by_node_((!config.storage.scratch.empty() || work_.device()) && !config.clients.any()),
       measures_(work_, {config.plan, config.gradients, adversary_.measured()}),
       nodes_(work_, measures_, adversary_, members_,
              {config.variables, optimizers_of(config), config.seed, config.calls_functions,
@@ -71,8 +71,8 @@ bool Swarm::all_have_ended_current() {
   return ended_ == work_.store.nodes;
 }
 
-// With a scratch folder, steps that aren't measured wait for `measure`, which runs several at once.
-// That would reorder the rounds of a client with its own state.
+// With a scratch folder or a device, steps that aren't measured wait for `measure`, which runs
+// several at once. That would reorder the rounds of a client with its own state.
 bool Swarm::goes_by_node(std::int64_t step) const { return runs_by_node_ && !plan_.measured(step); }
 
 // Starts the next steps. At most two steps are open, so that one is computed while the other is

@@ -77,6 +77,7 @@ class Swarm {
     /// Whether a step's work waits until it is measured, and then runs as lock_step.h describes.
     bool in_lock_step = false;
     bool clip_after_average = false;  ///< `clip_norm` applies to the direction of apply() instead
+    bool is_synchronous = true;       ///< see BackendOptions
   };
 
   Swarm(const Learner& learner, const Config& config);
@@ -205,11 +206,11 @@ class Swarm {
   void require_valid(const Operation& operation);
 
   const Plan plan_;
-  const bool runs_by_node_;
   const bool in_lock_step_;
   const Members members_;
   const Adversary adversary_;
   TensorWork work_;
+  const bool runs_by_node_;
   Measures measures_;
   NodeVariables nodes_;
   Backlog backlog_;

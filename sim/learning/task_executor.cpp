@@ -12,6 +12,8 @@ namespace {
 // Working set of one block of a group. It exceeds the L2 cache because rows are long, so paging and
 // prefetching matter too (on a ring of 32 × 1 M floats, 2 MiB is 10 to 20 % faster than 512 KiB).
 constexpr std::size_t kCacheBytes = 2048 * 1024;
+// Row tasks fill a typical last-level cache once one row of each adds up to this.
+constexpr std::size_t kRecentBytes = 2048 * 1024;
 
 }  // namespace
 
@@ -54,7 +56,8 @@ TaskRef Executor::submit(TensorTask&& work, std::span<const TaskRef> after) {
       ++task.blockers;
     }
   ++pending_;
-  if (std::holds_alternative<ColumnTask>(task.work)) waiting_columns_.push_back(&task);
+  if (std::holds_alternative<ColumnTask>(task.work) && !runner_.takes_batches())
+    waiting_columns_.push_back(&task);
   unblock(task);
   return {index, task.sequence};
 }
@@ -65,7 +68,10 @@ void Executor::wake() {
 
 void Executor::unblock(Task& task) {
   if (--task.blockers > 0) return;
-  if (std::holds_alternative<ColumnTask>(task.work)) {
+  if (runner_.takes_batches()) {
+    std::vector<Task*>& ready = cohorts_[runner_.cohort(task.work)];
+    ready.insert(std::ranges::upper_bound(ready, task.sequence, {}, &Task::sequence), &task);
+  } else if (std::holds_alternative<ColumnTask>(task.work)) {
     ++ready_columns_;
   } else {
     ready_rows_.push_back(&task);
@@ -104,7 +110,7 @@ Executor::Group Executor::collect_group() {
 bool Executor::make_group() {
   if (ready_columns_ == 0) return false;
   Group group = collect_group();
-  ready_columns_ = 0;
+  ready_columns_ = rows_since_group_ = 0;
   for (Task* task : group.tasks) {
     task->blockers = 0;
     std::erase_if(task->dependents, [](const Task* dependent) { return dependent->grouped; });
@@ -112,6 +118,12 @@ bool Executor::make_group() {
   group.block_columns = block_width(group.tasks.size());
   groups_.push_back(std::move(group));
   return true;
+}
+
+// A group needs several rows to pay for its accumulators, and for the pass over all waiting tasks.
+bool Executor::is_cache_full() const {
+  return rows_since_group_ >= std::max<std::size_t>(8, waiting_columns_.size() / 512) &&
+         rows_since_group_ * static_cast<std::size_t>(columns_) * bytes_per_column_ >= kRecentBytes;
 }
 
 // Makes a group of the earliest ready column task, unless a ready row task is earlier.
@@ -186,14 +198,31 @@ bool Executor::run_ready_row(Lock& lock, int thread) {
   std::pop_heap(ready_rows_.begin(), ready_rows_.end(), LaterTask{});
   Task& task = *ready_rows_.back();
   ready_rows_.pop_back();
+  ++rows_since_group_;
   guarded(lock, [&] { runner_.run_row(std::get<RowTask>(task.work), thread); });
   if (!error_) finish(task);
   wake();
   return true;
 }
 
+bool Executor::run_batch(Lock& lock) {
+  if (cohorts_.empty()) return false;
+  const auto earliest = [](const auto& cohort) { return cohort.second.front()->sequence; };
+  const auto next =
+      cohorts_.contains(-1) ? cohorts_.begin() : std::ranges::min_element(cohorts_, {}, earliest);
+  const std::vector<Task*> tasks = std::move(next->second);
+  cohorts_.erase(next);
+  std::vector<const TensorTask*> batch;
+  for (const Task* task : tasks) batch.push_back(&task->work);
+  guarded(lock, [&] { runner_.run_batch(batch); });
+  if (!error_)
+    for (Task* task : tasks) finish(*task);
+  return true;
+}
+
 bool Executor::run_one(Lock& lock, int thread) {
   if (error_) return false;
+  if (runner_.takes_batches()) return run_batch(lock);
   const auto next_is_for_worker = [&] {
     return !ready_rows_.empty() && is_for_worker(std::get<RowTask>(ready_rows_.front()->work));
   };
@@ -201,6 +230,7 @@ bool Executor::run_one(Lock& lock, int thread) {
   if (run_block(lock)) return true;
   if (in_order_ && start_earliest_column_task()) return run_block(lock);
   if (runner_.is_assistant(thread)) return !next_is_for_worker() && run_ready_row(lock, thread);
+  if (!in_order_ && is_cache_full() && make_group()) return run_block(lock);
   return run_ready_row(lock, thread) || (make_group() && run_block(lock));
 }
 

@@ -4,10 +4,14 @@
 // on. An idle thread prefers a block of columns from a running group, then the earliest ready row
 // task. If there is neither, it forms a new group from all column tasks that are ready or depend
 // only on tasks of that group, in issue order. A group runs on one block of columns at a time, so
-// the data stays in cache through several mixing rounds and the folds that follow them.
+// the data stays in cache through several mixing rounds and the folds that follow them. With many
+// nodes, a group is also formed whenever the outputs of row tasks are about to leave the cache.
 //
 // Grouping saves time but costs memory, since a group's inputs and outputs all exist at once. With
 // `in_order`, an idle thread instead takes the earliest ready task of either kind.
+//
+// A runner may instead take batches, on a single thread. It then gets all ready tasks that belong
+// to no cohort; if there are none, it gets the ready tasks of the earliest task's cohort.
 //
 // The submitting thread belongs to the pool and works while it waits (`help_until`), so `threads` =
 // 1 starts no thread. The execution order depends on the number of threads, but the results do not,
@@ -29,6 +33,7 @@
 #include <exception>
 #include <functional>
 #include <list>
+#include <map>
 #include <mutex>
 #include <span>
 #include <stop_token>
@@ -54,6 +59,12 @@ class TaskRunner {
   virtual void run_row(const RowTask& task, int thread) = 0;
   /// Runs a column task on a range of columns. Called without holding a lock.
   virtual void run_columns(const ColumnTask& task, ColumnRange columns) = 0;
+  /// Whether run_batch replaces the two functions above. Requires a single thread.
+  virtual bool takes_batches() const { return false; }
+  /// Returns a number that is equal for tasks that should wait to run together, or −1.
+  virtual int cohort(const TensorTask&) const { return -1; }
+  /// Runs tasks that don't depend on each other.
+  virtual void run_batch(std::span<const TensorTask* const>) {}
   /// Called under the executor's lock when the whole task has finished.
   virtual void finished(const TensorTask& task) = 0;
 };
@@ -110,7 +121,9 @@ class Executor {
   bool run_one(Lock& lock, int thread);
   bool run_block(Lock& lock);
   bool run_ready_row(Lock& lock, int thread);
+  bool run_batch(Lock& lock);
   bool make_group();
+  bool is_cache_full() const;
   bool start_earliest_column_task();
   Group collect_group();
   std::int64_t block_width(std::size_t tasks) const;
@@ -135,9 +148,11 @@ class Executor {
   std::vector<Task*> waiting_columns_;  ///< column tasks not yet in a group, in issue order
   std::size_t ready_columns_ = 0;       ///< number of those without blockers
   std::list<Group> groups_;             ///< running groups; a list, since threads hold references
+  std::map<int, std::vector<Task*>> cohorts_;  ///< ready tasks for batches, the earliest first
   std::uint64_t next_sequence_ = 1;
   std::size_t pending_ = 0;
-  int running_ = 0;  ///< threads inside a task
+  std::size_t rows_since_group_ = 0;  ///< row tasks started since the last group was formed
+  int running_ = 0;                   ///< threads inside a task
   std::exception_ptr error_;
   std::vector<std::jthread> threads_;  ///< last member, so that the threads are joined first
 };

@@ -78,6 +78,8 @@ struct OptimizerStep {
   std::int64_t number = 0;                                      ///< the node's logical step
   NodeId client = -1;  ///< the client whose optimizer takes the step, or −1 for the node's
   decltype(NodeEffects::skipped)* client_skipped = nullptr;  ///< that optimizer's skipped updates
+  /// Takes the step on whole rows, along a direction that was computed at `point`.
+  void run(Store& store, NodeId node, ConstRow point, ConstRow direction) const;
 };
 
 /// Computes the gradient and the optimizer step in one task, so that the gradient needs no row.
@@ -85,6 +87,7 @@ struct LocalStep {
   NodeGradient gradient;
   OptimizerStep update;
   void run(Store& store, Workspace& workspace) const;
+  void probe(Store& store, Workspace& workspace) const;  ///< the last part of run()
   void finish(RowPool& pool) const;
 };
 
@@ -95,6 +98,7 @@ struct TakeGradient {
   double weight_decay = 0;
   double learning_rate = 0;  ///< step size to a probe's second point
   void run(Store& store, Workspace& workspace) const;
+  void probe(Store& store, Workspace& workspace) const;  ///< the last part of run()
   void finish(RowPool& pool) const;
 };
 
@@ -225,9 +229,20 @@ struct CallFunction {
   std::function<void()> work = {};  ///< may be empty
   std::vector<RowId> reads = {};
   StepMoments* moments = nullptr;  ///< if set, counts this task as pending
+  /// If set, it replaces `work` where a backend holds the rows.
+  std::function<void(Backend&)> on_backend = {};
   void run(Store&, Workspace&) const {
     if (work) work();
   }
+  void finish(RowPool& pool) const;
+};
+
+/// Measures how far mixing has moved a node.
+struct Displacement {
+  RowId before = kNoRow, after = kNoRow;
+  double* squares = nullptr;       ///< receives ‖after − before‖², one value per summation piece
+  StepMoments* moments = nullptr;  ///< counts this task as pending
+  void run(Store& store, Workspace& workspace) const;
   void finish(RowPool& pool) const;
 };
 
@@ -298,7 +313,7 @@ struct Deviation {
 
 using RowTask = std::variant<LocalStep, TakeGradient, CompressRow, MapRows, Evaluate, Statistics,
                              EvaluateNode, SampleGradient, GramPart, AggregateRows,
-                             StepAlongMatrices, ForgeRow, CallFunction>;
+                             StepAlongMatrices, ForgeRow, CallFunction, Displacement>;
 /// Whether the task needs a LearnerWorker.
 inline bool is_for_worker(const RowTask& task) {
   return std::holds_alternative<LocalStep>(task) || std::holds_alternative<TakeGradient>(task) ||

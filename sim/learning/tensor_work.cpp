@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "sim/learning/batched_tasks.h"
 
 namespace consim::sim {
 namespace {
@@ -26,14 +27,18 @@ int assistants(const Store& store, const Threads& threads) {
 
 }  // namespace
 
-TensorWork::TensorWork(const Learner& what, const Threads& threads, const Storage& storage)
+TensorWork::TensorWork(const Learner& what, const Threads& threads, const Storage& storage,
+                       const BackendOptions& options)
     : learner(what),
       is_stopped(threads.is_stopped),
       store(what, storage),
-      own_threads_(threads.own),
-      workspaces_(workspaces(what, threads)),
-      executor_(static_cast<int>(workspaces_.size()) + assistants(store, threads), *this,
-                store.dimension, size_of(store.scalar), store.saves_memory) {}
+      backend_(what.make_backend(store, options)),
+      own_threads_(backend_ ? 1 : threads.own),
+      workspaces_(workspaces(what, backend_ ? Threads(1, {}, is_stopped) : threads)),
+      executor_(backend_ ? 1 : static_cast<int>(workspaces_.size()) + assistants(store, threads),
+                *this, store.dimension, size_of(store.scalar), store.saves_memory) {
+  store.pool.set_mirror(device());
+}
 
 // A task holds no reference to its output. All other references outlive it.
 void TensorWork::release(RowId row) {
@@ -54,12 +59,26 @@ void TensorWork::run_row(const RowTask& task, int thread) {
   Workspace none;
   Workspace& workspace =
       is_assistant(thread) ? none : workspaces_[static_cast<std::size_t>(thread)];
-  if (!workspace.worker && is_for_worker(task)) {  // created on the thread that uses it
-    workspace.worker = learner.make_worker();
-    workspace.worker->end_early_if(is_stopped);
-    workspace.half_batch_share = learner.half_batch_share();
-  }
+  if (is_for_worker(task)) make_worker(workspace);
   std::visit([&](const auto& one) { one.run(store, workspace); }, task);
+}
+
+// A worker is created on the thread that uses it.
+void TensorWork::make_worker(Workspace& workspace) const {
+  if (workspace.worker) return;
+  workspace.worker = learner.make_worker();
+  workspace.worker->end_early_if(is_stopped);
+  workspace.half_batch_share = learner.half_batch_share();
+}
+
+int TensorWork::cohort(const TensorTask& task) const {
+  const NodeGradient* gradient = gradient_of(task);
+  return gradient != nullptr ? gradient->node / backend_->nodes_per_call() : -1;
+}
+
+void TensorWork::run_batch(std::span<const TensorTask* const> tasks) {
+  make_worker(workspaces_.front());
+  BatchedTasks(store, *backend_, workspaces_.front()).run(tasks);
 }
 
 void TensorWork::run_columns(const ColumnTask& task, ColumnRange columns) {

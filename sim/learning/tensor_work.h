@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "sim/learning/backend.h"
 #include "sim/learning/learner.h"
 #include "sim/learning/store.h"
 #include "sim/learning/task_executor.h"
@@ -34,13 +35,18 @@ struct Threads {
 
 class TensorWork final : private TaskRunner {
  public:
-  TensorWork(const Learner& learner, const Threads& threads, const Storage& storage = {});
+  TensorWork(const Learner& learner, const Threads& threads, const Storage& storage = {},
+             const BackendOptions& options = {});
 
   using Lock = Executor::Lock;
   Lock lock() { return executor_.lock(); }
 
   /// Returns the number of threads that have a worker.
   std::int64_t threads() const { return std::ssize(workspaces_); }
+
+  bool takes_batches() const override { return backend_ != nullptr; }
+  /// Returns the backend if it holds the rows, and null if the host does.
+  Backend* device() const { return backend_ && backend_->holds_rows() ? backend_.get() : nullptr; }
 
   /// The following functions require the lock.
   TaskRef submit(TensorTask&& task, std::span<const TaskRef> after) {
@@ -55,6 +61,7 @@ class TensorWork final : private TaskRunner {
   /// Runs tasks until `done()` is true or no task is pending.
   void help_until(Lock& lock, const std::function<bool()>& done) {
     executor_.help_until(lock, done);
+    if (backend_) backend_->synchronize();
   }
   void wait_for(Lock& lock, std::span<const TaskRef> tasks);
   void drain(Lock& lock) {
@@ -75,7 +82,11 @@ class TensorWork final : private TaskRunner {
   void run_row(const RowTask& task, int thread) override;
   void run_columns(const ColumnTask& task, ColumnRange columns) override;
   void finished(const TensorTask& task) override;
+  int cohort(const TensorTask& task) const override;
+  void run_batch(std::span<const TensorTask* const> tasks) override;
+  void make_worker(Workspace& workspace) const;
 
+  std::shared_ptr<Backend> backend_;  ///< may be null
   int own_threads_;
   std::vector<Workspace> workspaces_;  ///< by thread: local ones, then remote ones
   Executor executor_;                  ///< last member, so that its threads are joined first

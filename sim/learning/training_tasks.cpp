@@ -129,20 +129,19 @@ void take_custom_step(const OptimizerStep& step, Store& store, std::span<const T
   const std::vector<float> change = std::exchange(effects.last.change, {});
   if (step.out != step.x || !change.empty())
     add_change<T>(store.row(step.out).as<T>(), store.row(step.x).as<T>(), change);
-  const NodeId owner = step.client < 0 ? node : store.nodes + step.client;
-  if (step.size.count == 1) store.optimizers->load(owner, {});
-  NodeOptimizers::Update update{owner, step.number, step.size.count, step.size.learning_rate};
+  std::vector<std::int32_t> idle;
   for (const std::int32_t index : effects.last.idle) {
     const auto b = static_cast<std::size_t>(index);
     const ParameterBlock& block = store.blocks.at(b);
     if (is_skipped(effects, b,
                    direction.subspan(static_cast<std::size_t>(block.offset),
                                      static_cast<std::size_t>(block.size))))
-      update.idle.push_back(index);
+      idle.push_back(index);
   }
   TemporaryRow copy = store.pool.temporary();
   std::ranges::copy(direction, store.row(copy).as<T>().begin());
-  store.optimizers->update(update, store.row(step.out), store.row(copy));
+  store.optimizers->update(store.begin_custom_update(step, node, std::move(idle)),
+                           store.row(step.out), store.row(copy));
 }
 
 // Performs an optimizer step on a whole row, with the formulas of node_effects.h.
@@ -201,16 +200,6 @@ void correct_decay(const TakeGradient& task, Store& store, const NodeEffects& ef
       std::fill_n(g.begin() + store.blocks[b].offset, store.blocks[b].size, T{0});
 }
 
-void keep_effects(NodeEffects& effects, StepEffects last) {
-  if (!effects.last.change.empty())
-    throw base::InputError(
-        {.key = "model",
-         .what = "its forward pass modifies trainable parameters in place, but the algorithm takes "
-                 "a step without an optimizer update, so the change would be lost",
-         .allowed = "express the constraint with torch.nn.utils.parametrize instead"});
-  effects.last = std::move(last);
-}
-
 void finish_update(const OptimizerStep& step, RowPool& pool) {
   if (step.out != step.x) pool.release(step.x);
   if (step.holds_out) pool.release(step.out);
@@ -240,7 +229,7 @@ void take_gradient(const NodeGradient& task, Store& store, Workspace& workspace,
   const auto place = static_cast<std::size_t>(task.node);
   task.moments->loss[place] += workspace.worker->loss_and_gradient(
       {task.node, task.batch}, store.row(task.point), store.buffers(task.node), out);
-  if (!store.effects.empty()) keep_effects(store.effects[place], workspace.worker->effects());
+  if (!store.effects.empty()) store.keep_effects(task.node, workspace.worker->effects());
   if (!task.moments->gradient_square.empty())
     task.moments->gradient_square[place] += measured_square(ConstRow(out).as<T>());
   if (task.copy != kNoRow && store.row(task.copy).data() != out.data())
@@ -255,8 +244,8 @@ struct ProbedGradient {
 // Computes a probe's two extra gradients on the step's mini-batch. Their buffer updates are
 // discarded.
 template <class T>
-void probe(const NodeGradient& task, Store& store, Workspace& workspace,
-           const ProbedGradient& gradient) {
+void take_probe(const NodeGradient& task, Store& store, Workspace& workspace,
+                const ProbedGradient& gradient) {
   const BatchPlace place{task.node, task.batch};
   const std::span<const T> g = gradient.values.as<T>();
   TemporaryRow memory = store.pool.temporary();
@@ -293,6 +282,31 @@ std::vector<DecayRange> decay_ranges(const ParameterLayout& layout, bool decay_n
   return ranges;
 }
 
+void Store::keep_effects(NodeId node, StepEffects last) {
+  if (effects.empty()) return;
+  StepEffects& kept = effects[static_cast<std::size_t>(node)].last;
+  if (!kept.change.empty())
+    throw base::InputError(
+        {.key = "model",
+         .what = "its forward pass modifies trainable parameters in place, but the algorithm takes "
+                 "a step without an optimizer update, so the change would be lost",
+         .allowed = "express the constraint with torch.nn.utils.parametrize instead"});
+  kept = std::move(last);
+}
+
+NodeOptimizers::Update Store::begin_custom_update(const OptimizerStep& step, NodeId node,
+                                                  std::vector<std::int32_t> idle) {
+  const NodeId owner = step.client < 0 ? node : nodes + step.client;
+  if (step.size.count == 1) optimizers->load(owner, {});
+  return {owner, step.number, step.size.count, step.size.learning_rate, std::move(idle)};
+}
+
+void OptimizerStep::run(Store& store, NodeId node, ConstRow point, ConstRow direction) const {
+  with_type(store.scalar, [&]<class T>(T) {
+    take_whole_step<T>(*this, store, {point.as<T>(), direction.as<T>()}, node);
+  });
+}
+
 // Metrics use the unclipped gradient. With clipping, only `copy` holds it.
 void LocalStep::run(Store& store, Workspace& workspace) const {
   const bool measures_used = gradient.copy != kNoRow && store.clip_norm == 0;
@@ -301,10 +315,14 @@ void LocalStep::run(Store& store, Workspace& workspace) const {
   with_type(store.scalar, [&]<class T>(T) {
     take_gradient<T>(gradient, store, workspace, g);
     clip<T>(g, store.clip_norm);
-    const ConstRow point = store.row(gradient.point);
-    take_whole_step<T>(update, store, {point.as<T>(), ConstRow(g).as<T>()}, gradient.node);
-    if (gradient.probes)
-      probe<T>(gradient, store, workspace, {store.row(gradient.copy), store.row(update.out)});
+  });
+  update.run(store, gradient.node, store.row(gradient.point), g);
+  if (gradient.probes) probe(store, workspace);
+}
+
+void LocalStep::probe(Store& store, Workspace& workspace) const {
+  with_type(store.scalar, [&]<class T>(T) {
+    take_probe<T>(gradient, store, workspace, {store.row(gradient.copy), store.row(update.out)});
   });
 }
 
@@ -316,7 +334,7 @@ void LocalStep::finish(RowPool& pool) const {
 // With weight decay, the raw gradient goes to scratch memory first.
 void TakeGradient::run(Store& store, Workspace& workspace) const {
   with_type(store.scalar, [&]<class T>(T) {
-    TemporaryRow scratch = store.pool.temporary(), other_point = store.pool.temporary();
+    TemporaryRow scratch = store.pool.temporary();
     const Row g = weight_decay == 0 ? store.row(out) : store.row(scratch);
     take_gradient<T>(gradient, store, workspace, g);
     clip<T>(g, store.clip_norm);
@@ -335,13 +353,20 @@ void TakeGradient::run(Store& store, Workspace& workspace) const {
                     });
     if (const NodeEffects* effects = effects_of(store, gradient.node); effects && weight_decay != 0)
       correct_decay<T>(*this, store, *effects);
-    if (!gradient.probes) return;
+  });
+  if (gradient.probes) probe(store, workspace);
+}
+
+void TakeGradient::probe(Store& store, Workspace& workspace) const {
+  with_type(store.scalar, [&]<class T>(T) {
+    TemporaryRow other_point = store.pool.temporary();
+    const std::span<const T> point = ConstRow(store.row(gradient.point)).as<T>();
     const ConstRow plain = store.row(gradient.copy);
     const Row other = store.row(other_point);
     combine<T>(other.as<T>(),
                std::array{WeightedRow<T>{T{1}, point.data()},
                           WeightedRow<T>{static_cast<T>(-learning_rate), plain.as<T>().data()}});
-    probe<T>(gradient, store, workspace, {plain, other});
+    take_probe<T>(gradient, store, workspace, {plain, other});
   });
 }
 
@@ -430,10 +455,7 @@ void StepAlong::run(Store& store, ColumnRange columns) const {
 }
 
 void StepAlongMatrices::run(Store& store, Workspace&) const {
-  with_type(store.scalar, [&]<class T>(T) {
-    take_whole_step<T>(step.update, store,
-                       {store.row(step.update.x).as<T>(), store.row(step.direction).as<T>()}, node);
-  });
+  step.update.run(store, node, store.row(step.update.x), store.row(step.direction));
 }
 
 void StepAlong::finish(RowPool& pool) const {

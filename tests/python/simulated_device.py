@@ -4,6 +4,7 @@ Its tensors are CPU memory under another device label, which DLPack lets us chan
 """
 
 import ctypes
+import dataclasses
 
 import torch
 from torch.utils import _pytree as pytree
@@ -13,7 +14,38 @@ NAME = "simulated"
 _DLPACK_TYPES = {"cpu": 1, NAME: 12}
 _TRANSFERS = ("copy_", "_to_copy")
 _TAKE_CPU_INDICES = ("index", "index_put_", "_index_put_impl_", "_pack_padded_sequence")
+_WAITING = {torch.Tag.data_dependent_output, torch.Tag.dynamic_output_shape}
 _METADATA_ONLY = ("alias", "detach", "detach_", "lift_fresh")
+
+
+@dataclasses.dataclass
+class Counts:
+    kernels: int = 0  # operator calls other than views and allocations
+    calls: int = 0  # all operator calls
+    synchronizations: int = 0  # calls in which the host would wait for a GPU
+    transfers: list = dataclasses.field(default_factory=list)  # the shapes of the tensors, in either direction
+
+
+_counts = [Counts()]
+
+
+def take_counts():
+    """Returns what has run on the device since the last call."""
+    _counts.append(Counts())
+    return _counts.pop(0)
+
+
+def _count(name, operator, args, kwargs):
+    counts = _counts[0]
+    counts.calls += 1
+    counts.kernels += not (operator.is_view or name == "_unsafe_view" or "empty" in name)
+    if name in _TRANSFERS:
+        source, target = (args[1], args[0].device) if name == "copy_" else (args[0], kwargs.get("device"))
+        if target is not None and source.device.type != target.type:
+            counts.transfers.append(source.shape)
+            counts.synchronizations += target.type == "cpu" or not (kwargs.get("non_blocking") or any(args[2:]))
+    else:
+        counts.synchronizations += bool(_WAITING & set(operator.tags))
 
 
 class _Header(ctypes.Structure):
@@ -33,6 +65,7 @@ def _labeled(tensor, device):
 
 
 def _run(name, operator, *args, **kwargs):
+    _count(name, operator, args, kwargs)
     originals = {}
 
     def on_cpu(value):

@@ -463,7 +463,7 @@ class Arguments(unittest.TestCase):
     }
     # These don't change the result, and have tests of their own below.
     TESTED_APART = ("scenario", "output", "processes", "device", "resume", "overwrite", "version", "progress")
-    TESTED_APART += ("kernels",)  # in test_kernels.py
+    TESTED_APART += ("kernels", "backend")  # in test_kernels.py and test_backend.py
 
     def test_each_argument_acts_or_warns(self):
         names = [name for name in inspect.signature(consim.run).parameters if name not in self.TESTED_APART]

@@ -180,7 +180,7 @@ class Guarantees(unittest.TestCase):
 
     def test_a_checkpoint_cannot_run_code(self):
         optimizer = torch.optim.Adam(MODEL.parameters())
-        archive = optimizer_state.Archive([optimizer], list(MODEL.parameters()))
+        archive = optimizer_state.Archive([optimizer], list(MODEL.parameters()), torch.device("cpu"))
         with self.assertRaisesRegex(consim.InputError, "builtins.print"):
             archive.load(pickle.dumps([{"state": print}]))
 
