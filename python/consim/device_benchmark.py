@@ -46,7 +46,8 @@ def run(name: str, nodes: int, steps: int) -> bool:
     kind = f" ({torch.cuda.get_device_name(device)})" if device.startswith("cuda") else ""
     print(f"consim {_engine.__version__}, PyTorch {torch.__version__}, {device}{kind}\n")
     torch.manual_seed(0)
-    has_passed = _check(device)
+    if not _check(device):
+        return False
     print(f"\nSamples per second, D-SGD on a ring of {nodes} nodes, batch size {_BATCH}")
     print(f"{'':24}{'consim':>10}{'plain loop':>12}{'ratio':>8}")
     data = torch.randn(2 * _BATCH * nodes, 3, 32, 32), torch.randint(10, (2 * _BATCH * nodes,))
@@ -59,7 +60,7 @@ def run(name: str, nodes: int, steps: int) -> bool:
         own, plain = clock.times[-2] - clock.times[_WARM_UP - 1], _plain_seconds(model, data, nodes, count, device)
         samples = _BATCH * nodes * count
         print(f"{label:24}{samples / own:10,.0f}{samples / plain:12,.0f}{plain / own:8.2f}", flush=True)
-    return has_passed
+    return True
 
 
 def _train(model: nn.Module, data: tuple[Tensor, Tensor], nodes: int, steps: int, **options: Any) -> Result:

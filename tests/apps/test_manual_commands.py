@@ -66,6 +66,7 @@ ELSEWHERE = {
     "cd docs/gallery": "tests/python/test_gallery.py",
     "python3 spectral_gap.py": "tests/python/test_gallery.py",
     "consim launch cluster.toml train.py *": "tests/python/test_launch_command.py",
+    "consim benchmark --device cuda": "tests/python/test_backend.py",  # on the simulated device
     "sbatch job.sh": "tests/apps/test_slurm.py",
 }
 NOT_RUN = {

@@ -1,6 +1,8 @@
 """The device backend against the host backend, on CPU tensors and on the simulated device."""
 
+import contextlib
 import copy
+import io
 import os
 import pathlib
 import signal
@@ -20,7 +22,7 @@ from torch import nn
 from torch.nn import functional as F
 
 import consim
-from consim import networks
+from consim import networks, program
 from consim.backend import choice, device, rows
 
 if IS_CURRENT:
@@ -252,6 +254,25 @@ class Traffic(unittest.TestCase):
             return take_counts().transfers.count((115,))
 
         self.assertEqual(transfers(6), transfers(12))
+
+
+@current
+class Benchmark(unittest.TestCase):
+    def command(self):
+        words = ["consim", "benchmark", "--device", DEVICE, "--nodes", "3", "--steps", "1"]
+        with mock.patch.object(sys, "argv", words), contextlib.redirect_stdout(io.StringIO()) as output:
+            return program.main(), output.getvalue()
+
+    def test_it_passes_and_prints_ratios(self):
+        code, text = self.command()
+        self.assertEqual(code, 0, text)
+        self.assertRegex(text, r"ResNet-20 +[\d,]+ +[\d,]+ +\d+\.\d\d")
+
+    def test_it_finds_a_device_that_computes_wrongly(self):
+        with mock.patch("consim.backend.updates.decayed", lambda gradient, *_: 1.01 * gradient):
+            code, text = self.command()
+        self.assertEqual(code, 1)
+        self.assertRegex(text, "D-SGD .* FAILED")
 
 
 if __name__ == "__main__":

@@ -67,8 +67,16 @@ def _add_in_place(x: Tensor, other: Any, **options: Any) -> Tensor | None:
     return x
 
 
+def _relu(x: Tensor, inplace: bool) -> Tensor | None:
+    """Avoids such a view too."""
+    if not (inplace and _is_batched(x)):
+        return None
+    _functorch.get_unwrapped(x).relu_()
+    return x
+
+
 # Each returns None to leave a call to vmap.
-_RULES: dict[Any, Any] = {F.embedding: _embedding, F.batch_norm: _batch_norm, Tensor.add_: _add_in_place}
+_RULES: dict[Any, Any] = {F.embedding: _embedding, F.batch_norm: _batch_norm, Tensor.add_: _add_in_place, F.relu: _relu}
 
 
 def _is_batched(value: Any) -> bool:
