@@ -63,7 +63,7 @@ def run(name: str, nodes: int, steps: int) -> bool:
     return True
 
 
-def _train(model: nn.Module, data: tuple[Tensor, Tensor], nodes: int, steps: int, **options: Any) -> Result:
+def _train(model: nn.Module, data: tuple[Tensor, Tensor], nodes: int, steps: int, /, **options: Any) -> Result:
     scenario = {
         "topology": {"family": "ring", "nodes": nodes},
         "cluster": {"step_time": "10 ms"},

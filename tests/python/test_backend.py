@@ -13,6 +13,7 @@ import unittest
 import warnings
 from unittest import mock
 
+import h5py
 import idioms
 import numpy
 import torch
@@ -72,16 +73,18 @@ def run(keys=(), names=(), **options):
         warnings.simplefilter("always")
         result = consim.run(SCENARIO, set=dict(keys), **task)
     result.notes = " ".join(str(one.message) for one in caught)
+    with h5py.File(result.path) as file:
+        groups = (file[name] for name in ("steps", "evaluations", "layers", "node_evaluations"))
+        result.arrays = {one.name: one[()] for group in groups for one in group.values() if one.dtype.kind == "f"}
+    result.arrays.update(result.state_dict())
     return result
 
 
 def assert_alike(found, expected, tolerance=2e-4):
     """Batched kernels sum in another order, and six steps with batch norm amplify float32's 1e-7."""
     close = {"rtol": tolerance, "atol": tolerance / 20}
-    torch.testing.assert_close(dict(found.state_dict()), dict(expected.state_dict()), **close)
-    for table in ("steps", "evaluations"):
-        for name, column in expected.table(table).select_dtypes("number").items():
-            numpy.testing.assert_allclose(found.table(table)[name], column, err_msg=name, **close)
+    for name, values in expected.arrays.items():
+        numpy.testing.assert_allclose(found.arrays[name], values, err_msg=name, **close)
 
 
 def amsgrad(model):
@@ -238,7 +241,6 @@ class Traffic(unittest.TestCase):
             optimizer.step()
         one_node, size = take_counts(), sum(one.numel() for one in model.parameters())
         for step in counting.steps[1:3]:
-            print(step, one_node)
             self.assertLess(sum(shape.numel() for shape in step.transfers), size / 2)  # of all nodes together
             self.assertEqual(step.synchronizations, 1)
             self.assertLessEqual(step.kernels, 32 * one_node.kernels / 8)

@@ -66,7 +66,8 @@ class Gradients:
         except Exception as error:  # if the cause is in the model or the data, a single node raises it again
             self._vectorized, reason = None, str(error).partition("\n")[0]
             self._worker.replica.findings.note(
-                f"model: from step {padding.place[1]} on, nodes were computed one by one, which rounds differently: {reason}"
+                f"model: from step {padding.place[1]} on, nodes were computed one by one, which rounds "
+                f"differently: {reason}"
             )
             return {}
         if step.states is not None:

@@ -20,7 +20,7 @@ class Measures:
         """Reduces each row by itself, since a reduction over a matrix sums in an order that depends on its height."""
         for batch in self._rows.batches(pairs, lambda _: None):
             a, b = ([self._rows[row] for row in side] for side in zip(*batch))
-            norms = torch._foreach_norm(torch._foreach_sub(a, b), 2, dtype=torch.float64)  # type: ignore[attr-defined]
+            norms = torch._foreach_norm(torch._foreach_sub(a, b), 2, dtype=torch.float64)  # type: ignore[call-arg]
             self._results.add(torch.stack(norms).square())
 
     def moments(self, rows: list[int], replaces_mean: bool, by_block: bool) -> None:
@@ -54,7 +54,7 @@ class Measures:
 
 
 def _center(x: torch.Tensor) -> torch.Tensor:
-    """Subtracts the mean of the rows in place, and returns it. Equal rows become exactly 0, however a device divides."""
+    """Subtracts the mean of the rows in place, and returns it. Equal rows become exactly 0, on any device."""
     first = x[0].clone()
     shift = x.sub_(first).mean(0)
     x.sub_(shift)

@@ -63,7 +63,8 @@ class Vectorized:
 
     def __call__(self, x: Tensor, states: numpy.ndarray, batches: Sequence[list[Tensor]]) -> Step:
         """Each argument has one entry per node."""
-        parts = torch.split_with_sizes_copy(x, [one.numel() for one in self._parameters], 1)
+        sizes = [one.numel() for one in self._parameters]
+        parts: Any = torch.split_with_sizes_copy(x, sizes, 1)  # type: ignore[func-returns-value]
         versions = [part._version for part in parts]
         leaves = [
             _shaped(part, (self.nodes, *one.shape)).requires_grad_() for part, one in zip(parts, self._parameters)

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/check.h"
+#include "sim/learning/batched_tasks.h"
 #include "sim/learning/column_kernels.h"
 #include "tests/sim/learning/task_graph.h"
 
@@ -29,7 +30,16 @@ class Log final : public sim::TaskRunner {
     text += fmt::format("c{}:{} ", std::get<sim::Fold>(task).k, columns.begin / sim::kPiece);
   }
   void finished(const sim::TensorTask&) override { text += ". "; }
+  bool takes_batches() const override { return is_batched; }
+  int cohort(const sim::TensorTask& task) const override {
+    return gradient_of(task) != nullptr ? gradient_of(task)->node / 2 : -1;
+  }
+  void run_batch(std::span<const sim::TensorTask* const> tasks) override {
+    for (const sim::TensorTask* task : tasks)
+      text += gradient_of(*task) != nullptr ? std::to_string(gradient_of(*task)->node) : "c";
+  }
   std::string text;
+  bool is_batched = false;
 };
 
 sim::TensorTask row(int id) { return sim::LocalStep{.gradient = {.node = id}, .update = {}}; }
@@ -55,6 +65,27 @@ BOOST_AUTO_TEST_CASE(one_thread_runs_row_tasks_in_issue_order_when_it_waits) {
   BOOST_TEST(!executor.is_pending({}));
   executor.help_until(lock, [] { return false; });
   BOOST_TEST(log.text == "r1@0 . r2@0 . r3@0 . ");
+}
+
+BOOST_AUTO_TEST_CASE(a_cohort_waits_for_other_tasks_and_then_runs_as_one_batch) {
+  Log log;
+  log.is_batched = true;
+  sim::Executor executor(1, log, 10, kBytes);
+  auto lock = executor.lock();
+  for (const int node : {3, 0, 1}) executor.submit(row(node), {});
+  executor.submit(row(2), std::array{executor.submit(column(1), {})});
+  executor.help_until(lock, [] { return false; });
+  BOOST_TEST(log.text == "c. 32. . 01. . ");
+}
+
+BOOST_AUTO_TEST_CASE(column_tasks_start_before_many_large_rows_have_left_the_cache) {
+  Log log;
+  sim::Executor executor(1, log, sim::kPiece, 1024);
+  auto lock = executor.lock();
+  for (int node = 0; node < 20; ++node)
+    executor.submit(column(node), std::array{executor.submit(row(node), {})});
+  executor.help_until(lock, [] { return false; });
+  BOOST_TEST(log.text.find("c0:") < log.text.find("r10@"));
 }
 
 // A chain of column tasks, and one that follows a row task, run together, block by block.

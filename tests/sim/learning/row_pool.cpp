@@ -149,4 +149,31 @@ BOOST_AUTO_TEST_CASE(using_a_free_row_is_wrong_code) {
   BOOST_CHECK_THROW(pool.uses(77), base::LogicError);
 }
 
+BOOST_AUTO_TEST_CASE(a_row_written_elsewhere_is_downloaded_once_and_not_after_its_release) {
+  struct Mirror final : sim::RowMirror {
+    void download(RowId, std::byte* out) override {
+      *out = std::byte{7};
+      calls += "download ";
+    }
+    void discard(RowId) override { calls += "discard "; }
+    std::string calls;
+  } mirror;
+  RowPool pool(1);
+  pool.set_mirror(&mirror);
+  const RowId id = pool.take();
+  fill(pool, id, std::byte{1});
+  pool.written_elsewhere(id);
+  BOOST_TEST(holds(pool, id, std::byte{7}));
+  pool.release(id);
+  fill(pool, pool.take(), std::byte{2});
+  BOOST_TEST(mirror.calls == "download discard ");
+}
+
+BOOST_AUTO_TEST_CASE(rows_that_share_huge_pages_do_not_overlap) {
+  RowPool pool(300'000);
+  for (RowId id = 0; id < 150; ++id) fill(pool, pool.take(), mark(id, 0));
+  for (RowId id = 0; id < 150; ++id) BOOST_TEST(holds(pool, id, mark(id, 0)));
+  BOOST_TEST(pool.allocated() == 150u);
+}
+
 BOOST_AUTO_TEST_SUITE_END()
