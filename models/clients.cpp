@@ -125,8 +125,9 @@ class ClientLearner final : public sim::Learner, public EarlierReleases {
   }
   std::shared_ptr<sim::Backend> make_backend(sim::Store& store,
                                              const sim::BackendOptions& options) const override {
-    const auto client = [this](BatchPlace place) { return sampler_.client(place); };
-    return learner_->make_backend(store, {options.is_synchronous, client});
+    sim::BackendOptions of_clients = options;
+    of_clients.owner = [this](BatchPlace place) { return sampler_.client(place); };
+    return learner_->make_backend(store, of_clients);
   }
 
  private:

@@ -151,6 +151,21 @@ Assembly assemble(const Scenario& scenario, const std::vector<SharedTopology>& t
   return parts;
 }
 
+// A node with a threshold waits for its own gradient, so a fast one can't share a call.
+sim::BackendOptions backend_options(const Assembly& parts, const sim::Variables& variables) {
+  sim::BackendOptions options;
+  for (const PhaseParts& phase : parts.phases) {
+    options.is_synchronous &= !sim::is_asynchronous(sim::rule_of(phase.algorithm.rule)->mixing());
+    options.folds_in_order |=
+        std::holds_alternative<sim::GivenRule::Config>(phase.algorithm.rule) ||
+        std::holds_alternative<sim::FromLibrary::Config>(phase.algorithm.rule);
+  }
+  for (std::size_t i = 0; i < variables.size(); ++i)
+    if (std::get_if<sim::Threshold>(variables.compression(static_cast<sim::Variable>(i))))
+      options.is_synchronous = false;
+  return options;
+}
+
 }  // namespace
 
 Assembly assemble(const Scenario& scenario, const std::optional<std::filesystem::path>& output,
@@ -409,8 +424,7 @@ std::unique_ptr<sim::Swarm> make_swarm(const Scenario& scenario, const Assembly&
           .clients = std::move(states),
           .in_lock_step = attacks_in_lock_step(scenario),
           .clip_after_average = scenario.optimizer.clip_after_average,
-          .is_synchronous =
-              !sim::is_asynchronous(sim::rule_of(parts.phases.front().algorithm.rule)->mixing())});
+          .backend = backend_options(parts, variables)});
 }
 
 }  // namespace consim::run

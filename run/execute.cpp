@@ -290,7 +290,15 @@ class Run::Session final : public record::RowSink {
     std::string& others = programs_.continued_by;
     others += fmt::format("{}{} from step {}, with {}", others.empty() ? "" : "; ", program(),
                           recorder_.steps_done(), now);
-    if (run_.options_.note)
+    const auto networks = [](const std::string& text) {
+      return text.substr(std::min(text.find("networks: "), text.size()));
+    };
+    if (run_.options_.note && text_of(texts, "program") == program() &&
+        networks(before) != networks(now))
+      run_.options_.note(fmt::format(
+          "{} was computed with \"{}\". This run, with \"{}\", {}. The result file records this",
+          file.string(), networks(before), networks(now), difference(before, now)));
+    else if (run_.options_.note)
       run_.options_.note(fmt::format(
           "{} is from consim {}. This build, {}, {}. The result file records this", file.string(),
           text_of(texts, "program"), program(), difference(before, now)));

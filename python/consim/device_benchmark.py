@@ -7,6 +7,7 @@ import copy
 import pathlib
 import tempfile
 import time
+import warnings
 from collections.abc import Mapping
 from typing import Any
 
@@ -46,8 +47,15 @@ def run(name: str, nodes: int, steps: int) -> bool:
     kind = f" ({torch.cuda.get_device_name(device)})" if device.startswith("cuda") else ""
     print(f"consim {_engine.__version__}, PyTorch {torch.__version__}, {device}{kind}\n")
     torch.manual_seed(0)
-    if not _check(device):
-        return False
+    with warnings.catch_warnings():  # a fallback to the host or to single nodes belongs in the report
+        warnings.showwarning = lambda message, *_, **__: print(f"note: {message}")
+        has_passed = _check(device)
+        if has_passed:
+            _time(device, nodes, steps)
+    return has_passed
+
+
+def _time(device: str, nodes: int, steps: int) -> None:
     print(f"\nSamples per second, D-SGD on a ring of {nodes} nodes, batch size {_BATCH}")
     print(f"{'':24}{'consim':>10}{'plain loop':>12}{'ratio':>8}")
     data = torch.randn(2 * _BATCH * nodes, 3, 32, 32), torch.randint(10, (2 * _BATCH * nodes,))
@@ -60,7 +68,6 @@ def run(name: str, nodes: int, steps: int) -> bool:
         own, plain = clock.times[-2] - clock.times[_WARM_UP - 1], _plain_seconds(model, data, nodes, count, device)
         samples = _BATCH * nodes * count
         print(f"{label:24}{samples / own:10,.0f}{samples / plain:12,.0f}{plain / own:8.2f}", flush=True)
-    return True
 
 
 def _train(model: nn.Module, data: tuple[Tensor, Tensor], nodes: int, steps: int, /, **options: Any) -> Result:

@@ -171,7 +171,7 @@ class Optimizer:
         kernels: How a GPU would run them: "loop", "foreach" or "fused".
         state_bytes: The size of a node's state.
         unknown: Notes on operators whose work is unknown.
-        device: Where the nodes' optimizers run. Trial updates run on the CPU.
+        device: Where the nodes' optimizers run. Their work is counted on the CPU.
     """
 
     device = torch.device("cpu")
@@ -209,6 +209,14 @@ class Optimizer:
                 "step, so convert its epochs to steps"
             )
         return self._rates
+
+    def move_to(self, row: Tensor) -> None:
+        """Makes the nodes' optimizers run on the device of these parameters, unless trial updates there raise."""
+        with torch_state.plain_modes(self._threads), torch_state.seeded(0, row.device):
+            node = _Node(self._recipe, self._shapes, row, self._rate)
+            for _ in range(2):
+                node.step(row.clone(), torch.randn_like(row))
+        self.device = row.device
 
     def start(self) -> NodeOptimizers:
         return NodeOptimizers(self)

@@ -108,7 +108,8 @@ class Replica:
         self._changes: list[Change] | None = None
 
     def _trained_parameters(self) -> dict[str, Tensor]:
-        trained: dict[str, Tensor] = {name: one for name, one in self.model.named_parameters() if one.requires_grad}
+        named = self.model.named_parameters()
+        trained: dict[str, Tensor] = {name: one for name, one in named if one.requires_grad and one.numel() > 0}
         for slot, tensor in self.inside.tensors:
             if slot.name.startswith(LOSS) and slot.name in self.findings.kept and _is_parameter(tensor):
                 trained[slot.name] = tensor
@@ -201,7 +202,7 @@ class Replica:
                     pending.append(following)
             if not inputs and hasattr(node, "variable") and id(node.variable) not in self._trained_ids:  # type: ignore[union-attr]
                 leaves.append(node.variable)  # type: ignore[union-attr]
-        return leaves
+        return [leaf for leaf in leaves if leaf.numel() > 0]
 
     @property
     def moves_gradients(self) -> bool:

@@ -234,6 +234,8 @@ class Result:
         step, arrays = self._read(lambda file: _model(file, node))
         if step is None:
             raise ValueError(f'{self.path} has no model; set output.models = "averaged"')
+        if not step and self.status in ("diverged", "failed"):
+            raise ValueError(f"{self.path} has no model, since the run {self.status}")
         if not step:
             raise ValueError(f"{self.path} has no model yet: the run stores it when it ends")
         return arrays

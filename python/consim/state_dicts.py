@@ -66,7 +66,7 @@ def _as_type(tensor: Any, dtype: Any) -> Any:
 
 
 def _is_trained(value: Any) -> bool:
-    return bool(getattr(value, "requires_grad", False))
+    return bool(getattr(value, "requires_grad", False) and value.numel() > 0)
 
 
 def _shared_copy(value: Any) -> Any:

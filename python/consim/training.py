@@ -41,7 +41,7 @@ from consim.precision import Precision
 from consim.processes import ProcessWorker
 from consim.replica import Discovery, Findings, Rows, iterator_error
 from consim.replicas import Replicas, lock_of
-from consim.samples import bytes_of
+from consim.samples import UserSamples, bytes_of
 from consim.worker import Worker
 
 Loss = Callable[[Any, Any], Tensor]
@@ -175,7 +175,7 @@ class Training:
         if is_first:
             with task.train.unopened():
                 self._try_steps(min(task.trial_size or settings.batch_size, self.train_samples))
-                if task.allows_kernels and (self._holds_rows or (task.backend, task.device) == ("auto", "cpu")):
+                if self._may_share_calls():
                     task.batching = choice.find_batching(self, settings.batch_size, settings.nodes, self._holds_rows)
             if self._holds_rows and task.in_processes is None:
                 task.in_processes = False
@@ -186,6 +186,9 @@ class Training:
                     "processes has no effect, since this PyTorch can't train in forks; threads are used instead"
                 )
         self.optimizer = task.optimizer and self._make_optimizer(task.optimizer)
+        self._reserved = 0
+        if self.optimizer and self._holds_rows:
+            self._reserved = choice.place_optimizer(self.optimizer, replica, settings.nodes)
 
     @property
     def numerics(self) -> str:
@@ -204,7 +207,13 @@ class Training:
         if self._task.in_processes:
             self._task.findings.note('processes has no effect, since one thread computes all nodes; see backend="host"')
         worker = self._only_worker = self.make_local_worker()
-        return Backend(worker, Host(*host), self._holds_rows, batching.for_nodes(worker, nodes) if batching else None)
+        return Backend(
+            worker,
+            Host(*host),
+            self._holds_rows,
+            batching.for_nodes(worker, nodes) if batching else None,
+            self._reserved,
+        )
 
     def make_worker(self) -> Worker | ProcessWorker:
         worker = self._only_worker or (ProcessWorker(self) if self._task.in_processes else self.make_local_worker())
@@ -226,6 +235,12 @@ class Training:
             self._task.findings.note(note)
         return [call for call in counter.calls if call.name not in self._task.uncounted]
 
+    def _may_share_calls(self) -> bool:
+        """On a CPU, the code of a custom Dataset keeps its parallel workers."""
+        task = self._task
+        suits_cpu = (task.backend, task.device) == ("auto", "cpu") and not isinstance(task.train, UserSamples)
+        return task.allows_kernels and (self._holds_rows or suits_cpu)
+
     def _suits_kernels(self) -> bool:
         task, replica = self._task, self.replicas.first
         if task.device != "cpu" or self.threads_per_gradient > 1 or not self.precision.is_float32:
@@ -237,8 +252,6 @@ class Training:
         made = Optimizer(
             recipe, self.parameters, initial, task.learning_rate, self.threads_per_gradient, task.findings.note
         )
-        if self._holds_rows:
-            made.device = self.replicas.first.device
         for note in [] if task.has_step_time else made.unknown:
             task.findings.note(note)
         return made

@@ -158,10 +158,13 @@ class PythonBackend final : public sim::Backend {
     const nb::gil_scoped_acquire lock;
     run("mixing.clip", from, out, max_norm);
   }
+  bool implements(const sim::TensorFunction& function) const override {
+    return call_of(function) != nullptr;
+  }
   void call(const sim::TensorFunction& function, const std::vector<RowId>& inputs,
             const std::vector<RowId>& outputs) override {
     const nb::gil_scoped_acquire lock;
-    run("mixing.call", call_of(function), inputs, outputs);
+    run("mixing.call", *call_of(function), inputs, outputs);
   }
 
   void distances(std::span<const Distance> jobs) override {
@@ -175,9 +178,18 @@ class PythonBackend final : public sim::Backend {
   }
   void moments(const Moments& job) override {
     const nb::gil_scoped_acquire lock;
-    targets_.insert(targets_.end(), {job.squares, job.square_of_mean, job.square_of_update});
-    targets_.insert(targets_.end(), job.by_block.begin(), job.by_block.end());
-    run("measures.moments", job.rows, job.square_of_update != nullptr, !job.by_block.empty());
+    const bool in_order = options_.folds_in_order || !job.running_mean.empty();
+    for (std::size_t i = 0; i < (in_order ? job.rows.size() : 1); ++i) {
+      targets_.push_back(job.squares);
+      targets_.insert(targets_.end(), job.by_block.begin(), job.by_block.end());
+    }
+    targets_.insert(targets_.end(), {job.square_of_mean, job.square_of_update});
+    const bool replaces_mean = job.square_of_update != nullptr, by_block = !job.by_block.empty();
+    if (in_order)
+      run("measures.running_moments", job.rows, replaces_mean, by_block,
+          view_of(job.running_mean.data(), job.running_mean.size()), job.earlier);
+    else
+      run("measures.moments", job.rows, replaces_mean, by_block);
   }
   void gram(const std::vector<RowId>& rows, std::span<double> out) override {
     const nb::gil_scoped_acquire lock;

@@ -288,8 +288,9 @@ void bind_rules(nb::module_& module) {
   bind_outbox(module);
 }
 
-const nb::object& call_of(const sim::TensorFunction& function) {
-  return dynamic_cast<const PythonFunction&>(function).object();
+const nb::object* call_of(const sim::TensorFunction& function) {
+  const auto* own = dynamic_cast<const PythonFunction*>(&function);
+  return own != nullptr ? &own->object() : nullptr;
 }
 
 }  // namespace consim::python

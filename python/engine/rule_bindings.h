@@ -37,7 +37,7 @@ RunningHook& running_hook();
 
 void bind_rules(nb::module_& module);
 
-/// Returns the tensor_calls.Call of a function that a rule has queued.
-const nb::object& call_of(const sim::TensorFunction& function);
+/// Returns the tensor_calls.Call of a function that a rule has queued, or null if it is C++.
+const nb::object* call_of(const sim::TensorFunction& function);
 
 }  // namespace consim::python

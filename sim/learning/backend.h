@@ -29,6 +29,9 @@ namespace consim::sim {
 
 struct BackendOptions {
   bool is_synchronous = true;  ///< the gradients of a step are ready at the same time
+  /// Whether moments always add rows one by one. Rules that call functions need this, because a
+  /// checkpoint then makes fast nodes run ahead, whose rows can't wait for the others.
+  bool folds_in_order = false;
   /// Returns the owner of the samples that a node trains on: the node itself, or its client.
   std::function<NodeId(BatchPlace)> owner = [](BatchPlace place) { return place.node; };
 };
@@ -63,6 +66,10 @@ class Backend : public RowMirror {
     /// ‖mean − the averaged model‖². If set, the mean then becomes the averaged model.
     double* square_of_update = nullptr;
     std::vector<double*> by_block = {};  ///< like `squares`, for each block; may be empty
+    /// The mean of `earlier` other rows, or empty. It is updated by Welford's algorithm
+    /// (moments.h).
+    std::span<double> running_mean = {};
+    std::int64_t earlier = 0;
   };
 
   /// Returns k such that nodes jk, …, jk + k − 1 can share a call of gradients().
@@ -85,6 +92,7 @@ class Backend : public RowMirror {
   virtual void average(const Average& job) = 0;
   virtual void map(const MapRows& job) = 0;
   virtual void clip(RowId from, RowId out, double max_norm) = 0;
+  virtual bool implements(const TensorFunction& function) const = 0;
   virtual void call(const TensorFunction& function, const std::vector<RowId>& inputs,
                     const std::vector<RowId>& outputs) = 0;
 

@@ -3,7 +3,7 @@
 #include <utility>
 #include <variant>
 
-#include "sim/learning/moments.h"
+#include "sim/learning/metric_tasks.h"
 
 namespace consim::sim {
 namespace {
@@ -130,6 +130,8 @@ void BatchedTasks::add(const WeightedSum& task) {
 void BatchedTasks::add(const Displacement& task) {
   distances_.push_back({task.before, task.after, task.squares});
 }
+
+void BatchedTasks::add(const Fold& task) { backend_.moments(moments_of(store_, task)); }
 
 void BatchedTasks::add(const CompressRow& task) {
   run_on_host(task);

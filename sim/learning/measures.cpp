@@ -5,6 +5,7 @@
 #include <cmath>
 #include <iterator>
 #include <numeric>
+#include <ranges>
 #include <set>
 #include <utility>
 
@@ -126,7 +127,9 @@ StepMoments& Measures::at(std::uint32_t step) {
 // Parameters before and after a step's exchange are in memory until all nodes are there, unless a
 // node is a step ahead. Other rows wait while they are no larger than the running mean would be.
 bool Measures::can_wait(const StepMoments& step, const StageMoments& stage) const {
-  if (folds_on_device(work_, stage)) return true;
+  const auto is_this = [&](const auto& open) { return &open.second == &step; };
+  if (work_.device())
+    return open_steps_.empty() || std::ranges::any_of(open_steps_ | std::views::take(2), is_this);
   if (!work_.store.saves_memory || (&stage == &step.gradient && step.probed)) return false;
   const auto first =
       std::ranges::find_if(open_steps_, [](const auto& open) { return !open.second.is_settled; });
@@ -325,8 +328,6 @@ void Measures::settle(TensorWork::Lock& lock, StepMoments& step) {
     step.after.square_of_mean = square;
     step.square_of_update = moved;
   };
-  const bool has_mean = step.after.folded > 0, is_on_device = folds_on_device(work_, step.after);
-  if (!is_on_device) download_mean();
   fold_waiting(work_, segments_, step, step.before_mixing);
   fold_waiting(work_, segments_, step, step.after_mixing);
   const bool uses_after = fold_waiting(work_, segments_, step, step.after, replace_mean);
@@ -336,8 +337,7 @@ void Measures::settle(TensorWork::Lock& lock, StepMoments& step) {
   }
   work_.help_until(lock, [&] { return step.pending == 0; });
   if (!uses_after) replace_mean(0, step.after.mean);
-  if (!is_on_device) upload_mean();
-  is_mean_stale_ |= is_on_device && has_mean;
+  is_mean_stale_ |= work_.device() && uses_after;
   for (StageMoments* stage : {&step.before_mixing, &step.after_mixing, &step.after, &step.gradient})
     if (stage != &step.gradient || !step.probed) stage->mean = std::vector<double>();
   measure_deviations(step);

@@ -5,7 +5,8 @@
 // ended it, the step is settled: its sums are completed, and its mean replaces the previous one. To
 // save memory (Storage::saves_memory), the parameters wait for that moment instead, so the only
 // model-sized buffers are the last averaged model and, in recorded steps, the mean gradient. On a
-// device (backend.h), all rows wait, and the averaged model is downloaded only when it is read.
+// device (backend.h), the rows of two steps wait, and the averaged model is downloaded only when it
+// is read.
 //
 // Evaluation steps also have per-node metrics (`spread`). A node's distance to the mean is known
 // only when all nodes have ended the step, so their final rows are retained until then. This takes

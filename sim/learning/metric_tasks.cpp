@@ -68,22 +68,48 @@ std::vector<double> folded_mean(std::span<const Fold> folds, Store& store, Colum
   return mean;
 }
 
-// Each sum goes to the first of its pieces or segments.
-Backend::Moments moments_job(const Store& store, const LayerSegments& segments, StepMoments& step,
-                             StageMoments& stage) {
-  Backend::Moments job{stage.waiting, stage.squares.data(), &stage.square_of_mean};
-  if (&stage == &step.after) job.square_of_update = &step.square_of_update;
-  for (std::size_t s = 0; s < stage.by_segment.size(); ++s)
-    if (const std::size_t block = job.by_block.size();
-        block < store.blocks.size() && segments.columns(s).begin == store.blocks[block].offset)
-      job.by_block.push_back(&stage.by_segment[s]);
-  return job;
+// Completes a stage, which may have waiting rows, a running mean, or both.
+bool fold_on_device(TensorWork& work, const LayerSegments& segments, StepMoments& step,
+                    StageMoments& stage) {
+  if (stage.waiting.empty() && stage.mean.empty()) return false;
+  std::vector<TaskRef> writers = {stage.last};
+  for (const RowId row : stage.waiting) writers.push_back(work.store.writer(row));
+  const auto complete = [&, rows = stage.waiting](Backend& backend) {
+    if (rows.empty() && stage.mean.empty()) return;  // an earlier task has completed it
+    const Fold first{kNoRow, &step, &stage, &segments, stage.folded - std::ssize(rows) + 1};
+    Backend::Moments job = moments_of(work.store, first);
+    job.rows = rows;
+    job.square_of_mean = &stage.square_of_mean;
+    if (&stage == &step.after) job.square_of_update = &step.square_of_update;
+    backend.moments(job);
+    stage.mean = std::vector<double>();
+  };
+  ++step.pending;
+  stage.last =
+      work.submit(CallFunction{{}, std::exchange(stage.waiting, {}), &step, complete}, writers);
+  return true;
 }
 
 }  // namespace
 
+// Each sum goes to the first of its pieces or segments.
+Backend::Moments moments_of(const Store& store, const Fold& fold) {
+  StageMoments& stage = *fold.stage;
+  Backend::Moments job{.rows = {fold.row},
+                       .squares = stage.squares.data(),
+                       .running_mean = stage.mean,
+                       .earlier = fold.k - 1};
+  for (std::size_t s = 0; s < stage.by_segment.size(); ++s)
+    if (const std::size_t block = job.by_block.size();
+        block < store.blocks.size() &&
+        fold.segments->columns(s).begin == store.blocks[block].offset)
+      job.by_block.push_back(&stage.by_segment[s]);
+  return job;
+}
+
 bool fold_waiting(TensorWork& work, const LayerSegments& segments, StepMoments& step,
                   StageMoments& stage, const UseMean& use) {
+  if (work.device()) return fold_on_device(work, segments, step, stage);
   if (stage.waiting.empty()) return false;
   Store& store = work.store;
   const auto folds = std::make_shared<std::vector<Fold>>();
@@ -92,15 +118,6 @@ bool fold_waiting(TensorWork& work, const LayerSegments& segments, StepMoments& 
   for (const RowId row : stage.waiting) {
     folds->push_back({row, &step, &stage, &segments, ++k});
     writers.push_back(store.writer(row));
-  }
-  ++step.pending;
-  if (folds_on_device(work, stage)) {
-    const auto fold = [job = moments_job(store, segments, step, stage)](Backend& backend) {
-      backend.moments(job);
-    };
-    stage.last =
-        work.submit(CallFunction{{}, std::exchange(stage.waiting, {}), &step, fold}, writers);
-    return true;
   }
   const TaskRef written = work.submit(CallFunction{}, writers);
   for (std::int64_t begin = 0; begin < store.dimension; begin += kFoldedColumns) {
@@ -114,6 +131,7 @@ bool fold_waiting(TensorWork& work, const LayerSegments& segments, StepMoments& 
     stage.last = work.submit(CallFunction{pass_on},
                              {stage.last, work.submit(CallFunction{compute}, {written})});
   }
+  ++step.pending;
   stage.last = work.submit(CallFunction{{}, std::exchange(stage.waiting, {}), &step}, {stage.last});
   return true;
 }

@@ -18,10 +18,8 @@ namespace consim::sim {
 /// Receives a part of a mean over nodes, which starts at column `begin`.
 using UseMean = std::function<void(std::int64_t begin, std::span<const double> mean)>;
 
-/// Whether the backend folds a stage's rows. The host completes a running mean from its checkpoint.
-inline bool folds_on_device(const TensorWork& work, const StageMoments& stage) {
-  return work.device() != nullptr && stage.mean.empty();
-}
+/// Returns the backend's job for a fold.
+Backend::Moments moments_of(const Store& store, const Fold& fold);
 
 /// Submits tasks that fold in a stage's waiting rows and release them. The final mean isn't stored,
 /// so the stage must get no further rows; `use` receives its parts one at a time, in order. Returns

@@ -490,9 +490,11 @@ void NodeVariables::call(Lock& lock, const Operation& operation) {
         if (function) return function->call(layout, from, to);
         for (const Row row : to) std::memset(row.data(), 0, store.pool.row_bytes());
       }};
-  task.on_backend = [inputs, outputs, function = operation.call->function](Backend& backend) {
-    backend.call(*function, inputs, outputs);
-  };
+  if (config_.calls_functions && work_.device() &&
+      work_.device()->implements(*operation.call->function))
+    task.on_backend = [inputs, outputs, function = operation.call->function](Backend& backend) {
+      backend.call(*function, inputs, outputs);
+    };
   std::ranges::remove_copy(inputs, std::back_inserter(task.reads), kNoRow);
   after_.clear();
   for (const RowId row : task.reads) after_.push_back(store.writer(row));

@@ -28,7 +28,7 @@ Swarm::Swarm(const Learner& learner, const Config& config)
       in_lock_step_(config.in_lock_step),
       members_(learner.nodes(), config.stays),
       adversary_({config.attack, config.attackers, config.client, config.seed}, members_),
-      work_(learner, config.threads, config.storage, {config.is_synchronous}),
+      work_(learner, config.threads, config.storage, config.backend),
       runs_by_node_((!config.storage.scratch.empty() || work_.device()) && !config.clients.any()),
       measures_(work_, {config.plan, config.gradients, adversary_.measured()}),
       nodes_(work_, measures_, adversary_, members_,

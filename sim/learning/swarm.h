@@ -77,7 +77,7 @@ class Swarm {
     /// Whether a step's work waits until it is measured, and then runs as lock_step.h describes.
     bool in_lock_step = false;
     bool clip_after_average = false;  ///< `clip_norm` applies to the direction of apply() instead
-    bool is_synchronous = true;       ///< see BackendOptions
+    BackendOptions backend = {};
   };
 
   Swarm(const Learner& learner, const Config& config);

@@ -146,11 +146,56 @@ class Equivalence(unittest.TestCase):
             self.compare({"algorithm.control": {"kind": "target", "distance": 0.001}})
             self.compare({"algorithm.kind": "allreduce"})
 
-    def test_bfloat16_acts_on_shared_calls(self):
-        exact, rounded = (run({"workload.precision": one}, backend="device") for one in ("float32", "bfloat16"))
+    def test_bfloat16_has_the_types_of_autocast(self):
+        def loss(outputs, targets):
+            mean = F.cross_entropy(outputs, targets)
+            assert not torch.is_autocast_enabled("cpu") or (outputs.dtype, mean.dtype) == (
+                torch.bfloat16,
+                torch.float32,
+            )
+            return mean
+
+        exact, rounded = (
+            run({"workload.precision": one}, backend="device", loss=loss) for one in ("float32", "bfloat16")
+        )
         self.assertNotIn("one by one", rounded.notes)
         error = (rounded.steps.train_loss - exact.steps.train_loss).abs().max()
         self.assertTrue(1e-5 < error < 2e-2, error)  # bfloat16 has 8 bits
+
+    def test_rows_of_fast_nodes_do_not_pile_up(self):
+        counts, write = [], rows.DeviceRows.write
+
+        def counting(own, *arguments):
+            counts.append(len(own._resident))
+            write(own, *arguments)
+
+        keys = {
+            "topology.nodes": 16,
+            "cluster.step_time": ["9 ms"] + 15 * ["1 ms"],
+            "run.steps": 10,
+            "workload.batch_size": 4,
+        }
+        with mock.patch.object(rows.DeviceRows, "write", counting):
+            found = run({**keys, "run.checkpoint_every_steps": 2}, backend="device", rule=Momentum)
+        assert_alike(found, run(keys, backend="device", rule=Momentum), 0)
+        self.assertLess(max(counts), 16 * (3 + 2 * 3 + 1))  # three variables, three stages of two steps, and messages
+
+    @current
+    def test_an_optimizer_that_does_not_fit_or_work_on_the_device_stays_on_the_cpu(self):
+        class WithNumpy(torch.optim.SGD):
+            def step(self):
+                for one in self.param_groups[0]["params"]:
+                    one.data.numpy()[:] -= 0.1 * one.grad.numpy()
+
+        self.assertIn("it fails on the device", self.compare({}, optimizer=WithNumpy).notes)
+        self.assertNotIn("on the CPU", run(device=DEVICE, optimizer=amsgrad).notes)
+        with mock.patch.object(device, "memory_of", return_value=device.Memory(12000, 12000)):
+            self.assertIn("state is too large", run(device=DEVICE, optimizer=amsgrad).notes)
+
+    def test_running_out_of_memory_is_an_error(self):
+        with mock.patch.object(rows.DeviceRows, "stack", side_effect=torch.OutOfMemoryError):
+            with self.assertRaisesRegex(consim.InputError, "device: out of memory"):
+                run(backend="device")
 
     def test_an_unknown_backend_is_rejected(self):
         with self.assertRaisesRegex(consim.InputError, "backend: found 'gpu'"):

@@ -13,7 +13,7 @@ from torch.nn import functional as F
 from torch.utils.checkpoint import checkpoint
 
 import consim
-from consim import _engine, kernels, plain_mlp
+from consim import _engine, kernels, networks, plain_mlp
 
 HAS_AVX2 = _engine.MlpKernel.find([1, 1], 0.0) is not None
 SCENARIO = {"topology": {"family": "ring", "nodes": 3}, "workload": {"batch_size": 8}, "run": {"steps": 4}}
@@ -57,6 +57,27 @@ class Layers(unittest.TestCase):
                 if HAS_AVX2 and layout == torch.channels_last:
                     nodes = found[0].grad_fn, found[0].grad_fn.next_functions[0][0]
                     self.assertEqual(any(node.name().startswith("_") for node in nodes), layer in covered)
+
+    def test_residual_blocks_and_attention_are_those_of_pytorch(self):
+        torch.manual_seed(0)
+        images = torch.randn(8, 16, 16, 16).contiguous(memory_format=torch.channels_last)
+        hooked = networks._Block(16, 16, 1, "batch")
+        hooked.bn2.register_forward_hook(lambda module, inputs, y: 2 * y)
+        blocks = networks._Block(16, 16, 1, "batch"), networks._Block(16, 32, 2, "batch"), hooked
+        cases = [(block, images, twice) for block in blocks for twice in (False, True)]
+        cases.append(
+            (nn.TransformerEncoderLayer(128, 4, 8, 0, "gelu", batch_first=True), torch.randn(8, 32, 128), False)
+        )
+        for layer, x, twice in cases:
+            with (
+                self.subTest(layer=layer, twice=twice),
+                mock.patch.object(kernels, "_call", wraps=kernels._call) as call,
+            ):
+                expected = derivatives(copy.deepcopy(layer).double(), x.double(), contextlib.nullcontext(), twice)
+                for one, exact in zip(derivatives(layer, x, kernels.Kernels(), twice), expected, strict=True):
+                    # Rounding may flip one of 32,768 ReLUs, which changes a gradient by about 1/180.
+                    self.assertLessEqual((one - exact).double().norm(), 3e-2 * exact.double().norm())
+                self.assertTrue(call.called or not HAS_AVX2)
 
 
 class Runs(unittest.TestCase):

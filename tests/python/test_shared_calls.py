@@ -38,6 +38,21 @@ class Selective(nn.Linear):
         return super().forward(x) * len(trained)
 
 
+class Guarded(nn.Module):
+    def forward(self, x):
+        try:
+            return x / 2 if x.max() > 0.9 else x
+        except RuntimeError:
+            return x
+
+
+class Hooked(nn.Module):
+    def forward(self, x):
+        if x.requires_grad:
+            x.grad_fn.register_prehook(lambda gradients: (gradients[0] / gradients[0].norm().clamp(min=0.5),))
+        return x
+
+
 def with_layer(kind, *arguments):
     case = idioms.build()
     torch.manual_seed(0)
@@ -75,6 +90,27 @@ class SharedCalls(unittest.TestCase):
         self.assertTrue(self.compare(lambda: with_layer(nn.BatchNorm1d, 8)))
         self.assertFalse(self.compare(lambda: with_layer(LateConstraint, 8, 8)))
         self.assertFalse(self.compare(lambda: with_layer(Alias, 8, 8)))
+        self.assertFalse(self.compare(lambda: with_layer(Guarded)))
+        self.assertFalse(self.compare(lambda: with_layer(Hooked)))
+
+    def test_an_error_that_the_loss_catches_affects_only_its_node(self):
+        def loss(outputs, targets):
+            try:
+                return nn.functional.cross_entropy(outputs, targets)
+            except (IndexError, RuntimeError):
+                return outputs.square().mean()
+
+        case = idioms.build()
+        case.loss, case.targets[61], test = loss, 3, (case.inputs[:4], case.targets[:4])
+        found, expected = (reference.simulate(case, SETUP, test=test, backend=one) for one in ("auto", "host"))
+        self.assertIn("were computed one by one", " ".join(found.notes))
+        torch.testing.assert_close(found.state_dict(), expected.state_dict())
+
+    def test_an_empty_parameter_is_ignored(self):
+        case = idioms.build()
+        case.model.marker = nn.Parameter(torch.empty(0))
+        self.assertTrue(self.compare(lambda: case))
+        case.model.load_state_dict(reference.simulate(case, SETUP).state_dict())
 
     def test_an_invalid_token_does_not_read_another_nodes_embedding(self):
         case = idioms.build()

@@ -17,7 +17,8 @@ from __future__ import annotations
 import operator
 from typing import Any
 
-from consim.backend.device import Results
+from consim import _engine
+from consim.backend.device import OutOfMemory, Results
 from consim.backend.gradients import Gradients
 from consim.backend.measures import Measures
 from consim.backend.mixing import Mixing
@@ -30,10 +31,13 @@ from consim.worker import Worker
 class Backend:
     """The parts that python/engine/python_backend.cpp calls."""
 
-    def __init__(self, worker: Worker, host: Host, holds_rows: bool, vectorized: Vectorized | None) -> None:
+    def __init__(
+        self, worker: Worker, host: Host, holds_rows: bool, vectorized: Vectorized | None, reserved: int
+    ) -> None:
+        """`reserved` is the number of bytes that custom optimizers will allocate on the device."""
         self.holds_rows, self.nodes_per_call = holds_rows, vectorized.nodes if vectorized else 1
         self._modes = worker.precision.step
-        self.rows = (DeviceRows if holds_rows else HostRows)(host, worker.replica)
+        self.rows = DeviceRows(host, worker.replica, reserved) if holds_rows else HostRows(host, worker.replica)
         self.results = Results()
         self.gradients = Gradients(self.rows, self.results, worker, vectorized)
         if isinstance(self.rows, DeviceRows):
@@ -43,8 +47,14 @@ class Backend:
     def run(self, discarded: list[int], operation: str, *arguments: Any) -> Any:
         """Drops the copies of the `discarded` rows, and calls an operation such as "mixing.sum"."""
         self.rows.discard(discarded)
-        with self._modes():
-            return operator.attrgetter(operation)(self)(*arguments)
+        try:
+            with self._modes():
+                return operator.attrgetter(operation)(self)(*arguments)
+        except OutOfMemory as error:
+            raise _engine.InputError(
+                "device: out of memory; run fewer jobs on it, or try kernels=False, workload.micro_batch_size or "
+                'backend="host" (docs/gpu.md)'
+            ) from error
 
     def close(self) -> None:
         """Frees the device's memory and the references to the engine's, even if a traceback keeps this object."""

@@ -5,6 +5,7 @@ Both affect rounding, so they depend on the model, the data and the type of devi
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import math
 from typing import Any
@@ -18,6 +19,7 @@ from consim.backend import device
 from consim.backend.rows import WORKING_ROWS
 from consim.backend.vectorized import Vectorized
 from consim.backend.vmap_rules import Unsupported
+from consim.optimizers import Optimizer
 from consim.replica import Discovery, Replica, Rows
 from consim.worker import Setup, Worker
 
@@ -25,7 +27,7 @@ IS_AVAILABLE = tuple(map(int, torch.__version__.split(".")[:2])) >= (2, 6)
 
 _MAX_NODES = 256
 # On a CPU, a shared call saves only Python's overhead, and runs on one thread.
-_MIN_CPU_NODES, _CPU_BYTES = 16, 8 << 20
+_MIN_CPU_NODES, _CPU_BYTES = 16, 14 << 20
 
 
 def holds_rows(backend: str, replica: Replica) -> bool:
@@ -45,10 +47,30 @@ def _obstacle_to_rows(replica: Replica) -> str:
         return "PyTorch is older than 2.6"
     try:
         torch.ones(1, dtype=torch.float64, device=replica.device)
+    except device.OutOfMemory:
+        raise
     except (TypeError, RuntimeError):
         return "the device has no float64"
     is_large = WORKING_ROWS * 4 * len(replica.row) > device.memory_of(replica.device).total // 2
     return "the model is too large for optimizer steps on the device" if is_large else ""
+
+
+def place_optimizer(optimizer: Optimizer, replica: Replica, nodes: int) -> int:
+    """Moves the nodes' custom optimizers to the device if they fit and work there. Returns the bytes that they take."""
+    needed = nodes * optimizer.state_bytes
+    if replica.device.type == "cpu":
+        return 0
+    obstacle = "its state is too large for the device"
+    if needed <= device.memory_of(replica.device).total // 3:
+        try:
+            optimizer.move_to(replica.row)
+            return needed
+        except device.OutOfMemory:
+            raise
+        except (RuntimeError, TypeError) as error:
+            obstacle = "it fails on the device: " + str(error).partition("\n")[0]
+    replica.findings.note(f"optimizer: it runs on the CPU, since {obstacle}")
+    return 0
 
 
 @dataclasses.dataclass(frozen=True)
@@ -69,8 +91,8 @@ def find_batching(training: Setup, batch_size: int, nodes: int, is_on_device: bo
     """Tries a call for two nodes. Returns None if it wouldn't pay off, or if it differs from two separate steps."""
     replica = training.replicas.first
     least, budget = (2, device.memory_of(replica.device).total // 4) if is_on_device else (_MIN_CPU_NODES, _CPU_BYTES)
-    row_bytes = 4 * len(replica.row)
-    if not IS_AVAILABLE or nodes < least or 4 * row_bytes * least > budget:
+    row_bytes = 8 * 4 * len(replica.row)  # parameters, gradients and their temporaries
+    if not IS_AVAILABLE or nodes < least or row_bytes * least > budget:
         return None
     worker = Worker(training, replica)
     if not is_on_device and (replica.findings.draws or training.uses_kernels):
@@ -78,15 +100,16 @@ def find_batching(training: Setup, batch_size: int, nodes: int, is_on_device: bo
     try:
         _require_plain_steps(training)
         trials = [_Trial(training, worker, batch_size, number) for number in range(2)]
-        most = min(_MAX_NODES, budget // (4 * row_bytes + 2 * trials[0].saved_bytes))  # vmap copies some activations
+        most = min(_MAX_NODES, budget // (row_bytes + 2 * trials[0].saved_bytes))  # vmap copies some activations
         if most < least:
             return None
         _compare(worker, trials)
-    except Discovery:
+    except (Discovery, device.OutOfMemory):
         raise
     except Exception as error:
         if is_on_device:
             reason = str(error).partition("\n")[0].partition(". ")[0]
+            reason = reason if isinstance(error, Unsupported) else f"torch.vmap can't run the model ({reason})"
             replica.findings.note(f"device: nodes are computed one by one, which is slower for small models: {reason}")
         return None
     return Batching(trials[0].batch, least, most)
@@ -95,7 +118,7 @@ def find_batching(training: Setup, batch_size: int, nodes: int, is_on_device: bo
 def _require_plain_steps(training: Setup) -> None:
     replicas = training.replicas
     obstacles = {
-        "the model can't be copied": replicas.is_borrowed,
+        "the model has parameter hooks, or can't be copied": replicas.is_borrowed,
         "the model is compiled": any(
             isinstance(one, torch.jit.ScriptModule)
             or hasattr(one, "_orig_mod")
@@ -142,7 +165,9 @@ def _compare(worker: Worker, trials: list[_Trial]) -> None:
         raise Unsupported("batches differ in shape, or hold more than tensors")
     x, states, exact = (numpy.stack(same) for same in zip(*(one.rows for one in trials)))
     unusable = Rows(numpy.full_like(x[0], math.nan), states[0], exact[0])  # exposes other references to parameters
-    with worker.exclusive(0), replica.loaded(unusable):
+    with worker.exclusive(0), contextlib.ExitStack() as restoring:
+        restoring.callback(replica.row.copy_, replica.row.clone())
+        restoring.enter_context(replica.loaded(unusable))
         before = torch_state.generator_states()
         step = call(torch.from_numpy(x).to(replica.device), states, batches)
         if torch_state.generator_states() != before:

@@ -10,7 +10,7 @@ import numpy
 import torch
 from torch import Tensor
 
-from consim.backend.device import Results, upload
+from consim.backend.device import OutOfMemory, Results, upload
 from consim.backend.mixing import clipped, norms_of
 from consim.backend.rows import NO_ROW, HostRows
 from consim.backend.updates import decayed
@@ -63,13 +63,17 @@ class Gradients:
         x = self._rows.stack([job.point for job in jobs])
         try:
             step = call(x, numpy.stack([job.state for job in jobs]), [batches[job.node] for job in jobs])
-        except Exception as error:  # if the cause is in the model or the data, a single node raises it again
-            self._vectorized, reason = None, str(error).partition("\n")[0]
-            self._worker.replica.findings.note(
-                f"model: from step {padding.place[1]} on, nodes were computed one by one, which rounds "
-                f"differently: {reason}"
-            )
-            return {}
+        except OutOfMemory:
+            raise
+        except Exception as error:  # if the cause is in the model or the data, `_alone` raises it again
+            reason = str(error).partition("\n")[0]
+            if len(present) == 1:
+                self._worker.replica.findings.note(
+                    f"model: some nodes were computed one by one, which is slower: {reason}"
+                )
+                return {}
+            # One node's failure must not change the rounding of the others.
+            return {node: one for job in present.values() for node, one in self._together([job], max_norm).items()}
         if step.states is not None:
             self._unread.update(job.node for job in present.values())
             self._results.add(step.states, functools.partial(self._store_states, present))

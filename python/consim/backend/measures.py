@@ -24,19 +24,35 @@ class Measures:
             self._results.add(torch.stack(norms).square())
 
     def moments(self, rows: list[int], replaces_mean: bool, by_block: bool) -> None:
-        sums, by_column = self._mean.new_zeros(3), []
+        mean, squares = torch.empty_like(self._mean), torch.empty_like(self._mean)
         for columns, x in self._rows.by_columns(rows):
-            mean = _center(x)
-            squares = x.square_().sum(0)
-            sums += torch.stack([squares, mean.square(), (mean - self._mean[columns]).square()]).sum(1)
-            if replaces_mean:
-                self._mean[columns] = mean
-            if by_block:
-                by_column.append(squares)
-        self._results.add(sums)
+            mean[columns] = _center(x)
+            squares[columns] = x.square_().sum(0)
+        self._add_squares(squares, by_block)
+        self._add_norms(mean, replaces_mean)
+
+    def running_moments(
+        self, rows: list[int], replaces_mean: bool, by_block: bool, running: numpy.ndarray, earlier: int
+    ) -> None:
+        """Adds each row's share of the squares, so that it makes no difference how rows are divided among calls."""
+        mean = torch.from_numpy(running).to(self._mean.device, copy=True) if earlier else torch.zeros_like(self._mean)
+        for count, row in enumerate(rows, earlier + 1):
+            difference = self._rows[row] - mean
+            mean += difference / count
+            self._add_squares(difference.square_().mul_(1 - 1 / count), by_block)
+        self._add_norms(mean, replaces_mean)
+        if running.size:
+            torch.from_numpy(running).copy_(mean)
+
+    def _add_squares(self, squares: torch.Tensor, by_block: bool) -> None:
+        self._results.add(squares.sum())
         if by_block:
-            whole = torch.cat(by_column)
-            self._results.add(torch.stack([whole[block].sum() for block in self._rows.blocks]))
+            self._results.add(torch.stack([squares[block].sum() for block in self._rows.blocks]))
+
+    def _add_norms(self, mean: torch.Tensor, replaces_mean: bool) -> None:
+        self._results.add(torch.stack([mean.square().sum(), (mean - self._mean).square_().sum()]))
+        if replaces_mean:
+            self._mean = mean
 
     def gram(self, rows: list[int]) -> None:
         gram, square = self._mean.new_zeros(len(rows), len(rows)), self._mean.new_zeros(())

@@ -9,7 +9,7 @@ import numpy
 import torch
 from torch import Tensor
 
-from consim.backend.device import upload
+from consim.backend.device import OutOfMemory, upload
 from consim.backend.rows import DeviceRows
 from consim.tensor_calls import Call
 
@@ -105,6 +105,8 @@ class Mixing:
         given = [rows[row] for row in inputs]
         try:
             results = function.results(given, len(outputs), rows.shapes)
+        except OutOfMemory:
+            raise
         except (RuntimeError, TypeError) as error:  # it uses NumPy, or tensors of its own on the CPU
             results = function.results([one.cpu() for one in given], len(outputs), rows.shapes)
             reason = str(error).partition("\n")[0]

@@ -68,9 +68,9 @@ class HostRows:
 class DeviceRows(HostRows):
     """Keeps the most recently used rows on the device, in up to half of its free memory."""
 
-    def __init__(self, host: Host, replica: Replica) -> None:
+    def __init__(self, host: Host, replica: Replica, reserved: int) -> None:
         super().__init__(host, replica)
-        self._capacity = max(0, device.memory_of(self.device).free // 2 // (4 * self.size) - WORKING_ROWS)
+        self._capacity = max(0, (device.memory_of(self.device).free // 2 - reserved) // (4 * self.size) - WORKING_ROWS)
         self._resident: collections.OrderedDict[int, Tensor] = collections.OrderedDict()
         self._note = replica.findings.note
 

@@ -100,8 +100,10 @@ class Vectorized:
             vars(parameter).update(vars(original), _is_param=True)  # for isinstance(…, nn.Parameter)
         try:
             self._install([*parameters, *buffers, *self._counters])
-            with AsOneNode(), self._worker.precision.forward():
+            with AsOneNode() as mode, self._worker.precision.forward():
                 loss = objective.loss(objective.outputs(inputs), targets)
+            if mode.error is not None:
+                raise mode.error
             final = [slots[0][0][slots[0][1]] for slots in self._slots[len(parameters) :][: len(buffers)]]
             self._install(self._originals)
             for change in self._containers.changes():

@@ -10,6 +10,9 @@ import torch
 from torch import Tensor
 from torch.nn import functional as F
 
+from consim.nested import each
+from consim.precision import autocast_type
+
 _functorch: Any = getattr(torch._C, "_functorch", None)
 
 
@@ -20,19 +23,44 @@ class Unsupported(Exception):
 class AsOneNode(torch.overrides.TorchFunctionMode):
     """Corrects or rejects what vmap would silently treat differently from a single node."""
 
+    error: Exception | None = None  # if the model catches it, all nodes take the branch that one of them needed
+
     def __torch_function__(self, function: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
-        kwargs = dict(kwargs or {})
+        try:
+            return self._call(function, *_autocast(function, args, dict(kwargs or {})))
+        except Exception as error:
+            self.error = error
+            raise
+
+    def _call(self, function: Any, args: Any, kwargs: dict[str, Any]) -> Any:
         if function in _RULES and (result := _RULES[function](*args, **kwargs)) is not None:
             return result
         if kwargs.get("memory_format") == torch.channels_last:
             kwargs["memory_format"] = torch.contiguous_format
         if getattr(function, "__name__", "") in ("__get__", "__set__") and _functorch.is_batchedtensor(args[0]):
             name = function.__self__.__name__
-            if name in ("data", "grad") or function.__name__ == "__set__":
+            if name in ("data", "grad", "grad_fn") or function.__name__ == "__set__":
                 raise Unsupported(f"a step uses Tensor.{name}")
-            if name in ("requires_grad", "grad_fn", "is_leaf"):
+            if name in ("requires_grad", "is_leaf"):
                 return function(_functorch.get_unwrapped(args[0]))
         return function(*args, **kwargs)
+
+
+def _autocast(function: Any, args: Any, kwargs: dict[str, Any]) -> tuple[Any, dict[str, Any]]:
+    """Casts the arguments of the layers and losses that vmap decomposes before autocast sees them."""
+    is_loss = getattr(function, "__name__", "").endswith(("_loss", "cross_entropy", "_with_logits", "kl_div"))
+    if not (is_loss or function in (F.linear, F.conv1d, F.conv2d, F.conv3d)):
+        return args, kwargs
+
+    def cast(tensor: Tensor) -> Tensor:
+        dtype = autocast_type(tensor.device.type)
+        return (
+            tensor.to(torch.float32 if is_loss else dtype)
+            if tensor.dtype in (dtype, torch.float32) and dtype
+            else tensor
+        )
+
+    return each(args, cast), each(kwargs, cast)
 
 
 def _embedding(indices: Tensor, weight: Tensor, padding_idx: int | None, norm_type: float, **options: Any) -> Tensor:
