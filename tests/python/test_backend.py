@@ -37,6 +37,7 @@ SCENARIO = {
     "optimizer": {"learning_rate": 0.05, "weight_decay": 0.01},
     "run": {"steps": 6, "evaluate_every_epochs": 0, "train_samples_evaluated": 0},
 }
+PARAMETERS = 115  # of the model in `run`
 PERIODIC = "local_sgd gossip_pga slowmo fedavg diloco gasloc noloco sparseloco streaming_diloco decoupled_diloco"
 NEEDS = {
     "d2": {"topology.mixing": "lazy_metropolis"},
@@ -88,7 +89,7 @@ def assert_alike(found, expected, tolerance=2e-4):
 
 
 def amsgrad(model):
-    return torch.optim.AdamW(model.parameters(), 0.01, eps=1e-3, amsgrad=True)
+    return torch.optim.AdamW(model.parameters(), 0.01, eps=1e-3, amsgrad=True)  # eps: as for ADAM
 
 
 def with_room_for(count, size):
@@ -102,7 +103,7 @@ class Equivalence(unittest.TestCase):
         expected = run(keys, names, backend="host", **options)
         found = run(keys, names, backend="device", **options)
         assert_alike(found, expected)
-        with with_room_for(3, 115):  # neither memory nor checkpoints may change a bit
+        with with_room_for(3, PARAMETERS):  # neither memory nor checkpoints may change a bit
             assert_alike(run({**keys, "run.checkpoint_every_steps": 2}, names, backend="device", **options), found, 0)
         if IS_CURRENT:
             assert_alike(found := run(keys, names, device=DEVICE, **options), expected)
@@ -160,7 +161,7 @@ class Equivalence(unittest.TestCase):
         )
         self.assertNotIn("one by one", rounded.notes)
         error = (rounded.steps.train_loss - exact.steps.train_loss).abs().max()
-        self.assertTrue(1e-5 < error < 2e-2, error)  # bfloat16 has 8 bits
+        self.assertTrue(1e-5 < error < 2e-2, error)  # above float32's rounding, and a few times bfloat16's 2**-8
 
     def test_rows_of_fast_nodes_do_not_pile_up(self):
         counts, write = [], rows.DeviceRows.write
@@ -296,11 +297,12 @@ class Traffic(unittest.TestCase):
             keys = {"algorithm": {"kind": "local_sgd", "period": period}, "optimizer.momentum": 0.9}
             keys |= {"run.steps": 2 * period, "run.record_every_steps": period, "run.measure": "recorded"}
             take_counts()
-            with with_room_for(4, 115):
+            with with_room_for(4, PARAMETERS):
                 self.assertIn("doesn't fit", run(keys, device=DEVICE, kernels=False).notes)
-            return take_counts().transfers.count((115,))
+            return take_counts().transfers.count((PARAMETERS,))
 
-        self.assertEqual(transfers(6), transfers(12))
+        self.assertGreater(short := transfers(6), 0)
+        self.assertEqual(short, transfers(12))
 
 
 @current

@@ -28,6 +28,8 @@ class LateConstraint(nn.Linear):
 
 
 class Alias(nn.Linear):
+    """Reads a parameter through a list, with an effect too small for the trial step's tolerance."""
+
     def forward(self, x):
         return super().forward(x) + 1e-6 * self.listed[0].detach()
 
