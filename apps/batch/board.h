@@ -9,6 +9,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -41,6 +42,8 @@ class Board {
   /// Whether stderr is a terminal.
   bool live() const { return live_; }
   void ended(const run::PlannedRun& run, double seconds, const RunProgress& progress);
+  /// Prints consim's notes from a run's stderr, unless an earlier run had the same ones.
+  void relay_notes(const std::string& error_text);
   /// Redraws as much of the live part as fits. In a log, prints a line if one is due.
   void draw(const Overview& overview);
 
@@ -48,6 +51,7 @@ class Board {
   bool live_;
   LiveText text_;  ///< the live part
   LogPace log_;
+  std::set<std::string> notes_;
 };
 
 }  // namespace consim::apps

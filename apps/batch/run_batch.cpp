@@ -381,6 +381,7 @@ class Scheduler {
     const bool is_shared = run.begins_at && runs_[run.begins_at->run].belongs_to != run.belongs_to;
     if (is_shared) times.saved_seconds = one.child->progress().branched_seconds;
     board_.ended(run, times.wall_seconds, one.child->progress());
+    if (run.state.status == RunStatus::kComplete) board_.relay_notes(one.child->error_text());
   }
 
   static void read_end(PlannedRun& run, int code) {

@@ -26,13 +26,17 @@ _saved_tensor_hooks: Any = getattr(torch._C._autograd, "_top_saved_tensors_defau
 def suit(model: nn.Module) -> bool:
     """Whether the model may have layers for the kernels, and PyTorch is recent enough to tell when they are safe."""
     modules = list(model.modules())
-    is_compiled = any(hasattr(one, "_orig_mod") or getattr(one, "_compiled_call_impl", None) for one in modules)
     has_layers = any(isinstance(one, nn.Conv2d) and one.out_channels % 16 == 0 for one in modules)
     if any(isinstance(one, (nn.Embedding, nn.LayerNorm)) for one in modules):  # a row per token
         has_layers |= any(
             isinstance(one, nn.Linear) and _is_mid_sized(one.in_features * one.out_features) for one in modules
         )
-    return has_layers and not is_compiled and _saved_tensor_hooks is not None
+    return has_layers and not any(map(is_compiled, modules)) and _saved_tensor_hooks is not None
+
+
+def is_compiled(module: nn.Module) -> bool:
+    """Whether `torch.compile` has wrapped the module, or compiled it in place."""
+    return hasattr(module, "_orig_mod") or getattr(module, "_compiled_call_impl", None) is not None
 
 
 def is_unchanged(module: nn.Module) -> bool:

@@ -86,7 +86,15 @@ def make_task(data: _engine.Data, model: Mapping[str, Any], *, device: str, **se
     task = built_in.task(data, model, **settings, device=chosen, in_processes=in_processes)
     task.backend = os.environ.get("CONSIM_BACKEND") or "auto"
     torch_state.check_backend("CONSIM_BACKEND", task.backend)
+    task.findings.on_note = functools.partial(_print_note, os.getpid())
     return task
+
+
+def _print_note(run_process: int, text: str) -> None:
+    if os.getpid() == run_process:  # worker processes send their notes to it
+        with contextlib.suppress(OSError):
+            clear_progress = "\r\x1b[J" if os.isatty(2) else ""
+            os.write(2, os.fsencode(f"{clear_progress}consim: {text}\n"))
 
 
 def benchmark(device: str, nodes: int, steps: int) -> bool:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import functools
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 import numpy
@@ -49,10 +49,13 @@ class Findings:
     computes_loss: bool = False  # the model's outputs include its loss, as those of Hugging Face models do
     output_bytes: int = 0  # size of the model's outputs for one sample
     notes: list[str] = dataclasses.field(default_factory=list)
+    on_note: Callable[[str], None] | None = None  # called once for each new note
 
     def note(self, text: str) -> None:
         if text not in self.notes:
             self.notes.append(text)
+            if self.on_note:
+                self.on_note(text)
 
 
 class Discovery(Exception):

@@ -223,6 +223,7 @@ class Work:
 
     def configure(self, task: Task) -> None:
         task.threads, task.allows_kernels, task.backend = self.workers, bool(self.kernels), self.backend
+        task.requested_threads = self.threads or 0
 
     @property
     def workers(self) -> int:

@@ -52,6 +52,7 @@ class Task:
 
     uncounted: tuple[str, ...] = ()  # operators whose work isn't charged
     threads: int | None = None  # the cores of its runs, if known
+    requested_threads = 0  # the argument `threads`, if it was given
     objective: type[Objective] = Objective  # how `loss` is called; it may be a step function
     loader_batch_size: int | None = None  # that of a DataLoader that was passed as `train`
     optimizer: Recipe | None = None  # by default, the scenario's
@@ -204,8 +205,9 @@ class Training:
             batching = None
         if not (self._holds_rows or batching):
             return None
-        if self._task.in_processes:
-            self._task.findings.note('processes has no effect, since one thread computes all nodes; see backend="host"')
+        if self._task.in_processes or self._task.requested_threads > self.threads_per_gradient:
+            name = "processes" if self._task.in_processes else "threads"
+            self._task.findings.note(f'{name} has no effect, since one thread computes all nodes; see backend="host"')
         worker = self._only_worker = self.make_local_worker()
         return Backend(
             worker,

@@ -38,6 +38,17 @@ class Program(unittest.TestCase):
         self.assertEqual((done.returncode, done.stderr.count("\n")), (2, 1), done.stderr)
         self.assertIn("device: found xpu:7, where PyTorch can't compute", done.stderr)
 
+    def test_a_fallback_of_the_chosen_backend_is_reported_once(self):
+        from consim.backend import choice
+
+        (self.folder / "sweep.toml").write_text('base = "quickstart"\n[axes]\nseed = [1, 2]\n')
+        options = [*QUICK, "--set", "workload.model=mlp", "--set", "workload.micro_batch_size=8"]
+        code, text = (0, "consim: device: nodes are computed one by one") if choice.IS_AVAILABLE else (2, "older than")
+        commands = [["run", "quickstart", "-o", "a.h5"]] + [["batch", "sweep.toml", "-o", "all"]] * choice.IS_AVAILABLE
+        for words in commands:
+            done = self.run_program(*words, *options, env={**os.environ, "CONSIM_BACKEND": "device"})
+            self.assertEqual((done.returncode, done.stderr.count(text)), (code, 1), done.stderr)
+
     def test_batches_start_their_runs_beside_modules_of_the_user(self):
         (self.folder / "queue.py").write_text("raise RuntimeError('not meant for consim')\n")
         (self.folder / "sweep.toml").write_text('base = "quadratic-ring"\n[axes]\nseed = [1, 2]\n')

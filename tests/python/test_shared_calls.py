@@ -131,6 +131,8 @@ class SharedCalls(unittest.TestCase):
         )
         for other in others:
             torch.testing.assert_close(other.state_dict(5), first.state_dict(5), rtol=0, atol=0)
+        self.assertEqual(first.notes, [])
+        self.assertRegex(others[0].notes[0], "^threads has no effect")
 
     def test_one_argument_turns_them_off(self):
         self.assertFalse(self.compare(idioms.build, kernels=False))

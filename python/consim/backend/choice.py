@@ -14,7 +14,7 @@ import numpy
 import torch
 from torch import Tensor
 
-from consim import _engine, torch_state
+from consim import _engine, kernels, torch_state
 from consim.backend import device
 from consim.backend.rows import WORKING_ROWS
 from consim.backend.vectorized import Vectorized
@@ -120,9 +120,7 @@ def _require_plain_steps(training: Setup) -> None:
     obstacles = {
         "the model has parameter hooks, or can't be copied": replicas.is_borrowed,
         "the model is compiled": any(
-            isinstance(one, torch.jit.ScriptModule)
-            or hasattr(one, "_orig_mod")
-            or getattr(one, "_compiled_call_impl", None)
+            isinstance(one, torch.jit.ScriptModule) or kernels.is_compiled(one)
             for one in replicas.first.inside.modules.values()
         ),
         "the model has a random generator": replicas.first.inside.generators or replicas.outside.generators,
