@@ -151,7 +151,8 @@ Assembly assemble(const Scenario& scenario, const std::vector<SharedTopology>& t
   return parts;
 }
 
-// A node with a threshold waits for its own gradient, so a fast one can't share a call.
+// A node with a threshold waits for its own gradient, so a fast one can't share a call. It also
+// runs ahead, by a number of steps that depends on the checkpoints.
 sim::BackendOptions backend_options(const Assembly& parts, const sim::Variables& variables) {
   sim::BackendOptions options;
   for (const PhaseParts& phase : parts.phases) {
@@ -161,8 +162,10 @@ sim::BackendOptions backend_options(const Assembly& parts, const sim::Variables&
         std::holds_alternative<sim::FromLibrary::Config>(phase.algorithm.rule);
   }
   for (std::size_t i = 0; i < variables.size(); ++i)
-    if (std::get_if<sim::Threshold>(variables.compression(static_cast<sim::Variable>(i))))
+    if (std::get_if<sim::Threshold>(variables.compression(static_cast<sim::Variable>(i)))) {
       options.is_synchronous = false;
+      options.folds_in_order = true;
+    }
   return options;
 }
 

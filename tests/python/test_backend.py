@@ -120,6 +120,11 @@ class Equivalence(unittest.TestCase):
                     "one by one", self.compare({"algorithm.kind": kind, **period, **NEEDS.get(kind, {})}).notes
                 )
 
+    def test_checkpoints_change_no_bit_when_nodes_run_ahead(self):
+        keys = {"algorithm.kind": "event_triggered", "run.steps": 12}
+        keys["cluster.step_time"] = ["1 ms", "1.3 ms", "1 ms", "5.9 ms"]
+        assert_alike(run({**keys, "run.checkpoint_every_steps": 3}, backend="device"), run(keys, backend="device"), 0)
+
     def test_optimizers_control_attacks_and_clients(self):
         for keys in FEATURES:
             with self.subTest(keys):
