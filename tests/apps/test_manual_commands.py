@@ -114,7 +114,6 @@ SHRUNK = {
     r"test_loss<=1\.8(.*) --log y": r"test_loss<=9\1",
     r"karate --mixing fastest": "path:n=6 --mixing fastest",
     r"batch \S+/outages.toml": r"\g<0> --set run.steps=200",
-    r"results/(imagenet32|multi30k) docs": "results/study docs",
     r"^docs/\S+\.py": r"python3 \g<0>",
     r"^mpirun": "mpirun --allow-run-as-root",
     r"sleep 60": "true",
