@@ -383,15 +383,7 @@ Command batch_command(CLI::App& program) {
   CLI::App* app = program.add_subcommand("batch", "Run a parameter sweep, using all cores");
   app->add_option("sweep", options->sweep, "sweep file (TOML)")->required();
   app->add_option("-o,--output-dir", options->folder, "folder for the result files")->required();
-  app->add_option("--set", options->overrides,
-                  "override a key in all points, such as --set run.epochs=1 (not a sweep axis)")
-      ->allow_extra_args(false)
-      ->take_all();
-  app->add_option("--only", options->only,
-                  "run only the points whose names contain these parts, and their dependencies: "
-                  "--only controlled,seed=1; repeatable")
-      ->allow_extra_args(false)
-      ->take_all();
+  add_sweep_options(*app, options->overrides, options->only);
   app->add_option("--jobs", options->jobs, "number of concurrent runs (default: number of cores)")
       ->check(CLI::Range(1, 1024));
   add_device_option(*app, options->device);

@@ -27,6 +27,10 @@ struct Command {
 /// Adds --device, which selects the host CPU or GPU that trains the models.
 void add_device_option(CLI::App& app, std::string& device);
 
+/// Adds --set and --only, which modify and select the points of a sweep.
+void add_sweep_options(CLI::App& app, std::vector<std::string>& overrides,
+                       std::vector<std::string>& only);
+
 /// Returns the device for process `number` of several that train concurrently. With "auto", each
 /// process starts on a different GPU.
 std::string device_of_process(const std::string& device, std::size_t number);

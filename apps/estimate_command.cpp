@@ -43,6 +43,8 @@ struct EstimateOptions {
   int threads = base::usable_cores();
   std::string device = "auto";
   bool json = false;
+  std::vector<std::string> overrides;
+  std::vector<std::string> only;
 };
 
 /// Runs that differ only in their seeds.
@@ -51,19 +53,25 @@ struct Kind {
   scenarios::Scenario scenario;
   std::int64_t runs = 1;
   double part = 1;           ///< mean fraction of steps run; halving stops most trials early
+  double saved_runs = 0;     ///< number of runs' worth of steps that other runs train for these
   run::Forecast needs = {};  ///< per run
 };
 
-void add_kinds(std::vector<scenarios::SweepPoint> points, std::vector<Kind>& kinds) {
+// `saved` is run::saved_fractions() of the points.
+void add_kinds(std::vector<scenarios::SweepPoint> points, const std::vector<double>& saved,
+               std::vector<Kind>& kinds) {
   const std::size_t first = kinds.size();
-  for (scenarios::SweepPoint& point : points) {
+  for (std::size_t i = 0; i < points.size(); ++i) {
+    scenarios::SweepPoint& point = points[i];
     const auto same =
         std::find_if(kinds.begin() + static_cast<std::ptrdiff_t>(first), kinds.end(),
                      [&](const Kind& kind) { return kind.name == point.name_without_seed; });
-    if (same == kinds.end())
-      kinds.push_back({point.name_without_seed, std::move(point.scenario)});
-    else
-      ++same->runs;
+    Kind& kind =
+        same != kinds.end()
+            ? *same
+            : kinds.emplace_back(Kind{point.name_without_seed, std::move(point.scenario), 0});
+    ++kind.runs;
+    kind.saved_runs += saved[i];
   }
 }
 
@@ -76,25 +84,29 @@ void add_trials(const scenarios::Trials& trials, std::vector<Kind>& kinds) {
         trials.halving.whole_runs(values) / static_cast<double>(values);
   }
   const std::size_t first = kinds.size();
-  add_kinds(trials.points, kinds);
+  add_kinds(trials.points, std::vector<double>(trials.points.size()), kinds);
   for (std::size_t i = first; i < kinds.size(); ++i) kinds[i].part = parts.at(kinds[i].name);
 }
 
-std::vector<Kind> kinds_of(const std::vector<std::string>& files) {
+std::vector<Kind> kinds_of(const EstimateOptions& options) {
   const std::filesystem::path here = std::filesystem::current_path();  // nothing is written
   std::vector<Kind> kinds;
-  for (const std::string& file : files) {
+  for (const std::string& file : options.files) {
     if (scenarios::file_kind(file) != scenarios::FileKind::kSweep) {
-      scenarios::Scenario scenario = load_any(file, {});
+      scenarios::Scenario scenario = load_any(file, options.overrides);
+      if (!options.only.empty())
+        reject_option("--only", file + " is not a sweep", "expected only sweep files");
       kinds.push_back({scenario.name, scenario});
       continue;
     }
-    add_trials(scenarios::load_trials(file, here), kinds);
+    const scenarios::SweepRequest request{
+        .file = file, .directory = here, .overrides = options.overrides, .only = options.only};
+    add_trials(scenarios::load_trials(request), kinds);
     std::vector<std::string> notes;
-    run::Batch batch =
-        run::plan_batch(scenarios::load_sweep(file, here, {}, &notes), {.replace = true});
+    run::Batch batch = run::plan_batch(scenarios::load_sweep(request, &notes), {.replace = true});
     check_points(batch);  // report errors before measuring anything
-    add_kinds(std::move(batch.points), kinds);
+    const std::vector<double> saved = saved_fractions(batch);
+    add_kinds(std::move(batch.points), saved, kinds);
     print_notes(notes);
   }
   return kinds;
@@ -116,6 +128,7 @@ void print_kind(const Kind& kind, std::size_t width) {
 struct Total {
   std::int64_t runs = 0;
   double seconds = 0;
+  double saved_seconds = 0;  ///< the part of `seconds` that shared phases save
   double disk = 0;
 };
 
@@ -124,9 +137,21 @@ Total total_of(const std::vector<Kind>& kinds) {
   for (const Kind& kind : kinds) {
     total.runs += kind.runs;
     total.seconds += static_cast<double>(kind.runs) * kind.needs.seconds;
+    total.saved_seconds += kind.saved_runs * kind.needs.seconds;
     total.disk += static_cast<double>(kind.runs * kind.needs.disk);
   }
   return total;
+}
+
+void print_total(const Total& total, int threads) {
+  print_line(fmt::format(
+      "{} {}: {} with {} {}, {}, {} of disk", total.runs, total.runs == 1 ? "run" : "runs",
+      clock_text(total.seconds), threads, threads == 1 ? "thread" : "threads",
+      core_time_text(total.seconds * threads), analysis::bytes_text(total.disk)));
+  if (total.saved_seconds == 0) return;
+  const double seconds = total.seconds - total.saved_seconds;
+  print_line(fmt::format("consim batch trains shared phases only once: {}, {}", clock_text(seconds),
+                         core_time_text(seconds * threads)));
 }
 
 Json to_json(const std::vector<Kind>& kinds, int threads) {
@@ -135,6 +160,7 @@ Json to_json(const std::vector<Kind>& kinds, int threads) {
   object["threads"] = threads;
   object["runs"] = total.runs;
   object["seconds"] = total.seconds;
+  object["saved_seconds"] = total.saved_seconds;
   object["disk"] = total.disk;
   Json list = Json::array();
   for (const Kind& kind : kinds)
@@ -150,7 +176,7 @@ Json to_json(const std::vector<Kind>& kinds, int threads) {
 }
 
 int estimate(const EstimateOptions& options) {
-  std::vector<Kind> kinds = kinds_of(options.files);
+  std::vector<Kind> kinds = kinds_of(options);
   for (const int signal : base::kStopSignals) base::catch_unless_ignored(signal, stop_on_signal);
   std::size_t width = 4;
   for (const Kind& kind : kinds) width = std::max(width, base::printable(kind.name).size());
@@ -176,11 +202,7 @@ int estimate(const EstimateOptions& options) {
     print_json(to_json(kinds, options.threads));
     return kDone;
   }
-  const Total total = total_of(kinds);
-  print_line(fmt::format(
-      "{} {}: {} with {} {}, {}, {} of disk", total.runs, total.runs == 1 ? "run" : "runs",
-      clock_text(total.seconds), options.threads, options.threads == 1 ? "thread" : "threads",
-      core_time_text(total.seconds * options.threads), analysis::bytes_text(total.disk)));
+  print_total(total_of(kinds), options.threads);
   return kDone;
 }
 
@@ -191,6 +213,7 @@ Command estimate_command(CLI::App& program) {
   CLI::App* app = program.add_subcommand(
       "estimate", "Estimate the time, memory and disk space of runs by running each briefly");
   app->add_option("files", options->files, "scenario files and sweep files")->required();
+  add_sweep_options(*app, options->overrides, options->only);
   app->add_option("--threads", options->threads,
                   "number of threads per run (default: number of cores)")
       ->check(CLI::Range(1, 1024));

@@ -16,6 +16,7 @@ namespace {
 constexpr int kBarWidth = 20;
 constexpr std::chrono::milliseconds kRedraw{100};
 constexpr std::chrono::seconds kBetweenLogLines{10};
+constexpr std::chrono::minutes kLongestSilence{10};
 constexpr double kStepOfLog = 0.01;
 constexpr std::size_t kLogColumns = 200;
 
@@ -39,7 +40,8 @@ std::string clock_text(double seconds) {
 
 bool LogPace::is_due(double fraction) {
   const auto now = Clock::now();
-  if (now - last_ < kBetweenLogLines || fraction - fraction_ < kStepOfLog) return false;
+  const bool has_advanced = fraction - fraction_ >= kStepOfLog;
+  if (now - last_ < (has_advanced ? kBetweenLogLines : kLongestSilence)) return false;
   last_ = now;
   fraction_ = fraction;
   return true;
@@ -57,7 +59,10 @@ void Progress::append(const results::StepRow& row) {
     first_step_ = row.step;
     begin_ = Clock::now();
   }
-  if (!wanted_ || !is_due(row)) return;
+  if (!wanted_) return;
+  speed_.observe({std::chrono::duration<double>(Clock::now() - begin_).count(),
+                  static_cast<double>(row.step - *first_step_)});
+  if (!is_due(row)) return;
   std::vector<Part> all = parts(row);
   if (on_terminal_) {
     all.insert(all.begin(), {progress_bar(fraction(row)) + ' ', 2});
@@ -87,13 +92,8 @@ std::vector<Part> Progress::parts(const results::StepRow& row) const {
   if (std::isfinite(row.consensus_distance))
     parts.push_back({fmt::format("  distance {:.3g}", row.consensus_distance), 4});
   if (accuracy_) parts.push_back({fmt::format("  accuracy {:.1f} %", 100 * *accuracy_), 3});
-  const double passed = std::chrono::duration<double>(Clock::now() - begin_).count();
-  const std::int64_t done = row.step - *first_step_;
-  if (done > 0) {
-    const auto left = static_cast<double>(steps_ - row.step);
-    parts.push_back(
-        {fmt::format("  {} left", clock_text(passed * left / static_cast<double>(done))), 1});
-  }
+  if (const auto left = speed_.seconds_for(static_cast<double>(steps_ - row.step)))
+    parts.push_back({fmt::format("  {} left", clock_text(*left)), 1});
   return parts;
 }
 

@@ -11,12 +11,13 @@
 #include <vector>
 
 #include "apps/terminal.h"
+#include "apps/time_left.h"
 #include "sim/record/run_recorder.h"
 
 namespace consim::apps {
 
 /// Rate limit for progress lines in logs: a line is due once ten seconds have passed and another
-/// percent of the work is done.
+/// percent of the work is done, or once ten minutes have passed.
 class LogPace {
  public:
   /// Returns whether to print a line now, and if so resets the limit. `fraction` is the progress in
@@ -50,6 +51,7 @@ class Progress final : public record::RowSink {
   Clock::time_point begin_ = Clock::now();
   Clock::time_point last_draw_{};
   std::optional<std::int64_t> first_step_;  ///< this process's first step, for the time estimate
+  RecentSpeed speed_;                       ///< in steps per second
   std::optional<double> accuracy_;
 };
 

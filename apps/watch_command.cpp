@@ -19,6 +19,7 @@
 #include "apps/progress.h"
 #include "apps/run_summary.h"
 #include "apps/terminal.h"
+#include "apps/time_left.h"
 #include "base/errors.h"
 #include "base/locks.h"
 #include "base/stop_request.h"
@@ -42,6 +43,7 @@ struct RunSnapshot {
   results::ResultFile file;  ///< only the summary, for finished runs in a folder
   std::int64_t steps = 0;    ///< planned; 0: unknown
   fs::file_time_type written = fs::file_time_type::clock::now();
+  RecentSpeed speed;  ///< from this and the earlier snapshots
 
   const results::ResultSummary& summary() const { return file.summary; }
   bool is_running() const {
@@ -52,11 +54,10 @@ struct RunSnapshot {
     return steps > 0 ? std::min(1.0, done / static_cast<double>(steps)) : 0;
   }
   std::optional<double> seconds_left() const {
-    const double done = fraction();
-    if (done == 0) return std::nullopt;
+    const std::optional<double> left = speed.seconds_for(1 - fraction());
+    if (!left) return std::nullopt;
     const auto age = fs::file_time_type::clock::now() - written;
-    const double left = summary().totals.host_seconds * (1 - done) / done;
-    return std::max(0.0, left - std::chrono::duration<double>(age).count());
+    return std::max(0.0, *left - std::chrono::duration<double>(age).count());
   }
 };
 
@@ -164,7 +165,10 @@ class Watch {
       if (!has_changed(file) && known != runs_.end() && !has_died) continue;
       unreadable_.erase(file);
       try {
-        runs_[file] = look_at(file, is_folder_);
+        RunSnapshot now = look_at(file, is_folder_);
+        if (known != runs_.end() && now.is_running()) now.speed = std::move(known->second.speed);
+        now.speed.observe({now.summary().totals.host_seconds, now.fraction()});
+        runs_[file] = std::move(now);
       } catch (const base::InputError&) {
         unreadable_.insert(file);  // may be mid-replacement; retried at the next change
       }

@@ -341,6 +341,13 @@ std::string_view to_string(Action action) {
   return kNames.at(static_cast<std::size_t>(action));
 }
 
+TrainedPart trained_part(const PlannedRun& run) {
+  const double end = end_fraction(run.scenario, phases_run(run.scenario) - 1).value_or(1);
+  if (run.copy_of) return {end, end};
+  if (!run.begins_at) return {0, end};
+  return {end_fraction(run.scenario, run.begins_at->phase - 1).value_or(0), end};
+}
+
 std::vector<PlannedRun> plan(std::vector<WantedRun> wanted, const Existing& existing) {
   Runs runs = with_pilots(std::move(wanted));
   find_needs(runs);

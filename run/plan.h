@@ -98,6 +98,17 @@ struct PlannedRun {
   }
 };
 
+/// A range of a scenario's steps, in fractions of their number without `run.end_after_phase`.
+struct TrainedPart {
+  double begin = 0, end = 1;
+  double length() const { return end - begin; }
+};
+
+/// Returns the part that a new run trains itself: from the phase at which it branches to the end of
+/// its last phase. It is empty for a copy of another pilot. A bound that depends on the size of an
+/// unread dataset is taken to be the start or the end of the scenario.
+TrainedPart trained_part(const PlannedRun& run);
+
 /// Policy for results that already exist.
 struct Existing {
   bool retry_failed = false;    ///< retry runs that failed or diverged

@@ -91,6 +91,18 @@ std::size_t phases_run(const Scenario& scenario) {
   return end ? std::min(all, static_cast<std::size_t>(*end) + 1) : all;
 }
 
+std::optional<double> end_fraction(const Scenario& scenario, std::size_t phase) {
+  if (scenario.phase.empty()) return 1;
+  const Phase& own = scenario.phase.at(phase);
+  if (!own.until_epoch)
+    return own.until ? fraction_of(*own.until, scenario.optimizer.learning_rate) : 1;
+  const auto epoch = static_cast<double>(*own.until_epoch);
+  if (scenario.run.epochs) return epoch / static_cast<double>(*scenario.run.epochs);
+  const std::optional<std::int64_t> steps = steps_per_epoch(scenario.workload, clients(scenario));
+  if (!steps) return std::nullopt;
+  return epoch * static_cast<double>(*steps) / static_cast<double>(*scenario.run.steps);
+}
+
 const AlgorithmConfig& algorithm_of(const Scenario& scenario, std::size_t phase) {
   return has_own_algorithm(scenario, phase) ? *scenario.phase[phase].algorithm : scenario.algorithm;
 }

@@ -338,6 +338,10 @@ inline int clients(const Scenario& scenario) {
 /// Returns the number of phases that are run, taking `run.end_after_phase` into account.
 std::size_t phases_run(const Scenario& scenario);
 
+/// Returns the end of a phase as a fraction of the run's steps, without `run.end_after_phase`.
+/// Returns nullopt if that depends on the size of a dataset that has to be read first.
+std::optional<double> end_fraction(const Scenario& scenario, std::size_t phase);
+
 const AlgorithmConfig& algorithm_of(const Scenario& scenario, std::size_t phase);
 /// Returns the key that configures the phase's algorithm: "phase.0.algorithm" or "algorithm".
 std::string algorithm_key(const Scenario& scenario, std::size_t phase);

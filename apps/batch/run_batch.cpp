@@ -19,7 +19,9 @@
 
 #include "apps/batch/board.h"
 #include "apps/batch/child.h"
+#include "apps/batch/work.h"
 #include "apps/command.h"
+#include "apps/time_left.h"
 #include "apps/write_file.h"
 #include "base/description/document.h"
 #include "base/errors.h"
@@ -142,7 +144,10 @@ class Scheduler {
  public:
   Scheduler(Batch& batch, const SharedFolder& folder, const BatchOptions& options)
       : runs_(batch.runs), times_(batch.times), folder_(folder), options_(options) {
-    for (const PlannedRun& run : runs_) waiting_.push_back(run.will_run());
+    for (const PlannedRun& run : runs_) {
+      waiting_.push_back(run.will_run());
+      parts_.push_back(trained_part(run));
+    }
   }
 
   BatchReport run() {
@@ -151,7 +156,7 @@ class Scheduler {
       if (run.will_run() && !std::filesystem::exists(scenario_file(run))) write_scenario(run);
     start_ready();
     while (!is_over()) {
-      board_.draw(overview());
+      draw();
       wait();
       stop_if_asked();
       collect();
@@ -292,7 +297,7 @@ class Scheduler {
     } else {
       has_changed_ = true;
       waiting_[i] = false;
-      done_ += 1;
+      done_ += parts_[i].length();
     }
     return std::nullopt;
   }
@@ -369,8 +374,7 @@ class Scheduler {
     PlannedRun& run = runs_[one.run];
     RunTimes& times = times_[one.run];
     times.wall_seconds = one.child->seconds();
-    done_ += 1;
-    inherited_ += fraction_inherited(one.child->progress());
+    done_ += work_of(parts_[one.run], one.child->progress()).total();
     run.state = {.status = RunStatus::kFailed,
                  .reason = ending_text(status, one.child->error_text())};
     const int code = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
@@ -398,17 +402,10 @@ class Scheduler {
     Overview result;
     result.elsewhere = elsewhere_;
     result.stopping = signal_ != 0;
-    double done = done_, inherited = inherited_;
-    for (const Running& one : running_) {
-      const RunProgress progress = one.child->progress();
+    for (const Running& one : running_)
       result.running.push_back(
-          {runs_[one.run].output.stem().string(), progress, one.child->seconds()});
-      done += fraction_done(progress);
-      inherited += fraction_inherited(progress);
-    }
-    double left = static_cast<double>(result.running.size()) + done_ - done;
+          {runs_[one.run].output.stem().string(), one.child->progress(), one.child->seconds()});
     for (std::size_t i = 0; i < runs_.size(); ++i) {
-      left += waiting_[i] ? 1 : 0;
       if (runs_[i].is_pilot()) continue;
       ++result.points;
       if (has_reached_goal(runs_[i]))
@@ -416,11 +413,24 @@ class Scheduler {
       else if (!waiting_[i] && !runs_now(i))
         ++result.failed;
     }
-    if (done > inherited) {
-      result.seconds_left = seconds_since(begin_) * left / (done - inherited);
-      result.fraction = done / (done + left);
-    }
     return result;
+  }
+
+  Work work() const {
+    Work sum{.done = done_};
+    for (const Running& one : running_) sum += work_of(parts_[one.run], one.child->progress());
+    for (std::size_t i = 0; i < runs_.size(); ++i)
+      if (waiting_[i]) sum += work_of(parts_[i], {});
+    return sum;
+  }
+
+  void draw() {
+    const Work all = work();
+    speed_.observe({seconds_since(begin_), all.done});
+    Overview shown = overview();
+    shown.seconds_left = speed_.seconds_for(all.left);
+    if (all.done > 0) shown.fraction = all.done / all.total();
+    board_.draw(shown);
   }
 
   std::vector<PlannedRun>& runs_;
@@ -430,6 +440,8 @@ class Scheduler {
   Clock::time_point begin_ = Clock::now();
   Signals signals_;
   Board board_;
+  RecentSpeed speed_;
+  std::vector<run::TrainedPart> parts_;  ///< as planned
   std::vector<bool> waiting_;
   std::list<Running> running_;
   std::vector<Claim> failed_;  ///< claims of failed runs, held if keeps_failed is set
@@ -437,8 +449,7 @@ class Scheduler {
   bool has_changed_ = true;    ///< since looked_
   std::size_t started_ = 0;    ///< runs started by this batch
   std::size_t elsewhere_ = 0;  ///< ready runs found claimed by other batches
-  double done_ = 0;            ///< runs that have ended
-  double inherited_ = 0;       ///< their fractions restored from checkpoints
+  double done_ = 0;            ///< work of the runs that have ended
   int signal_ = 0;
   std::int64_t stopped_ = 0;  ///< time of the first signal, from monotonic_nanoseconds()
 };

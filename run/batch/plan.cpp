@@ -97,6 +97,20 @@ std::ptrdiff_t Batch::to_run() const {
       runs, [](const PlannedRun& run) { return !run.is_pilot() && run.will_run(); });
 }
 
+// On its own, a point shares all phases with its pilots, except for those that they measure.
+std::vector<double> saved_fractions(const Batch& batch) {
+  std::vector<double> alone(batch.points.size()), saved = alone;
+  for (const PlannedRun& run : batch.runs) {
+    const TrainedPart part = trained_part(run);
+    const std::size_t first = run.is_pilot() ? run.measures->phase : 0;
+    const double begin = first > 0 ? end_fraction(run.scenario, first - 1).value_or(0) : 0;
+    alone[run.belongs_to] += part.end - begin;
+    saved[run.belongs_to] += part.begin - begin;
+  }
+  for (std::size_t i = 0; i < saved.size(); ++i) saved[i] = std::max(0.0, saved[i] / alone[i]);
+  return saved;
+}
+
 Batch unchecked_batch(std::vector<scenarios::SweepPoint> points, const Existing& existing) {
   std::vector<WantedRun> wanted;
   for (const scenarios::SweepPoint& point : points)

@@ -41,6 +41,10 @@ Batch unchecked_batch(std::vector<scenarios::SweepPoint> points, const Existing&
 /// differing keys), files that aren't results, and incompatible references and pilots.
 Batch plan_batch(std::vector<scenarios::SweepPoint> points, const Existing& existing);
 
+/// Returns, for each point, the fraction of its steps and those of its pilots that it doesn't have
+/// to train because other points do. Assumes that no run has started.
+std::vector<double> saved_fractions(const Batch& batch);
+
 /// Validates the points' topologies and data, checking each distinct configuration once. Throws
 /// InputError if a topology can't be built or a configuration is unsupported (run/problems.h).
 /// Returns warnings about gossip that won't converge to the average and about missing data, each

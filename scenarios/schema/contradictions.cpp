@@ -397,8 +397,7 @@ class Contradictions : private Inspection {
       else if (!phase.until && !phase.until_epoch)
         add(key, "no end", "expected until or until_epoch in each phase but the last");
       else if (check_decay(key + ".until", phase))
-        if (const std::optional<double> end = end_of(phase); end && check_end(i, before))
-          before = *end;
+        if (const std::optional<double> end = end_of(i); end && check_end(i, before)) before = *end;
     }
   }
 
@@ -434,20 +433,14 @@ class Contradictions : private Inspection {
 
   // Returns the end of the phase as a fraction of the run, or nullopt if it depends on a dataset
   // that hasn't been read.
-  std::optional<double> end_of(const Phase& phase) const {
-    const RunConfig& run = scenario_.run;
-    if (phase.until) return fraction_of(*phase.until, scenario_.optimizer.learning_rate);
-    if (!sound({"run", "workload", "topology"})) return std::nullopt;
-    const auto epoch = static_cast<double>(*phase.until_epoch);
-    if (run.epochs) return epoch / static_cast<double>(*run.epochs);
-    const std::optional<std::int64_t> steps = steps_per_epoch(scenario_.workload, shard_count());
-    if (!steps) return std::nullopt;
-    return epoch * static_cast<double>(*steps) / static_cast<double>(*run.steps);
+  std::optional<double> end_of(std::size_t i) const {
+    if (!scenario_.phase[i].until && !sound({"run", "workload", "topology"})) return std::nullopt;
+    return end_fraction(scenario_, i);
   }
 
   bool check_end(std::size_t i, double before) const {
     const Phase& phase = scenario_.phase[i];
-    const double end = *end_of(phase);
+    const double end = *end_of(i);
     const bool last = i + 1 == scenario_.phase.size();
     const std::string key = fmt::format("phase.{}.{}", i, phase.until ? "until" : "until_epoch");
     if (end > 1 || (last && end < 1))

@@ -1,3 +1,5 @@
+consim_add_test(time_left SOURCES time_left.cpp LINK consim_program consim::run)
+
 # A signal at a certain call.
 add_library(consim_test_moment MODULE moment.cpp)
 target_link_libraries(consim_test_moment PRIVATE ${CMAKE_DL_LIBS})

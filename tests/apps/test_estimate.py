@@ -20,6 +20,18 @@ name = "kept"
 set = { phase = [{ until = 0.5, algorithm.control = { kind = "fraction_of_max", fraction = 0.5, reference = "arm:free" } }, {}] }
 """
 
+BRANCHES = """
+base = "scenario.toml"
+set = { phase = [{ until = 0.75 }, {}] }
+axes = { seed = [1, 2] }
+arms = [
+  { name = "first" },
+  { name = "second", set = { phase.1.algorithm.gossip_rounds = 2 } },
+  { name = "half", set = { phase.1.algorithm.control = { kind = "fraction_of_max", fraction = 0.5, reference = "pilot" } } },
+  { name = "tenth", set = { phase.1.algorithm.control = { kind = "fraction_of_max", fraction = 0.1, reference = "pilot" } } },
+]
+"""
+
 
 class Estimate(program.ProgramTest):
     def setUp(self):
@@ -61,6 +73,27 @@ class Estimate(program.ProgramTest):
             self.assertAlmostEqual(answer[key], sum(kind["runs"] * kind[key] for kind in answer["kinds"]), places=6)  # rounding
         text = program.consim("estimate", "sweep.toml", cwd=self.folder, env=self.environment).stdout
         self.assertIn("\n6 runs: ", text)
+
+    def test_shared_phases_are_saved(self):
+        self.scenario(program.QUADRATIC.replace("epochs = 40", "epochs = 2"))
+        (self.folder / "sweep.toml").write_text(BRANCHES)
+        # Each arm's saved share of its own steps and its pilot's. "second" takes three quarters from "first". The pilot of
+        # "half" does too, so both it and the run train a quarter instead of 1.25 runs. "tenth" also copies that pilot.
+        shares = {"first": 0, "second": 0.75, "half": 0.75 / 1.25, "tenth": 1 / 1.25}
+        answer = self.estimate("sweep.toml")
+        expected = sum(2 * shares[kind["name"]] * kind["seconds"] for kind in answer["kinds"])
+        self.assertAlmostEqual(answer["saved_seconds"] / expected, 1, places=12)  # rounding
+        self.assertIn("trains shared phases only once", self.run_ok("estimate", self.folder / "sweep.toml").stdout)
+        self.assertEqual(self.estimate("sweep.toml", "--only", "second")["saved_seconds"], 0)
+
+    def test_set_and_only_describe_the_runs_as_in_a_batch(self):
+        scenario = self.scenario(program.QUADRATIC)
+        (self.folder / "sweep.toml").write_text(SWEEP)
+        kinds = self.estimate("sweep.toml", "--only", "kept,seed=2", "--set", "run.epochs=2")["kinds"]
+        self.assertEqual([(kind["name"], kind["runs"], kind["steps"]) for kind in kinds], [("free", 1, 100), ("kept", 1, 100)])
+        self.assertEqual(self.estimate(scenario, "--set", "run.epochs=3")["kinds"][0]["steps"], 150)
+        self.refused("estimate", scenario, "--only", "kept", says=["--only", "is not a sweep"])
+        self.refused("estimate", self.folder / "sweep.toml", "--only", "kep", says=["kep"])
 
     def test_a_signal_ends_it_and_leaves_nothing(self):
         scenario = self.scenario(program.QUADRATIC.replace("epochs = 40", "epochs = 4000"))

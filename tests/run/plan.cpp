@@ -53,6 +53,28 @@ BOOST_AUTO_TEST_CASE(equal_pilots_are_made_once_and_common_phases_are_trained_on
              "fraction=0.25 after fraction=0.25.pilot-1; from phase 1 of fraction=0.5.pilot-1\n");
 }
 
+// The bounds are binary fractions, so they are exact.
+BOOST_AUTO_TEST_CASE(runs_train_from_their_branch_to_their_last_phase) {
+  const auto parts = [](const std::string& sweep) {
+    std::vector<double> bounds;
+    for (const PlannedRun& run : planned(Files(sweep)))
+      bounds.insert(bounds.end(), {trained_part(run).begin, trained_part(run).end});
+    return bounds;
+  };
+  // A pilot, its run, a copy of the pilot, and its run.
+  BOOST_TEST(parts(kPilots + "[axes]\nphase.1.algorithm.control.fraction = [0.5, 0.25]") ==
+                 std::vector({0.0, 0.5, 0.25, 1.0, 0.5, 0.5, 0.25, 1.0}),
+             boost::test_tools::per_element());
+  const std::string rounds = "[axes]\nphase.1.algorithm.gossip_rounds = [1, 2]";
+  for (const char* ends :
+       {"run = { epochs = 8 }\nphase = [{ until_epoch = 6 }, {}]\n",
+        "run = { steps = 80 }\nworkload.steps_per_epoch = 10\nphase = [{ until_epoch = 6 }, {}]\n",
+        "optimizer.learning_rate = { peak = 0.1, decay_at = [0.5, 0.75] }\n"
+        "phase = [{ until = 'lr_decay:2' }, {}]\n"})
+    BOOST_TEST(parts("[set]\n" + (ends + rounds)) == std::vector({0.0, 1.0, 0.75, 1.0}),
+               boost::test_tools::per_element());
+}
+
 BOOST_AUTO_TEST_CASE(exact_averages_need_no_other_run) {
   BOOST_TEST(told(planned(Files(kPilots + "[axes]\nphase.1.algorithm.control.fraction = [0]"))) ==
              "fraction=0\n");
