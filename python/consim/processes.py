@@ -19,7 +19,9 @@ import stat
 import threading
 import traceback
 import warnings
+from collections.abc import Callable
 from multiprocessing.connection import Connection
+from multiprocessing.process import BaseProcess
 from typing import Any, Protocol
 
 import numpy
@@ -32,6 +34,7 @@ from consim.worker import Worker
 
 _forking = threading.Lock()
 _ends: set[Connection] = set()  # this process's ends of the pipes to all workers
+_START_TIMEOUTS = (2.0, 10.0, 60.0)  # in seconds, for successive attempts
 
 
 @atexit.register
@@ -39,6 +42,56 @@ def _close_ends() -> None:
     """Closes the pipes, which ends the workers. Python would otherwise wait for them forever at exit."""
     for end in _ends:
         end.close()
+
+
+def _start(target: Callable[..., None], *arguments: Any) -> tuple[BaseProcess, Connection]:
+    """Runs `target(connection, *arguments)` in a fork. Returns the process and the other end of the connection.
+
+    A fork deadlocks at once if it copies a lock that another thread holds, as early releases of Python 3.9 to 3.11 do
+    with their list of threads (CPython's gh-112275). So a fork that doesn't report in time is replaced."""
+    for timeout in _START_TIMEOUTS:
+        # No optimizer or rule may be running, since the child would inherit the locks of PyTorch that it holds.
+        with torch_state.alone(), _forking, warnings.catch_warnings():
+            warnings.simplefilter("ignore", DeprecationWarning)  # Python 3.12 warns of all forks with threads
+            ours, theirs = multiprocessing.Pipe()
+            _ends.add(ours)
+            process = multiprocessing.get_context("fork").Process(target=_main, args=(theirs, target, arguments))
+            process.start()
+            theirs.close()
+        if ours.poll(timeout):
+            _receive(process, ours)
+            return process, ours
+        _stop(process, ours, timeout=0)
+    raise RuntimeError(
+        f"a worker process didn't start in {len(_START_TIMEOUTS)} attempts; another thread probably holds a lock that "
+        "it needs, and threads=1 runs without worker processes"
+    )
+
+
+def _main(connection: Connection, target: Callable[..., None], arguments: tuple[Any, ...]) -> None:
+    _close_ends()  # the fork's copies would keep the pipes open
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, signal.SIG_IGN)  # the parent handles these
+    connection.send("started")
+    target(connection, *arguments)
+
+
+def _receive(process: BaseProcess, connection: Connection) -> Any:
+    try:
+        return connection.recv()
+    except (EOFError, OSError):
+        process.join(5)
+        raise RuntimeError(
+            f"a worker process ended with exit code {process.exitcode}; "
+            "−9 usually means that the machine ran out of memory"
+        ) from None
+
+
+def _stop(process: BaseProcess, connection: Connection, timeout: float = 1) -> None:
+    _ends.discard(connection)
+    connection.close()
+    process.join(timeout)
+    process.kill()
 
 
 def start_autograd() -> None:
@@ -53,17 +106,19 @@ def can_train_in_forks() -> bool:
     """Returns whether a forked process can run autograd, which is settled once `start_autograd` has run.
 
     It can't if torch.compile ran first, or if the build has a placeholder device, as Debian's PyTorch 2.6 does."""
-    with _forking, warnings.catch_warnings():
-        warnings.simplefilter("ignore", DeprecationWarning)
-        child = os.fork()
-        if child == 0:
-            try:
-                with torch.inference_mode(False), torch.enable_grad():
-                    start_autograd()
-                os._exit(0)
-            finally:
-                os._exit(1)
-    return os.waitpid(child, 0)[1] == 0
+    process, connection = _start(_try_autograd)
+    try:
+        return connection.recv()
+    except EOFError:
+        return False
+    finally:
+        _stop(process, connection, timeout=0)
+
+
+def _try_autograd(connection: Connection) -> None:
+    with contextlib.suppress(Exception), torch.inference_mode(False), torch.enable_grad():
+        start_autograd()
+        connection.send(True)
 
 
 os.register_at_fork(after_in_child=can_train_in_forks.cache_clear)
@@ -90,25 +145,13 @@ class ProcessWorker:
         parameters, state = len(training.replicas.first.row), training.initial_buffers.size
         self._rows = Rows(_shared(parameters), _shared(state), _shared(parameters))
         self._findings = training.replicas.findings
-        # No optimizer or rule may be running, since the child would inherit the locks of PyTorch that it holds.
-        with torch_state.alone(), _forking, warnings.catch_warnings():
-            # Python 3.12 warns of threads whose locks a fork may copy. The child uses none of theirs.
-            warnings.simplefilter("ignore", DeprecationWarning)
-            self._connection, theirs = multiprocessing.Pipe()
-            _ends.add(self._connection)
-            arguments = (training, theirs, self._rows)
-            self._process = multiprocessing.get_context("fork").Process(target=_serve, args=arguments)
-            self._process.start()
-            theirs.close()
+        self._process, self._connection = _start(_serve, training, self._rows)
 
     def close(self) -> None:
-        _ends.discard(self._connection)
-        self._connection.close()
-        self._process.join(1)
-        self._process.kill()
+        _stop(self._process, self._connection)
 
     def __del__(self) -> None:
-        if hasattr(self, "_process") and self._process.pid is not None:
+        if hasattr(self, "_process"):
             self.close()
 
     def gradient(self, arrays: Any, *arguments: Any) -> Any:
@@ -141,15 +184,9 @@ class ProcessWorker:
         if rows is not None:
             self._rows.parameters[:] = rows.parameters
             self._rows.state[:] = rows.state
-        try:
+        with contextlib.suppress(OSError):  # _receive reports why the process is gone
             self._connection.send((method, rows is not None, arguments))
-            answer, error, notes = self._connection.recv()
-        except (EOFError, OSError):
-            self._process.join(5)
-            raise RuntimeError(
-                f"a worker process ended with exit code {self._process.exitcode}; "
-                "−9 usually means that the machine ran out of memory"
-            ) from None
+        answer, error, notes = _receive(self._process, self._connection)
         for note in notes:
             self._findings.note(note)
         if error is not None:
@@ -162,12 +199,9 @@ class ProcessWorker:
         return answer
 
 
-def _serve(training: Training, connection: Connection, rows: Rows) -> None:
+def _serve(connection: Connection, training: Training, rows: Rows) -> None:
     """Serves calls until the pipe is closed, which also happens if the parent dies."""
-    _close_ends()  # the fork's copies would keep the pipes open
     _detach_files()
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, signal.SIG_IGN)  # the parent handles these
     if training.threads_per_gradient == 1:
         _answer_calls(training, connection, rows)
         return

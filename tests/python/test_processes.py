@@ -1,0 +1,75 @@
+"""A run survives forks that deadlock before they run any of consim's code."""
+
+import contextlib
+import multiprocessing
+import os
+import threading
+import time
+import unittest
+from unittest import mock
+
+import torch
+from environment import forks
+from torch import nn
+from torch.nn import functional as F
+
+import consim
+from consim import processes
+
+SCENARIO = {
+    "topology": {"family": "ring", "nodes": 4},
+    "cluster": {"step_time": "1 ms"},
+    "workload": {"batch_size": 4},
+    "optimizer": {"learning_rate": 0.1},
+    "run": {"steps": 5},
+}
+
+
+def trajectory_hash(**workers):
+    torch.manual_seed(0)
+    model, data = nn.Sequential(nn.Dropout(0.2), nn.Linear(6, 3)), (torch.randn(32, 6), torch.arange(32) % 3)
+    result = consim.run(SCENARIO, model=model, loss=F.cross_entropy, train=data, test=data, progress=False, **workers)
+    return result.summary["trajectory_hash"]
+
+
+@contextlib.contextmanager
+def deadlocked(is_affected):
+    """Makes fork number i wait forever if `is_affected(i)`. Yields the list of those processes."""
+    fork, children, stuck = os.fork, [], []
+
+    def faulty_fork():
+        hangs, child = is_affected(len(children)), fork()
+        if child == 0 and hangs:
+            threading.Event().wait()
+        children.append(child)
+        stuck.extend([child] * hangs)
+        return child
+
+    processes.can_train_in_forks.cache_clear()
+    with mock.patch.object(os, "fork", faulty_fork):
+        yield stuck
+
+
+@forks
+class Deadlocks(unittest.TestCase):
+    def tearDown(self):
+        deadline = time.monotonic() + 30
+        while multiprocessing.active_children() and time.monotonic() < deadline:
+            time.sleep(0.01)
+        self.assertEqual(multiprocessing.active_children(), [])
+
+    def test_a_deadlocked_fork_is_replaced(self):
+        # Fork 0 checks whether autograd works in forks, and fork 1 replaces it. Fork 2 is the first worker.
+        with deadlocked(lambda number: number in (0, 2)) as stuck:
+            found = trajectory_hash(processes=2)
+        self.assertEqual(len(stuck), 2)
+        self.assertEqual(found, trajectory_hash(threads=1))
+
+    def test_the_run_fails_if_no_fork_starts(self):
+        with deadlocked(lambda _: True), mock.patch.object(processes, "_START_TIMEOUTS", (0.01, 0.01)):
+            self.assertRaisesRegex(RuntimeError, "didn't start in 2 attempts.*threads=1", trajectory_hash, processes=2)
+            trajectory_hash(threads=1)
+
+
+if __name__ == "__main__":
+    unittest.main()
