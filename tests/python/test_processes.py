@@ -1,4 +1,4 @@
-"""A run survives forks that deadlock before they run any of consim's code."""
+"""A run survives forks that deadlock when they start, or that can't run autograd."""
 
 import contextlib
 import multiprocessing
@@ -51,7 +51,7 @@ def deadlocked(is_affected):
 
 
 @forks
-class Deadlocks(unittest.TestCase):
+class Forks(unittest.TestCase):
     def tearDown(self):
         deadline = time.monotonic() + 30
         while multiprocessing.active_children() and time.monotonic() < deadline:
@@ -68,7 +68,21 @@ class Deadlocks(unittest.TestCase):
     def test_the_run_fails_if_no_fork_starts(self):
         with deadlocked(lambda _: True), mock.patch.object(processes, "_START_TIMEOUTS", (0.01, 0.01)):
             self.assertRaisesRegex(RuntimeError, "didn't start in 2 attempts.*threads=1", trajectory_hash, processes=2)
-            trajectory_hash(threads=1)
+            trajectory_hash(threads=1)  # the message's remedy needs no fork
+
+    def test_threads_replace_forks_that_cannot_run_autograd(self):
+        parent, start_autograd = os.getpid(), processes.start_autograd
+
+        def only_in_the_parent():
+            if os.getpid() != parent:
+                raise RuntimeError("no autograd after a fork")
+            start_autograd()
+
+        processes.can_train_in_forks.cache_clear()
+        with mock.patch.object(processes, "start_autograd", only_in_the_parent):
+            with self.assertWarnsRegex(UserWarning, "processes has no effect"):
+                found = trajectory_hash(processes=2)
+        self.assertEqual(found, trajectory_hash(threads=1))
 
 
 if __name__ == "__main__":
