@@ -45,7 +45,17 @@ constexpr std::array kChanges = {
     Change{6,
            "omniscient attacks, FedAvg's traffic, Shatter's consensus distance and the columns of "
            "fabric files are corrected"},
+    Change{7, "with a quorum, offline nodes receive averages in order"},
 };
+
+// Whether version 7 may have changed the run.
+bool has_quorum_and_outages(const Scenario& scenario, const Assembly& parts) {
+  if (std::holds_alternative<sim::NoOutages>(scenario.cluster.outages)) return false;
+  return std::ranges::any_of(parts.phases, [](const PhaseParts& phase) {
+    return phase.algorithm.quorum < 1 ||
+           std::holds_alternative<sim::QuorumMeans>(sim::rule_of(phase.algorithm.rule)->mixing());
+  });
+}
 
 // Whether one of the corrections of version 6 applies to the run.
 bool is_corrected(const Scenario& scenario, const Assembly& parts) {
@@ -152,6 +162,7 @@ std::set<std::int64_t> versions_of(const results::RootAttributes& attributes) {
 }  // namespace
 
 std::int64_t calculations(const Scenario& scenario, const Assembly& parts, std::int64_t program) {
+  if (program >= 7 && has_quorum_and_outages(scenario, parts)) return 7;
   if (program >= 6 && is_corrected(scenario, parts)) return 6;
   if (program >= 5 && follows_pytorch(scenario, parts)) return 5;
   if (program >= 4 && leaves_out_texts(scenario, parts)) return 4;

@@ -211,6 +211,9 @@ class AsyncGossip final : public Algorithm {
   VariableSet variables() const override { return rule_->variables(); }
   void begin_step(NodeId node, std::uint32_t step, Outbox& outbox) override;
   void on(NodeId node, const Payload& event, Outbox& outbox) override;
+  bool has_quorum(std::uint32_t) const override {
+    return std::holds_alternative<MeanExchanges>(exchanges_);
+  }
   void has_begun(Tag tag) override { std::get<MeanExchanges>(exchanges_).has_begun(tag); }
   bool sends_replies() const override { return std::holds_alternative<PairExchanges>(exchanges_); }
   void save(base::Saver& saver) override { persist(saver); }

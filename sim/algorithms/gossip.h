@@ -85,6 +85,7 @@ class Gossip final : public Algorithm {
   void begin_step(NodeId node, std::uint32_t step, Outbox& outbox) override;
   void on(NodeId node, const Payload& event, Outbox& outbox) override;
   Decision decide(Tag tag, const Measurement& measured) override;
+  bool has_quorum(std::uint32_t) const override { return config_.quorum.fraction < 1; }
   void has_begun(Tag tag) override { averages_.has_begun(tag); }
   void save(base::Saver& saver) override { persist(saver); }
   void load(base::Loader& loader) override {

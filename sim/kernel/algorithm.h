@@ -90,6 +90,9 @@ class Algorithm {
     CONSIM_ASSERT(false, tag.step, tag.round);
     return {};
   }
+  /// Whether the phase of this step has averages with a quorum. Offline nodes then receive the
+  /// results of all its collectives at once, so that a quorum's can't overtake an earlier one.
+  virtual bool has_quorum(std::uint32_t /*step*/) const { return false; }
   /// Called when an average with a quorum starts. No more nodes can join it.
   virtual void has_begun(Tag) {}
   /// Whether it sends EventKind::kReply, which checkpoints before format 10 store as round 1.

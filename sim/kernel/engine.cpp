@@ -111,13 +111,19 @@ void Engine::prefetch(const Event& event) const {
 }
 
 // Packets still reach an offline node's port, but the node handles no events until it is back. The
-// result of a quorum average is delivered at once, since the node would get the same mean later.
+// result of a quorum average is delivered at once, since the node would get the same mean later. So
+// are the other collectives of its phase, which keeps their results in order.
+bool Engine::reaches_offline_node(const Event& event) const {
+  if (event.event_class != EventClass::kCollectiveDone)
+    return event.event_class == EventClass::kPacketArrived;
+  return event.kind == EventKind::kQuorum || algorithm_.has_quorum(event.tag.step);
+}
+
 void Engine::handle(const Event& event) {
   if (event.event_class == EventClass::kComputeDone && is_discarded(event)) return;
   if (event.event_class == EventClass::kGraceOver) return end_grace(event);
   now_ = event.time;
-  if (outages_.any() && event.event_class != EventClass::kPacketArrived &&
-      event.kind != EventKind::kQuorum)
+  if (outages_.any() && !reaches_offline_node(event))
     if (const base::Time back = outages_.back(event.target, now_); back > now_)
       return postpone(event, back);
   ++events_;

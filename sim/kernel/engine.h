@@ -193,6 +193,7 @@ class Engine {
   void message_received(const Event& event);
   bool reaches(base::Time time);
   bool is_lost(const Event& message) const;
+  bool reaches_offline_node(const Event& event) const;
   bool is_discarded(const Event& event) const;
   void discard_gradient(NodeId node, std::uint32_t step);
   void postpone(const Event& event, base::Time time);

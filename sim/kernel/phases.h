@@ -36,6 +36,9 @@ class Phases final : public Algorithm {
   void begin_step(NodeId node, std::uint32_t step, Outbox& outbox) override;
   void on(NodeId node, const Payload& event, Outbox& outbox) override;
   Decision decide(Tag tag, const Measurement& measured) override;
+  bool has_quorum(std::uint32_t step) const override {
+    return algorithms_[phase_of(step)]->has_quorum(step);
+  }
   void has_begun(Tag tag) override { algorithms_[phase_of(tag.step)]->has_begun(tag); }
   bool sends_replies() const override { return algorithms_.front()->sends_replies(); }
   /// Saves only the phases that some node has reached, so a resumed run may change the later ones.

@@ -20,7 +20,7 @@ class Quorum(program.ProgramTest):
         with h5py.File(output) as file:
             return {"seconds": file.attrs["simulated_seconds"], "hash": file.attrs["trajectory_hash"],
                     "steps": file["nodes/steps"][:], "compute": file["nodes/compute_seconds"][:],
-                    "x": file["node_models/x"][:, -1, :]}
+                    "x": file["node_models/x"][:, -1, :], "numerics": file.attrs["numerics_version"]}
 
     def test_nobody_waits_for_a_slow_node(self):
         for algorithm in ("kind='allreduce'", "kind='fedavg',period=4", "kind='diloco',period=4"):
@@ -49,11 +49,37 @@ class Quorum(program.ProgramTest):
         self.assertEqual(list(found["steps"]), [STEPS] * 6)
         numpy.testing.assert_array_equal(found["x"][4], found["x"][0])
 
+    def test_an_outage_during_the_initial_average_acts_like_one_just_after_it(self):
+        # The average takes 2 · 5 · (2 ms + 1/6 MB / 1 GB/s) = 21.7 ms, and node 4 has contributed in both cases.
+        def offline_from(time, algorithm):
+            outage = f"cluster.outages={{kind='given',list=[{{node=4,from='{time}',to='0.153 s'}}]}}"
+            return self.result(algorithm + ",quorum=0.6", outage, words=["--overwrite"])
+
+        for algorithm in ("kind='fedavg',period=2", "kind='diloco',period=2", "kind='decoupled_diloco',period=2,fragments=2"):
+            with self.subTest(algorithm):
+                during, after = offline_from("1 ms", algorithm), offline_from("22 ms", algorithm)
+                numpy.testing.assert_array_equal(during["x"], after["x"])
+                numpy.testing.assert_array_equal(during["steps"], after["steps"])
+                self.assertEqual(during["numerics"], 7)
+
+    def test_frequent_outages_with_churn_or_client_sampling(self):
+        outages = "cluster.outages={kind='random',every='30 ms',lasting='30 ms'}"
+        churn = "cluster.members={kind='given',list=[{node=5,until=10}]}"
+        for setting, steps in [(churn, 10), ("cluster.clients=12", STEPS)]:
+            for seed in range(3):
+                with self.subTest(setting, seed=seed):
+                    run = "kind='fedavg',period=2,quorum=0.3", outages, setting, f"seed={seed}"
+                    whole = self.result(*run, words=["--overwrite"])
+                    self.assertEqual(list(whole["steps"]), [STEPS] * 5 + [steps])
+                    self.result(*run, words=["--overwrite", "--until", "0.55"])
+                    self.assertEqual(self.result(*run, words=["--resume"])["hash"], whole["hash"])
+
     def test_a_grace_that_nobody_needs_takes_no_time(self):
         equal = "cluster.stragglers={kind='none'}"
         plain = self.result("kind='allreduce'", equal, words=["--overwrite"])
         found = self.result("kind='allreduce',quorum=0.5,grace='10 s'", equal, words=["--overwrite"])
         self.assertEqual(found["seconds"], plain["seconds"])
+        self.assertEqual(found["numerics"], plain["numerics"])
 
     def test_steps_that_are_given_up_count_as_far_as_they_came(self):
         # Node 2 computes until it is away, and the others take four steps and averages.
