@@ -11,7 +11,8 @@
 //
 // The loop ends when the queue is empty, the observer or a signal requests a pause, or an activity
 // would end beyond the clock's range (EventQueue::reaches). Events for an offline node are
-// postponed, and a lost message arrives without a version (sim/cluster/disturbances.h).
+// postponed, except for the collectives of a phase with a quorum, and a lost message arrives
+// without a version (sim/cluster/disturbances.h).
 //
 // Simulated time does not depend on tensor computations: without a Swarm (`nullptr`), the same
 // events happen at the same times.

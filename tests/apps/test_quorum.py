@@ -22,6 +22,16 @@ class Quorum(program.ProgramTest):
                     "steps": file["nodes/steps"][:], "compute": file["nodes/compute_seconds"][:],
                     "x": file["node_models/x"][:, -1, :], "numerics": file.attrs["numerics_version"]}
 
+    def paused_and_resumed(self, *run):
+        """Returns the result of a run that was paused midway, after checking it against an uninterrupted one."""
+        run = *run, "run.evaluate_every_epochs=0", "run.evaluate_every_steps=1"  # runs pause only at evaluations
+        whole = self.result(*run, words=["--overwrite"])
+        paused = self.result(*run, words=["--overwrite", "--until", "0.37"])
+        self.assertLess(paused["seconds"], whole["seconds"])
+        resumed = self.result(*run, words=["--resume"])
+        self.assertEqual(resumed["hash"], whole["hash"])
+        return resumed
+
     def test_nobody_waits_for_a_slow_node(self):
         for algorithm in ("kind='allreduce'", "kind='fedavg',period=4", "kind='diloco',period=4"):
             with self.subTest(algorithm):
@@ -52,7 +62,7 @@ class Quorum(program.ProgramTest):
     def test_an_outage_during_the_initial_average_acts_like_one_just_after_it(self):
         # The average takes 2 · 5 · (2 ms + 1/6 MB / 1 GB/s) = 21.7 ms, and node 4 has contributed in both cases.
         def offline_from(time, algorithm):
-            outage = f"cluster.outages={{kind='given',list=[{{node=4,from='{time}',to='0.153 s'}}]}}"
+            outage = f"cluster.outages={{kind='scheduled',list=[{{node=4,from='{time}',to='0.153 s'}}]}}"
             return self.result(algorithm + ",quorum=0.6", outage, words=["--overwrite"])
 
         for algorithm in ("kind='fedavg',period=2", "kind='diloco',period=2", "kind='decoupled_diloco',period=2,fragments=2"):
@@ -63,16 +73,13 @@ class Quorum(program.ProgramTest):
                 self.assertEqual(during["numerics"], 7)
 
     def test_frequent_outages_with_churn_or_client_sampling(self):
-        outages = "cluster.outages={kind='random',every='30 ms',lasting='30 ms'}"
-        churn = "cluster.members={kind='given',list=[{node=5,until=10}]}"
+        outages = "cluster.outages={kind='random',every='30 ms',duration='30 ms'}"
+        churn = "cluster.members={kind='scheduled',list=[{node=5,until=10}]}"
         for setting, steps in [(churn, 10), ("cluster.clients=12", STEPS)]:
             for seed in range(3):
                 with self.subTest(setting, seed=seed):
                     run = "kind='fedavg',period=2,quorum=0.3", outages, setting, f"seed={seed}"
-                    whole = self.result(*run, words=["--overwrite"])
-                    self.assertEqual(list(whole["steps"]), [STEPS] * 5 + [steps])
-                    self.result(*run, words=["--overwrite", "--until", "0.55"])
-                    self.assertEqual(self.result(*run, words=["--resume"])["hash"], whole["hash"])
+                    self.assertEqual(list(self.paused_and_resumed(*run)["steps"]), [STEPS] * 5 + [steps])
 
     def test_a_grace_that_nobody_needs_takes_no_time(self):
         equal = "cluster.stragglers={kind='none'}"
@@ -119,9 +126,7 @@ class Quorum(program.ProgramTest):
 
     def test_a_paused_run_goes_on_with_the_same_bits(self):
         algorithm = "kind='diloco',period=4,quorum=0.6", "cluster.jitter={kind='lognormal',sigma=0.5}"
-        whole = self.result(*algorithm)["hash"]
-        self.result(*algorithm, words=["--overwrite", "--until", "0.37"])
-        self.assertEqual(self.result(*algorithm, words=["--resume"])["hash"], whole)
+        self.paused_and_resumed(*algorithm)
 
     def test_nodes_that_gossip_have_none(self):
         for algorithm in ("slowmo", "local_sgd"):
