@@ -65,7 +65,8 @@ class Quorum(program.ProgramTest):
             outage = f"cluster.outages={{kind='scheduled',list=[{{node=4,from='{time}',to='0.153 s'}}]}}"
             return self.result(algorithm + ",quorum=0.6", outage, words=["--overwrite"])
 
-        for algorithm in ("kind='fedavg',period=2", "kind='diloco',period=2", "kind='decoupled_diloco',period=2,fragments=2"):
+        for algorithm in ("kind='fedavg',period=2", "kind='diloco',period=2",
+                          "kind='decoupled_diloco',period=2,fragments=2"):
             with self.subTest(algorithm):
                 during, after = offline_from("1 ms", algorithm), offline_from("22 ms", algorithm)
                 numpy.testing.assert_array_equal(during["x"], after["x"])
