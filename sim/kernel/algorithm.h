@@ -91,7 +91,7 @@ class Algorithm {
     return {};
   }
   /// Whether the phase of this step has averages with a quorum. Offline nodes then receive the
-  /// results of all its collectives at once, so that a quorum's can't overtake an earlier one.
+  /// results of all its collectives without delay, and therefore in order.
   virtual bool has_quorum(std::uint32_t /*step*/) const { return false; }
   /// Called when an average with a quorum starts. No more nodes can join it.
   virtual void has_begun(Tag) {}
