@@ -185,5 +185,50 @@ class PausedBy5e45d5a9(program.ProgramTest):
                     numpy.testing.assert_allclose(*losses, atol=0.01)
 
 
+class PausedBy4e3e7dc3(program.ProgramTest):
+    """tests/python/test_released.py resumes the runs of custom models."""
+
+    def setUp(self):
+        super().setUp()
+        self.stored = program.unpack_released("4e3e7dc3", self.folder)
+        sections = re.split(r"^== consim run (\S+).*\n", (self.stored / "told.txt").read_text(), flags=re.M)[1:]
+        self.recorded = dict(zip(sections[::2], map(lines_of, sections[1::2])))
+
+    def resume(self, name):
+        with h5py.File(self.stored / name) as file:
+            created = file.attrs["created"]
+        done = self.run_ok("run", self.stored / name, "--resume")
+        with h5py.File(self.stored / name) as file:
+            self.assertEqual(file.attrs["created"], created)  # it didn't start over
+        return lines_of(done.stdout)
+
+    def test_every_result_opens_with_its_stored_losses(self):
+        results = sorted(self.stored.rglob("*.h5"))
+        self.assertEqual(len(results), 12)
+        for result in results:
+            with self.subTest(result.name):
+                self.run_ok("info", result)
+                self.run_ok("export", result, "--csv", self.folder / result.stem)
+                [steps] = (self.folder / result.stem).rglob("steps.csv")
+                with h5py.File(result) as file, open(steps, encoding="ascii") as table:
+                    losses = [float(row["train_loss"] or "nan") for row in csv.DictReader(table)]
+                    numpy.testing.assert_array_equal(losses, file["steps/train_loss"])
+
+    def test_paused_runs_end_with_the_values_that_the_release_reported(self):
+        for name in ("server.h5", "pipelined.h5", "regions.h5"):
+            with self.subTest(name):
+                self.assertEqual(set(self.recorded[name]) - set(self.resume(name)), set())
+
+    @unittest.skipUnless("CONSIM_WITH_TORCH" in os.environ, "without LibTorch")
+    def test_paused_runs_of_a_model_from_both_builds_end_like_the_uninterrupted_one(self):
+        status, steps, simulated, _, _, test_loss, *_ = self.recorded["native-paused.h5"]
+        for name in ("native-paused.h5", "pip-paused.h5"):
+            with self.subTest(name):
+                self.assertEqual({status, steps, simulated} - set(self.resume(name)), set())
+                with h5py.File(self.stored / name) as file:
+                    # Other kernels and CPUs round differently: the two builds' own runs end 0.003 apart.
+                    self.assertAlmostEqual(file["evaluations/test_loss"][-1], float(test_loss.split()[-1]), delta=0.01)
+
+
 if __name__ == "__main__":
     unittest.main()

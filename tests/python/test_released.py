@@ -1,29 +1,37 @@
-"""A program written against release 5e45d5a9 runs unchanged on the files that it stored with that release."""
+"""Programs written against releases run unchanged on the files that they stored with those releases."""
 
 import contextlib
 import io
 import os
 import pathlib
 import runpy
+import subprocess
 import sys
 import tarfile
 import tempfile
 import unittest
 
+import torch
+from environment import current
+
 import consim
 
-ARCHIVE = pathlib.Path(__file__).resolve().parents[1] / "released" / "5e45d5a9.tar.xz"
+ARCHIVES = pathlib.Path(__file__).resolve().parents[1] / "released"
 FINISHED = ("own.h5", "sweep/seed=1.h5", "sweep/seed=2.h5")
 
 
-class Released(unittest.TestCase):
+def enter_archive(test, revision):
+    folder = tempfile.TemporaryDirectory()
+    test.addCleanup(folder.cleanup)
+    test.addCleanup(os.chdir, os.getcwd())
+    with tarfile.open(ARCHIVES / f"{revision}.tar.xz") as archive:
+        archive.extractall(folder.name)
+    os.chdir(pathlib.Path(folder.name) / revision)
+
+
+class Release5e45d5a9(unittest.TestCase):
     def setUp(self):
-        folder = tempfile.TemporaryDirectory()
-        self.addCleanup(folder.cleanup)
-        self.addCleanup(os.chdir, os.getcwd())
-        with tarfile.open(ARCHIVE) as archive:
-            archive.extractall(folder.name)
-        os.chdir(pathlib.Path(folder.name) / "5e45d5a9")
+        enter_archive(self, "5e45d5a9")
 
     @unittest.skipUnless(sys.version_info[:2] == (3, 11), "that release fingerprinted the bytecode of Python 3.11")
     def test_its_program_keeps_finished_runs_and_resumes_the_paused_one(self):
@@ -53,6 +61,51 @@ class Released(unittest.TestCase):
             result = consim.open_result(name)
             self.assertAlmostEqual(result.evaluations.test_loss.iloc[-1], loss, places=6)
             self.assertGreaterEqual(sum(tensor.numel() for tensor in result.state_dict().values()), 5142)
+
+
+class Release4e3e7dc3(unittest.TestCase):
+    def setUp(self):
+        enter_archive(self, "4e3e7dc3")
+
+    @current
+    def test_its_program_keeps_finished_runs_and_resumes_the_paused_ones(self):
+        names = ("built-in.h5", "sweep/seed=1.h5", "sweep/seed=2.h5")
+        finished = {name: pathlib.Path(name).read_bytes() for name in names}
+        paused = {}
+        for name in ("hidden-state.h5", "own-clients.h5", "many-nodes.h5"):
+            result = consim.open_result(name)
+            paused[name] = result.attributes["created"], result.steps
+        done = subprocess.run([sys.executable, "program.py"], capture_output=True, text=True)
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+        self.assertEqual([name for name in finished if pathlib.Path(name).read_bytes() != finished[name]], [])
+        for name, (created, first_rows) in paused.items():
+            resumed = consim.open_result(name)
+            self.assertEqual(resumed.attributes["created"], created, name)  # it didn't start over
+            self.assertTrue(resumed.steps[: len(first_rows)].equals(first_rows), name)
+
+        recorded = pathlib.Path("told.txt").read_text().split("== ")[1].splitlines()[1:]
+        self.assertEqual(len(done.stdout.splitlines()), len(recorded), done.stdout)
+        for found, expected in zip(map(str.split, done.stdout.splitlines()), map(str.split, recorded)):
+            if expected[0] in paused:
+                # Losses have four decimals. These smooth models don't amplify another CPU's rounding beyond the last.
+                self.assertAlmostEqual(float(found.pop()), float(expected.pop()), delta=2e-4)
+            self.assertEqual(found, expected)
+
+    @current
+    def test_its_pickled_model_and_dataset_equal_new_ones(self):
+        model, samples = torch.load("objects.pt", weights_only=False)
+        train, _ = consim.dataset("synthetic_images", train_samples=64)
+        torch.manual_seed(2)
+        new = consim.network("lenet", train)
+        self.assertEqual(len(samples), 64)
+        # The default tolerance for float32 covers another CPU's rounding of random numbers.
+        torch.testing.assert_close([samples[i] for i in range(64)], [train[i] for i in range(64)])
+        torch.testing.assert_close(model(train[0][0][None]), new(train[0][0][None]))
+
+    def test_its_launched_result_opens(self):
+        result = consim.open_result("launched.h5")
+        self.assertEqual((result.status, list(result.table("nodes").steps)), ("complete", [24] * 3))
 
 
 if __name__ == "__main__":
