@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from consim import _engine, runs
-from consim.launcher import Function, launched_function
+from consim.launcher.context import Function, launched_function
 from consim.results import Result
 
 

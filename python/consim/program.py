@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import contextlib
 import functools
-import gc
 import hashlib
 import importlib
 import io
@@ -20,6 +19,7 @@ from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 from consim import _engine
+from consim._torch.loading import import_torch
 
 if TYPE_CHECKING:
     import numpy
@@ -38,18 +38,6 @@ def main() -> int:
     parts = SimpleNamespace(**{part.__name__: part for part in _PARTS})
     with _until_exit:
         return _engine.main([b"consim", *map(os.fsencode, sys.argv[1:])], [sys.executable, "-c", _START], parts)
-
-
-def import_torch() -> Any:
-    """Imports PyTorch in half the time, by hiding its many permanent objects from the garbage collector."""
-    if "torch" not in sys.modules:
-        gc.disable()
-        try:
-            importlib.import_module("torch")
-        finally:
-            gc.freeze()
-            gc.enable()
-    return sys.modules["torch"]
 
 
 @functools.cache

@@ -6,20 +6,18 @@ engine only if its next action depends on time.
 
     in the launching process    coordinator, exchange (tensors), table (result rows), processes
     in a rank                   program, rank, backend, steps, compute, clock, seeds, devices, without_gpu
-    in both                     wire, sketch
+    in both                     context, wire, sketch
     private parts of PyTorch    torch_internals
 """
 
 from __future__ import annotations
 
-import contextvars
-import dataclasses
-import functools
 import sys
-from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, SupportsFloat
+from typing import TYPE_CHECKING, SupportsFloat
 
 from consim import _engine
+from consim._torch.loading import import_torch
+from consim.launcher import context
 
 if TYPE_CHECKING:
     from consim.results import Result
@@ -37,18 +35,6 @@ class LaunchError(RuntimeError):
     result: Result
 
 
-@dataclasses.dataclass
-class Function:
-    """The function that `launch` runs, and what it has returned in each rank."""
-
-    call: functools.partial[Any]
-    returned: dict[int, Any] = dataclasses.field(default_factory=dict)
-
-
-launched_function: contextvars.ContextVar[Function | None] = contextvars.ContextVar("function", default=None)
-log_handler: Callable[[Mapping[str, Any]], None] | None = None  # set in the processes of a launched program
-
-
 def log(**values: SupportsFloat) -> None:
     """Records numbers in the result of a launched program, at its current step. Does nothing outside the simulator.
 
@@ -64,19 +50,17 @@ def log(**values: SupportsFloat) -> None:
     Example:
         >>> consim.log(test_accuracy=0.93, tokens=4096)
     """
-    if log_handler is not None:
-        log_handler(values)
+    if context.log_handler is not None:
+        context.log_handler(values)
 
 
 def execute(run: _engine.ScriptRun) -> None:
     """Runs the ranks of a scenario with a script, and closes its result. The engine calls this function."""
-    from consim.program import import_torch
-
-    torch, settings, function = import_torch(), run.settings(), launched_function.get()
+    torch, settings, function = import_torch(), run.settings(), context.launched_function.get()
     if tuple(map(int, torch.__version__.split(".")[:2])) < OLDEST_PYTORCH or not torch.distributed.is_available():
         oldest = ".".join(map(str, OLDEST_PYTORCH))
         raise _engine.InputError(f"launch needs PyTorch {oldest} or newer with distributed; found {torch.__version__}")
-    if log_handler is not None or torch.distributed.is_initialized() or torch.cuda.is_initialized():
+    if context.log_handler is not None or torch.distributed.is_initialized() or torch.cuda.is_initialized():
         raise _engine.InputError("launch needs a process that hasn't initialized CUDA or torch.distributed")
     if not (function or settings["path"] or settings["module"]):
         raise _engine.InputError("script.function: only consim.launch can run a function; a sweep needs a script file")

@@ -18,7 +18,8 @@ from typing import Any, NamedTuple
 import torch
 
 from consim import _engine
-from consim.launcher import Function, wire
+from consim.launcher import wire
+from consim.launcher.context import Function
 from consim.launcher.exchange import ANY_SOURCE, Caller, Exchange
 from consim.launcher.processes import Processes, ending
 from consim.launcher.program import Program

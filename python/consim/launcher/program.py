@@ -28,8 +28,8 @@ from typing import Any, NoReturn
 import torch
 import torch.distributed as dist
 
-from consim import _engine, launcher
-from consim.launcher import devices, torch_internals, wire
+from consim import _engine
+from consim.launcher import context, devices, torch_internals, wire
 from consim.launcher.backend import SimulatedGroup
 from consim.launcher.clock import Clock
 from consim.launcher.compute import CountedTime, GivenTime
@@ -40,7 +40,7 @@ from consim.launcher.torch_internals import wrap
 
 
 class Program:
-    def __init__(self, run: _engine.ScriptRun, function: launcher.Function | None, folder: str) -> None:
+    def __init__(self, run: _engine.ScriptRun, function: context.Function | None, folder: str) -> None:
         self._time_of, self._settings, self._function, self._folder = run.time_of, run.settings(), function, folder
         self._size = self._settings["ranks"]
         self._clock = Clock(self._size)
@@ -83,7 +83,7 @@ class Program:
         self._clock.install(imported)
         self._devices = devices.Devices(self._size, self._clock)
         self._devices.install(imported)
-        launcher.log_handler = self._log
+        context.log_handler = self._log
         torch_internals.wrap_everywhere(dist, "init_process_group", self._init_process_group)
         wrap(torch, "compile", self._compile)
         torch.compiler.set_stance("force_eager")  # type: ignore[attr-defined]
