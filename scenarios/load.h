@@ -2,8 +2,9 @@
 // and reports all problems at once.
 //
 // Guarantees: the result has all defaults filled in and no conflicting keys. Its paths are
-// absolute; relative paths in the file are resolved against the file's directory. Only the file and
-// the profile files that it names are read, so datasets and the output path aren't checked.
+// absolute; relative paths in the file are resolved against the file's directory. The profiles,
+// graphs, fabrics and models that it names are read, and its libraries are loaded. Datasets and the
+// output path aren't checked.
 //
 // Errors (InputError): unknown keys, missing required keys, wrong types, units or ranges, and
 // conflicting keys. Each is reported as `file:line:column: key: problem; allowed values; did you
@@ -46,8 +47,8 @@ struct Origin {
   std::filesystem::path directory = {};
 };
 
-/// Parses a scenario from text. The text is assumed to be generated, like the scenario stored in a
-/// result file, so `notes` covers only the overrides.
+/// Parses a scenario from text. The text is assumed to be generated, so `notes` covers only the
+/// overrides. To look at a result's scenario, use stored.h instead.
 Scenario parse_scenario(std::string_view text, const Origin& origin,
                         const std::vector<std::string>& overrides = {},
                         std::vector<std::string>* notes = nullptr);

@@ -72,6 +72,11 @@ TopologySpec parse_topology_spec(std::string_view text,
                                  std::span<const TopologyOption> overrides = {},
                                  const std::string& directory = {});
 
+/// Parses a spec that is the value of a key, with the directory and the file access of `at`.
+TopologySpec parse_nested_spec(std::string_view text, const description::At& at);
+/// Returns the paths of all graph and weight files that a spec names, including nested specs.
+std::vector<std::string> files_of(const TopologySpec& spec);
+
 /// Returns the command-line form, without keys at their defaults. It parses back to the same spec.
 std::string to_string(const TopologySpec& spec);
 

@@ -88,9 +88,10 @@ const Value* find_value(const Value& root, std::string_view path);
 //   const Value root = read_document("ring.toml");
 //   find_value(root, "topology.nodes");
 //
-// Size and depth limits keep toml++ from overflowing the stack. Errors: InputError for an
+// The depth limit keeps toml++ from overflowing the stack. Errors: InputError for an
 // unreadable file, for the first syntax error, and when a limit is exceeded.
 
+/// Maximum size of a file. Generated text, such as a result's scenario, may be longer.
 inline constexpr std::size_t kMaxDocumentBytes = std::size_t{1} << 20;
 /// Maximum nesting depth of keys, tables and lists.
 inline constexpr int kMaxDepth = 100;

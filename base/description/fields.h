@@ -99,6 +99,8 @@ class Given {
   bool has(const std::string& name) const { return find(name) != nullptr; }
   /// Returns the context for reading a nested key.
   At at(const std::string& name) const { return at_.child(name); }
+  /// Returns whether a check may open the files that the keys name (see StoredPaths).
+  bool opens_files() const { return at_.reading.stored == nullptr; }
   /// Reports a problem at the key, or at the table if the key is absent. Returns false.
   bool refuse(const std::string& name, std::string what, std::string allowed = {}) const;
 

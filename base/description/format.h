@@ -23,10 +23,20 @@
 
 namespace consim::description {
 
+/// The treatment of paths in a document that a result has stored. Its files may have moved or be
+/// gone, and its author may be a stranger, so readers open none of them.
+struct StoredPaths {
+  /// Returns the path that replaces a stored one. If empty, paths stay as they are.
+  std::function<std::string(const std::string&)> locate = {};
+  /// Libraries that the process has already loaded, and that readers may therefore use.
+  std::vector<std::string> loaded = {};
+};
+
 /// Context shared by all readers of a document.
 struct Reading {
   Report& report;
-  std::filesystem::path directory;  ///< base directory of relative paths
+  std::filesystem::path directory;      ///< base directory of relative paths
+  const StoredPaths* stored = nullptr;  ///< null if readers may open the files that keys name
 };
 
 /// The key being read.

@@ -4,6 +4,7 @@
 
 namespace consim::description {
 
+struct At;
 template <class V>
 struct Format;
 template <class T>

@@ -62,6 +62,7 @@ struct TorchScript {
  private:
   static bool read_content(TorchScript& network, const description::Given& given) {
     constexpr std::size_t kMaxBytes = std::size_t{1} << 34;
+    if (!given.opens_files()) return true;
     try {
       network.content =
           std::make_shared<const std::string>(base::read_text_file(network.file, kMaxBytes));

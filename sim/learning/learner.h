@@ -297,6 +297,8 @@ class Learner {
   /// Returns the names of the caller's own metrics. They need not be sums over samples, so if there
   /// are any, one worker evaluates all test parts of a model, in order and with nothing in between.
   virtual std::vector<std::string> metric_names() const { return {}; }
+  /// Returns the caveats that training has revealed so far, which the result stores.
+  virtual std::vector<std::string> notes() const { return {}; }
   /// Returns the optimizer that the caller supplies (custom_optimizer.h), or null.
   virtual const CustomOptimizer* custom_optimizer() const { return nullptr; }
   /// Returns the number of parts of the gradient sample: a fixed subset of the training data whose

@@ -16,7 +16,8 @@
 // * Rows are flushed at every evaluation, at the start of each chunk of a table, and at a row or a
 //   call of flush_if_due() once `flush_seconds` of wall-clock time have passed. Flushed rows
 //   survive the death of the process. A flush doesn't wait for the disk.
-// * The file's bytes depend only on the header, the rows and the argument of close(). They don't
+// * The file's bytes depend only on the header, the rows, the notes and the argument of close().
+// They don't
 //   depend on when rows were flushed, nor, without events, on whether the run was resumed.
 // * If the file is removed or replaced during the run, the next flush notices, and close() restores
 //   it under its name, or as `<output>.rescued` if that name is taken. Truncation is noticed too,
@@ -133,6 +134,9 @@ class ResultWriter {
   bool append(const LayerRow& row);
   bool append(const NodeEvaluationRow& row);
   bool append(const MetricRow& row);
+
+  /// Stores those of the notes that the file doesn't have yet. resume() keeps them.
+  void add_notes(const std::vector<std::string>& notes);
 
   /// Sets the totals, which the next flush stores.
   void set_totals(const Totals& totals) { totals_ = totals; }

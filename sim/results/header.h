@@ -32,6 +32,7 @@ struct RootAttributes {
   std::string continued_by = {};  ///< other builds that resumed the run, separated by "; "
   std::string input_files = {};   ///< fingerprints of the files that it read (run/input_files.h)
   std::string script_notes = {};  ///< caveats on the measurements of a script, one per line
+  std::string directory = {};     ///< absolute path of the folder in which the file was written
   bool operator==(const RootAttributes&) const = default;
 };
 

@@ -10,7 +10,7 @@
 // has a newer format, or lacks a group, column or attribute.
 //
 // Complexity: one pass over the file. read_summary reads only the attributes of the root, and
-// read_description also the scenario.
+// read_description also the scenario and the notes.
 #pragma once
 
 #include <cstdint>
@@ -57,6 +57,7 @@ struct ResultFile {
   std::vector<NodeRow> nodes;               ///< empty until the run has ended
   std::vector<std::string> metrics = {};    ///< the names of the custom metrics
   std::vector<MetricRow> metric_rows = {};  ///< one for each evaluation, or none
+  std::vector<std::string> notes = {};      ///< caveats on the run, such as a key without effect
 };
 
 /// Calls visit(&ResultFile::MEMBER) for each table except the trace's events. If several tables
@@ -81,7 +82,7 @@ ResultFile read_result(const std::filesystem::path& path, Contents contents = Co
 /// time, together with the metadata. An error in a later row is thrown after the earlier visits.
 void read_in_pieces(const std::filesystem::path& path,
                     const std::function<void(const ResultFile&)>& visit);
-/// Reads only the summary and the scenario.
+/// Reads only the summary, the scenario and the notes.
 ResultFile read_description(const std::filesystem::path& path);
 ResultSummary read_summary(const std::filesystem::path& path);
 

@@ -29,6 +29,7 @@ struct GraphFile {
   std::string path;
   std::optional<bool> directed = {};  ///< overrides the file's directedness
   std::shared_ptr<const FileGraph> content;
+  int stored_nodes = 0;  ///< node count of a stored scenario's graph, which has no content
   bool operator==(const GraphFile& other) const;
 
   static description::Part<GraphFile> part();
