@@ -17,8 +17,8 @@
 //   call of flush_if_due() once `flush_seconds` of wall-clock time have passed. Flushed rows
 //   survive the death of the process. A flush doesn't wait for the disk.
 // * The file's bytes depend only on the header, the rows, the notes and the argument of close().
-// They don't
-//   depend on when rows were flushed, nor, without events, on whether the run was resumed.
+//   They don't depend on when rows were flushed, nor, without events, on whether the run was
+//   resumed.
 // * If the file is removed or replaced during the run, the next flush notices, and close() restores
 //   it under its name, or as `<output>.rescued` if that name is taken. Truncation is noticed too,
 //   but the rows are lost.
