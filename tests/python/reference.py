@@ -139,13 +139,12 @@ def compare(make, setup, tolerance, workers=({"threads": 2}, {"processes": 2})):
     close = {"rtol": tolerance, "atol": tolerance, "check_dtype": False}
     torch.testing.assert_close(torch.tensor(result.steps.train_loss.dropna().to_numpy()), losses, **close)
     expected, found = averaged(node.model for node in nodes), result.state_dict()
-    expected = {key: value if found[key].is_floating_point() else value.round() for key, value in expected.items()}
+    own_state = nodes[0].model.state_dict()
+    assert found.keys() == own_state.keys(), f"the state dicts differ in {found.keys() ^ own_state.keys()}"
+    expected = {key: value if own_state[key].is_floating_point() else value.round() for key, value in expected.items()}
     torch.testing.assert_close({key: found[key].double() for key in expected}, expected, **close)
     if isinstance(case.loss, nn.Module):
-        expected = averaged(node.loss for node in nodes)
-        torch.testing.assert_close(
-            result.loss_state_dict(), {k: expected[k] for k in result.loss_state_dict()}, **close
-        )
+        torch.testing.assert_close(result.loss_state_dict(), averaged(node.loss for node in nodes), **close)
     for own in workers:
         other = simulate(make(), setup, **own)
         assert other.summary["trajectory_hash"] == result.summary["trajectory_hash"], f"{own} changes the result"

@@ -4,6 +4,7 @@ import functools
 import os
 import random
 import unittest
+from unittest import mock
 
 import idioms
 import reference
@@ -11,6 +12,8 @@ import torch
 import zoo
 from environment import current
 from reference import Setup
+
+import consim
 
 # Both sides compute the same float32 gradients, but round the update and the mixing differently, by 6e-8 for numbers
 # of size 1. A few steps amplify that, most of all through normalization over four samples. An idiom that is lost
@@ -41,6 +44,13 @@ class Reference(unittest.TestCase):
                 setup = Setup(steps=7, batch_size=8, optimizer="adamw")
                 result, _ = reference.compare(functools.partial(idioms.build, name), setup, TOLERANCE)
                 self.assertEqual([note for note in result.notes if "started over" not in note], [])
+
+    def test_the_comparison_fails_if_a_result_lacks_the_state_of_the_loss(self):
+        make = functools.partial(idioms.build, "loss_with_parameters")
+        reference.compare(make, Setup(), TOLERANCE, workers=())
+        with mock.patch.object(consim.Result, "loss_state_dict", return_value={}):
+            with self.assertRaisesRegex(AssertionError, "log_variance"):
+                reference.compare(make, Setup(), TOLERANCE, workers=())
 
     def test_a_running_maximum_is_kept_although_the_first_steps_only_raise_it(self):
         make = functools.partial(idioms.build, "slotted_counter", "running_maximum", "penalty_in_loss")
