@@ -63,7 +63,7 @@ def plain_loop(algorithm, schedule, optimizer, scheduler=None):
     for step in range(STEPS):
         for node, model in enumerate(models):
             samples = schedule[node, step][1]
-            model.zero_grad()
+            model.zero_grad(set_to_none=True)  # PyTorch 1.13 would overwrite a gradient that an optimizer has kept
             F.cross_entropy(model(X[samples]), Y[samples]).backward()
         for parameters in same if algorithm == "allreduce" else ():
             mean = torch.stack([one.grad for one in parameters]).mean(0)

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 import h5py
 import numpy
+import reference
 import torch
 from torch import Tensor, nn
 from torch.nn import functional as F
@@ -165,11 +166,14 @@ class Training(unittest.TestCase):
         torch.manual_seed(0)
         model, data = nn.Linear(5, CLASSES), (torch.randn(8, 5), LABELS[:8])
         scenario = {"topology": {"family": "complete", "nodes": 1}, "workload": {"batch_size": 8}, "run": {"steps": 3}}
-        result = consim.run(scenario, model=model, loss=loss, train=data, test=data, set=settings, threads=1)
+        with reference.recorded_schedule() as schedule:
+            result = consim.run(scenario, model=model, loss=loss, train=data, test=data, set=settings, threads=1)
         optimizer = torch.optim.SGD(model.parameters(), lr=0.1)
-        for _ in range(3):
+        for number in range(3):
+            _, order = schedule[0, number]  # it matters: without AVX-512, PyTorch 1.13 accumulates in bfloat16
+            self.assertEqual(sorted(order.tolist()), list(range(8)))
             optimizer.zero_grad()
-            step(model, *data).backward()
+            step(model, data[0][order], data[1][order]).backward()
             optimizer.step()
         torch.testing.assert_close(result.state_dict(), dict(model.state_dict()), rtol=0, atol=tolerance)
         if "workload.loss" in settings:  # evaluations leave the smoothing out
@@ -180,7 +184,7 @@ class Training(unittest.TestCase):
         weight = torch.tensor([1.0, 2.0, 3.0, 4.0])
         for loss, options in [(F.cross_entropy, {}), (nn.CrossEntropyLoss(weight), {"weight": weight})]:
             smoothed = nn.CrossEntropyLoss(**options, label_smoothing=0.2)
-            # The order of the samples in a batch changes sums by a few float32 roundings.
+            # The losses and the updates differ by a few float32 roundings.
             self.check_against_a_plain_loop(settings, loss, lambda model, x, y, f=smoothed: f(model(x), y), 1e-6)
 
     def test_bfloat16_equals_a_plain_loop_with_autocast(self):
@@ -188,7 +192,7 @@ class Training(unittest.TestCase):
             with torch.autocast("cpu", torch.bfloat16):
                 return F.cross_entropy(model(inputs), targets)
 
-        # Sums are taken in float32 and then rounded to bfloat16, which hides the order of the samples.
+        # The gradients are bitwise equal, and the updates differ by float32 rounding.
         self.check_against_a_plain_loop({"workload.precision": "bfloat16"}, F.cross_entropy, step, 1e-6)
 
 
