@@ -24,21 +24,25 @@ EXPECTED = [
     ("stress", "no run was interrupted"),  # it runs for only a few seconds
     # Each of the two versions of PyTorch runs what the other one can't.
     ("python_debian_*", "needs a current PyTorch"),
+    ("python_debian_*", "needs PyTorch 2.6"),
+    ("python_debian_*", "this PyTorch can't train in forked processes"),
     ("python_built_in", "this PyTorch has no TorchScript"),
     ("python_counted_work", "this PyTorch has no TorchScript"),
     ("python_two_builds", "this PyTorch has no TorchScript"),
+    # Debian 13 has Python 3.13.
+    ("python_*released", "that release fingerprinted the bytecode of Python 3.11"),
     # These run when the same file tests the native build.
     ("pip_*", "tests the native build"),
 ]
 
-# Without the Python package or the newest PyTorch, these tests wouldn't even be defined.
+# Without the Python package or a current PyTorch, these tests wouldn't even be defined.
 REQUIRED = ["python_runs", "python_debian_*", "pip_*"]
 
 REASON = re.compile(r"""\bskipped(?: (['"])(?P<quoted>.*)\1|: (?P<plain>.*))$""", re.MULTILINE)
 
 
 def reasons(test: ElementTree.Element) -> list[str]:
-    """Finds unittest's "skipped 'reason'", and the "skipped: reason" of whole programs."""
+    """Finds unittest's "skipped 'reason'", and the "skipped: reason" of pytest (tests/conftest.py) and of programs."""
     output = test.findtext("system-out") or ""
     found = [match["quoted"] or match["plain"] or "" for match in REASON.finditer(output)]
     counted = sum(map(int, re.findall(r"^(?:OK|FAILED) \(.*skipped=(\d+)", output, re.MULTILINE)))

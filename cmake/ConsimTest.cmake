@@ -8,6 +8,7 @@
 # has its helpers inside: two sources may then use the same names.
 #
 # The tests themselves aren't optimized, to save build time. The code under test is.
+include(ConsimTiers)
 set(CONSIM_TEST_TIMEOUT 600 CACHE STRING "Seconds that a test may take")
 # OpenBLAS's idle threads spin at full load; this is their shortest timeout.
 set(CONSIM_TEST_ENVIRONMENT "OPENBLAS_THREAD_TIMEOUT=4")
@@ -42,4 +43,29 @@ function(consim_add_test name)
   endif()
   set_tests_properties(${tests} PROPERTIES LABELS "${arg_LABELS}" TIMEOUT ${CONSIM_TEST_TIMEOUT}
     ENVIRONMENT "${CONSIM_TEST_ENVIRONMENT};RC_PARAMS=seed=20210718")
+  consim_assign_tier(${tests})
 endfunction()
+
+# consim_add_pytest(NAME FILE... [PYTHON COMMAND...] [ENVIRONMENT ...] [LABELS ...] [CONFIGURATIONS ...])
+#
+# Runs files, or cases such as FILE::CLASS::METHOD, with pytest. The default interpreter is Debian's.
+function(consim_add_pytest name)
+  cmake_parse_arguments(arg "" "" "PYTHON;ENVIRONMENT;LABELS;CONFIGURATIONS" ${ARGN})
+  if(NOT arg_PYTHON)
+    set(arg_PYTHON /usr/bin/python3)
+  endif()
+  list(TRANSFORM arg_UNPARSED_ARGUMENTS PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/" OUTPUT_VARIABLE files)
+  consim_second_tier_cases(${name} cases)
+  if(cases)
+    list(TRANSFORM cases PREPEND --second-tier=)
+    list(APPEND arg_LABELS both_tiers)
+  endif()
+  add_test(NAME ${name} COMMAND ${arg_PYTHON} -B -m pytest ${files} -v -p subtests ${cases} CONFIGURATIONS ${arg_CONFIGURATIONS})
+  list(APPEND arg_ENVIRONMENT ${CONSIM_TEST_ENVIRONMENT} PYTEST_DISABLE_PLUGIN_AUTOLOAD=1)
+  set_tests_properties(${name} PROPERTIES LABELS "${arg_LABELS}" ENVIRONMENT "${arg_ENVIRONMENT}"
+    TIMEOUT ${CONSIM_TEST_TIMEOUT} SKIP_RETURN_CODE 77)
+  consim_assign_tier(${name})
+endfunction()
+
+# The interpreter for tests that mount a disk and fill it.
+set(consim_python_with_disk /usr/bin/python3 "${PROJECT_SOURCE_DIR}/tests/support/small_disk.py")

@@ -90,10 +90,8 @@ def _libraries() -> str:
         return str(time.time())
 
 
-# `kept.py` installs the tools, `kept.py TOOL` also prints its path, and `kept.py --installed` only tests for them.
+# `kept.py` installs the tools, and `kept.py TOOL` also prints its path.
 if __name__ == "__main__":
-    if sys.argv[1:] == ["--installed"]:
-        sys.exit(not tools().is_dir())
     installed_tools()
     for asked in sys.argv[1:]:
         print(tool(asked))

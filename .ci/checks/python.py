@@ -20,20 +20,25 @@ PLACE = re.compile(r"^(?P<file>[^:\n]+):(?P<line>\d+):(?:\d+:)? (?P<what>.*)$", 
 
 
 def check(root: pathlib.Path) -> Iterator[tree.Finding]:
-    settings = root / "pyproject.toml"
-    older = tomllib.loads(settings.read_text())["tool"]["ruff"]["extend-exclude"]
-    names = [name for name in tree.tracked(root) if _is_python(root / name) and name not in older]
-    if not names:
-        return
-    yield from _run(root, [kept.tool("ruff"), "check", "--quiet", "--no-cache", "--output-format=concise", *names])
+    yield from check_fast(root)
     # Run mypy per folder, since scripts in different folders may have the same name.
     folders = collections.defaultdict(list)
-    for name in names:
+    for name in _checked(root):
         if not name.startswith("tests/"):
             folders[os.path.dirname(name)].append(name)
     for programs in folders.values():
         yield from _run(root, [sys.executable, "-m", "mypy", "--no-error-summary", "--hide-error-context",
                                "--scripts-are-modules", f"--cache-dir={kept.folder('mypy')}", *programs])
+
+
+def check_fast(root: pathlib.Path) -> Iterator[tree.Finding]:
+    if names := _checked(root):
+        yield from _run(root, [kept.tool("ruff"), "check", "--quiet", "--no-cache", "--output-format=concise", *names])
+
+
+def _checked(root: pathlib.Path) -> list[str]:
+    older = tomllib.loads((root / "pyproject.toml").read_text())["tool"]["ruff"]["extend-exclude"]
+    return [name for name in tree.tracked(root) if _is_python(root / name) and name not in older]
 
 
 def _is_python(path: pathlib.Path) -> bool:

@@ -19,7 +19,7 @@ if(CONSIM_PYTHON)
 endif()
 
 # Each file tests the native command as NAME, and pip's as pip_NAME. Plain `ctest` runs these of the latter, and
-# `ctest -C stress` all of them.
+# `ctest -C stress` also the others, which belong to the second tier.
 set(fast_with_pip advice clusters json moments released terminal)
 if(CONSIM_TEST_PYTHON)
   list(APPEND fast_with_pip plot)  # Debian has no vl-convert
@@ -29,11 +29,14 @@ set(with_torchscript own_data own_networks trained_models)
 # These test MPI and LibTorch's module.
 set(native_only ranks stopped_evaluations)
 
-# Tests of the program as a whole, by Debian's python3 with h5py; exit code 77 shows as skipped.
+# Tests of the program as a whole, by Debian's python3 with h5py. Further arguments are labels.
 function(consim_add_program_test name)
-  set(command /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py" -v)
+  set(test test_${name}.py)
+  if(name STREQUAL small_disk)
+    list(APPEND test PYTHON ${consim_python_with_disk})
+  endif()
   set(environment "CONSIM_SOURCE_DIR=${PROJECT_SOURCE_DIR}" "CONSIM_MOMENT_LIBRARY=$<TARGET_FILE:consim_test_moment>"
-    "CONSIM_NO_LOCKS_LIBRARY=$<TARGET_FILE:consim_test_no_locks>" "${CONSIM_TEST_ENVIRONMENT}")
+    "CONSIM_NO_LOCKS_LIBRARY=$<TARGET_FILE:consim_test_no_locks>")
   if(CONSIM_TORCH)
     list(APPEND environment "CONSIM_WITH_TORCH=1" "CONSIM_TEST_MODELS=$<TARGET_FILE:test_models_torch>")
   endif()
@@ -41,24 +44,20 @@ function(consim_add_program_test name)
   if(TARGET consim_mpi)
     list(APPEND native "CONSIM_WITH_MPI=1")
   endif()
-  add_test(NAME ${name} COMMAND ${command})
-  set_tests_properties(${name} PROPERTIES ENVIRONMENT "${environment};${native}" LABELS "${ARGN}"
-    TIMEOUT ${CONSIM_TEST_TIMEOUT} SKIP_RETURN_CODE 77)
+  consim_add_pytest(${name} ${test} ENVIRONMENT ${environment} ${native} LABELS ${ARGN})
 
   if(NOT CONSIM_PYTHON OR name IN_LIST native_only)
     return()
-  elseif(name IN_LIST fast_with_pip)
-    add_test(NAME pip_${name} COMMAND ${command})
-  else()
-    add_test(NAME pip_${name} COMMAND ${command} CONFIGURATIONS stress)
+  elseif(NOT name IN_LIST fast_with_pip)
+    list(APPEND test CONFIGURATIONS stress LABELS second_tier)
   endif()
   set(pip_command "${CMAKE_CURRENT_BINARY_DIR}/pip/consim")
   if(name IN_LIST with_torchscript)
     set(pip_command "${CMAKE_CURRENT_BINARY_DIR}/pip_debian/consim")
   endif()
   math(EXPR timeout "4 * ${CONSIM_TEST_TIMEOUT}")  # each process that trains imports PyTorch first
-  set_tests_properties(pip_${name} PROPERTIES ENVIRONMENT "${environment};CONSIM_PROGRAM=${pip_command};CONSIM_FROM_PIP=1"
-    LABELS training TIMEOUT ${timeout} SKIP_RETURN_CODE 77)
+  consim_add_pytest(pip_${name} ${test} ENVIRONMENT ${environment} "CONSIM_PROGRAM=${pip_command}" CONSIM_FROM_PIP=1 LABELS training)
+  set_tests_properties(pip_${name} PROPERTIES TIMEOUT ${timeout})
 endfunction()
 
 consim_add_program_test(advice)

@@ -15,8 +15,7 @@ try:
     import h5py
     import numpy
 except ImportError:
-    print("skipped: needs python3-h5py of Debian (/usr/bin/python3)")
-    sys.exit(77)
+    raise unittest.SkipTest("needs python3-h5py of Debian (/usr/bin/python3)")
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 from growing_file import open_growing  # noqa: E402

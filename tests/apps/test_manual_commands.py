@@ -86,7 +86,7 @@ NOT_RUN = {
         "man consim",
     ),
     "measures speed, for minutes and on an idle machine": ("./dev bench", "build/pytorch/bin/python bench/peers.py *"),
-    "runs tests itself": ("./dev stress 60", "ctest --preset release -R NAME"),
+    "runs tests itself": ("./dev test-all", "./dev stress 60", "ctest --preset release -R NAME"),
     "is a server that doesn't end": ("tensorboard --logdir boards",),
 }
 
@@ -223,7 +223,7 @@ class Lists(unittest.TestCase):
         self.assertEqual([test for test in ELSEWHERE.values() if not (TOP / test).exists()], [])
 
     def test_the_verbs_of_dev_exist(self):
-        for verb in re.findall(r"\./dev (\w+)", "".join(PAGES.values())):
+        for verb in re.findall(r"\./dev ([\w-]+)", "".join(PAGES.values())):
             self.assertIn(f"\n  {verb}) ", (TOP / "dev").read_text())
 
     def test_commands_are_told_from_other_code(self):

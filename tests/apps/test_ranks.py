@@ -5,15 +5,13 @@ import os
 import shutil
 import signal
 import subprocess
-import sys
 import unittest
 
 import program
 from test_resume import ALGORITHMS
 
 if "CONSIM_WITH_MPI" not in os.environ or shutil.which("mpirun") is None:
-    print("skipped: needs libopenmpi-dev and openmpi-bin")
-    sys.exit(77)
+    raise unittest.SkipTest("needs libopenmpi-dev and openmpi-bin")
 
 
 MORE = {

@@ -1,7 +1,6 @@
 """The JSON Schema of scenario files, by an independent validator: what it refuses, the program refuses too."""
 
 import json
-import sys
 import tomllib
 import unittest
 
@@ -10,8 +9,7 @@ import program
 try:
     import jsonschema
 except ImportError:
-    print("skipped: needs python3-jsonschema of Debian")
-    sys.exit(77)
+    raise unittest.SkipTest("needs python3-jsonschema of Debian")
 
 PICTURES = """
 [topology]

@@ -5,7 +5,6 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import unittest
 
@@ -18,6 +17,11 @@ base = "scenario.toml"
 [axes]
 seed = [1, 2, 3, 4]
 """
+
+
+def setUpModule():
+    if problem := slurm_cluster.problem():
+        raise unittest.SkipTest(problem)
 
 
 class Slurm(program.ProgramTest):
@@ -113,7 +117,4 @@ class Slurm(program.ProgramTest):
 
 
 if __name__ == "__main__":
-    if problem := slurm_cluster.problem():
-        print(f"skipped: {problem}")
-        sys.exit(77)
     unittest.main()

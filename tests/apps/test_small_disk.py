@@ -1,13 +1,12 @@
-"""Runs on a disk that fills up: the test runs itself again in a namespace of its own, with a small disk in memory."""
+"""Runs on a disk that fills up: CTest runs this file in a namespace of its own, with a small disk in memory."""
 
 import sys
-import unittest
 
 import program
 from program import consim, h5py
 
 sys.path.append(str(program.SCENARIOS.parent / "tests/support"))
-from small_disk import run_inside, small_disk  # noqa: E402
+from small_disk import small_disk  # noqa: E402
 
 # 20,000 steps and no checkpoint on the way; the state has about 50 kB.
 SCENARIO = program.QUADRATIC.replace("dimension = 3000", "dimension = 300").replace(
@@ -46,7 +45,3 @@ class SmallDisk(program.ProgramTest):
 
     def test_a_run_on_a_full_disk_resumes(self):
         self.assert_resumes(left=0)
-
-
-if __name__ == "__main__":
-    run_inside(unittest.main)

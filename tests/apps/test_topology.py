@@ -4,7 +4,6 @@ import json
 import os
 import pathlib
 import subprocess
-import sys
 import tempfile
 import unittest
 import xml.etree.ElementTree
@@ -16,8 +15,7 @@ try:
     import scipy.sparse
     import scipy.sparse.linalg
 except ImportError:
-    print("skipped: needs python3-networkx and python3-scipy of Debian (/usr/bin/python3)")
-    sys.exit(77)
+    raise unittest.SkipTest("needs python3-networkx and python3-scipy of Debian (/usr/bin/python3)")
 
 PROGRAM = os.environ["CONSIM_PROGRAM"]
 TOLERANCE = 1e-8

@@ -1,10 +1,3 @@
-find_program(CONSIM_CTAGS ctags)
-execute_process(COMMAND /usr/bin/python3 -B "${PROJECT_SOURCE_DIR}/.ci/checks/kept.py" --installed RESULT_VARIABLE tools_missing OUTPUT_QUIET ERROR_QUIET)
-if(CONSIM_CTAGS AND NOT tools_missing)
-  add_test(NAME house_rules COMMAND /usr/bin/python3 "${CMAKE_CURRENT_SOURCE_DIR}/test_house_rules.py")
-else()
-  add_test(NAME house_rules COMMAND "${CMAKE_COMMAND}" -E echo "skipped: ./dev deps installs what it needs")
-  set_tests_properties(house_rules PROPERTIES SKIP_REGULAR_EXPRESSION "^skipped:")
-endif()
-
-add_test(NAME skips COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/test_skips.py" "${CMAKE_CTEST_COMMAND}" -v)
+consim_add_pytest(house_rules test_house_rules.py)
+consim_add_pytest(skips test_skips.py ENVIRONMENT "CONSIM_CTEST=${CMAKE_CTEST_COMMAND}")
+consim_add_pytest(tiers test_tiers.py ENVIRONMENT "CONSIM_CMAKE=${CMAKE_COMMAND}")

@@ -1,12 +1,13 @@
 """.ci/skips.py finds every way in which a test can be skipped, in a report that CTest itself has written."""
 
+import os
 import pathlib
 import subprocess
 import sys
 import tempfile
 import unittest
 
-CTEST = sys.argv.pop(1)
+CTEST = os.environ["CONSIM_CTEST"]
 SCRIPT = pathlib.Path(__file__).resolve().parents[2] / ".ci" / "skips.py"
 SKIPPING = """
 import sys, unittest

@@ -8,6 +8,6 @@ add_test(NAME install COMMAND "${CMAKE_COMMAND}"
   "-DFLAGS=${CMAKE_CXX_FLAGS}"
   -P "${CMAKE_CURRENT_SOURCE_DIR}/install.cmake")
 set_tests_properties(install PROPERTIES TIMEOUT ${CONSIM_TEST_TIMEOUT})
+consim_assign_tier(install)
 
-add_test(NAME own_algorithm COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/test_own_algorithm.py" "${PROJECT_BINARY_DIR}")
-set_tests_properties(own_algorithm PROPERTIES TIMEOUT ${CONSIM_TEST_TIMEOUT} SKIP_RETURN_CODE 77)
+consim_add_pytest(own_algorithm test_own_algorithm.py ENVIRONMENT "CONSIM_BINARY_DIR=${PROJECT_BINARY_DIR}")

@@ -1,7 +1,4 @@
-"""docs/adding-an-algorithm.md does what it says: its commands are run, and the algorithm follows its formula.
-
-    test_own_algorithm.py BUILD_FOLDER
-"""
+"""docs/adding-an-algorithm.md does what it says: its commands are run, and the algorithm follows its formula."""
 
 import os
 import pathlib
@@ -14,10 +11,9 @@ import unittest
 try:
     import h5py
 except ImportError:
-    print("skipped: needs python3-h5py of Debian (/usr/bin/python3)")
-    sys.exit(77)
+    raise unittest.SkipTest("needs python3-h5py of Debian (/usr/bin/python3)")
 
-BUILD = pathlib.Path(sys.argv.pop(1))
+BUILD = pathlib.Path(os.environ["CONSIM_BINARY_DIR"])
 PAGE = pathlib.Path(__file__).parents[2] / "docs" / "adding-an-algorithm.md"
 
 

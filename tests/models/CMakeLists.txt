@@ -20,8 +20,7 @@ if(CONSIM_TORCH)
     LINK consim_training_support consim::torch_learner consim::bare_loop consim_libtorch LABELS training)
   consim_add_test(models_gpu SOURCES gpu_test.cpp
     LINK consim::torch_learner consim_simulated_gpu LABELS training)
-  add_test(NAME networks_in_python
-    COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/test_networks_in_python.py" $<TARGET_FILE:test_models_torch>)
+  consim_add_pytest(networks_in_python test_networks_in_python.py ENVIRONMENT "CONSIM_TEST_MODELS=$<TARGET_FILE:test_models_torch>")
   consim_add_test(models_torch_module SOURCES torch_module_test.cpp
     LINK consim::models LABELS training)
   add_dependencies(test_models_torch_module consim_models_torch)

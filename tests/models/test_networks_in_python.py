@@ -1,9 +1,10 @@
 """The built-in networks in C++ and in python/consim/networks.py are the same: names, initial numbers, outputs, loss,
 gradients and buffers.
 
-    test_networks_in_python.py TEST_MODELS_TORCH      (the program that has write_networks.cpp)
+CONSIM_TEST_MODELS is the program that has write_networks.cpp.
 """
 
+import os
 import pathlib
 import subprocess
 import sys
@@ -16,7 +17,7 @@ from torch.nn import functional as F
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "python/consim"))
 import networks  # noqa: E402
 
-PROGRAM = sys.argv.pop(1)
+PROGRAM = os.environ["CONSIM_TEST_MODELS"]
 CLASSES = 7
 
 WITH_NORMS = {

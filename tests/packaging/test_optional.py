@@ -1,13 +1,12 @@
-"""A half-installed optional dependency is left out, and never stops the configuration. Argument: the path of cmake."""
+"""A half-installed optional dependency is left out, and never stops the configuration."""
 
 import os
 import pathlib
 import subprocess
-import sys
 import tempfile
 import unittest
 
-CMAKE = sys.argv.pop(1)
+CMAKE = os.environ["CONSIM_CMAKE"]
 MODULES = pathlib.Path(__file__).resolve().parents[2] / "cmake"
 PROJECT = f"""
 cmake_minimum_required(VERSION 3.25)

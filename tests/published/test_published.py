@@ -1,6 +1,6 @@
 """Every algorithm does what its publication says, in every situation that it allows, step by step.
 
-    test_published.py TRAJECTORIES      (the program of trajectories.cpp)
+CONSIM_TRAJECTORIES is the program of trajectories.cpp.
 
 ALGORITHMS has a recursion for each kind.
 """
@@ -8,16 +8,16 @@ ALGORITHMS has a recursion for each kind.
 import functools
 import itertools
 import json
+import os
 import pathlib
 import subprocess
-import sys
 import tempfile
 import unittest
 
 import numpy as np
 import recursions as by
 
-PROGRAM = sys.argv.pop(1)
+PROGRAM = os.environ["CONSIM_TRAJECTORIES"]
 STEPS, NUMBERS, CURVATURE = 12, 5, 0.7
 
 

@@ -1,29 +1,31 @@
 # The Python package. Every file runs with CONSIM_TEST_PYTHON, or without one with the Python that the package was built for.
-function(consim_add_python_test name file python)
-  add_test(NAME ${name} COMMAND "${python}" -B "${CMAKE_CURRENT_SOURCE_DIR}/${file}" -v ${ARGN})
-  set(path "${PROJECT_BINARY_DIR}/python")
-  if(file STREQUAL test_other_tools.py AND NOT CONSIM_TEST_PYTHON)
-    # `./dev test` installs what this test needs. The others don't see it.
-    file(GLOB tools "${PROJECT_SOURCE_DIR}/build/python-tools/lib/python*/site-packages")
-    string(APPEND path ":${tools}")
-  endif()
-  set(environment "${CONSIM_TEST_ENVIRONMENT}" "PYTHONPATH=${path}" "CONSIM_PROGRAM=$<TARGET_FILE:consim>"
-    "CONSIM_NO_LOCKS_LIBRARY=$<TARGET_FILE:consim_test_no_locks>")
-  set_tests_properties(${name} PROPERTIES LABELS training TIMEOUT ${CONSIM_TEST_TIMEOUT} ENVIRONMENT "${environment}")
-endfunction()
+set(path "PYTHONPATH=${PROJECT_BINARY_DIR}/python")
+set(common LABELS training
+  ENVIRONMENT "CONSIM_PROGRAM=$<TARGET_FILE:consim>" "CONSIM_NO_LOCKS_LIBRARY=$<TARGET_FILE:consim_test_no_locks>")
 
 file(GLOB files CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" test_*.py)
 foreach(file IN LISTS files)
-  string(REGEX REPLACE "^test_(.*)\\.py$" "python_\\1" name "${file}")
-  consim_add_python_test(${name} ${file} "${consim_test_python}")
+  string(REGEX REPLACE "^test_(.*)\\.py$" "\\1" name "${file}")
+  consim_add_pytest(python_${name} ${file} PYTHON "${consim_test_python}" ${common} ENVIRONMENT "${path}" LABELS package)
+
+  # The second tier repeats the file with Debian's PyTorch.
+  if(CONSIM_TEST_PYTHON)
+    set(tools "")
+    if(name STREQUAL other_tools)  # `./dev test-all` installs what this test needs. The others don't see it.
+      set(tools ":${PROJECT_SOURCE_DIR}/build/python-tools/lib/python${Python_VERSION_MAJOR}.${Python_VERSION_MINOR}/site-packages")
+    endif()
+    consim_add_pytest(python_debian_${name} ${file} PYTHON "${Python_EXECUTABLE}" ${common} ENVIRONMENT "${path}${tools}"
+      LABELS second_tier)
+  endif()
 endforeach()
 
-# Beside the newest PyTorch, Debian's runs the files that depend most on its version, and the tests that need TorchScript.
+# The first tier uses Debian's PyTorch for TorchScript, which current versions lack, and where its arithmetic or defaults differ.
 if(CONSIM_TEST_PYTHON)
-  foreach(name built_in counted_work custom_models kernels launch_command networks)
-    consim_add_python_test(python_debian_${name} test_${name}.py "${Python_EXECUTABLE}")
-  endforeach()
-  foreach(name program two_builds)
-    consim_add_python_test(python_debian_${name} test_${name}.py "${Python_EXECUTABLE}" -k torchscript)
-  endforeach()
+  consim_add_pytest(python_debian_selection
+    test_built_in.py::BuiltIn::test_torchscript_trains_as_in_the_program
+    test_counted_work.py::NativeBuild::test_it_counts_torchscript_as_the_package_does
+    test_program.py::Program::test_trained_networks_become_torchscript
+    test_optimizers.py::Reference::test_an_optimizer_with_unusual_state
+    test_workload_keys.py::Training::test_bfloat16_equals_a_plain_loop_with_autocast
+    PYTHON "${Python_EXECUTABLE}" ${common} ENVIRONMENT "${path}")
 endif()

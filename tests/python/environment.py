@@ -1,4 +1,4 @@
-"""Whether the tests run in the environment that `./dev pytorch` installs, rather than beside Debian's PyTorch."""
+"""Whether the tests run in the environment that `./dev test` installs, rather than beside Debian's PyTorch."""
 
 import importlib.util
 import unittest

@@ -2,3 +2,4 @@
 add_test(NAME stress COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/stress.py" --minutes 0.1 --seed 4
   --program "$<TARGET_FILE:consim>" --keep "${PROJECT_BINARY_DIR}/stress")
 set_tests_properties(stress PROPERTIES LABELS training TIMEOUT ${CONSIM_TEST_TIMEOUT} SKIP_RETURN_CODE 77)
+consim_assign_tier(stress)

@@ -1,4 +1,7 @@
-"""A disk that can be filled: a small one in memory, in a namespace of this process alone."""
+"""A disk that can be filled: a small one in memory, in a namespace of this process alone.
+
+`python3 small_disk.py ARGUMENT...` runs Python with these arguments in the namespace.
+"""
 
 import contextlib
 import os
@@ -26,16 +29,6 @@ def small_disk(folder, megabytes=96):
         subprocess.run(["umount", "--lazy", folder], check=True)
 
 
-def run_inside(unittest_main):
-    """For a test program: runs its tests in the namespace, or skips them where there can be none."""
-    if "--inside" in sys.argv:
-        sys.argv.remove("--inside")
-        unittest_main()
-    enter_namespace(*sys.argv, "--inside")
-    print("skipped: no namespace with a disk of its own", file=sys.stderr)
-    sys.exit(77)
-
-
 class SmallDisk:
     def __init__(self, folder):
         self.filler = folder / "filler"
@@ -52,3 +45,9 @@ class SmallDisk:
             yield
         finally:
             self.filler.unlink()
+
+
+if __name__ == "__main__":
+    enter_namespace(*sys.argv[1:])
+    print("skipped: no namespace with a disk of its own", file=sys.stderr)
+    sys.exit(77)

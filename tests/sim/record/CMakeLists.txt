@@ -9,9 +9,6 @@ foreach(program scripted_writer repair_result)
   consim_compile_settings(${program})
 endforeach()
 
-# Exit code 77: a Python module or a permission is missing; CTest shows the test as skipped.
-foreach(test reading full_disk)
-  add_test(NAME record_${test}
-    COMMAND /usr/bin/python3 "${CMAKE_CURRENT_SOURCE_DIR}/test_${test}.py" "${CMAKE_CURRENT_BINARY_DIR}")
-  set_tests_properties(record_${test} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT ${CONSIM_TEST_TIMEOUT})
-endforeach()
+set(programs "CONSIM_RECORD_PROGRAMS=${CMAKE_CURRENT_BINARY_DIR}")
+consim_add_pytest(record_reading test_reading.py ENVIRONMENT "${programs}")
+consim_add_pytest(record_full_disk test_full_disk.py PYTHON ${consim_python_with_disk} ENVIRONMENT "${programs}")

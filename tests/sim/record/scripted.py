@@ -2,7 +2,7 @@
 
 import pathlib
 import subprocess
-import sys
+import unittest
 import tempfile
 
 try:
@@ -10,8 +10,7 @@ try:
     import h5py
     import xarray
 except ImportError as error:
-    print(f"skipped: {error}; needs python3-h5py, python3-xarray and python3-h5netcdf", file=sys.stderr)
-    sys.exit(77)
+    raise unittest.SkipTest(f"{error}; needs python3-h5py, python3-xarray and python3-h5netcdf")
 
 GROUPS = ["steps", "evaluations", "layers", "node_evaluations", "events", "phases", "nodes", "topology", "work", None]
 

@@ -1,5 +1,6 @@
-"""A disk that is really full: the test runs itself again in a namespace of its own, with a small disk in memory."""
+"""A disk that is really full: CTest runs this file in a namespace of its own, with a small disk in memory."""
 
+import os
 import pathlib
 import subprocess
 import sys
@@ -10,9 +11,9 @@ sys.dont_write_bytecode = True
 from scripted import Writer, complete_rows, h5py, repair  # noqa: E402
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "support"))
-from small_disk import run_inside, small_disk  # noqa: E402
+from small_disk import small_disk  # noqa: E402
 
-PROGRAMS = pathlib.Path(sys.argv[1])
+PROGRAMS = pathlib.Path(os.environ["CONSIM_RECORD_PROGRAMS"])
 MEGABYTE = 1 << 20
 
 
@@ -68,7 +69,3 @@ class FullDisk(unittest.TestCase):
             self.assertIn("cannot make a copy beside it", done.stderr)
             self.assertEqual(self.path.read_bytes(), before)
         self.assertEqual(repair(PROGRAMS, self.path).returncode, 0)
-
-
-if __name__ == "__main__":
-    run_inside(lambda: unittest.main(argv=[sys.argv[0], "-v"]))

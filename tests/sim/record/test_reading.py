@@ -1,6 +1,7 @@
 """A result file read by others than consim: finished, growing, and killed. Run by CTest with the programs' folder."""
 
 import importlib.util
+import os
 import pathlib
 import re
 import signal
@@ -15,7 +16,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "support"))
 from growing_file import open_growing  # noqa: E402
 
 TOP = pathlib.Path(__file__).resolve().parents[3]
-PROGRAMS = pathlib.Path(sys.argv.pop(1) if len(sys.argv) > 1 else ".")
+PROGRAMS = pathlib.Path(os.environ["CONSIM_RECORD_PROGRAMS"])
 
 
 class Finished(unittest.TestCase):
