@@ -115,6 +115,8 @@ class Counter(TorchDispatchMode):
                 self.calls.append(self._call(function.name(), inputs, outputs))
             return
         name = function._schema.name
+        if name.startswith("profiler::"):  # they only mark a range, though PyTorch 1.13 returns its handle as a tensor
+            return
         call = self._call(name, inputs, outputs)
         if _engine.is_canonical(name) or name in _BATCH_NORMS | _BATCH_NORMS_BACKWARD:
             self.calls.append(_with_options(call, args, kwargs))
