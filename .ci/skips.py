@@ -28,15 +28,16 @@ EXPECTED = [
     ("python_debian_*", "this PyTorch can't train in forked processes"),
     ("python_built_in", "this PyTorch has no TorchScript"),
     ("python_counted_work", "this PyTorch has no TorchScript"),
+    ("python_shard_*", "this PyTorch has no TorchScript"),
     ("python_two_builds", "this PyTorch has no TorchScript"),
     # Debian 13 has Python 3.13.
-    ("python_*released", "that release fingerprinted the bytecode of Python 3.11"),
+    ("python_*", "that release fingerprinted the bytecode of Python 3.11"),
     # These run when the same file tests the native build.
     ("pip_*", "tests the native build"),
 ]
 
 # Without the Python package or a current PyTorch, these tests wouldn't even be defined.
-REQUIRED = ["python_runs", "python_debian_*", "pip_*"]
+REQUIRED = ["python_[!d]*", "python_debian_*", "pip_*"]
 
 REASON = re.compile(r"""\bskipped(?: (['"])(?P<quoted>.*)\1|: (?P<plain>.*))$""", re.MULTILINE)
 

@@ -10,8 +10,8 @@
 # The tests themselves aren't optimized, to save build time. The code under test is.
 include(ConsimTiers)
 set(CONSIM_TEST_TIMEOUT 600 CACHE STRING "Seconds that a test may take")
-# OpenBLAS's idle threads spin at full load; this is their shortest timeout.
-set(CONSIM_TEST_ENVIRONMENT "OPENBLAS_THREAD_TIMEOUT=4")
+# Idle threads of OpenBLAS and OpenMP would spin at full load while other tests wait for a core.
+set(CONSIM_TEST_ENVIRONMENT OPENBLAS_THREAD_TIMEOUT=4 OMP_WAIT_POLICY=PASSIVE)
 
 add_library(consim_test_main OBJECT "${PROJECT_SOURCE_DIR}/tests/support/main.cpp")
 target_link_libraries(consim_test_main PUBLIC Boost::unit_test_framework)

@@ -5,6 +5,7 @@ CONSIM_TIER=first or second runs only the cases of that tier. Without it, all ca
 
 import gc
 import os
+import signal
 
 import pytest
 
@@ -13,6 +14,10 @@ SKIPPED = 77  # the exit code that CTest shows as skipped
 
 def pytest_addoption(parser):
     parser.addoption("--second-tier", action="append", default=[], help="a method or class of the second tier")
+
+
+def pytest_configure():
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # tests send it, and a shell's background jobs ignore it
 
 
 @pytest.hookimpl(hookwrapper=True)

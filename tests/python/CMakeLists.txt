@@ -19,6 +19,26 @@ foreach(file IN LISTS files)
   endif()
 endforeach()
 
+# The preset `first-tier` replaces the tests with the label `package` by three shards, each of which imports PyTorch once.
+set(shard 0)
+foreach(file IN LISTS files)
+  string(REGEX REPLACE "^test_(.*)\\.py$" "python_\\1" name "${file}")
+  if(NOT name IN_LIST consim_second_tier)
+    consim_second_tier_cases(${name} cases)
+    string(JOIN " --second-tier=" arguments ${file} ${cases})
+    math(EXPR shard "${shard} % 3 + 1")
+    list(APPEND shard_${shard} "${arguments}")
+  endif()
+endforeach()
+get_test_property(python_runs ENVIRONMENT environment)
+math(EXPR timeout "3 * ${CONSIM_TEST_TIMEOUT}")
+foreach(shard 1 2 3)
+  add_test(NAME python_shard_${shard} CONFIGURATIONS shards
+    COMMAND "${consim_test_python}" -B "${CMAKE_CURRENT_SOURCE_DIR}/shared_imports.py" ${shard_${shard}})
+  # The high cost starts them first.
+  set_tests_properties(python_shard_${shard} PROPERTIES ENVIRONMENT "${environment}" TIMEOUT ${timeout} COST 1000)
+endforeach()
+
 # The first tier uses Debian's PyTorch for TorchScript, which current versions lack, and where its arithmetic or defaults differ.
 if(CONSIM_TEST_PYTHON)
   consim_add_pytest(python_debian_selection
