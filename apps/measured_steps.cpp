@@ -96,6 +96,8 @@ class Reader {
       : path_(std::move(path)), text_(std::move(text)), table_(text_) {}
 
   MeasuredSteps read() {
+    const base::TextTable::Ambiguity& ambiguity = table_.ambiguity();
+    if (ambiguity.is_error) refuse(ambiguity.offset, ambiguity.text, "one decimal sign");
     read_names();
     MeasuredSteps steps;
     while (table_.next()) steps.rows.push_back(measurement(table_.row()));
@@ -104,6 +106,8 @@ class Reader {
     if (!left_out_.empty())
       steps.note = fmt::format("{}: ignored columns that aren't scenario keys: {}", path_,
                                fmt::join(left_out_, ", "));
+    if (!ambiguity.text.empty())
+      steps.note += (steps.note.empty() ? path_ + ": " : "; ") + ambiguity.text;
     return steps;
   }
 
@@ -139,9 +143,16 @@ class Reader {
 
   void read_names() {
     std::string first;
+    std::optional<std::size_t> numbers;  // offset of a line of numbers
     for (int titles = 0; titles <= kMaxTitleRows && table_.next(); ++titles) {
       const std::span<const Field> row = table_.row();
-      if (const auto times = place_of_times(row)) return take_names(row, *times);
+      if (const auto times = place_of_times(row)) {
+        if (numbers)
+          refuse(*numbers, "a line of numbers above the header",
+                 "measurements below it; start a comment with #");
+        return take_names(row, *times);
+      }
+      if (!numbers && table_.is_line_of_numbers()) numbers = row[0].offset;
       if (titles > 0) continue;
       for (const Field& field : row)
         first += fmt::format("{}{}", first.empty() ? "" : ", ", field.text.substr(0, 40));

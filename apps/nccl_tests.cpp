@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/errors.h"
+#include "base/text_table.h"
 
 namespace consim::apps {
 namespace {
@@ -156,22 +157,76 @@ class NcclLog {
   std::vector<Row> rows_;
 };
 
+// Returns the length of the start of `text` that equals `prefix` except for its numbers and spaces,
+// or 0. Ranks and timestamps vary in this way.
+std::size_t match_log_prefix(std::string_view text, std::string_view prefix) {
+  const auto is_digit = [](char c) { return '0' <= c && c <= '9'; };
+  std::size_t at = 0;
+  for (std::size_t k = 0; (k = prefix.find_first_not_of(" \t", k)) != prefix.npos;) {
+    at = text.find_first_not_of(" \t", at);
+    if (at == text.npos) return 0;
+    if (is_digit(prefix[k]) && is_digit(text[at])) {
+      while (k < prefix.size() && is_digit(prefix[k])) ++k;
+      while (at < text.size() && is_digit(text[at])) ++at;
+    } else if (prefix[k++] != text[at++]) {
+      return 0;
+    }
+  }
+  return at;
+}
+
+// Splits a line after its prefix of `length` characters. nccl-tests prints a row in parts, and some
+// launchers repeat the prefix, or its last word, before each part.
+NcclLog::Words words_after_prefix(std::string_view line, std::size_t length) {
+  std::string_view prefix = line.substr(0, length);
+  prefix.remove_prefix(std::min(prefix.find_first_not_of(" \t"), length));
+  const std::string_view last_word = prefix.substr(prefix.find_last_of(" \t") + 1);
+  std::string rest;
+  for (std::size_t at = length; at < line.size();) {
+    std::size_t repeated = 0;
+    for (const std::string_view tag : {prefix, last_word}) {
+      if (repeated > 0 || !tag.starts_with(line[at])) continue;
+      const std::size_t digits = tag.find_first_not_of("0123456789.-");
+      // Leading digits must match exactly, because they may follow those of a value.
+      if (digits == 0 ||
+          (digits != tag.npos && line.substr(at).starts_with(tag.substr(0, digits + 1))))
+        repeated = match_log_prefix(line.substr(at), tag);
+    }
+    rest += repeated > 0 ? ' ' : line[at];
+    at += std::max<std::size_t>(repeated, 1);
+  }
+  return NcclLog::split(rest);
+}
+
+// Returns the text that precedes a header, or nullopt if the line has no header.
+std::optional<std::string_view> prefix_of_header(std::string_view line) {
+  constexpr std::size_t kMaxPrefix = 1000;
+  const std::size_t column = line.find("algbw");
+  const std::size_t start = column == line.npos ? column : line.rfind('#', column);
+  if (start > kMaxPrefix || !NcclLog::is_header(NcclLog::split(std::string(line.substr(start)))))
+    return std::nullopt;
+  return line.substr(0, start);
+}
+
 }  // namespace
 
 std::optional<MeasuredSteps> read_nccl_tests(const std::string& path, const std::string& text,
                                              int nodes) {
   if (text.find("busbw") == std::string::npos) return std::nullopt;
-  std::vector<NcclLog::Words> lines;
-  std::istringstream stream(text);
-  for (std::string line; std::getline(stream, line);) {
-    constexpr std::string_view kTag = "]<stdout>:";  // from mpirun --tag-output
-    if (const std::size_t tag = line.find(kTag); line.starts_with('[') && tag != std::string::npos)
-      line.erase(0, tag + kTag.size());
-    lines.push_back(NcclLog::split(line));
-  }
-  if (std::ranges::none_of(lines, NcclLog::is_header)) return std::nullopt;
+  std::vector<std::string_view> prefixes;
+  for (base::Lines lines(base::without_bom(text)); lines.next();)
+    if (const auto prefix = prefix_of_header(lines.line())) prefixes.push_back(*prefix);
+  if (prefixes.empty()) return std::nullopt;
   NcclLog log(path, nodes);
-  for (const NcclLog::Words& words : lines) log.read(words);
+  // A line belongs to the run of the previous header, or lists the ranks of the next one.
+  std::size_t previous = 0, next = 0;
+  for (base::Lines lines(base::without_bom(text)); lines.next();) {
+    const std::string_view line = lines.line();
+    if (prefix_of_header(line))
+      previous = std::exchange(next, std::min(next + 1, prefixes.size() - 1));
+    log.read(words_after_prefix(line, std::max(match_log_prefix(line, prefixes[previous]),
+                                               match_log_prefix(line, prefixes[next]))));
+  }
   return log.result();
 }
 

@@ -9,6 +9,9 @@
 // microseconds, or in milliseconds in the first layout, whose first column is called `bytes`. We
 // use the first time of each row, which is out of place. A file may hold several runs.
 //
+// Whatever precedes the header in its line is a launcher's prefix, such as a rank, a host or a
+// timestamp. It is removed from the other lines too, where its numbers may differ.
+//
 //   if (const auto measured = read_nccl_tests("nccl.txt", text, 8))
 //     measured->rows.front().overrides;  // {"topology.nodes=2", "cluster.message_size=1048576 B"}
 //

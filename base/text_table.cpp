@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <cmath>
 
 #include "base/errors.h"
 #include "base/files.h"
@@ -73,11 +72,13 @@ TextTable::TextTable(std::string_view text) : lines_(text, text.size() - without
   const Lines all = lines_;
   detect_separator();
   lines_ = all;
+  detect_decimal_sign(text);
 }
 
 // Excel's separator hints, such as sep=; also count as comments.
 bool TextTable::is_comment() const {
   const std::string_view line = trimmed(lines_.line());
+  if (line.starts_with("#N/A")) return false;  // a spreadsheet's missing value
   return line.starts_with('#') || line.starts_with('%') || line.starts_with("```") ||
          (line.starts_with("sep=") && line.size() <= 5);
 }
@@ -205,28 +206,6 @@ TextTable::Field TextTable::field_at(std::size_t& at) {
   }
   field.text = text;
   return field;
-}
-
-// In a comma-separated table, a field with a comma must have been quoted. "0,5" then has a decimal
-// comma, but "1,250" could have a thousands separator.
-std::string TextTable::with_point(std::string_view text) const {
-  std::string result(text);
-  const std::size_t digits = std::min(text.find_first_not_of("+-0123456789"), text.size());
-  if (digits == 0 || text.substr(digits, 1) != ",") return result;
-  const bool may_be_thousand =
-      separator_ == ',' && text.size() == digits + 4 && text.find_first_of("123456789") < digits;
-  if (!may_be_thousand) result[digits] = '.';
-  return result;
-}
-
-std::optional<double> TextTable::number(std::string_view text) const {
-  std::string digits = with_point(text);
-  if (digits.starts_with('+') && !digits.starts_with("+-")) digits.erase(0, 1);
-  double value = 0;
-  const char* last = digits.data() + digits.size();
-  const auto [end, error] = std::from_chars(digits.data(), last, value);
-  if (error != std::errc() || end != last || !std::isfinite(value)) return std::nullopt;
-  return value;
 }
 
 std::string csv_field(const std::string& text) {

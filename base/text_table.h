@@ -6,14 +6,18 @@
 //
 // The separator is detected from the first rows. A separator inside quotes or braces is part of its
 // field. Enclosing quotes are stripped, a doubled quote inside them stands for one, and a quoted
-// field may span several lines. A comma in a number is a decimal comma, except in a field like
-// "1,250" of a comma-separated table, where it could be a thousands separator.
+// field may span several lines.
+//
+// Whether "1.200" and "1,200" have a decimal sign or a thousands separator is decided once per
+// table, by its numbers that leave no doubt, such as "0,5" or "1,200,000". If it has none, both are
+// decimal signs, except that "1,200" isn't a number in a comma-separated table. Readers pass
+// ambiguity() on to the user. Spaces and apostrophes may also separate thousands.
 //
 // The parser skips a byte-order mark, comments (lines that start with # or %, and in
 // space-separated tables everything from a field that starts with #), Markdown code fences (```),
 // empty rows, and an empty last field if all rows have one.
 //
-// Complexity: one pass over the text. Memory: one row, plus the fields that contain escaped quotes.
+// Complexity: at most two passes. Memory: one row, plus the fields that contain escaped quotes.
 #pragma once
 
 #include <algorithm>
@@ -114,6 +118,14 @@ class TextTable {
     bool is_quoted = false;
   };
 
+  /// A note on how a number such as "1.200" is read, or an error if the table contradicts itself.
+  struct Ambiguity {
+    static constexpr const char* kAllowed = "expected one decimal sign and no thousands separators";
+    std::string text = {};  ///< empty if there is no doubt
+    std::size_t offset = 0;
+    bool is_error = false;
+  };
+
   /// The text must outlive the table.
   explicit TextTable(std::string_view text);
 
@@ -125,8 +137,12 @@ class TextTable {
 
   /// Parses a finite number. Returns nullopt for any other text.
   std::optional<double> number(std::string_view text) const;
-  /// Returns `text` with the decimal comma of a leading number replaced by a point.
+  /// Gives the leading number of a field a decimal point, and removes its thousands separators.
   std::string with_point(std::string_view text) const;
+  const Ambiguity& ambiguity() const { return ambiguity_; }
+  /// Returns whether the current line is a number or starts with two, whatever separates them. Such
+  /// a line is never a title.
+  bool is_line_of_numbers() const;
 
  private:
   bool is_comment() const;
@@ -136,10 +152,13 @@ class TextTable {
   std::size_t separator_from(std::size_t at) const;
   std::size_t after_quoted(std::size_t at) const;
   void detect_separator();
+  void detect_decimal_sign(std::string_view text);
 
   Lines lines_;
   char separator_ = ' ';
   bool ends_empty_ = false;  ///< all rows end with a separator
+  char decimal_sign_ = 0;    ///< 0 if the numbers leave it open
+  Ambiguity ambiguity_;
   std::vector<Field> row_;
   std::deque<std::string> unquoted_;  ///< storage for fields with escaped quotes
 };

@@ -123,6 +123,7 @@ nav:
       - Performance: performance.md
   - Reference:
       - Scenario file: scenario.md
+      - Tables: tables.md
       - Algorithm formulas: formulas.md
       - Python API: api.md
       - Result file: result-file.md

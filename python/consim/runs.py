@@ -15,7 +15,7 @@ import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Union
 
-from consim import _engine, identity, rule_state, topologies, torch_state
+from consim import _engine, identity, region_tables, rule_state, topologies, torch_state
 from consim import progress as progress_bar
 from consim.callbacks import Callback, Dispatcher, check_callbacks
 from consim.launcher import LaunchError
@@ -387,7 +387,7 @@ def read(scenario: Scenario) -> tuple[Any, str]:
 
 
 def with_graphs(keys: Mapping[str, Any]) -> dict[str, Any]:
-    """Replaces in-memory graphs and matrices among the values by topology keys."""
+    """Replaces in-memory graphs and matrices among the values by what a scenario file would have."""
     return {key: _with_graph(key, value) for key, value in keys.items()}
 
 
@@ -395,7 +395,7 @@ def _with_graph(key: str, value: Any) -> Any:
     if key == "phase":
         return [with_graphs(phase) for phase in value]
     is_topology = key.split(".")[-1] == "topology" and not isinstance(value, str)
-    return topologies.described(value) if is_topology else value
+    return topologies.described(value) if is_topology else region_tables.described(key, value)
 
 
 def instance_of(rule: type[Rule] | Rule | None) -> Rule | None:

@@ -122,12 +122,26 @@ def _of_graph(nodes: int, edges: list[tuple[int, int, float | None]], directed: 
     for a, b, weight in edges:
         data = "" if weight is None else f'<data key="w">{float(weight)!r}</data>'
         lines.append(f'<edge source="n{a}" target="n{b}">{data}</edge>')
-    return {"family": "file", "path": _stored([*lines, "</graph>", "</graphml>"], ".graphml")}
+    return {"family": "file", "path": stored([*lines, "</graph>", "</graphml>"], ".graphml")}
+
+
+def _of_frame(frame: Any) -> Any:
+    """Returns the values of a DataFrame. Columns that are named like its rows are put in their order."""
+    from consim import data_frames
+
+    if gaps := data_frames.gaps_in(frame):
+        raise _engine.InputError(f"topology: the weights {gaps}")
+    places = {str(name): i for i, name in enumerate(frame.columns)}
+    if len(places) == len(frame.columns) and sorted(places) == sorted(map(str, frame.index)):
+        frame = frame.iloc[:, [places[str(name)] for name in frame.index]]
+    return frame.to_numpy()
 
 
 def _of_matrix(matrix: Any) -> dict[str, Any]:
     import numpy
 
+    if hasattr(matrix, "columns") and hasattr(matrix, "iloc"):
+        matrix = _of_frame(matrix)
     if hasattr(matrix, "tocoo"):
         matrix = matrix.tocsr(copy=True)
         matrix.sum_duplicates()
@@ -150,11 +164,11 @@ def _of_matrix(matrix: Any) -> dict[str, Any]:
     keys = _of_graph(matrix.shape[0], edges, directed)
     if is_w:
         entries = [f"{i},{j},{float(weight)!r}" for i, j, weight in zip(rows, columns, weights)]
-        keys["mixing"] = {"file": _stored(["row,column,weight", *entries], ".csv")}
+        keys["mixing"] = {"file": stored(["row,column,weight", *entries], ".csv")}
     return keys
 
 
-def _stored(lines: list[str], ending: str) -> str:
+def stored(lines: list[str], ending: str, key: str = "topology") -> str:
     """Writes the lines to a cached file. Equal contents have the same path, so that runs match and can resume."""
     text = "\n".join([*lines, ""])
     base = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
@@ -170,4 +184,4 @@ def _stored(lines: list[str], ending: str) -> str:
             return str(path)
         except OSError:
             continue
-    raise _engine.InputError(f"topology: it can't be stored in {base} or {tempfile.gettempdir()}")
+    raise _engine.InputError(f"{key}: it can't be stored in {base} or {tempfile.gettempdir()}")

@@ -8,6 +8,7 @@
 
 #include "base/errors.h"
 #include "sim/cluster/fabric_kinds.h"
+#include "sim/cluster/link_units.h"
 #include "topologies/files/graph_file.h"
 #include "topologies/graph_structure.h"
 
@@ -71,19 +72,25 @@ std::string header_of(const LinkColumn& column, const FileGraph& survey, const s
 }
 
 FileGraph read_link_column(const LinkColumn& column, const std::string& header,
-                           const std::string& path) {
-  const auto parse = [&column, unit = column.unit_in(header)](std::string_view text) {
-    return column.value_of(text, unit);
+                           FabricFile& fabric) {
+  const std::string unit = column.unit_in(header);
+  std::string note = note_on_unit(unit);
+  const auto parse = [&](std::string_view text) {
+    const std::optional<double> value = column.value_of(text, unit);
+    if (value && note.empty()) note = note_on_unit(unit_of_value(text));
+    return value;
   };
-  return topologies::read_graph_file(
-      path, {.directed = false, .number = {header, parse, std::string(column.allowed)}});
+  FileGraph file = topologies::read_graph_file(
+      fabric.path, {.directed = false, .number = {header, parse, std::string(column.allowed)}});
+  if (!note.empty()) fabric.notes.push_back(note);
+  return file;
 }
 
 // Returns whether any value of a column is valid.
 bool is_readable(const LinkColumn& column, const std::string& header, const std::string& path) {
   bool found = false;
   const auto look = [&](std::string_view text) {
-    found |= column.parse(text).has_value();
+    found |= column.value_of(text, "").has_value();
     return std::optional(0.0);
   };
   topologies::read_graph_file(path, true, {header, look, ""});
@@ -100,7 +107,7 @@ std::vector<double> link_values(const LinkColumn& column, FileGraph& survey, Fab
   if (lowercase_name(header) == column.synonym && !is_readable(column, header, fabric.path))
     return {};
   const std::string name = header.empty() ? std::string(column.name) : header;
-  FileGraph file = read_link_column(column, name, fabric.path);
+  FileGraph file = read_link_column(column, name, fabric);
   if (file.weights.empty()) return {};
   const std::string read = header.empty() ? survey.unread.front() : header;
   std::erase(survey.unread, read);
@@ -131,8 +138,11 @@ std::string lowercase_name(std::string_view name) {
 }
 
 std::optional<double> LinkColumn::value_of(std::string_view text, std::string_view unit) const {
-  const std::optional<double> own = parse(text);
-  return own || unit.empty() ? own : parse(fmt::format("{} {}", text, unit));
+  const std::string_view own = unit_of_value(text);
+  const std::string_view number = text.substr(0, text.find_first_not_of("0123456789+-.,eE "));
+  if (!own.empty()) unit = own;
+  const std::optional<double> value = parse(fmt::format("{} {}", number, unit));
+  return value ? value : parse(fmt::format("{} {}", number, usual_unit(unit)));
 }
 
 std::string LinkColumn::unit_in(std::string_view header) const {
@@ -142,7 +152,7 @@ std::string LinkColumn::unit_in(std::string_view header) const {
   if (unit == "gbps") unit = "Gbps";
   if (unit == "mbps") unit = "Mbps";
   // In "latency_min", the suffix means the minimum.
-  return unit != "min" && parse("1 " + unit) ? unit : "";
+  return lowercase_name(unit) != "min" && value_of("1", unit) ? unit : "";
 }
 
 void read_links(FabricFile& fabric) {

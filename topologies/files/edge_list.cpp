@@ -95,6 +95,8 @@ class EdgeListReader {
 
   SourceGraph read() {
     if (is_adjacency_list(source_.name)) return read_neighbours(0);
+    if (const auto& ambiguity = table_.ambiguity(); ambiguity.is_error)
+      source_.refuse(ambiguity.offset, ambiguity.text, ambiguity.kAllowed);
     skip_to_names();
     if (!columns_.are_named) skip_titles();
     const Layout layout = columns_.are_named ? Layout() : layout_of(table_);
@@ -123,8 +125,9 @@ class EdgeListReader {
     std::vector<Field> first;
     if (!columns_.are_named && table_.next())
       first.assign(table_.row().begin(), table_.row().end());
+    const bool starts_with_numbers = table_.is_line_of_numbers();
     while (table_.next()) add(table_.row());
-    if (!first.empty()) read_first(first);
+    if (!first.empty()) read_first(first, starts_with_numbers);
     if (!columns_.are_named && remark_.empty() && may_be_neighbours())
       remark_ =
           "the third fields are read as weights, but they also name nodes, as in an adjacency list";
@@ -133,6 +136,17 @@ class EdgeListReader {
 
  private:
   bool is_directed() const { return source_.directed.value_or(false); }
+
+  [[noreturn]] void refuse_numbers(const Field& first) const {
+    source_.refuse(first.offset, "a line of numbers that doesn't fit the lines below it",
+                   allowed() + ", below any header; start a comment with #");
+  }
+
+  void skip_title() {
+    table_.next();
+    if (table_.is_line_of_numbers()) refuse_numbers(table_.row()[0]);
+    source_.skip("the title");
+  }
 
   // Skips a title above the header row.
   void skip_to_names() {
@@ -148,8 +162,8 @@ class EdgeListReader {
       if (!named) continue;
       if (are_nodes(ahead, *named)) return;
       columns_ = *named;
-      for (int row = 0; row <= titles; ++row) table_.next();
-      if (titles > 0) source_.skip("the title");
+      for (int row = 0; row < titles; ++row) skip_title();
+      table_.next();
       skip_names_of_rows();
       if (columns_.may_be_weight && !has_numbers_below(table_)) columns_.weight = std::size_t(-1);
       record_columns(ahead.row(), *named);
@@ -182,8 +196,7 @@ class EdgeListReader {
                               return field.text.empty();
                             });
       if (!is_title) return;
-      source_.skip("the title");
-      table_.next();
+      skip_title();
     }
   }
 
@@ -261,7 +274,12 @@ class EdgeListReader {
       text = text.substr(0, text.find_first_of(",}"));
     }
     if (text.empty()) return kNoWeight;
-    return source_.weight(table_.with_point(text), field.offset);
+    const std::string plain = table_.with_point(text);
+    const auto& ambiguity = table_.ambiguity();
+    if (!ambiguity.text.empty() && ambiguity.offset == field.offset &&
+        plain.find(',') != plain.npos)
+      source_.refuse(field.offset, ambiguity.text, ambiguity.kAllowed);
+    return source_.weight(plain, field.offset);
   }
 
   void record_keys(std::string_view dict) const {
@@ -302,16 +320,20 @@ class EdgeListReader {
   }
 
   // Handles the first line, which may be an edge, a header, or the numbers of nodes and edges.
-  void read_first(const std::vector<Field>& first) {
+  void read_first(std::vector<Field> first, bool has_numbers) {
+    for (Field& field : first | std::views::take(2)) field.text = without_zeros(field.text);
     if (counts(first)) return;
     const bool others_are_numbers =
         !edges_.empty() && std::ranges::all_of(nodes_.names(), is_whole_number);
-    if (first.size() == 1 && others_are_numbers && !is_whole_number(first[0].text))
+    if (first.size() == 1 && others_are_numbers && !is_whole_number(first[0].text)) {
+      if (has_numbers) refuse_numbers(first[0]);
       return source_.skip("the title");
+    }
     const bool strange =
         !nodes_.contains(first[0].text) && (first.size() == 1 || !nodes_.contains(first[1].text));
     if (first.size() > 1 && strange && names_columns(first)) {
       const std::size_t weight = place_of(first, source_.number.name);
+      if (has_numbers && weight == first.size()) refuse_numbers(first[0]);
       if (weight < 2)
         source_.refuse(first[weight].offset, "numbers instead of nodes",
                        "columns of two nodes and a " + std::string(source_.number.name));
@@ -423,6 +445,7 @@ class EdgeListReader {
   // Reads an adjacency matrix, whose entry (i, j) is the weight of the edge from i to j, or 0.
   // `names` is the number of label fields at the start of each row.
   SourceGraph read_matrix(std::size_t names) {
+    const auto order = names > 0 ? rows_of_columns(table_) : std::vector<std::size_t>();
     bool has_weights = false;
     std::size_t row = 0, nodes = 0;
     for (; table_.next(); ++row) {
@@ -434,9 +457,10 @@ class EdgeListReader {
         const Field& field = table_.row()[column + names];
         const double weight = source_.weight(table_.with_point(field.text), field.offset);
         has_weights |= weight != 0 && weight != 1;
+        const std::size_t to = order.size() == nodes ? order[column] : column;
         if (weight != 0)
           edges_.push_back(
-              {{static_cast<NodeId>(row), static_cast<NodeId>(column)}, weight, field.offset});
+              {{static_cast<NodeId>(row), static_cast<NodeId>(to)}, weight, field.offset});
       }
     }
     if (row != nodes)
@@ -444,12 +468,15 @@ class EdgeListReader {
                      "as many rows as numbers");
     if (!has_weights)
       for (SourceEdge& edge : edges_) edge.weight = kNoWeight;
-    return {static_cast<std::int64_t>(nodes), is_directed(), std::move(edges_), {}, true};
+    return {static_cast<std::int64_t>(nodes), is_directed(), std::move(edges_),
+            table_.ambiguity().text, true};
   }
 
   SourceGraph finish() {
     if (edges_.empty() && nodes_.names().size() > 1 && remark_.empty())
       remark_ = "no line has two names separated by spaces, tabs, commas or semicolons: no edges";
+    if (const std::string& note = table_.ambiguity().text; !note.empty())
+      remark_ += (remark_.empty() ? "" : ", ") + note;
     SourceGraph graph{.directed = is_directed(), .edges = std::move(edges_), .remark = remark_};
     number_by_name(graph, nodes_.names());
     return graph;

@@ -37,7 +37,11 @@ class Parser {
       : text_(text), table_(text), name_(name), nodes_(nodes) {}
 
   std::vector<Weight> parse() {
-    if (!table_.next()) refuse(text_.size(), "no weights", allowed());
+    if (const auto& ambiguity = table_.ambiguity(); ambiguity.is_error)
+      refuse(ambiguity.offset, ambiguity.text, ambiguity.kAllowed);
+    do {
+      if (!table_.next()) refuse(text_.size(), "no weights", allowed());
+    } while (is_title());
     if (names_triplets(table_.row())) {
       const std::size_t fields = table_.row().size();
       while (table_.next()) add_triplet(table_.row(), fields);
@@ -88,27 +92,43 @@ class Parser {
     weights_.push_back({node(row[triplet_[0]]), node(row[triplet_[1]]), number(row[triplet_[2]])});
   }
 
-  // Returns whether the first row is a header: strings, or pandas' default labels 0, 1, …. Those
-  // labels, or a single string at the left (which could be a row label), count as a header only if
-  // there is one row too many.
+  bool is_title() const {
+    return !table_.is_line_of_numbers() &&
+           std::ranges::all_of(table_.row().subspan(1), &std::string_view::empty, &Field::text);
+  }
+
+  // Returns whether the first row is a header, which requires that there is one row too many.
+  // Numbers are labels only if they count the columns or match the labels of the rows.
   bool has_names() const {
     const Fields first = table_.row();
-    const auto is_text = [&](const Field& field) { return !table_.number(field.text); };
-    const bool ends_in_text = !first.back().text.empty() && is_text(first.back());
-    for (std::size_t column = 0; column < first.size() && !ends_in_text && !is_text(first[0]);
-         ++column)
-      if (table_.number(first[column].text) != static_cast<double>(column)) return false;
+    const Fields labels = first.last(std::min(first.size(), static_cast<std::size_t>(nodes_)));
+    const bool has_corner = first.size() > labels.size() && !table_.number(first[0].text);
+    const double start = labels[0].text == "1" && (has_corner || nodes_ > 1) ? 1 : 0;
+    bool counts = std::ssize(first) == nodes_ + (has_corner ? 1 : 0), has_text = false;
+    for (std::size_t k = 0; k < labels.size(); ++k) {
+      const std::optional<double> number = table_.number(labels[k].text);
+      counts &= number == start + static_cast<double>(k);
+      has_text |= !number && !labels[k].text.empty();
+    }
+    base::TextTable next = table_;
+    const bool has_row_labels = next.next() && std::ssize(next.row()) == nodes_ + 1;
+    if (!counts && (!has_text || table_.is_line_of_numbers()) &&
+        (!has_row_labels || rows_of_columns(table_).empty()))
+      return false;
     base::TextTable below = table_;
     int rows = 0;
     while (below.next()) ++rows;
     return rows == nodes_;
   }
 
-  // Reads a dense matrix, skipping the header and the row labels that pandas and R write.
+  // Reads a dense matrix, whose columns are matched with its rows if they have the same labels.
   void add_table() {
     const auto width = static_cast<std::size_t>(nodes_);
-    bool more = has_names() ? table_.next() : true;
+    const bool has_header = has_names();
+    const auto order = has_header ? rows_of_columns(table_) : std::vector<std::size_t>();
+    bool more = !has_header || table_.next();
     const std::size_t extra = table_.row().size() == width + 1 ? 1 : 0;
+    const bool is_matched = extra > 0 && !order.empty();
     int row = 0;
     for (; more; more = table_.next(), ++row) {
       const Fields fields = table_.row();
@@ -119,7 +139,7 @@ class Parser {
                fmt::format("{} numbers, not {}", fields.size() - extra, nodes_), allowed());
       for (std::size_t column = 0; column < width; ++column)
         if (const double weight = number(fields[column + extra]); weight != 0)
-          weights_.push_back({row, static_cast<int>(column), weight});
+          weights_.push_back({row, static_cast<int>(is_matched ? order[column] : column), weight});
     }
     if (row < nodes_)
       refuse(text_.size(), fmt::format("ends after {} lines, not {}", row, nodes_), allowed());

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -27,6 +28,8 @@ struct WordPair {
 constexpr WordPair kPairs[] = {{"from", "to"},
                                {"source", "target"},
                                {"src", "dst"},
+                               {"src", "dest"},
+                               {"source", "dest"},
                                {"source", "destination"},
                                {"origin", "destination"},
                                {"sender", "receiver"},
@@ -109,6 +112,9 @@ bool is_matrix(std::span<const double> cells, std::size_t nodes) {
 // Returns whether the remaining rows form a matrix with `left` label columns. pandas and R label
 // the columns with 0, 1, …, with the row labels, or with other strings.
 bool is_matrix_below(TextTable table, std::span<const Field> names, std::size_t left) {
+  // The edges "a,1,2", "2,3,4" and "1,5,6" aren't a matrix, so small ones need an empty corner.
+  const bool is_matched =
+      left > 0 && (names.size() > 3 || names[0].text.empty()) && !rows_of_columns(table).empty();
   std::vector<double> cells;
   std::size_t nodes = 0, rows = 0, same = 0, texts = 0, counted = 0;
   for (; rows < kFirstRows && table.next(); ++rows) {
@@ -129,7 +135,8 @@ bool is_matrix_below(TextTable table, std::span<const Field> names, std::size_t 
     }
   }
   if (nodes < 2 || rows != std::min(nodes, kFirstRows)) return false;
-  if (left > 0 && same == rows) return names.size() == nodes || !table.number(names[0].text);
+  if (is_matched || (left > 0 && same == rows))
+    return names.size() == nodes || !table.number(names[0].text);
   if (nodes < 3) return false;  // two numbers could be an edge
   const bool are_names = texts == rows || (left == 0 && counted == rows);
   return (names.empty() || are_names) && is_matrix(cells, nodes);
@@ -168,6 +175,27 @@ std::size_t place_of(std::span<const Field> row, std::string_view name) {
     return std::ranges::equal(field.text, name, {}, lower, lower);
   });
   return static_cast<std::size_t>(found - row.begin());
+}
+
+std::vector<std::size_t> rows_of_columns(TextTable table) {
+  const std::vector<Field> header(table.row().begin(), table.row().end());
+  const auto key = [](const Field& field) {
+    std::string text(field.text);
+    std::ranges::transform(text, text.begin(), lower);
+    return text;
+  };
+  std::map<std::string, std::size_t> rows;
+  while (table.next())
+    if (rows.size() == header.size() || !rows.try_emplace(key(table.row()[0]), rows.size()).second)
+      return {};
+  if (header.size() > rows.size() + 1) return {};
+  std::vector<std::size_t> order;
+  for (const Field& field : std::span(header).last(rows.size())) {
+    const auto row = rows.extract(key(field));
+    if (row.empty()) return {};
+    order.push_back(row.mapped());
+  }
+  return order;
 }
 
 std::optional<Columns> named_columns(std::span<const Field> row, std::string_view number) {

@@ -1,5 +1,5 @@
 // Detects from the header and the first rows whether a table is an edge list, an adjacency list or
-// an adjacency matrix. Internal: only .cpp files of this folder include it.
+// an adjacency matrix. Internal: only .cpp files include it.
 //
 //   named_columns(row of "id,source,target", "weight");            // from 1 to 2
 //   layout_of(table of "0 1 1\n1 0 1\n1 1 0\n").kind;              // kMatrix
@@ -10,6 +10,7 @@
 #include <optional>
 #include <span>
 #include <string_view>
+#include <vector>
 
 #include "base/text_table.h"
 
@@ -47,6 +48,11 @@ struct Layout {
 
 /// Detects the layout of the remaining rows, for tables without a header. Reads up to 1000 rows.
 Layout layout_of(const base::TextTable& table);
+
+/// Matches the columns of a matrix with its rows by their labels, ignoring case. The table's
+/// current row is the header. Returns the row of each column, or nothing if the labels differ.
+/// O(text).
+std::vector<std::size_t> rows_of_columns(base::TextTable table);
 
 /// Returns the index of the first column with this name, ignoring case, or row.size() if none.
 std::size_t place_of(std::span<const base::TextTable::Field> row, std::string_view name);
