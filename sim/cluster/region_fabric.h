@@ -12,14 +12,14 @@
 // Messages never take a detour through a third region. They share the ports of their hosts and,
 // with `shared`, also bandwidth(i, j) for i ≠ j.
 //
-// A matrix is a CSV file or a list of rows. A file may have titles, and names of regions above the
-// columns, left of the rows, or both. Names are matched regardless of order and letter case. Plain
-// numbers take their unit from a key, or from brackets in a title or the top-left cell. An entry is
-// missing if it is empty, "-", "NA" or NaN. On the diagonal, the HostLink then applies, as it does
-// for a bandwidth of 0 or infinity. Elsewhere, the opposite direction applies, with a note.
+// A matrix is a file or a list of rows, in one of the layouts of docs/tables.md. Names of regions
+// are matched regardless of order and letter case. Plain numbers take their unit from a key, a
+// title or the header. An entry is missing if it is empty, "N/A", −1 or a bandwidth of 0. On the
+// diagonal, the HostLink then applies. Elsewhere, the opposite direction applies, with a note, as
+// it does for a latency of 0.
 //
-// Errors: a matrix that isn't square, matrices with different regions, a number without a unit, and
-// a pair of regions without a value.
+// Errors: a table of another shape, a number without a unit, and two regions that hold hosts but
+// have no value in either direction.
 #pragma once
 
 #include <optional>

@@ -107,6 +107,22 @@ RegionNames names_of_pairs(std::span<const TextRow> pairs, const PairColumns& en
   return sorted;
 }
 
+// Notes the numbering if the list mentions the regions in another order.
+void note_region_order(std::span<const TextRow> pairs, const PairColumns& ends,
+                       RegionTable& table) {
+  RegionNames mentioned;
+  for (const TextRow& pair : pairs)
+    for (const std::size_t end : {ends.from, ends.to}) {
+      if (mentioned.size() == table.names.size()) return;
+      const std::size_t region = table.names.add(pair[end]);
+      if (mentioned.add(pair[end]) == region || plain_entry(pair[end])) continue;
+      table.notes.push_back(
+          fmt::format("regions are numbered in the order of the sources: {} is region {}",
+                      table.names.shown(region), region));
+      return;
+    }
+}
+
 }  // namespace
 
 bool read_region_pairs(const std::vector<TextRow>& rows, const LinkColumn& column,
@@ -128,6 +144,7 @@ bool read_region_pairs(const std::vector<TextRow>& rows, const LinkColumn& colum
                                 fmt::format("{}", fmt::join(pair, ","))),
                     fmt::format("expected {}; quote values with a decimal comma", first.size()));
   table.names = names_of_pairs(pairs, *ends);
+  note_region_order(pairs, *ends, table);
   table.entries.assign(table.names.size(), TextRow(table.names.size()));
   for (const TextRow& pair : pairs) {
     const std::size_t from = table.names.add(pair[ends->from]),

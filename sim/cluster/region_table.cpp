@@ -9,6 +9,7 @@
 #include "base/errors.h"
 #include "base/text_table.h"
 #include "sim/cluster/link_units.h"
+#include "topologies/files/table_layout.h"
 
 namespace consim::sim {
 namespace {
@@ -71,6 +72,9 @@ std::size_t count_region_titles(base::TextTable lines) {
     // A pair without a value, such as "a,b,", is no header.
     if (names > 1 && names + (lines.row()[0].text.empty() ? 1 : 0) == std::ssize(lines.row()))
       titles = line;
+    // Below the header of a list, "a,b,timeout" is a pair.
+    if (titles == line && lines.separator() != ' ' && topologies::named_columns(lines.row(), ""))
+      break;
   }
   return titles;
 }

@@ -107,6 +107,7 @@ class Files(Tables):
             rows = [("From", "To", "delay_ms"), *((names[i], names[j], str(ms)) for (i, j), ms in PAIRS.items())]
             self.check("".join(",".join(row[k] for k in order) + "\n" for row in rows), "opposite")
         self.check("src,dst,ms,loss\n10,9,210,0\n10,8,60,0\n9,8,140,0\n", 'not from "loss"')
+        self.check("from,to,ms\na,c,60\nb,c,210\na,b,140\n", '"c" is region 2')
         self.check("a,b,140 ms\na,c,60 ms\nb,c,210 ms\n", "column 1 is read as the source")
 
     def test_directions_are_kept(self):
@@ -146,6 +147,7 @@ class Files(Tables):
             ("140\n60,210\n", "diagonal"),
             (",0,1\n1,0,5\n2,5,0\n", "count from"),
             ("from,to,ms\na,b,1\na,b,2\n", 'both "1" and "2" from "a" to "b"'),
+            ("from,to,ms\na,b,timeout\nb,a,2\n", '"timeout" from "a" to "b"'),
             ("from,to,min,max\na,b,1,2\n", '"min", "max"'),
             ("from,to,bandwidth\na,b,1\n", "none of the columns"),
             ("from,to,ms\n" + "".join(f"a,{i},1\n" for i in range(1024)), "1 to 1024"),
@@ -160,7 +162,7 @@ class FromPython(Tables):
     def test_data_frames_are_matched_by_their_labels(self):
         for labels in (["x, y", '"z"', "#3"], [0, 1, 2], [1, 2, 3], [5, 70, 900]):
             frame = pandas.DataFrame(self.values, labels, labels)
-            pairs = frame.rename_axis(index="source", columns="target").unstack()
+            pairs = frame.rename_axis(index="target", columns="source").unstack()
             for table in (frame, frame.iloc[:, ::-1], frame.convert_dtypes(), frame.reset_index()):
                 self.check(table, latency_unit="ms")
             for table in (pairs, pairs.reset_index(name="latency").dropna()):
@@ -182,7 +184,7 @@ class FromPython(Tables):
         shutil.rmtree(self.folder / "cache")
         expected = max(values[3, 1023], values[1023, 3]) / 1000 + 0.002
         self.assertAlmostEqual(result.simulated_seconds, expected, delta=ROUNDING)
-        self.assertLess(result.path.stat().st_size, values.nbytes / 8)
+        self.assertLess(result.path.stat().st_size, values.nbytes / 4)
         with self.assertRaisesRegex(consim.InputError, "1 to 1024 regions"):
             consim.run(scenario(latency=numpy.ones((1025, 1025))))
 

@@ -3,8 +3,8 @@
 //
 // A CSV file is either dense, with n lines of n numbers and w_ij in line i, or sparse, with the
 // header `row,column,weight` (in any order) and one line per nonzero weight. Nodes are numbered
-// from 0. For separators, see base/text_table.h. The header and index that pandas writes are
-// skipped. Weights may be negative, and sums are checked separately by check_mixing.
+// from 0. For separators, see base/text_table.h. Titles are skipped, and columns are matched with
+// rows that have the same labels. Weights may be negative, and check_mixing checks the sums.
 //
 //   MixingMatrix w = read_mixing_matrix("w.csv", 32);
 //
