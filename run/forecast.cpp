@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cmath>
+#include <cstring>
 #include <string>
 #include <system_error>
 
@@ -12,6 +13,7 @@
 #include "run/execute.h"
 #include "run/memory.h"
 #include "scenarios/control_references.h"
+#include "sim/learning/row_memory.h"
 #include "sim/record/checkpoint_file.h"
 #include "sim/results/schema.h"
 
@@ -80,14 +82,12 @@ struct EvaluationTimes {
 // Times one batch of each kind of evaluation on the initial model, and extrapolates.
 EvaluationTimes time_evaluations(const sim::Learner& learner, bool with_step) {
   const sim::ParameterLayout& layout = learner.layout();
-  const auto make_row = [&](std::int64_t size, std::vector<std::byte>& bytes) {
-    bytes.resize(static_cast<std::size_t>(size) * size_of(layout.scalar));
-    return sim::Row(layout.scalar, bytes.data(), size);
-  };
-  std::vector<std::byte> x_bytes, buffer_bytes, gradient_bytes;
-  const sim::Row x = make_row(layout.dimension, x_bytes),
-                 buffers = make_row(layout.buffers, buffer_bytes),
-                 gradient = make_row(layout.dimension, gradient_bytes);
+  const std::size_t row = static_cast<std::size_t>(layout.dimension) * size_of(layout.scalar);
+  sim::RowMemory memory(row);
+  std::vector<std::byte> bytes(static_cast<std::size_t>(layout.buffers) * size_of(layout.scalar));
+  const sim::Row x(layout.scalar, memory.take(), layout.dimension),
+      buffers(layout.scalar, bytes.data(), layout.buffers),
+      gradient(layout.scalar, memory.take(), layout.dimension);
   learner.initial_point(0, x, buffers);
   const std::unique_ptr<sim::LearnerWorker> worker = learner.make_worker();
   const auto seconds_of = [](std::int64_t parts, const auto& compute_part) {
@@ -113,7 +113,7 @@ EvaluationTimes time_evaluations(const sim::Learner& learner, bool with_step) {
   // The optimizer, mixing and metrics cost about as much as this many copies of a row.
   constexpr int kCopies = 12;
   times.step = seconds_of(1, take_gradient) +
-               seconds_of(kCopies, [&] { std::ranges::copy(gradient_bytes, x_bytes.begin()); });
+               seconds_of(kCopies, [&] { std::memcpy(x.data(), gradient.data(), row); });
   return times;
 }
 

@@ -10,9 +10,8 @@ import os
 import shutil
 import sys
 import tempfile
-import traceback
 import warnings
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Union
 
 from consim import _engine, identity, rule_state, topologies, torch_state
@@ -258,7 +257,7 @@ def execute(
     if work.model is None:
         task_of(work)
     arguments = {"keep_phases": [], "begin_from": [], "progress": None, **what, **more}
-    with _without_dangling_rows(), contextlib.ExitStack() as kept:
+    with contextlib.ExitStack() as kept:
         tasks: list[Any] = []
 
         def prepare_pytorch() -> str:
@@ -274,6 +273,7 @@ def execute(
             settings["device"] = prepare_pytorch()
             tasks.append(built_in.task(data, model, **settings, in_processes=_in_processes(work)))
             work.configure(tasks[-1])
+            kept.callback(tasks[-1].close)
             return tasks[-1]
 
         def alone(seed: int) -> contextlib.AbstractContextManager[None]:
@@ -325,22 +325,6 @@ def execute(
     if work.threads and work.processes:
         notes.append("threads has no effect, since processes is given")
     return {**summary, "notes": list(dict.fromkeys(notes))}
-
-
-@contextlib.contextmanager
-def _without_dangling_rows() -> Iterator[None]:
-    """Clears this package's frames in a traceback. Their arrays view freed memory, which a debugger would print."""
-    try:
-        yield
-    except BaseException as error:
-        errors = [error]
-        for one in errors:
-            errors += [other for other in (one.__cause__, one.__context__) if other is not None and other not in errors]
-            for frame, _ in traceback.walk_tb(one.__traceback__):
-                if frame.f_globals.get("__package__") == __package__:
-                    with contextlib.suppress(RuntimeError):  # it is still running
-                        frame.clear()
-        raise
 
 
 def _unused_arguments(work: Work, summary: Mapping[str, Any]) -> list[str]:

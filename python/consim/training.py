@@ -20,6 +20,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import math
+import weakref
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
@@ -75,6 +76,7 @@ class Task:
         self.trial_size: int | None = None  # samples per trial step; None: a whole batch
         self.replicas: Replicas | None = None
         self.unverified: list[Worker | ProcessWorker] = []  # workers whose `verify` is due when the runs end
+        self.processes: weakref.WeakSet[ProcessWorker] = weakref.WeakSet()
         self._cleanup = contextlib.ExitStack()
         with lock_of(model):
             _check_parameters(model)
@@ -132,7 +134,9 @@ class Task:
         ]
 
     def close(self) -> None:
-        """Restores the caller's model."""
+        """Restores the caller's model, and ends the worker processes that a traceback still refers to."""
+        for process in list(self.processes):
+            process.close()
         self.unverified.clear()
         self._cleanup.close()
         self.replicas = None
@@ -219,6 +223,8 @@ class Training:
 
     def make_worker(self) -> Worker | ProcessWorker:
         worker = self._only_worker or (ProcessWorker(self) if self._task.in_processes else self.make_local_worker())
+        if isinstance(worker, ProcessWorker):
+            self._task.processes.add(worker)
         if self.replicas.first.snapshot.has_large_tensors:
             self._task.unverified.append(worker)
         return worker

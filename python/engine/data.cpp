@@ -16,6 +16,7 @@
 #include "base/node.h"
 #include "base/random.h"
 #include "models/batch_assembly.h"
+#include "python/engine/arrays.h"
 #include "python/engine/python_learner.h"
 #include "python/engine/values.h"
 
@@ -24,16 +25,6 @@ namespace {
 
 using namespace nb::literals;
 using models::Shape;
-
-template <class T>
-nb::object array_of(std::vector<T> values, const Shape& shape) {
-  auto owned = std::make_unique<std::vector<T>>(std::move(values));
-  T* data = owned->data();
-  const nb::capsule owner(owned.release(),
-                          [](void* all) noexcept { delete static_cast<std::vector<T>*>(all); });
-  const std::vector<std::size_t> sizes(shape.begin(), shape.end());
-  return nb::cast(nb::ndarray<nb::numpy, T>(data, sizes.size(), sizes.data(), owner));
-}
 
 using Place = std::pair<base::NodeId, std::int64_t>;  // a node and its step
 

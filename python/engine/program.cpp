@@ -1,6 +1,5 @@
 #include "python/engine/program.h"
 
-#include <nanobind/ndarray.h>
 #include <nanobind/stl/pair.h>
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
@@ -16,6 +15,7 @@
 #include "models/download.h"
 #include "models/module_file.h"
 #include "models/subwords.h"
+#include "python/engine/arrays.h"
 #include "python/engine/data.h"
 #include "python/engine/values.h"
 #include "run/numerics.h"
@@ -43,17 +43,12 @@ Result from_python(const char* part, Arguments&&... arguments) {
   }
 }
 
-nb::object array_of(const base::NamedArray& tensor) {
-  const std::vector<std::size_t> shape(tensor.shape.begin(), tensor.shape.end());
-  return nb::cast(nb::ndarray<nb::numpy, const double>(tensor.values.data(), shape.size(),
-                                                       shape.data(), nb::handle()));
-}
-
 void write_script(const models::NetworkConfig& network, const models::DataShape& data,
                   const std::vector<base::NamedArray>& tensors, const std::string& file) {
   const nb::gil_scoped_acquire lock;
   nb::dict arrays;
-  for (const base::NamedArray& tensor : tensors) arrays[tensor.name.c_str()] = array_of(tensor);
+  for (const base::NamedArray& tensor : tensors)
+    arrays[tensor.name.c_str()] = array_of(tensor.values, tensor.shape);
   base::PartFile part(file);
   from_python<void>("write_script", to_python(models::network_format().write(network)), data.input,
                     data.outputs, arrays, part.path().string());

@@ -46,6 +46,29 @@ const char* name_of(sim::Function function) {
   return "unit";
 }
 
+// Returns a view of a row of the pool.
+nb::object pooled_view(sim::Row row) { return view_of(row, sim::owner_of_row(row.data())); }
+
+enum class Transfer : std::uint8_t { kToDevice, kToHost };
+
+// Copies between a tensor and a mean, which is too large for a second copy on the host. The view
+// has no owner, so it goes only to PyTorch's copy_, and to no function of the package or the user.
+void transfer(const nb::object& tensor, std::span<const double> mean, Transfer direction) {
+  const nb::object host =
+      call(nb::module_::import_("torch").attr("from_numpy"), view_of(mean, nullptr));
+  if (direction == Transfer::kToHost)
+    call(host.attr("copy_"), tensor);
+  else
+    call(tensor.attr("copy_"), host);
+}
+
+// Owns the arrays that view a store's buffers and fragments, which Python uses across calls. It
+// takes over their memory when the run ends; moving a container keeps the addresses of its values.
+struct StoreRemains {
+  decltype(sim::Store::all_buffers) buffers;
+  decltype(sim::Store::fragments) fragments;
+};
+
 class PythonBackend final : public sim::Backend {
  public:
   /// Requires the GIL.
@@ -64,6 +87,8 @@ class PythonBackend final : public sim::Backend {
     } catch (nb::python_error& error) {
       error.discard_as_unraisable(__func__);
     }
+    remains_->buffers = std::move(store_.all_buffers);
+    remains_->fragments = std::move(store_.fragments);
   }
   PythonBackend(const PythonBackend&) = delete;
   PythonBackend& operator=(const PythonBackend&) = delete;
@@ -75,7 +100,7 @@ class PythonBackend final : public sim::Backend {
   }
   void download(RowId id, std::byte* out) override {
     const nb::gil_scoped_acquire lock;
-    run("rows.download", id, view_of(sim::Row(store_.scalar, out, store_.dimension)));
+    run("rows.download", id, pooled_view(sim::Row(store_.scalar, out, store_.dimension)));
   }
   void synchronize() override {
     if (targets_.empty()) return;
@@ -89,14 +114,13 @@ class PythonBackend final : public sim::Backend {
 
   std::vector<sim::StepEffects> gradients(std::span<const Gradient> jobs) override {
     const nb::gil_scoped_acquire lock;
-    std::vector<std::vector<std::int64_t>> samples;
     nb::list list;
     for (const Gradient& job : jobs) {
       const sim::BatchPlace place{options_.owner(job.place), job.place.step};
-      list.append(nb::make_tuple(
-          job.place.node, nb::make_tuple(place.node, place.step), learner_.seed(place),
-          view_of(samples.emplace_back(learner_.batch(place))),
-          view_of(store_.buffers(job.place.node)), job.point, job.out, job.copy, job.weight_decay));
+      list.append(nb::make_tuple(job.place.node, nb::make_tuple(place.node, place.step),
+                                 learner_.seed(place), array_of(learner_.batch(place)),
+                                 view_of(store_.buffers(job.place.node), remains_), job.point,
+                                 job.out, job.copy, job.weight_decay));
       targets_.insert(targets_.end(), {job.loss, job.square});
     }
     std::vector<sim::StepEffects> effects;
@@ -140,9 +164,9 @@ class PythonBackend final : public sim::Backend {
       for (const auto& [row, weight] : job->terms)
         if (weight != 0) terms.append(nb::make_tuple(row, weight));
       const auto size = static_cast<std::size_t>(store_.dimension);
-      list.append(nb::make_tuple(terms, job->replaced, job->out, job->columns.begin,
-                                 job->columns.end, job->fragment,
-                                 job->fragment_of ? view_of(job->fragment_of, size) : nb::none()));
+      list.append(nb::make_tuple(
+          terms, job->replaced, job->out, job->columns.begin, job->columns.end, job->fragment,
+          job->fragment_of ? view_of(std::span(job->fragment_of, size), remains_) : nb::none()));
     }
     run("mixing.sum", list);
   }
@@ -185,11 +209,14 @@ class PythonBackend final : public sim::Backend {
     }
     targets_.insert(targets_.end(), {job.square_of_mean, job.square_of_update});
     const bool replaces_mean = job.square_of_update != nullptr, by_block = !job.by_block.empty();
-    if (in_order)
-      run("measures.running_moments", job.rows, replaces_mean, by_block,
-          view_of(job.running_mean.data(), job.running_mean.size()), job.earlier);
-    else
+    if (!in_order) {
       run("measures.moments", job.rows, replaces_mean, by_block);
+      return;
+    }
+    const nb::object mean = run("measures.zeros");
+    if (job.earlier > 0) transfer(mean, job.running_mean, Transfer::kToDevice);
+    run("measures.running_moments", job.rows, replaces_mean, by_block, mean, job.earlier);
+    if (!job.running_mean.empty()) transfer(mean, job.running_mean, Transfer::kToHost);
   }
   void gram(const std::vector<RowId>& rows, std::span<double> out) override {
     const nb::gil_scoped_acquire lock;
@@ -198,11 +225,11 @@ class PythonBackend final : public sim::Backend {
   }
   void download_mean(std::span<double> mean) override {
     const nb::gil_scoped_acquire lock;
-    run("measures.download_mean", view_of(mean.data(), mean.size()));
+    transfer(run("measures.mean"), mean, Transfer::kToHost);
   }
   void upload_mean(std::span<const double> mean) override {
     const nb::gil_scoped_acquire lock;
-    run("measures.upload_mean", view_of(mean.data(), mean.size()));
+    transfer(run("measures.mean"), mean, Transfer::kToDevice);
   }
 
  private:
@@ -214,7 +241,8 @@ class PythonBackend final : public sim::Backend {
 
   HeldObject backend_;
   const PythonLearner& learner_;
-  sim::Store& store_;
+  sim::Store& store_;  ///< destroyed right after this object
+  std::shared_ptr<StoreRemains> remains_ = std::make_shared<StoreRemains>();
   sim::BackendOptions options_;
   int nodes_per_call_;
   bool holds_rows_;
@@ -224,7 +252,7 @@ class PythonBackend final : public sim::Backend {
 
 // Returns the fields of rows.Host.
 nb::tuple host_of(sim::Store& store) {
-  const auto row = [&store](RowId id) { return view_of(store.row(id)); };
+  const auto row = [&store](RowId id) { return pooled_view(store.row(id)); };
   const auto invalidate = [&store](const std::vector<RowId>& ids) {
     for (const RowId id : ids) store.pool.written_elsewhere(id);
   };

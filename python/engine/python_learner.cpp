@@ -113,7 +113,7 @@ class PythonWorker final : public sim::LearnerWorker {
   double loss_and_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
                            sim::Row gradient) override {
     const std::int64_t size = learner_.samples().batch_size(place.node);
-    if (!mlp_) return train(place, size, {parameters, buffers, gradient});
+    if (!mlp_) return train(place, size, {parameters, {}, gradient, buffers});
     return (*mlp_)(place, learner_.batch(place), parameters, gradient);
   }
   sim::StepEffects effects() override { return std::move(effects_); }
@@ -124,13 +124,13 @@ class PythonWorker final : public sim::LearnerWorker {
                               .what = "exceeds the samples of node " + std::to_string(place.node) +
                                       ", but estimates of the gradient noise need whole batches",
                               .allowed = "expected a smaller one, or run.estimates = \"never\""});
-    train(place, learner_.half_batch_size(), {parameters, buffers, gradient});
+    train(place, learner_.half_batch_size(), {parameters, {}, gradient, buffers});
   }
   void statistics(std::int64_t part, sim::ConstRow parameters, sim::Row buffers) override {
     const auto samples = learner_.samples().evaluation_samples(sim::Split::kTrain, part);
     const nb::gil_scoped_acquire lock;
-    invoke_method(statistics_, {parameters, buffers, {}}, learner_.seed({0, part}),
-                  view_of(samples));
+    invoke_method(statistics_, {.parameters = parameters, .updated_buffers = buffers},
+                  learner_.seed({0, part}), array_of(samples));
   }
   sim::Score evaluate(sim::Split split, std::int64_t part, sim::ConstRow parameters,
                       sim::ConstRow buffers) override {
@@ -146,7 +146,7 @@ class PythonWorker final : public sim::LearnerWorker {
         learner_.seed({of_training ? 0 : 1, part}, base::Purpose::kValidation);
     const nb::gil_scoped_acquire lock;
     const auto [loss, weight, correct, among_5, scored, log_loss] = nb::cast<std::array<double, 6>>(
-        invoke_method(evaluate_, rows, own_seed, view_of(samples), found.source, found.is_first));
+        invoke_method(evaluate_, rows, own_seed, array_of(samples), found.source, found.is_first));
     std::vector<double> metrics;
     if (!of_training && found.is_last && !learner_.metric_names().empty())
       metrics = nb::cast<std::vector<double>>(call(metrics_, own_seed));
@@ -154,7 +154,7 @@ class PythonWorker final : public sim::LearnerWorker {
     if (const auto count = learner_.translated(part); split == sim::Split::kTest && count > 0)
       translations = learner_.compare_translations(
           part, numbers<std::int64_t>(
-                    invoke_method(translate_, rows, own_seed, view_of(samples), count)));
+                    invoke_method(translate_, rows, own_seed, array_of(samples), count)));
     return {.score = {.loss = loss,
                       .correct = correct,
                       .among_5 = among_5,
@@ -175,21 +175,28 @@ class PythonWorker final : public sim::LearnerWorker {
 
  private:
   struct Rows {
-    sim::ConstRow parameters, buffers, out;
+    sim::ConstRow parameters;
+    sim::ConstRow buffers = {};
+    sim::Row out = {};
+    sim::Row updated_buffers = {};  ///< replaces `buffers` for a method that writes them
   };
 
   template <class... Arguments>
   static nb::object invoke_method(const nb::object& method, const Rows& rows,
                                   const Arguments&... arguments) {
-    return call(method,
-                nb::make_tuple(view_of(rows.parameters), view_of(rows.buffers), view_of(rows.out)),
-                arguments...);
+    const OutputArray out(rows.out), updated(rows.updated_buffers);
+    const nb::object buffers = rows.buffers.size() > 0 ? array_of(rows.buffers) : updated.array();
+    nb::object result =
+        call(method, nb::make_tuple(array_of(rows.parameters), buffers, out.array()), arguments...);
+    out.commit();
+    updated.commit();
+    return result;
   }
 
   double train(sim::BatchPlace place, std::int64_t count, const Rows& rows) {
     const std::vector<std::int64_t> batch = learner_.batch(place);
     const nb::gil_scoped_acquire lock;
-    const nb::object step = invoke_method(gradient_, rows, learner_.seed(place), view_of(batch),
+    const nb::object step = invoke_method(gradient_, rows, learner_.seed(place), array_of(batch),
                                           nb::make_tuple(place.node, place.step), count);
     effects_ = learner_.effects_of(step[1], step[2]);
     return nb::cast<double>(step[0]);
@@ -199,7 +206,7 @@ class PythonWorker final : public sim::LearnerWorker {
     const auto samples = learner_.samples().gradient_samples(part);
     const nb::gil_scoped_acquire lock;
     return nb::cast<std::int64_t>(invoke_method(
-        method, rows, learner_.seed({0, part}, base::Purpose::kSharpness), view_of(samples)));
+        method, rows, learner_.seed({0, part}, base::Purpose::kSharpness), array_of(samples)));
   }
 
   const PythonLearner& learner_;
@@ -320,7 +327,9 @@ PythonLearner::InitialModel PythonLearner::initial_model() const {
 
 void PythonLearner::write_initial(sim::Row parameters) const {
   const nb::gil_scoped_acquire lock;
-  call(training_.attr("replicas").attr("write_initial"), view_of(parameters));
+  const OutputArray out(parameters);
+  call(training_.attr("replicas").attr("write_initial"), out.array());
+  out.commit();
 }
 
 void PythonLearner::initial_point(sim::NodeId node, sim::Row parameters, sim::Row buffers) const {

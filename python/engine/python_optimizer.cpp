@@ -24,7 +24,9 @@ class PythonNodeOptimizers final : public sim::NodeOptimizers {
 
   void update(const Update& update, sim::Row x, sim::Row gradient) override {
     const nb::gil_scoped_acquire lock;
-    call(bound(update), nb::make_tuple(view_of(x), view_of(gradient)));
+    const OutputArray out(x), direction(gradient);
+    call(bound(update), nb::make_tuple(out.array(), direction.array()));
+    out.commit();
   }
   nb::object bound(const Update& update) const {
     // A fresh optimizer restarts the count in each round, but must not repeat its noise.

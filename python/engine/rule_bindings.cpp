@@ -76,12 +76,14 @@ class PythonFunction final : public sim::TensorFunction {
             std::span<const sim::Row> outputs) const override {
     const nb::gil_scoped_acquire lock;
     nb::list from, to, shapes;
-    for (const sim::ConstRow row : inputs) from.append(view_of(row));
-    for (const sim::Row row : outputs) to.append(view_of(row));
+    for (const sim::ConstRow row : inputs) from.append(array_of(row));
+    const std::vector<OutputArray> written(outputs.begin(), outputs.end());
+    for (const OutputArray& one : written) to.append(one.array());
     if (nb::cast<bool>(call_->attr("by_name")))
       for (const sim::ParameterBlock& block : layout.blocks)
         shapes.append(nb::make_tuple(block.name, block.shape));
     python::call(*call_, from, to, shapes);
+    for (const OutputArray& one : written) one.commit();
   }
   const nb::object& object() const { return *call_; }
 

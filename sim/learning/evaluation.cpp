@@ -211,19 +211,17 @@ void add_sharpness(TensorWork& work, TensorWork::Lock& lock, EvaluationState& st
   row.hessian_trace_error = found.trace_error;
 }
 
-// To save memory, the model and its gradients take rows that training has freed. Returns those.
-std::deque<TemporaryRow> allocate(TensorWork& work, EvaluationState& state) {
+// To save memory, the model and its gradients take rows that training has freed. Otherwise they
+// take rows of `extra`. Returns the rows.
+std::deque<TemporaryRow> allocate(TensorWork& work, EvaluationState& state, RowMemory& extra) {
   Store& store = work.store;
   const auto at_once = static_cast<std::size_t>(std::min<std::int64_t>(
       work.learner.gradient_parts(), store.saves_memory ? work.threads() : 16));
   state.gradient_samples.resize(at_once);
   std::deque<TemporaryRow> rows;
-  if (store.saves_memory) {
-    while (rows.size() <= at_once)
-      state.pooled.push_back(rows.emplace_back(store.pool.temporary()).data());
-  } else {
-    state.parameters.resize(store.pool.row_bytes());
-    state.gradients.assign(at_once, state.parameters);
+  while (rows.size() <= at_once) {
+    rows.emplace_back(store.saves_memory ? store.pool.temporary() : TemporaryRow(extra));
+    state.pooled.push_back(rows.back().data());
   }
   return rows;
 }
@@ -248,7 +246,8 @@ std::optional<Evaluation> evaluate(TensorWork& work, TensorWork::Lock& lock,
   CONSIM_ASSERT(std::ssize(buffers) == work.store.buffer_size, buffers.size(),
                 work.store.buffer_size);
   EvaluationState state{.parameters = {}, .buffers = narrow(work.store.scalar, buffers)};
-  const std::deque<TemporaryRow> rows = allocate(work, state);
+  RowMemory extra(work.store.pool.row_bytes());
+  const std::deque<TemporaryRow> rows = allocate(work, state, extra);
   narrow(work.store.scalar, model.parameters, state.model());
   auto recomputed = recomputed_buffers(work, lock, state);
   if (recomputed) state.buffers = narrow(work.store.scalar, *recomputed);

@@ -6,12 +6,15 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdint>
 #include <cstdlib>
 #include <cstring>
+#include <map>
 #include <new>
 #include <utility>
 
 #include "base/errors.h"
+#include "sim/learning/row_owner.h"
 
 namespace consim::sim {
 namespace {
@@ -23,7 +26,47 @@ std::size_t rounded_up(std::size_t bytes, std::size_t unit) {
   return (std::max<std::size_t>(bytes, 1) + unit - 1) / unit * unit;
 }
 
+// The allocations of all RowMemory objects, by address.
+class Allocations {
+ public:
+  void add(const std::shared_ptr<void>& owner, std::size_t bytes) {
+    const std::lock_guard guard(mutex_);
+    entries_[key(owner.get())] = {owner, bytes};
+  }
+  /// Returns the size of the removed allocation.
+  std::size_t remove(const void* first) {
+    const std::lock_guard guard(mutex_);
+    const auto entry = entries_.extract(key(first));
+    return entry ? entry.mapped().bytes : 0;
+  }
+  std::shared_ptr<void> find(const void* address) {
+    const std::lock_guard guard(mutex_);
+    const auto next = entries_.upper_bound(key(address));
+    if (next == entries_.begin()) return nullptr;
+    const auto& [first, entry] = *std::prev(next);
+    return key(address) - first < entry.bytes ? entry.owner.lock() : nullptr;
+  }
+
+ private:
+  struct Entry {
+    std::weak_ptr<void> owner;
+    std::size_t bytes = 0;
+  };
+  static std::uintptr_t key(const void* at) { return reinterpret_cast<std::uintptr_t>(at); }
+
+  std::mutex mutex_;
+  std::map<std::uintptr_t, Entry> entries_;
+};
+
+// It is never destroyed, since a thread may still be training when the process exits.
+Allocations& all_allocations() {
+  static auto* all = new Allocations;
+  return *all;
+}
+
 }  // namespace
+
+std::shared_ptr<void> owner_of_row(const void* address) { return all_allocations().find(address); }
 
 RowMemory::RowMemory(std::size_t row_bytes, std::string scratch)
     : stride_(rounded_up(row_bytes, static_cast<std::size_t>(kRowAlignment))),
@@ -37,6 +80,11 @@ RowMemory::RowMemory(std::size_t row_bytes, std::string scratch)
 }
 
 RowMemory::~RowMemory() {
+  for (const std::shared_ptr<void>& allocation : allocations_) {
+    const std::size_t bytes = all_allocations().remove(allocation.get());
+    // A forked process inherits the remaining views, so it needs their memory too.
+    if (allocation.use_count() > 1) madvise(allocation.get(), bytes, MADV_DOFORK);
+  }
   if (file_ >= 0) close(file_);
 }
 
@@ -74,6 +122,7 @@ void RowMemory::allocate() {
 }
 
 void RowMemory::add_rows(std::byte* first, std::size_t bytes) {
+  all_allocations().add(allocations_.back(), bytes);
   for (std::size_t row = bytes / stride_; row-- > 0; ++rows_)
     free_.push_back(first + row * stride_);
 }

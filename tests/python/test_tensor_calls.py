@@ -143,7 +143,7 @@ class Calls(unittest.TestCase):
             run(rule)
         except ZeroDivisionError as error:
             frames = {frame.f_code.co_name: frame.f_locals for frame, _ in traceback.walk_tb(error.__traceback__)}
-        self.assertEqual((frames["_run"], list(frames["<lambda>"])), ({}, ["step", "x"]))
+        self.assertTrue(torch.equal(frames["_run"]["inputs"][0], frames["<lambda>"]["x"]))  # a view, and its copy
 
     def test_rules_that_misuse_the_gradient_or_messages_are_rejected(self):
         def late(self, step, out):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-import numpy
 import torch
 
 from consim.backend.device import Results
@@ -32,17 +31,16 @@ class Measures:
         self._add_norms(mean, replaces_mean)
 
     def running_moments(
-        self, rows: list[int], replaces_mean: bool, by_block: bool, running: numpy.ndarray, earlier: int
+        self, rows: list[int], replaces_mean: bool, by_block: bool, mean: torch.Tensor, earlier: int
     ) -> None:
-        """Adds each row's share of the squares, so that it makes no difference how rows are divided among calls."""
-        mean = torch.from_numpy(running).to(self._mean.device, copy=True) if earlier else torch.zeros_like(self._mean)
+        """Adds each row's share of the squares, so that it makes no difference how rows are divided among calls.
+
+        `mean` is that of the `earlier` rows, and is updated in place."""
         for count, row in enumerate(rows, earlier + 1):
             difference = self._rows[row] - mean
             mean += difference / count
             self._add_squares(difference.square_().mul_(1 - 1 / count), by_block)
         self._add_norms(mean, replaces_mean)
-        if running.size:
-            torch.from_numpy(running).copy_(mean)
 
     def _add_squares(self, squares: torch.Tensor, by_block: bool) -> None:
         self._results.add(squares.sum())
@@ -62,11 +60,13 @@ class Measures:
         self._results.add(gram)
         self._results.add(square)
 
-    def download_mean(self, out: numpy.ndarray) -> None:
-        torch.from_numpy(out).copy_(self._mean)
+    def mean(self) -> torch.Tensor:
+        """Returns the averaged model, which the engine reads or overwrites."""
+        return self._mean
 
-    def upload_mean(self, values: numpy.ndarray) -> None:
-        self._mean.copy_(torch.from_numpy(values))
+    def zeros(self) -> torch.Tensor:
+        """Returns a new running mean."""
+        return torch.zeros_like(self._mean)
 
 
 def _center(x: torch.Tensor) -> torch.Tensor:
