@@ -5,9 +5,11 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cmath>
 #include <cstdlib>
 #include <fstream>
 #include <string>
+#include <string_view>
 
 #include "base/cgroups.h"
 
@@ -31,12 +33,40 @@ std::int64_t counted_repeatedly() {
   return once == 0 ? 0 : bytes_in("status", "RssShmem:") - once;
 }
 
+// Returns the positive integer that the first such environment variable begins with, or 1.
+std::int64_t first_count(std::initializer_list<const char*> variables) {
+  for (const char* variable : variables)
+    if (const char* text = std::getenv(variable); text != nullptr && std::atoll(text) > 0)
+      return std::atoll(text);
+  return 1;
+}
+
+// Returns `count` times one of Slurm's sizes. The default unit is MiB, and 0 means the whole node.
+std::int64_t slurm_bytes(const char* variable, std::int64_t count) {
+  const char* text = std::getenv(variable);
+  if (text == nullptr) return kUnlimitedBytes;
+  char* unit = nullptr;
+  const auto number = static_cast<double>(std::strtoll(text, &unit, 10));
+  const std::size_t place = std::string_view("KkMmGgTt").find(*unit == '\0' ? 'M' : *unit);
+  if (number <= 0 || place == std::string_view::npos) return kUnlimitedBytes;
+  const double bytes = std::ldexp(number, 10 * static_cast<int>(place / 2 + 1));
+  return static_cast<std::int64_t>(
+      std::min(bytes * static_cast<double>(count), static_cast<double>(kUnlimitedBytes)));
+}
+
+// Returns the job's memory on this node. Only some sites enforce it with a cgroup.
+std::int64_t slurm_memory() {
+  const std::int64_t cpus =
+      first_count({"SLURM_CPUS_ON_NODE", "SLURM_JOB_CPUS_PER_NODE", "SLURM_CPUS_PER_TASK"});
+  return std::min({slurm_bytes("SLURM_MEM_PER_NODE", 1), slurm_bytes("SLURM_MEM_PER_CPU", cpus)});
+}
+
 }  // namespace
 
 std::optional<std::int64_t> cgroup_memory(const std::filesystem::path& root) {
   std::int64_t smallest = kUnlimitedBytes;
   for (const std::filesystem::path& group : cgroup_folders("memory", root))
-    for (const char* name : {"memory.max", "memory.limit_in_bytes"})
+    for (const char* name : {"memory.max", "memory.high", "memory.limit_in_bytes"})
       if (std::int64_t limit = 0; std::ifstream(group / name) >> limit && limit > 0)
         smallest = std::min(smallest, limit);
   if (smallest == kUnlimitedBytes) return std::nullopt;
@@ -51,7 +81,7 @@ std::int64_t address_limit() {
 
 std::int64_t usable_memory() {
   const std::int64_t ram = std::int64_t{sysconf(_SC_PHYS_PAGES)} * sysconf(_SC_PAGESIZE);
-  return std::min({ram, cgroup_memory().value_or(ram), address_limit()});
+  return std::min({ram, cgroup_memory().value_or(ram), slurm_memory(), address_limit()});
 }
 
 void release_free_memory() { malloc_trim(0); }

@@ -7,8 +7,8 @@
 
 namespace consim::base {
 
-/// Returns the minimum of the machine's RAM, the cgroup's limit, as set by `docker run --memory`,
-/// Kubernetes or Slurm, and the limit on the address space (`ulimit -v`).
+/// Returns the minimum of the machine's RAM, the cgroup's limit, as set by `docker run --memory`
+/// or Kubernetes, the Slurm job's memory, and the limit on the address space (`ulimit -v`).
 std::int64_t usable_memory();
 
 /// Returns the limit on the address space, which mapped files count towards, or 2^62.

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "models/module_file.h"
 #include "models/quadratic.h"
+#include "run/memory.h"
 #include "scenarios/scenario.h"
 #include "sim/cluster/profiles.h"
 #include "sim/learning/custom_optimizer.h"
@@ -57,6 +58,16 @@ void keep_one_batch(models::NetworkLearnerConfig& config) {
   images.test_samples = 1;
   config.nodes = 1;
   config.validation_samples = 0;
+}
+
+// Returns the size of the data that the workload generates: images, or curvatures and minima.
+std::int64_t generated_bytes(const Scenario& scenario) {
+  if (const auto* quadratic = std::get_if<models::QuadraticConfig>(&scenario.workload))
+    return 8 * quadratic->dimension * (2 + (quadratic->heterogeneity > 0 ? clients(scenario) : 0));
+  const auto& workload = std::get<NetworkWorkload>(scenario.workload);
+  const auto* images = std::get_if<models::SyntheticImages>(&workload.dataset);
+  if (images == nullptr || needs_one_batch(scenario, workload)) return 0;
+  return (images->train_samples + images->test_samples) * images->pixels();
 }
 
 Task network_task(const Scenario& scenario, const NetworkWorkload& workload,
@@ -236,6 +247,7 @@ bool needs_learner(const Scenario& scenario) {
 Task make_task(const Scenario& scenario, const std::string& device,
                const MakeNetworkLearner& make_learner) {
   if (!needs_learner(scenario)) return {};
+  check_workload_memory(scenario, generated_bytes(scenario));
   try {
     if (const auto* quadratic = std::get_if<models::QuadraticConfig>(&scenario.workload))
       return quadratic_task(scenario, *quadratic, device);
@@ -243,6 +255,10 @@ Task make_task(const Scenario& scenario, const std::string& device,
                         make_learner);
   } catch (const base::InputError& error) {
     throw base::InputError(with_workload_keys(error.problems()));
+  } catch (const std::bad_alloc&) {
+    throw base::InputError({.key = "workload",
+                            .what = "not enough memory for its data and model",
+                            .allowed = "use a smaller one, or give this process more memory"});
   }
 }
 

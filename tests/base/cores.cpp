@@ -37,6 +37,8 @@ BOOST_AUTO_TEST_CASE(the_memory_limit_is_the_smallest_of_a_group_and_its_ancesto
                         {{"memory.max", "max\n"},
                          {"job/memory.max", "4000\n"},
                          {"job/step/memory.max", "8000\n"}}) == 4000);
+  BOOST_TEST(limit_with(cgroup_memory, "0::/job\n",
+                        {{"job/memory.max", "4000\n"}, {"job/memory.high", "3000\n"}}) == 3000);
   BOOST_TEST(limit_with(cgroup_memory, "5:memory:/docker/a1\n",
                         {{"memory/memory.limit_in_bytes", "6000000000\n"}}) == 6'000'000'000);
   BOOST_TEST(limit_with(cgroup_memory, "5:memory:/\n",
