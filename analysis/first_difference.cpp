@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "sim/results/metric_columns.h"
 #include "sim/results/schema.h"
 
 namespace consim::analysis {
@@ -43,20 +44,45 @@ void compare(std::string_view name, const std::vector<double>& a, const std::vec
   found.push_back({fmt::format("{}[{}]", name, x - a.begin()), text(x, a.end()), text(y, b.end())});
 }
 
-// Rows are matched on the first column: step, phase or node.
 template <class Row>
+void compare_columns(const Row& a, const Row& b, std::vector<Differing>& found) {
+  for (const results::Column<Row>& column : results::kColumns<Row>)
+    std::visit([&](auto member) { compare(column.name, a.*member, b.*member, found); },
+               column.member);
+}
+
+// Returns a function like compare_columns that matches metrics by name. A missing one is NaN.
+auto metric_comparison(const results::ResultFile& first, const results::ResultFile& second) {
+  std::vector<std::string> names = first.metrics;
+  for (const std::string& name : second.metrics)
+    if (!results::find_metric(first.metrics, name)) names.push_back(name);
+  const auto columns_in = [&](const results::ResultFile& file) {
+    auto columns = results::metric_columns(names, results::has_logged_metrics(first));
+    for (results::MetricColumn& one : columns)
+      one.index =
+          results::find_metric(file.metrics, names[one.index]).value_or(file.metrics.size());
+    return columns;
+  };
+  return
+      [left = columns_in(first), right = columns_in(second)](
+          const results::MetricRow& a, const results::MetricRow& b, std::vector<Differing>& found) {
+        for (std::size_t k = 0; k < left.size(); ++k)
+          compare(left[k].name, left[k].of(a), right[k].of(b), found);
+      };
+}
+
+// Rows are matched on the first column: step, phase or node. Rows of one step are matched in order.
+template <class Row, class Compare>
 void compare_tables(const std::vector<Row>& a, const std::vector<Row>& b,
-                    std::vector<FirstDifference>& all) {
+                    const Compare& compare_row, std::vector<FirstDifference>& all) {
   const results::Table<Row> table = results::table_of<Row>();
   const auto number = std::get<std::int64_t Row::*>(table.columns.front().member);
   FirstDifference found{std::string(table.group), 0, a.size(), b.size()};
+  auto other = b.begin();
   for (const Row& row : a) {
-    const auto other = std::ranges::lower_bound(b, row.*number, {}, number);
+    other = std::ranges::lower_bound(other, b.end(), row.*number, {}, number);
     if (other == b.end() || (*other).*number != row.*number) continue;
-    for (const results::Column<Row>& column : table.columns)
-      std::visit(
-          [&](auto member) { compare(column.name, row.*member, (*other).*member, found.columns); },
-          column.member);
+    compare_row(row, *other++, found.columns);
     if (!found.columns.empty()) {
       found.place = fmt::format("{} {}", table.columns.front().name, row.*number);
       break;
@@ -71,7 +97,12 @@ void compare_tables(const std::vector<Row>& a, const std::vector<Row>& b,
 std::vector<FirstDifference> first_differences(const results::ResultFile& first,
                                                const results::ResultFile& second) {
   std::vector<FirstDifference> all;
-  results::for_each_table([&](auto rows) { compare_tables(first.*rows, second.*rows, all); });
+  results::for_each_table([&]<class Row>(std::vector<Row> results::ResultFile::* rows) {
+    if constexpr (std::is_same_v<Row, results::MetricRow>)
+      compare_tables(first.*rows, second.*rows, metric_comparison(first, second), all);
+    else
+      compare_tables(first.*rows, second.*rows, compare_columns<Row>, all);
+  });
   return all;
 }
 

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "base/errors.h"
+#include "sim/results/metric_columns.h"
 #include "sim/results/schema.h"
 
 namespace consim::analysis {
@@ -158,10 +159,17 @@ std::optional<std::size_t> place_of(const std::string& which,
   return whole && place < parts.size() ? std::optional(place) : std::nullopt;
 }
 
-double part_of_row(const std::vector<double>& row, const std::string& which,
-                   const std::vector<std::string>& parts) {
-  if (const auto place = place_of(which, parts))
-    return *place < row.size() ? row[*place] : results::kNone;
+std::optional<std::size_t> place_in(const ResultFile& file, const Quantity& quantity) {
+  if (quantity.group == "metrics")
+    if (const auto place = results::find_metric(file.metrics, quantity.which)) return place;
+  return place_of(quantity.which, parts_of_rows(file, quantity));
+}
+
+double part_of_row(const std::vector<double>& row, const Quantity& quantity,
+                   std::optional<std::size_t> place) {
+  if (place) return *place < row.size() ? row[*place] : results::kNone;
+  if (quantity.group == "metrics") return results::kNone;  // "mean" may be another run's metric
+  const std::string& which = quantity.which;
   const auto* how = std::ranges::find(kReductions, which, &NamedReduction::name);
   const bool known =
       how != std::end(kReductions) && std::ranges::find(kAcross, which) != std::end(kAcross);
@@ -169,11 +177,11 @@ double part_of_row(const std::vector<double>& row, const std::string& which,
 }
 
 template <class Row>
-double number_in(const results::Column<Row>& column, const Row& row, const std::string& which,
-                 const std::vector<std::string>& parts) {
+double number_in(const results::Column<Row>& column, const Row& row, const Quantity& quantity,
+                 std::optional<std::size_t> place) {
   if (const auto* real = std::get_if<double Row::*>(&column.member)) return row.**real;
   if (const auto* wide = std::get_if<std::vector<double> Row::*>(&column.member))
-    return part_of_row(row.**wide, which, parts);
+    return part_of_row(row.**wide, quantity, place);
   const std::int64_t whole = row.*std::get<std::int64_t Row::*>(column.member);
   return whole == results::kNotCounted ? results::kNone : static_cast<double>(whole);
 }
@@ -227,6 +235,7 @@ Text split(std::string_view text) {
   parts.has_group = slash != std::string_view::npos;
   if (parts.has_group) parts.group = name.substr(0, slash);
   parts.column = parts.has_group ? name.substr(slash + 1) : name;
+  if (parts.column == "logged") parts.column = "test";  // a script's values are custom metrics
   return parts;
 }
 
@@ -240,7 +249,7 @@ Text split(std::string_view text) {
 
 // Parses a goal such as "test_accuracy>=80%". Returns nothing if there is no >= or <=.
 std::optional<Goal> parse_goal(std::string_view text) {
-  const std::size_t sign = text.find_first_of("<>");
+  const std::size_t sign = text.find_last_of("<>");
   if (sign == std::string_view::npos || text.substr(sign + 1, 1) != "=") return {};
   const std::string_view name = text.substr(0, sign), number = text.substr(sign + 2);
   double value = 0;
@@ -264,10 +273,21 @@ std::optional<Goal> parse_goal(std::string_view text) {
   return goal;
 }
 
+// Returns the position of the last "@" outside brackets, or npos.
+std::size_t budget_sign(std::string_view text) {
+  int depth = 0;
+  for (std::size_t i = text.size(); i-- > 0;) {
+    if (text[i] == '@' && depth <= 0) return i;
+    if (text[i] == ']') ++depth;
+    if (text[i] == '[') --depth;
+  }
+  return std::string_view::npos;
+}
+
 // Parses the budget and removes it from the end of `text`.
 std::optional<Budget> parse_budget(std::string_view& text) {
-  const std::size_t at = text.rfind('@');
-  if (at == std::string_view::npos || text.find(']', at) < text.find('[', at)) return {};
+  const std::size_t at = budget_sign(text);
+  if (at == std::string_view::npos) return {};
   const std::string_view budget = text.substr(at + 1),
                          whole = std::exchange(text, text.substr(0, at));
   if (const auto time = base::parse_duration(budget)) return *time;
@@ -305,8 +325,7 @@ std::vector<std::string> quantity_names() {
 Quantity parse_quantity(std::string_view text) {
   const std::string_view whole = text;
   const std::optional<Budget> within = parse_budget(text);
-  Text parts = split(text);
-  if (parts.column == "logged") parts.column = "test";  // a script's values are custom metrics
+  const Text parts = split(text);
   Quantity quantity{.group = {}, .column = std::string(parts.column), .within = within};
   const bool total_of_run = !parts.has_group && is_total(parts.column);
   bool wide = false;
@@ -352,7 +371,7 @@ std::vector<std::string> parts_of_rows(const ResultFile& file, const Quantity& q
 bool has_part(const ResultFile& file, const Quantity& quantity) {
   if (quantity.which.empty()) return true;
   const std::vector<std::string> parts = parts_of_rows(file, quantity);
-  return place_of(quantity.which, parts) ||
+  return place_in(file, quantity) ||
          (!parts.empty() && quantity.group != "metrics" &&
           std::ranges::find(kAcross, quantity.which) != std::end(kAcross));
 }
@@ -367,13 +386,13 @@ std::size_t rows_of(const ResultFile& file, const Quantity& quantity) {
 
 Course course_of(const ResultFile& file, const Quantity& quantity) {
   Course course;
-  const std::vector<std::string> parts = parts_of_rows(file, quantity);
+  const std::optional<std::size_t> place = place_in(file, quantity);
   for_each_table(file, [&](const auto& table, const auto& rows) {
     if (table.group != quantity.group) return;
     for (const auto& column : table.columns) {
       if (column.name != quantity.column) continue;
       for (const auto& row : rows) {
-        course.values.push_back(number_in(column, row, quantity.which, parts));
+        course.values.push_back(number_in(column, row, quantity, place));
         if constexpr (requires { row.step; }) course.steps.push_back(row.step);
       }
     }
@@ -413,9 +432,10 @@ std::string in_words(const Quantity& quantity, bool with_group) {
   std::string words = quantity.column;
   if (with_group && !quantity.group.empty()) words += fmt::format(" ({})", quantity.group);
   std::ranges::replace(words, '_', ' ');
-  if (!quantity.which.empty()) words += fmt::format(" ({})", quantity.which);
   if (const std::size_t bleu = words.find("bleu"); bleu != std::string::npos)
     words.replace(bleu, 4, "BLEU");
+  if (!quantity.which.empty()) words += fmt::format(" ({})", quantity.which);
+  if (!quantity.name.empty()) words = quantity.name;
   if (quantity.how == Reduction::kRow)
     words += fmt::format(" in {} {}", quantity.group == "phases" ? "phase" : "row", quantity.row);
   if (time != nullptr) words += " after " + base::to_string(*time);
@@ -429,7 +449,8 @@ std::string label(const Quantity& quantity, bool with_group) {
   if (is_fraction(quantity)) label += " [%]";
   const auto* goal = quantity.within ? std::get_if<Goal>(&*quantity.within) : nullptr;
   if (goal == nullptr) return label;
-  const Quantity reached{.group = goal->group, .column = goal->column, .which = goal->which};
+  const Quantity reached{
+      .group = goal->group, .column = goal->column, .which = goal->which, .name = goal->name};
   return fmt::format("{} until {} {} {:g}{}", label, in_words(reached, with_group),
                      goal->rises ? "≥" : "≤", shown_factor(reached) * goal->value,
                      is_fraction(reached) ? " %" : "");

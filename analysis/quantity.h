@@ -13,6 +13,10 @@
 // distance[max]:mean is the distance of the farthest node, averaged over evaluations. In
 // metrics, WHICH is the name of a custom metric: test[f1].
 //
+// Given the results, a custom or logged metric can also be written by its own name, whatever
+// characters that has, or as in Result.evaluations: f1, test_f1, val/loss:min, step@acc@1>=0.9. The
+// longest name that fits is used. A built-in name keeps its meaning if a result has a value for it.
+//
 // A BUDGET of simulated time or bytes, such as "60 s" or "2 GB", keeps only the rows up to that
 // point: test_accuracy@60s is the accuracy at the last evaluation in the first 60 seconds. BUDGET
 // can also be a target: simulated_time@test_accuracy>=80% is the time to that accuracy, and has no
@@ -47,6 +51,7 @@ struct Goal {
   bool rises = true;  ///< true: column >= value; false: column <= value
   double value = 0;
   std::string which = {};  ///< the name of a custom metric
+  std::string name = {};   ///< replaces `column` and `which` in labels
   bool operator==(const Goal&) const = default;
 };
 
@@ -60,6 +65,7 @@ struct Quantity {
   std::size_t row = 0;     ///< row index, for kRow
   std::string which = {};  ///< WHICH; empty for scalar columns
   std::optional<Budget> within = {};
+  std::string name = {};  ///< replaces `column` and `which` in labels
   bool operator==(const Quantity&) const = default;
 };
 
@@ -67,6 +73,15 @@ Quantity parse_quantity(std::string_view text);
 /// Returns all names that parse_quantity() accepts, without HOW and BUDGET.
 std::vector<std::string> quantity_names();
 std::vector<Quantity> parse_quantities(const std::vector<std::string>& texts);
+
+using ResultFiles = std::vector<const results::ResultFile*>;
+/// These overloads also accept the names of the results' custom and logged metrics.
+Quantity parse_quantity(std::string_view text, const ResultFiles& files);
+std::vector<Quantity> parse_quantities(const std::vector<std::string>& texts,
+                                       const ResultFiles& files);
+/// Returns the results' custom and logged metrics, each once: the value of the averaged model, or
+/// the mean over a script's ranks.
+std::vector<Quantity> metric_quantities(const ResultFiles& files);
 
 /// Returns the layer names or node indices that WHICH can select in this file. Empty if the file
 /// has none, and for scalar columns.

@@ -52,10 +52,19 @@ Json list(const std::vector<double>& values, double scale = 1) {
   return result;
 }
 
-// Adds the curves of one table, "steps" or "evaluations".
-void add_rows(const ReportSeries& series, const std::string& rows, Json& out) {
+// Returns the key of a quantity's curve in the page's data.
+std::string curve_key(const Quantity& value) {
+  return value.name.empty() ? value.column : "metrics/" + value.name;
+}
+
+// Adds the curves of one table: "steps", "evaluations" or "metrics".
+void add_rows(const ReportSeries& series, const std::string& rows,
+              const std::vector<Quantity>& metrics, Json& out) {
   std::vector<Quantity> quantities;
-  for (const char* axis : kAxes) quantities.push_back({.group = rows, .column = axis});
+  for (const char* axis : kAxes)
+    quantities.push_back({.group = rows == "steps" ? "steps" : "evaluations", .column = axis});
+  if (rows == "metrics") quantities.insert(quantities.end(), metrics.begin(), metrics.end());
+  if (rows == "metrics" && metrics.empty()) return;
   for (const Shown& shown : kShown)
     if (shown.rows == rows) quantities.push_back(quantity(shown));
   if (rows == "steps" && !out["values"].contains("train_loss"))  // as in a launched script
@@ -67,7 +76,7 @@ void add_rows(const ReportSeries& series, const std::string& rows, Json& out) {
     const auto& [mean, low, high] = means.columns[k];
     if (std::ranges::none_of(mean, [](double value) { return std::isfinite(value); })) continue;
     const double scale = shown_factor(quantities[k]);
-    Json& value = out["values"][quantities[k].column];
+    Json& value = out["values"][curve_key(quantities[k])];
     value["rows"] = rows;
     value["mean"] = list(mean, scale);
     if (low == high) continue;
@@ -78,7 +87,7 @@ void add_rows(const ReportSeries& series, const std::string& rows, Json& out) {
 }
 
 // Returns whether the metric changes during any series; otherwise it needs no figure.
-bool varies(const Json& data, const char* column) {
+bool varies(const Json& data, const std::string& column) {
   return std::ranges::any_of(data["series"], [&](const Json& series) {
     if (!series["values"].contains(column)) return false;
     const Json& mean = series["values"][column]["mean"];
@@ -173,14 +182,37 @@ Json table_of(const Report& report, const std::vector<Column>& columns) {
   return lines;
 }
 
+std::vector<Quantity> own_metrics(const Report& report) {
+  ResultFiles files;
+  for (const ReportSeries& series : report.series)
+    files.insert(files.end(), series.seeds.begin(), series.seeds.end());
+  return metric_quantities(files);
+}
+
+// Gives each of the user's metrics a column and, if it varies, a figure.
+void add_metrics(const std::vector<Quantity>& metrics, Json& data, std::vector<Column>& columns) {
+  for (const Quantity& metric : metrics) {
+    // The table merges columns with equal titles, and sorts those that are numbers.
+    std::string title = metric.name;
+    while (magnitude_of(title) || std::ranges::count(columns, title, &Column::title) > 0)
+      title += " (logged)";
+    columns.push_back({title, metric});
+    if (varies(data, curve_key(metric)))
+      data["figures"].push_back(
+          {{"name", curve_key(metric)}, {"title", title}, {"percent", false}});
+  }
+}
+
 Json data_of(const Report& report) {
   Json data{{"title", report.title}, {"notes", report.notes},   {"topologies", report.topologies},
             {"colours", kColours},   {"series", Json::array()}, {"figures", Json::array()}};
+  const std::vector<Quantity> metrics = own_metrics(report);
   std::size_t together = 1;
   for (const ReportSeries& series : report.series) {
     Json& one =
         data["series"].emplace_back(Json{{"label", series.label}, {"values", Json::object()}});
-    for (const char* rows : {"evaluations", "steps"}) add_rows(series, rows, one);
+    for (const char* rows : {"evaluations", "steps", "metrics"})
+      add_rows(series, rows, metrics, one);
     together = std::max(together, one["rows_a_point"].get<std::size_t>());
     add_times(series, one);
     add_generalization(series, one);
@@ -212,6 +244,7 @@ Json data_of(const Report& report) {
   }
   columns.push_back({"simulated seconds", time});
   columns.push_back({"bytes sent", sent});
+  add_metrics(metrics, data, columns);
   data["table"] = table_of(report, columns);
   if (together > 1)
     data["notes"].push_back(fmt::format(

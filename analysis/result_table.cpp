@@ -19,15 +19,17 @@ namespace consim::analysis {
 
 namespace {
 
-using Rows = std::map<std::int64_t, std::vector<double>>;  ///< step -> one value per quantity
+/// One value per quantity, by step and repetition: a script may log several rows in a step.
+using Rows = std::map<std::pair<std::int64_t, std::size_t>, std::vector<double>>;
 
 // Returns the rows for the steps at which every quantity was recorded.
 Rows rows_of(const results::ResultFile& file, const std::vector<Quantity>& quantities) {
   Rows rows;
   for (std::size_t k = 0; k < quantities.size(); ++k) {
     const Course course = course_of(file, quantities[k]);
-    for (std::size_t i = 0; i < course.steps.size(); ++i) {
-      std::vector<double>& row = rows[course.steps[i]];
+    for (std::size_t i = 0, first = 0; i < course.steps.size(); ++i) {
+      if (course.steps[i] != course.steps[first]) first = i;
+      std::vector<double>& row = rows[{course.steps[i], i - first}];
       if (row.size() == k) row.push_back(course.values[i]);
     }
   }

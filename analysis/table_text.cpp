@@ -8,6 +8,7 @@
 #include <limits>
 
 #include "analysis/aligned_text.h"
+#include "analysis/latex_text.h"
 #include "analysis/result_table.h"
 #include "analysis/svg.h"
 #include "base/check.h"
@@ -201,44 +202,6 @@ std::string markdown_escaped(std::string text) {
   for (std::size_t at = 0; (at = text.find_first_of("|<*`\\", at)) != std::string::npos; at += 2)
     text.insert(at, 1, '\\');
   return text;
-}
-
-// LaTeX's default fonts render < > | as other glyphs, and the math symbols work only in math mode.
-// After a row's \\, a "[" would start a spacing argument.
-std::string latex_escaped(const std::string& text) {
-  static constexpr std::pair<std::string_view, std::string_view> kSigns[] = {
-      {"\\", "\\textbackslash{}"},
-      {"~", "\\~{}"},
-      {"^", "\\^{}"},
-      {"<", "\\textless{}"},
-      {">", "\\textgreater{}"},
-      {"|", "\\textbar{}"},
-      {"[", "{[}"},
-      {"≤", "$\\leq$"},
-      {"≥", "$\\geq$"},
-      {"≠", "$\\neq$"},
-      {"±", "$\\pm$"},
-      {"×", "$\\times$"},
-      {"·", "$\\cdot$"},
-      {"−", "$-$"},
-      {"→", "$\\to$"},
-      {"∞", "$\\infty$"},
-      {"&", "\\&"},
-      {"%", "\\%"},
-      {"$", "\\$"},
-      {"#", "\\#"},
-      {"_", "\\_"},
-      {"{", "\\{"},
-      {"}", "\\}"}};
-  std::string escaped;
-  for (std::string_view rest = text; !rest.empty();) {
-    const auto sign =
-        std::ranges::find_if(kSigns, [&](const auto& one) { return rest.starts_with(one.first); });
-    const bool is_sign = sign != std::end(kSigns);
-    escaped += is_sign ? sign->second : rest.substr(0, 1);
-    rest.remove_prefix(is_sign ? sign->first.size() : 1);
-  }
-  return escaped;
 }
 
 // 9.9e-05 -> 9.9 \cdot 10^{-5}, 2 GB -> 2\,\mathrm{GB}

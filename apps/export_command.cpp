@@ -20,6 +20,7 @@
 #include "scenarios/load.h"
 #include "sim/record/joint_file.h"
 #include "sim/record/tensorboard_log.h"
+#include "sim/results/metric_columns.h"
 #include "sim/results/reader.h"
 
 namespace consim::apps {
@@ -211,7 +212,8 @@ void export_tensorboard(const ExportOptions& options) {
     make_folder(target.folder);
     require_no_log(target.folder, options.overwrite);
     record::TensorBoardLog log(target.folder, {.scenario = file.scenario});
-    log.append(file.steps, file.evaluations);
+    log.name_metrics(file.metrics, results::has_logged_metrics(file));
+    log.append(file.steps, file.evaluations, file.metric_rows);
     if (log.failed()) base::refuse_file(target.folder.string(), "can't be written to");
     print_line(target.folder.string());
   });

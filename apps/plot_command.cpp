@@ -43,6 +43,12 @@ bool is_key(const std::string& text, const std::vector<ComparedRun>& runs) {
   });
 }
 
+analysis::ResultFiles plotted_files(const std::vector<ComparedRun>& runs) {
+  analysis::ResultFiles files;
+  for (const ComparedRun& run : runs) files.push_back(&run.file);
+  return files;
+}
+
 Against against_of(const std::string& text, const std::vector<ComparedRun>& runs) {
   using enum analysis::Progress;
   const auto is_script = [](const ComparedRun& run) { return run.scenario.script.has_value(); };
@@ -53,7 +59,7 @@ Against against_of(const std::string& text, const std::vector<ComparedRun>& runs
   if (text == "bytes_sent") return kBytes;
   if (is_key(text, runs)) return analysis::KeyAxis{text};
   try {
-    return analysis::parse_quantity(text);
+    return analysis::parse_quantity(text, plotted_files(runs));
   } catch (const base::InputError& error) {
     reject_option("--against", fmt::format("found \"{}\"", text),
                   "epoch, step, simulated_time or bytes_sent; a scenario key, such as "
@@ -157,10 +163,11 @@ int run(const PlotOptions& options) {
   if (!options.script.empty() && !options.script.ends_with(".py"))
     reject_option("--script", fmt::format("found \"{}\"", options.script),
                   "a name that ends in .py");
-  std::vector<analysis::Quantity> values = analysis::parse_quantities(options.values);
   std::vector<ComparedRun> runs = read_runs(options.results, {"seed", options.columns});
   if (!options.columns.empty()) require_key("--columns", options.columns, runs);
   for (const std::string& key : options.by) require_key("--by", key, runs);
+  std::vector<analysis::Quantity> values =
+      analysis::parse_quantities(options.values, plotted_files(runs));
   if (values.empty())
     values = {
         analysis::parse_quantity(options.by_phase ? "generalization_gap" : default_metric(runs))};

@@ -77,7 +77,8 @@ std::string shown(const Quantity& quantity, double value) {
   return is_fraction(quantity) ? fmt::format("{:.2f}", 100 * value) : fmt::format("{:.4g}", value);
 }
 
-// Returns the run's main metric, its training loss and its consensus distance, where recorded.
+// Returns the run's main metric, its training loss, its consensus distance and the user's own
+// metrics, where recorded.
 std::vector<Quantity> watched_quantities(const results::ResultFile& file) {
   std::vector<Quantity> all;
   for (const char* name : analysis::kScores)
@@ -89,6 +90,8 @@ std::vector<Quantity> watched_quantities(const results::ResultFile& file) {
     if (!all.empty() && all.front().column == quantity.column) all.clear();  // prefer per-step rows
     all.push_back(quantity);
   }
+  for (const Quantity& metric : analysis::metric_quantities({&file}))
+    if (quantity_of(file, metric)) all.push_back(metric);
   return all;
 }
 
@@ -108,7 +111,8 @@ std::vector<Part> progress_parts(const RunSnapshot& snapshot) {
 }
 
 // Formats the detailed view of a single run.
-Lines lines_of_run(const RunSnapshot& snapshot, std::size_t columns) {
+Lines lines_of_run(const RunSnapshot& snapshot, const Room& room) {
+  const std::size_t columns = room.columns;
   const results::ResultFile& file = snapshot.file;
   Lines lines;
   if (const auto scenario = scenario_of(file))
@@ -123,9 +127,13 @@ Lines lines_of_run(const RunSnapshot& snapshot, std::size_t columns) {
   for (const Quantity& quantity : watched_quantities(file)) {
     const std::string value = shown(quantity, *quantity_of(file, quantity));
     lines.push_back(
-        fitted({{fmt::format("{:<20}{:>8}  ", label_of(quantity), value), 0},
+        fitted({{fmt::format("{:<19} {:>8}  ", label_of(quantity), value), 0},
                 {analysis::sparkline(course_of(file, quantity).values, kCurveColumns), 1}},
                columns));
+  }
+  if (room.rows > 0 && lines.size() > room.rows) {
+    lines[room.rows - 1] = fmt::format("and {} more", lines.size() - room.rows + 1);
+    lines.resize(room.rows);
   }
   return lines;
 }
@@ -187,7 +195,7 @@ class Watch {
   }
 
   Lines lines(const Room& room) const {
-    if (!is_folder_ && !runs_.empty()) return lines_of_run(runs_.begin()->second, room.columns);
+    if (!is_folder_ && !runs_.empty()) return lines_of_run(runs_.begin()->second, room);
     Lines lines;
     for (const auto& [path, run] : runs_)
       if (run.is_running() && lines.size() + 1 < room.rows)
@@ -276,7 +284,7 @@ int watch(const std::string& place) {
       runs.look();
     }
   }
-  print(runs.lines(room()));
+  print(runs.lines({room().columns, kWide.rows}));
   return kDone;
 }
 

@@ -106,8 +106,12 @@ void ScriptRun::append(std::int64_t step, const Logged& logged) {
       values.push_back(logged.contains(name) ? logged.at(name)[k] : results::kNone);
     return values;
   };
-  if (!names.empty())
-    writer().append(results::MetricRow{step, column(0), column(0), column(1), column(2)});
+  if (names.empty()) return;
+  const results::MetricRow row{step, column(0), column(0), column(1), column(2)};
+  writer().append(row);
+  if (!board_) return;
+  board_->name_metrics(names, true);
+  board_->append_metrics(row);
 }
 
 void ScriptRun::note(const std::string& text) {

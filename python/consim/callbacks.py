@@ -9,7 +9,7 @@ import pathlib
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Optional, Union
 
-from consim import _engine
+from consim import _engine, metric_names
 
 Row = Mapping[str, float]
 
@@ -80,7 +80,7 @@ class EarlyStopping(Callback):
     The result holds the last model, not the best one. The evaluation of the initial model doesn't count.
 
     Args:
-        metric: A column of `Result.evaluations`, such as "test_loss" or "test_f1".
+        metric: A column of `Result.evaluations`, such as "test_loss", or the name of a custom metric.
         patience: The number of consecutive evaluations without an improvement at which the run stops.
         mode: "min" or "max". It can be omitted for the built-in losses, perplexity, accuracies and BLEU.
         min_delta: The smallest change that counts as an improvement.
@@ -114,11 +114,12 @@ class EarlyStopping(Callback):
 
     def on_evaluation(self, row: Row) -> bool:
         """Returns whether the patience has run out."""
-        if self.metric not in row:
+        column = metric_names.column_of(self.metric, row)
+        if column not in row:
             raise _engine.InputError(f"EarlyStopping: found {self.metric!r}; expected one of {', '.join(row)}")
         if row["step"] == 0:
             return False
-        value = row[self.metric] if self.mode == "min" else -row[self.metric]
+        value = row[column] if self.mode == "min" else -row[column]
         improves = value < self._best - self.min_delta
         self._best, self._waited = (value, 0) if improves else (self._best, self._waited + 1)
         if self._waited >= self.patience and self._best == math.inf:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import html
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
+
+from consim import _engine
 
 if TYPE_CHECKING:
     import pandas
@@ -12,7 +14,9 @@ if TYPE_CHECKING:
 WIDTH, HEIGHT = 320, 120  # size of the curve in pixels
 
 
-def summary(status: str, attributes: Mapping[str, Any], evaluations: pandas.DataFrame) -> str:
+def summary(
+    status: str, attributes: Mapping[str, Any], evaluations: pandas.DataFrame, metrics: Sequence[str] = ()
+) -> str:
     rows = {"status": status}
     if attributes.get("reason"):
         rows["reason"] = attributes["reason"]
@@ -25,9 +29,11 @@ def summary(status: str, attributes: Mapping[str, Any], evaluations: pandas.Data
         label = score.replace("_", " ")
         rows[label] = f"{seen[score].iloc[-1]:.4g}"
         curve = _curve(seen.simulated_time.tolist(), seen[score].tolist(), label)
-    cells = "".join(
-        f"<tr><th>{html.escape(key)}</th><td>{html.escape(str(text))}</td></tr>" for key, text in rows.items()
-    )
+    lines = list(rows.items())
+    for name in metrics:
+        column = name if name in evaluations and name not in _engine.columns["evaluations"] else f"test_{name}"
+        lines += [(column, f"{value:.4g}") for value in evaluations[column].dropna().tail(1)]
+    cells = "".join(f"<tr><th>{html.escape(key)}</th><td>{html.escape(str(text))}</td></tr>" for key, text in lines)
     return f'<div style="display: flex; gap: 2em; align-items: center"><table>{cells}</table>{curve}</div>'
 
 

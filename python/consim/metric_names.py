@@ -1,9 +1,13 @@
-"""The spellings of custom metrics: the metric "f1" is `test_f1` in a DataFrame, and `test[f1]` in a file."""
+"""The spellings of custom metrics: the metric "f1" is `test_f1` in a DataFrame, and `test[f1]` in a file.
+
+sim/results/metric_columns.h has the same names for the engine.
+"""
 
 from __future__ import annotations
 
+import collections
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Container, Mapping, Sequence
 from typing import Any
 
 from consim import _engine
@@ -11,12 +15,45 @@ from consim import _engine
 # The columns of /metrics, and their names in `Result.evaluations`.
 COLUMNS = {"test": "test_{}", **{f"local_test_{how}": f"local_test_{{}}_{how}" for how in ("mean", "min", "max")}}
 LOGGED = {"test": "{}", "local_test_min": "{}_min", "local_test_max": "{}_max"}  # for the values of `consim.log`
+MAX_LENGTH = 250
+_TOTALS = ("steps_done", "simulated_seconds", "host_seconds", "seed")
+
+
+def check_text(name: Any, source: str) -> None:
+    """Raises InputError unless the name can be shown on one line, and can't be taken for an index."""
+    is_text = isinstance(name, str) and name.isprintable() and len(name) <= MAX_LENGTH
+    if not is_text or not name.strip() or name.isdecimal():
+        raise _engine.InputError(
+            f"{source}: found the name {name!r}; expected 1 to {MAX_LENGTH} printable characters, not only digits"
+        )
+
+
+def underscored(name: str) -> str:
+    """Returns the name under which earlier versions stored a logged value: `val_loss` for "val/loss"."""
+    return re.sub(r"[/. -]", "_", name)
+
+
+def aliases(names: Collection[str]) -> dict[str, str]:
+    """Maps the underscored spellings that are unambiguous to their names."""
+    counts = collections.Counter(map(underscored, names))
+    return {alias: name for name in names if (alias := underscored(name)) != name and counts[alias] == 1}
+
+
+def is_built_in(name: str) -> bool:
+    """Returns whether a table of results has a column of this name without any custom metrics."""
+    tables = ("evaluations", "steps", "phases", "nodes")
+    return name in _TOTALS or any(name in _engine.columns[table] for table in tables)
+
+
+def column_of(name: str, known: Container[str]) -> str:
+    """Returns the column of the evaluations that a metric's own name refers to, or else the name."""
+    spellings = [name] if is_built_in(name) else [name, f"test_{name}", underscored(name)]
+    return next((one for one in spellings if one in known and not is_built_in(one)), name)
 
 
 def check(name: Any) -> None:
-    """Raises InputError unless a metric can have this name."""
-    if not isinstance(name, str) or not re.fullmatch(r"[A-Za-z][A-Za-z0-9_]{0,39}", name):
-        raise _engine.InputError(f"metrics: found the name {name!r}; expected up to 40 letters, digits and underscores")
+    """Raises InputError unless a custom metric can have this name."""
+    check_text(name, "metrics")
     if f"test_{name}" in _engine.columns["evaluations"]:
         raise _engine.InputError(
             f'metrics: consim measures test_{name} itself; choose another name, such as "my_{name}"'
@@ -30,6 +67,9 @@ def columns(names: Sequence[str], values: Mapping[str, Any], forms: Mapping[str,
 
 
 def as_quantity(text: str, names: Sequence[str]) -> str:
-    """Respells the metrics in a quantity for the engine: "test_f1:max" becomes "test[f1]:max"."""
-    spellings = {form.format(name): f"{key}[{name}]" for name in names for key, form in COLUMNS.items()}
-    return re.sub(r"\w+", lambda word: spellings.get(word[0], word[0]), text)
+    """Respells custom metrics for a sweep that has no results yet: "f1:max" and "test_f1:max" become "test[f1]:max"."""
+    spellings = {name: f"test[{name}]" for name in names if not is_built_in(name)}
+    spellings.update({form.format(name): f"{key}[{name}]" for name in names for key, form in COLUMNS.items()})
+    spellings.update({one: one for one in spellings.values()})
+    longest_first = "|".join(map(re.escape, sorted(spellings, key=len, reverse=True)))
+    return re.sub(rf"(?:^|(?<=@))(?:{longest_first})(?=$|[:@<>])", lambda word: spellings.get(word[0], ""), text)

@@ -195,7 +195,7 @@ class Result:
 
     @property
     def metrics(self) -> list[str]:
-        """The names of the run's custom metrics."""
+        """The names of the run's custom or logged metrics."""
         return self._read(_metrics)
 
     def state_dict(self, node: int | None = None) -> dict[str, Tensor]:
@@ -244,7 +244,7 @@ class Result:
         """Plots a column of `evaluations` or `steps` with Matplotlib.
 
         Args:
-            y: The column to plot; by default the test accuracy, or the test loss if there is no accuracy.
+            y: A column or metric; by default the test accuracy, or the test loss if there is no accuracy.
             x: The column for the horizontal axis.
             ax: The axes to draw on; by default the current ones.
             **style: Arguments for `Axes.plot`, such as `label`.
@@ -262,6 +262,7 @@ class Result:
 
         table = self.evaluations
         column = y or ("test_accuracy" if table["test_accuracy"].notna().any() else "test_loss")
+        column, x = (metric_names.column_of(name, table) for name in (column, x))
         if y is None and not table[column].notna().any():  # a launched script needn't evaluate
             column = "train_loss"
         if column not in table or (not table[column].notna().any() and column in _engine.columns["steps"]):
@@ -271,15 +272,20 @@ class Result:
         ax = ax or matplotlib.pyplot.gca()
         seen = table[table[column].notna()]
         ax.plot(seen[x], seen[column], **style)
-        ax.set_xlabel(x.replace("_", " ") + (" [s]" if x == "simulated_time" else ""))
-        ax.set_ylabel(column.replace("_", " "))
+        ax.set_xlabel(_axis_label(x) + (" [s]" if x == "simulated_time" else ""))
+        ax.set_ylabel(_axis_label(column))
         return ax
 
     def __repr__(self) -> str:
         return f"<consim.Result {self.path}: {self.status}, {self.simulated_seconds:.4g} simulated seconds>"
 
     def _repr_html_(self) -> str:
-        return display.summary(self.status, self.attributes, self.evaluations)
+        return display.summary(self.status, self.attributes, self.evaluations, self.metrics)
+
+
+def _axis_label(column: str) -> str:
+    """Keeps the user's names as they are. Matplotlib would parse text between dollar signs as math."""
+    return column.replace("_", " ") if metric_names.is_built_in(column) else column.replace("$", r"\$")
 
 
 def _source(path: pathlib.Path) -> contextlib.AbstractContextManager[Any]:
@@ -311,7 +317,10 @@ def _columns(file: h5py.File, name: str) -> tuple[list[str], dict[str, Any]]:
     if name == "evaluations" and "metrics" in file:  # they are written first
         values = {key: file["metrics"][key][:rows].T for key in metric_names.COLUMNS}
         forms = metric_names.LOGGED if b"\n[script]\n" in file["scenario"][()] else metric_names.COLUMNS
-        columns.update(metric_names.columns(_metrics(file), values, forms))
+        own = metric_names.columns(_metrics(file), values, forms)
+        columns.update(own)
+        if forms is metric_names.LOGGED:
+            columns.update({key: own[one] for key, one in metric_names.aliases(own).items() if key not in columns})
     return tables, columns
 
 

@@ -63,10 +63,11 @@ std::vector<TriedValue> values_of(std::span<SweepPoint> points,
 double number_in(const results::ResultFile& file, const Quantity& quantity) {
   const std::optional<double> found = analysis::quantity_of(file, quantity);
   if (!found)
-    throw base::InputError({.file = file.summary.path.string(),
-                            .key = "tune",
-                            .what = "has no " + quantity.column,
-                            .allowed = "choose another metric with highest or lowest in [tune]"});
+    throw base::InputError(
+        {.file = file.summary.path.string(),
+         .key = "tune",
+         .what = "has no " + (quantity.group == "metrics" ? quantity.which : quantity.column),
+         .allowed = "choose another metric with highest or lowest in [tune]"});
   return *found;
 }
 

@@ -60,6 +60,22 @@ bool is_known_during_run(const analysis::Quantity& quantity) {
   return !has_goal && std::ranges::find(kWithSteps, quantity.group) != kWithSteps.end();
 }
 
+// The names that a script logs are known only once it has run.
+bool runs_script(const scenarios::Trials& trials) {
+  return !trials.points.empty() && trials.points.front().scenario.script.has_value();
+}
+
+analysis::Quantity ranked_quantity(const std::vector<PointReport>& points,
+                                   const scenarios::Trials& trials) {
+  if (!runs_script(trials)) return analysis::parse_quantity(trials.value);
+  for (const PointReport& point : points) {
+    if (point.state.status != RunStatus::kComplete) continue;
+    const auto file = results::read_result(point.file, results::Contents::kWithoutEvents);
+    return analysis::parse_quantity(trials.value, {&file});
+  }
+  return {};  // there is no trial to rank
+}
+
 bool is_entry(const Json& one) {
   return one.is_object() && one.contains("points") && one["points"].is_string() &&
          one.contains("at_border") && one["at_border"].is_array();
@@ -128,6 +144,7 @@ std::vector<std::string> Tuned::at_border() const {
 }
 
 void require_number(const scenarios::Trials& trials, const std::string& sweep) {
+  if (runs_script(trials) && !trials.halving.has_stages()) return;
   try {
     const analysis::Quantity quantity = analysis::parse_quantity(trials.value);
     if (trials.halving.has_stages() && !is_known_during_run(quantity))
@@ -147,7 +164,7 @@ void require_number(const scenarios::Trials& trials, const std::string& sweep) {
 
 std::vector<Tuned> best_values(const std::vector<PointReport>& points,
                                const scenarios::Trials& trials) {
-  const analysis::Quantity quantity = analysis::parse_quantity(trials.value);
+  const analysis::Quantity quantity = ranked_quantity(points, trials);
   std::vector<Tuned> all;
   for (std::size_t i = 0; i < points.size();) {
     const SweepPoint& first = trials.points[i];

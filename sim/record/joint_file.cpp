@@ -13,6 +13,7 @@
 #include "base/files.h"
 #include "sim/record/layout.h"
 #include "sim/results/file_access.h"
+#include "sim/results/metric_columns.h"
 #include "sim/results/schema.h"
 
 namespace consim::record {
@@ -113,9 +114,10 @@ void write_member(const JointTable& table, const Text& text, Value Row::* member
   attach_scale(column.id(), table.rows, 1);
 }
 
+// Writes a group with these columns, and returns it.
 template <class Row>
-void write_table(const Handle& file, const JointRuns& runs) {
-  const results::Table<Row> columns = results::table_of<Row>();
+JointTable write_table(const Handle& file, const JointRuns& runs,
+                       const results::Table<Row>& columns = results::table_of<Row>()) {
   JointTable table{runs.files};
   for (const ResultFile& one : runs.files)
     table.longest = std::max<hsize_t>(table.longest, rows_of<Row>(one).size());
@@ -124,7 +126,7 @@ void write_table(const Handle& file, const JointRuns& runs) {
                            count_up(runs.files.size()));
   for (const JointKey& key : runs.keys)
     attach_scale(write_key(table.group, key).id(), table.runs, 0);
-  if (table.longest == 0) return;
+  if (table.longest == 0) return table;
 
   const std::optional<std::vector<std::int64_t>> steps = common_steps<Row>(runs.files);
   table.rows = steps ? write_scale(table.group, {"step", "1", "logical steps done"}, *steps)
@@ -137,6 +139,55 @@ void write_table(const Handle& file, const JointRuns& runs) {
       write_member(table, text, *number, results::kNone);
     else if (const auto* whole = std::get_if<std::int64_t Row::*>(&column.member))
       write_member(table, text, *whole, results::kNotCounted);
+  }
+  return table;
+}
+
+// Returns one column of /metrics, by run, row and metric.
+std::vector<double> joint_metrics(const JointTable& table, const std::vector<std::string>& names,
+                                  std::vector<double> results::MetricRow::* member) {
+  std::vector<double> values(table.files.size() * table.longest * names.size(), results::kNone);
+  for (std::size_t run = 0; run < table.files.size(); ++run) {
+    const ResultFile& file = table.files[run];
+    const std::size_t rows = std::min(file.metric_rows.size(), file.evaluations.size());
+    for (std::size_t k = 0; k < names.size(); ++k) {
+      const auto index = results::find_metric(file.metrics, names[k]);
+      if (!index) continue;
+      const results::MetricColumn column{"", "", member, *index};
+      for (std::size_t row = 0; row < rows; ++row)
+        values[(run * table.longest + row) * names.size() + k] = column.of(file.metric_rows[row]);
+    }
+  }
+  return values;
+}
+
+// The names are values rather than names of datasets, in which "/" would start a group.
+void write_joint_metrics(const Handle& file, const JointRuns& runs) {
+  std::vector<std::string> names;
+  for (const ResultFile& one : runs.files)
+    for (const std::string& name : one.metrics)
+      if (std::ranges::count(names, name) == 0) names.push_back(name);
+  if (names.empty()) return;
+  auto steps = results::table_of<results::EvaluationRow>();
+  steps.group = "metrics";
+  steps.columns = steps.columns.first(1);
+  const JointTable table = write_table(file, runs, steps);
+  if (table.longest == 0) return;
+  const Handle metrics = write_scale(table.group, {"metric", "1", "number of the metric, from 0"},
+                                     count_up(names.size()));
+  attach_scale(
+      write_texts(table.group.id(), {"metric_name", "1", "name of the metric"}, names).id(),
+      metrics, 0);
+  for (const auto& column : results::kColumns<results::MetricRow>) {
+    const auto* member = std::get_if<std::vector<double> results::MetricRow::*>(&column.member);
+    if (member == nullptr) continue;
+    const Text text{column.name, column.units, column.description};
+    const Shape shape{file_type(0.0), {runs.files.size(), table.longest, names.size()}};
+    const Handle dataset = create_dataset(table.group.id(), text, shape);
+    write(dataset, text, memory_type(0.0), joint_metrics(table, names, *member).data());
+    attach_scale(dataset.id(), table.runs, 0);
+    attach_scale(dataset.id(), table.rows, 1);
+    attach_scale(dataset.id(), metrics, 2);
   }
 }
 
@@ -152,6 +203,7 @@ void write_joint_file(const fs::path& path, const JointRuns& runs) {
                       H5Fclose, "create the file");
     write_table<results::StepRow>(file, runs);
     write_table<results::EvaluationRow>(file, runs);
+    write_joint_metrics(file, runs);
     file.close("close the file");
   } catch (const results::Hdf5Error& error) {
     base::refuse_file(path.string(), error.what());

@@ -10,6 +10,9 @@
 // NaN, or with kNotCounted in integer columns. Each key becomes a column with one value per run,
 // which is numeric if all of its values are.
 //
+// Custom and logged metrics are in /metrics, which has the rows of /evaluations and a third
+// dimension `metric`. `metric_name` lists the metrics of all runs; a run that lacks one has NaN.
+//
 // The values are copied. HDF5's virtual datasets could refer to the runs' files instead, but would
 // silently return NaN once a file has been moved.
 //

@@ -12,6 +12,7 @@
 
 #include "base/errors.h"
 #include "base/hash.h"
+#include "sim/results/metric_columns.h"
 #include "sim/results/schema.h"
 
 namespace consim::record {
@@ -90,11 +91,18 @@ std::uint32_t masked_crc(std::string_view bytes) {
   return std::rotr(static_cast<std::uint32_t>(crc.checksum()), 15) + 0xa282ead8;
 }
 
-// Summarizes all measured values of a row.
+// A logged name is its own tag, unless it could collide with a built-in one.
+std::string tag_of(const std::string& metric, bool is_logged) {
+  if (!is_logged) return "evaluations/" + metric;
+  const std::string group = metric.substr(0, metric.find('/') + 1);
+  const bool is_taken = metric == "scenario" || group == "steps/" || group == "evaluations/";
+  return is_taken ? "logged/" + metric : metric;
+}
+
+// Returns an event with all measured values of a row, in addition to those in `summary`.
 template <class Row>
-Message event_of(const Row& row) {
+Message event_of(const Row& row, Message summary = {}) {
   const results::Table<Row> table = results::table_of<Row>();
-  Message summary;
   for (const results::Column<Row>& column : table.columns) {
     double value = results::kNone;
     if (const auto* number = std::get_if<double Row::*>(&column.member))
@@ -172,14 +180,31 @@ void TensorBoardLog::append(const results::StepRow& row) {
 }
 
 void TensorBoardLog::append(const results::EvaluationRow& row) {
-  write(event_of(row).bytes());
+  write(row);
   flush();
 }
 
+void TensorBoardLog::name_metrics(const std::vector<std::string>& names, bool are_logged) {
+  metric_names_ = names;
+  are_logged_ = are_logged;
+}
+
+void TensorBoardLog::write(const results::EvaluationRow& row) {
+  Message summary;
+  for (const results::MetricColumn& column : results::metric_columns(metric_names_, are_logged_))
+    if (const double value = column.of(metrics_); !std::isnan(value))
+      summary.part(kValue, scalar(tag_of(column.name, are_logged_), value));
+  metrics_ = {};
+  write(event_of(row, summary).bytes());
+}
+
 void TensorBoardLog::append(const std::vector<results::StepRow>& steps,
-                            const std::vector<results::EvaluationRow>& evaluations) {
-  results::in_run_order({steps, evaluations, {}, {}}, [this](const auto& row) {
-    if constexpr (requires { row.simulated_time; }) write(event_of(row).bytes());
+                            const std::vector<results::EvaluationRow>& evaluations,
+                            const std::vector<results::MetricRow>& metrics) {
+  results::in_run_order({steps, evaluations, {}, {}, metrics}, [this]<class Row>(const Row& row) {
+    if constexpr (std::is_same_v<Row, results::StepRow>) write(event_of(row).bytes());
+    if constexpr (std::is_same_v<Row, results::MetricRow>) append_metrics(row);
+    if constexpr (std::is_same_v<Row, results::EvaluationRow>) write(row);
   });
   flush();
 }

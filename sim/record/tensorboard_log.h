@@ -5,7 +5,8 @@
 //
 // Each column of /steps and /evaluations becomes a curve, such as `steps/train_loss`; numbers that
 // weren't measured are left out. TensorBoard's axis "step" shows logical steps, and its axis
-// "relative" simulated time: the wall time of an event is its simulated time.
+// "relative" simulated time: the wall time of an event is its simulated time. Custom metrics are
+// curves such as `evaluations/test_f1`, and the values of `consim.log` keep their own names.
 //
 // Each log is a new file that begins with its first step. TensorBoard discards the data of earlier
 // files from that step on, so a resumed run continues its curves. A new run removes the logs of
@@ -41,13 +42,19 @@ class TensorBoardLog final : public RowSink {
   /// Creates the log, and any missing folders.
   TensorBoardLog(const std::filesystem::path& folder, const Begin& begin);
 
+  /// Sets the names of the metrics in the following rows. `are_logged`: they come from a script.
+  void name_metrics(const std::vector<std::string>& names, bool are_logged);
+  /// Keeps the metrics for the evaluation that is appended next.
+  void append_metrics(const results::MetricRow& row) override { metrics_ = row; }
+
   using RowSink::append;
   void append(const results::StepRow& row) override;
   /// Appends an evaluation and flushes the file.
   void append(const results::EvaluationRow& row) override;
   /// Appends all rows of a result, in the order in which a run produces them.
   void append(const std::vector<results::StepRow>& steps,
-              const std::vector<results::EvaluationRow>& evaluations);
+              const std::vector<results::EvaluationRow>& evaluations,
+              const std::vector<results::MetricRow>& metrics = {});
   void flush() override;
   bool failed() const { return file_.fail(); }
 
@@ -55,7 +62,11 @@ class TensorBoardLog final : public RowSink {
   using Clock = std::chrono::steady_clock;
 
   void write(std::string_view event);
+  void write(const results::EvaluationRow& row);
 
+  std::vector<std::string> metric_names_;
+  bool are_logged_ = false;
+  results::MetricRow metrics_;
   std::ofstream file_;
   Clock::time_point flushed_ = Clock::now();
 };

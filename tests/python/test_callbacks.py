@@ -133,7 +133,7 @@ class Metrics(unittest.TestCase):
         for text, arguments in {
             "expected a dict": {"metrics": [auc]},
             "measures test_accuracy itself": {"metrics": {"accuracy": auc}},
-            "found the name 'top-1'": {"metrics": {"top-1": auc}},
+            "found the name ''": {"metrics": {"": auc}},
             r"returned shape \[2\]": {"metrics": {"means": lambda outputs, targets: outputs.mean(0)}},
             "step must return": {"metrics": METRICS, "loss": None, "step": lambda model, batch: model(batch[0]).mean()},
             "expected one of auc, f1": {"metrics": METRICS, "set": {"run.stop_when": {"metric": "f2", "at_most": 1}}},

@@ -56,7 +56,7 @@ def log(**values: SupportsFloat) -> None:
 
     Args:
         **values: Numbers or one-element tensors. Names such as `test_accuracy` (a fraction), `test_loss` and `epoch`
-            fill these columns of `Result.evaluations`, and other names add columns; "val/loss" becomes `val_loss`.
+            fill these columns of `Result.evaluations`, and other names, such as "val/loss" or "acc@1", add columns.
 
     Raises:
         InputError: A value isn't a number, or a name is reserved.

@@ -7,7 +7,6 @@ gossip or averaging after the update. Unless `Optimizer.step` is in use, a chang
 from __future__ import annotations
 
 import math
-import re
 import zlib
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -16,13 +15,13 @@ import torch
 from torch import Tensor, nn
 from torch.optim.optimizer import register_optimizer_step_post_hook, register_optimizer_step_pre_hook  # type: ignore[attr-defined]
 
-from consim import _engine
+from consim import _engine, metric_names
 from consim.launcher import sketch, torch_internals
 from consim.launcher.rank import Rank
 from consim.launcher.table import StepReport
 from consim.launcher.wire import Block
 
-RESERVED_NAMES = ("step", "simulated_time", "bytes_sent", "min", "max", "mean", "sum")
+RESERVED_NAMES = ("step", "simulated_time", "bytes_sent")
 
 
 class Steps:
@@ -183,7 +182,7 @@ class Steps:
 
     def log(self, values: Mapping[str, Any]) -> None:
         with self._rank.meter.paused():
-            numbers = {(key := re.sub(r"[/. -]", "_", name)): _number(key, value) for name, value in values.items()}
+            numbers = {name: _number(name, value) for name, value in values.items()}
         step = self._done + bool(self._losses)
         if numbers:
             self._rank.tell("log", None if step == 0 and self._rank.has_communicated else step, numbers)
@@ -209,14 +208,14 @@ def _leaves(roots: list[Tensor]) -> list[Tensor]:
 
 
 def _number(name: str, value: Any) -> float:
-    if name in RESERVED_NAMES:
+    metric_names.check_text(name, "consim.log")
+    column = metric_names.underscored(name)
+    if column in RESERVED_NAMES:
         raise _engine.InputError(f"consim.log: the name {name} is reserved; the step, time and traffic are automatic")
-    if not re.fullmatch(r"[A-Za-z][A-Za-z0-9_]{0,39}", name):
-        raise _engine.InputError(f"consim.log: found the name {name!r}; expected up to 40 letters, digits and _")
     try:
         number = float(value.detach() if isinstance(value, Tensor) else value)
     except (TypeError, ValueError, RuntimeError):
         raise _engine.InputError(f"consim.log: {name} is a {type(value).__name__}; expected one number") from None
-    if "accuracy" in name and name in _engine.columns["evaluations"] and number > 1:
+    if "accuracy" in name and column in _engine.columns["evaluations"] and number > 1:
         raise _engine.InputError(f"consim.log: {name} is {number}; expected a fraction, not a percentage")
     return number

@@ -6,13 +6,14 @@ Reports arrive in simulated order, so sums are reproducible.
 
 from __future__ import annotations
 
+import collections
 import dataclasses
 import math
 from typing import Any, NamedTuple
 
 import torch
 
-from consim import _engine
+from consim import _engine, metric_names
 from consim.launcher import sketch
 from consim.launcher.wire import Block, Failure
 
@@ -64,6 +65,7 @@ class Table:
         self._open: dict[int, _Step] = {}
         self._open_numbers = 0
         self._logged: dict[int, list[_Evaluation]] = {}  # by step
+        self._repeats: dict[int, collections.Counter[tuple[int, str]]] = {}  # values by step, then rank and name
         self._furthest = 0  # the last step that any rank has updated its parameters in
         self._names: set[str] = set()
         self._notes: set[str] = set()
@@ -124,15 +126,18 @@ class Table:
 
     def log(self, rank: int, step: int | None, values: dict[str, float], progress: dict[str, float]) -> None:
         """`step` is None for a server, which logs at the step of the fastest rank. A repeated name starts a row."""
+        for name in sorted(values.keys() - self._names):
+            if metric_names.is_built_in(name) and name not in _engine.columns["evaluations"]:
+                self.note(f"consim.log: {name} is also a built-in metric; in tables, yours is logged[{name}]")
         self._names.update(values)
         if len(self._names) > MAX_NAMES:
             raise Failure(f"consim.log: there are more than {MAX_NAMES} names")
         step = max(self._furthest, *self.steps) if step is None else step
         rows = self._logged.setdefault(step, [])
+        repeats = self._repeats.setdefault(step, collections.Counter())
         for name, value in values.items():
-            index = len(rows)
-            while index > 0 and rank not in rows[index - 1].values.get(name, ()):
-                index -= 1
+            index = repeats[rank, name]
+            repeats[rank, name] += 1
             if index == len(rows):
                 rows.append(_Evaluation({}, {}))
             rows[index].progress.update(progress)
@@ -178,9 +183,12 @@ class Table:
         self._release(row)
 
     def _write_evaluation(self, step: int) -> None:
+        del self._repeats[step]
         for progress, values in self._logged.pop(step):
             lists = {name: list(by_rank.values()) for name, by_rank in values.items()}
-            row = {name: _mean(lists.pop(name)) for name in _engine.columns["evaluations"] if name in lists}
+            built_in = _engine.columns["evaluations"]  # "test/loss" fills test_loss too
+            row = {key: _mean(lists[name]) for key, name in metric_names.aliases(lists).items() if key in built_in}
+            row.update({name: _mean(lists.pop(name)) for name in built_in if name in lists})
             gap = row.get("train_accuracy", math.nan) - row.get("test_accuracy", math.nan)
             others = {name: (_mean(ones), min(ones), max(ones)) for name, ones in lists.items()}
             self._run.append_evaluation({"generalization_gap": gap, **row, **progress, "step": step}, others)

@@ -1,0 +1,47 @@
+#include "sim/results/metric_columns.h"
+
+#include <algorithm>
+#include <set>
+
+namespace consim::results {
+
+bool has_logged_metrics(const ResultFile& file) {
+  return file.scenario.find("\n[script]\n") != std::string::npos;
+}
+
+std::vector<MetricColumn> metric_columns(const std::vector<std::string>& metrics, bool are_logged) {
+  std::vector<MetricColumn> columns;
+  std::set<std::string> taken;
+  const auto add = [&](const std::string& prefix, const std::string& suffix, auto member) {
+    for (std::size_t k = 0; k < metrics.size(); ++k) {
+      const std::string name = (are_logged ? "" : prefix + "_").append(metrics[k]).append(suffix);
+      if (taken.insert(name).second) columns.push_back({name, prefix + suffix, member, k});
+    }
+  };
+  add("test", "", &MetricRow::test);
+  if (!are_logged) add("local_test", "_mean", &MetricRow::local_test_mean);
+  add("local_test", "_min", &MetricRow::local_test_min);
+  add("local_test", "_max", &MetricRow::local_test_max);
+  return columns;
+}
+
+std::vector<MetricColumn> metric_columns(const ResultFile& file) {
+  return metric_columns(file.metrics, has_logged_metrics(file));
+}
+
+bool is_respelled(const std::string& one, const std::string& other) {
+  const auto former = [](char c) { return c == '/' || c == '.' || c == ' ' || c == '-' ? '_' : c; };
+  return std::ranges::equal(one, other, {}, former) || std::ranges::equal(other, one, {}, former);
+}
+
+std::optional<std::size_t> find_metric(const std::vector<std::string>& metrics,
+                                       const std::string& name) {
+  const auto matches = [&](const std::string& metric) { return is_respelled(metric, name); };
+  auto found = std::ranges::find(metrics, name);
+  if (found == metrics.end() && std::ranges::count_if(metrics, matches) == 1)
+    found = std::ranges::find_if(metrics, matches);
+  if (found == metrics.end()) return std::nullopt;
+  return static_cast<std::size_t>(found - metrics.begin());
+}
+
+}  // namespace consim::results
