@@ -68,12 +68,21 @@ std::string script_notes(const ResultFile& file) {
   return text;
 }
 
+std::string metric_lines(const ResultFile& file) {
+  std::string text;
+  for (const analysis::Quantity& metric : analysis::metric_quantities({&file}))
+    if (const auto value = quantity_of(file, metric))
+      text += fmt::format("{:<18} {:.6g}\n", base::printable(metric.name), *value);
+  return text;
+}
+
 std::string summary_text(const ResultFile& file, const Scenario& scenario) {
   run::RunSummary summary = run::summary_of(file, scenario, steps_planned(file, scenario));
   summary.nothing_to_do = false;  // `info` doesn't run anything
   summary.killed = analysis::outcome_of(file.summary) == "killed";
   const std::string others = base::printable(file.summary.attributes.continued_by);
   return fmt::format("run                {}\n", run_headline(file, scenario)) + describe(summary) +
+         metric_lines(file) +
          (others.empty() ? "" : fmt::format("continued by       {}\n", others)) +
          time_of_nodes(file.nodes) + traffic(file, summary.nodes) + script_notes(file);
 }
@@ -108,6 +117,11 @@ Json last_rows(const ResultFile& file) {
     const Json found = scores(row);
     for (const auto& [name, value] : found.items())
       object[name == "train_loss" ? "evaluated_train_loss" : name] = value;
+  }
+  for (const analysis::Quantity& metric : analysis::metric_quantities({&file})) {
+    const std::string name = base::printable(metric.name);
+    object[object.contains(name) ? "logged[" + name + "]" : name] =
+        number(quantity_of(file, metric).value_or(results::kNone));
   }
   return object;
 }

@@ -107,10 +107,12 @@ void check(const TableOptions& options, const std::vector<Quantity>& quantities)
 }
 
 int run(TableOptions options) {
-  std::vector<Quantity> quantities = analysis::parse_quantities(options.values);
-  check(options, quantities);
   std::vector<Run> runs =
       read_runs(options.results, {options.rows.empty() ? "name" : options.rows, options.columns});
+  analysis::ResultFiles files;
+  for (const Run& one : runs) files.push_back(&one.file);
+  std::vector<Quantity> quantities = analysis::parse_quantities(options.values, files);
+  check(options, quantities);
   if (options.rows.empty()) {
     label_runs(runs, {});
     for (Run& one : runs)
@@ -177,8 +179,8 @@ Command table_command(CLI::App& program) {
       "60s, 2GB or test_accuracy>=80%. Only rows up to that point count, so\n"
       "simulated_time@test_accuracy>=80% is the time to that accuracy. layers and\n"
       "node_evaluations have several values per row: select with COLUMN[WHICH], where WHICH is a\n"
-      "layer name, a layer or node index, or min, max, mean or sum. test[NAME] is a custom "
-      "metric.\n\n"
+      "layer name, a layer or node index, or min, max, mean or sum. A custom or logged metric\n"
+      "goes by its own name, as in val/loss:min.\n\n"
       "Example:\n"
       "  consim table results/ --rows name --value test_accuracy --value simulated_seconds");
   return {app, [options] { return run(*options); }};

@@ -119,6 +119,7 @@ class Run::Session final : public record::RowSink {
     if (branches_.is_waiting()) branches_.begin_with(rows, programs_);
     board_ = tensorboard_log(run_.scenario_, run_.options_.output, steps_before_);
     record::ResultHeader header = make_header();
+    if (board_) board_->name_metrics(header.metrics, false);
     const results::RootAttributes began = results::read_summary(run_.options_.output).attributes;
     header.attributes.consim_version = began.consim_version;
     header.attributes.git_revision = began.git_revision;
@@ -133,7 +134,7 @@ class Run::Session final : public record::RowSink {
     record_program(start.file, start.texts);
     open(std::move(lock));
     append_rows(*writer_, start.rows);
-    if (board_) board_->append(start.rows.steps, start.rows.evaluations);
+    if (board_) board_->append(start.rows.steps, start.rows.evaluations, start.rows.metrics);
     writer_->set_totals(progress.position.totals);
     branches_.begin_with(start.rows, programs_);
     if (watcher_ != nullptr) watcher_->on_start(start.rows.evaluations, start.rows.metrics);
@@ -180,6 +181,7 @@ class Run::Session final : public record::RowSink {
   void append_metrics(const results::MetricRow& row) override {
     branches_.append(row);
     writer_->append(row);
+    if (board_) board_->append_metrics(row);
     if (watcher_ != nullptr) watcher_->append_metrics(row);
   }
   std::string stop_request() override {
@@ -348,6 +350,7 @@ class Run::Session final : public record::RowSink {
     record::ResultHeader header = make_header();
     header.overwrite = run_.options_.overwrite || run_.options_.resume;
     board_ = tensorboard_log(run_.scenario_, run_.options_.output, 0);  // may throw
+    if (board_) board_->name_metrics(header.metrics, false);
     writer_.emplace(header, std::move(lock));
     std::error_code absent;
     fs::remove(extension_path(header.output), absent);

@@ -208,16 +208,12 @@ def table(
         if not inside:
             raise _engine.InputError(f"{one}: has no result file (*.h5)")
         paths += inside
-    metrics: list[str] = []
-    for path in paths:
-        with contextlib.suppress(Exception):  # the engine reports what is wrong with the file
-            metrics += Result(path).metrics
-    spelled = {metric_names.as_quantity(text, metrics): text for text in values or ["test_accuracy"]}
-    rows = _engine.compare([str(path) for path in paths], list(spelled))
+    wanted = list(dict.fromkeys(values or ["test_accuracy"]))
+    rows = _engine.compare([str(path) for path in paths], wanted)
     names = [path.stem for path in paths]
     if len(set(names)) < len(names):
         names = [f"{path.parent.name}/{path.stem}" for path in paths]
-    frame = pandas.DataFrame(rows, index=pandas.Index(names, name="run")).rename(columns=spelled)
+    frame = pandas.DataFrame(rows, index=pandas.Index(names, name="run"))
     for column in frame.columns:
         try:
             frame[column] = pandas.to_numeric(frame[column])
@@ -231,7 +227,7 @@ def table(
         warnings.warn(f"{len(early)} of {len(rows)} rows are from incomplete runs: {some}", stacklevel=2)
     if note := _engine.mixed_numerics([str(path) for path in paths]):
         warnings.warn(note, stacklevel=2)
-    return _over_seeds(frame, list(spelled.values())) if over_seeds else frame
+    return _over_seeds(frame, wanted) if over_seeds else frame
 
 
 def _over_seeds(frame: pandas.DataFrame, values: list[str]) -> pandas.DataFrame:

@@ -75,7 +75,6 @@ std::vector<std::string> differing_keys(const std::vector<std::string>& keys,
 
 /// Returns a dict per result: the keys in which the scenarios differ, then the requested values.
 nb::list compare(const std::vector<std::string>& paths, const std::vector<std::string>& values) {
-  const std::vector<analysis::Quantity> quantities = analysis::parse_quantities(values);
   std::vector<results::ResultFile> files;
   std::vector<scenarios::Scenario> all;
   std::vector<std::string> keys;
@@ -92,6 +91,9 @@ nb::list compare(const std::vector<std::string>& paths, const std::vector<std::s
         if (is_setting(key) && known.insert(key).second) keys.push_back(key);
     });
   problems.throw_if_any();
+  analysis::ResultFiles pointers;
+  for (const results::ResultFile& file : files) pointers.push_back(&file);
+  const std::vector<analysis::Quantity> quantities = analysis::parse_quantities(values, pointers);
   for (const analysis::Quantity& one : quantities)
     if (one.group == "metrics" &&
         std::ranges::none_of(files, [&](const auto& file) { return has_part(file, one); }))
