@@ -8,6 +8,7 @@
 #include <memory>
 #include <set>
 
+#include <functional>
 #include "apps/batch/run_batch.h"
 #include "apps/batch/shared_folder.h"
 #include "apps/command.h"
@@ -37,6 +38,20 @@ using run::RunStatus;
 using run::TunedBatch;
 using Points = std::vector<PointReport>;
 
+/// Prints each note once, although many runs have it and planning may have found it first.
+class NotePrinter {
+ public:
+  void of_plan(const std::string& note) { print_note(printed_.emplace_back("consim: " + note)); }
+  void of_run(const std::string& name, const std::string& note) {
+    const std::string ending = ": " + note;
+    if (std::ranges::none_of(printed_, [&](const auto& line) { return line.ends_with(ending); }))
+      of_plan(name + ending);
+  }
+
+ private:
+  std::vector<std::string> printed_;
+};
+
 struct BatchCommandOptions {
   std::string sweep;
   std::string folder;
@@ -47,6 +62,7 @@ struct BatchCommandOptions {
   bool json = false;
   std::vector<std::string> overrides;
   std::vector<std::string> only;
+  std::unique_ptr<NotePrinter> notes = std::make_unique<NotePrinter>();
 
   scenarios::SweepRequest request() const {
     return {.file = sweep, .directory = folder, .overrides = overrides, .only = only};
@@ -212,7 +228,7 @@ TunedBatch make_plan(const BatchCommandOptions& options) {
   run::BatchRequest request{.sweep = options.request()};
   request.existing.retry_failed = options.retry_failed;
   if (own_rank().number == 0)
-    request.note = [](const std::string& note) { print_note("consim: " + note); };
+    request.note = std::bind_front(&NotePrinter::of_plan, options.notes.get());
   return plan_tuned(std::move(sweep), std::move(request));
 }
 
@@ -237,6 +253,7 @@ BatchReport execute(Batch& batch, const BatchCommandOptions& options, const Shar
   const int share = std::max(1, (static_cast<int>(batch.to_run()) + batches - 1) / batches);
   how.jobs = std::min(options.jobs > 0 ? options.jobs : cores, share);
   how.cores = cores;
+  if (own_rank().number == 0) how.note = std::bind_front(&NotePrinter::of_run, options.notes.get());
   how.device = options.device;
   how.retry_failed = options.retry_failed;
   const BatchReport report = run_batch(batch, folder, how);

@@ -17,161 +17,14 @@
 #include "base/quantity.h"
 #include "run/batch/tuning.h"
 #include "run/numerics.h"
-#include "scenarios/control_references.h"
 #include "scenarios/key_docs.h"
 #include "scenarios/load.h"
-#include "sim/results/schema.h"
 
 namespace consim::apps {
 
 namespace {
 
 namespace fs = std::filesystem;
-
-constexpr const char* kTrials = "trials";  // the folder of a batch's trial runs
-
-// Returns a string of everything that determines a run's results.
-std::string identity(const ComparedRun& run) {
-  scenarios::Scenario scenario = run.scenario;
-  scenario.name = "run";
-  scenario.output = {};
-  return run.cell() + '\n' + run::calculations_of(run.file.summary.attributes) + '\n' +
-         scenarios::run_text(scenario);
-}
-
-bool has_ended(const ComparedRun& run) { return results::has_ended(run.file.summary.status); }
-
-bool has_more_progress(const ComparedRun& a, const ComparedRun& b) {
-  if (has_ended(a) != has_ended(b)) return has_ended(a);
-  return a.file.summary.totals.steps_done > b.file.summary.totals.steps_done;
-}
-
-bool same_results(const ComparedRun& a, const ComparedRun& b) {
-  const results::ResultSummary& first = a.file.summary;
-  const results::ResultSummary& second = b.file.summary;
-  return first.status == second.status && first.totals.steps_done == second.totals.steps_done &&
-         first.totals.trajectory_hash == second.totals.trajectory_hash;
-}
-
-base::Problem contradiction(const ComparedRun& kept, const ComparedRun& other) {
-  return {.file = other.file.summary.path.string(),
-          .what = fmt::format("the same run as {}, but with different results (trajectory hash "
-                              "{:016x} instead of {:016x})",
-                              kept.file.summary.path.string(),
-                              other.file.summary.totals.trajectory_hash,
-                              kept.file.summary.totals.trajectory_hash),
-          .allowed = "pass only one of them; other builds and machines may round differently"};
-}
-
-std::string note(const ComparedRun& kept, const ComparedRun& other) {
-  const fs::path& first = kept.file.summary.path;
-  const fs::path& second = other.file.summary.path;
-  std::error_code ignored;
-  if (fs::equivalent(first, second, ignored))
-    return fmt::format("{} is given twice: counted once", second.string());
-  if (!has_ended(other) && !same_results(kept, other))
-    return fmt::format("{} is the same run as {}, but {}: left out", second.string(),
-                       first.string(), analysis::outcome_of(other.file.summary));
-  return fmt::format("{} and {} are the same run: counted once", first.string(), second.string());
-}
-
-bool is_among(const fs::path& file, const std::vector<fs::path>& paths) {
-  return std::ranges::any_of(paths, [&](const fs::path& path) {
-    std::error_code absent;
-    return fs::equivalent(file, path, absent);
-  });
-}
-
-struct ResultFiles {
-  std::vector<fs::path> paths;
-  std::set<fs::path> in_folders = {};          ///< found in a folder, not named explicitly
-  std::vector<fs::path> further_folders = {};  ///< subfolders that contain results
-  std::size_t pilots = 0;                      ///< pilots skipped in folders
-  std::vector<std::string> without_run;        ///< skipped pilots whose main run has no result
-};
-
-bool has_results(const fs::path& folder) {
-  std::error_code closed;
-  return std::ranges::any_of(fs::directory_iterator(folder, closed),
-                             [](const auto& entry) { return entry.path().extension() == ".h5"; });
-}
-
-// Expands each folder into its result files, sorted by name. Pilot runs are excluded.
-ResultFiles result_files(const std::vector<std::string>& given) {
-  ResultFiles files;
-  std::vector<fs::path> pilots;
-  for (const std::string& one : given) {
-    if (!fs::is_directory(one)) {
-      files.paths.emplace_back(one);
-      continue;
-    }
-    std::vector<fs::path> inside;
-    const std::size_t pilots_before = pilots.size();
-    for (const fs::directory_entry& entry : fs::directory_iterator(one)) {
-      const fs::path& path = entry.path();
-      if (entry.is_directory()) {
-        if (path.filename() != kTrials && has_results(path)) files.further_folders.push_back(path);
-      } else if (path.extension() == ".h5") {
-        (scenarios::is_pilot_path(path) ? pilots : inside).push_back(path);
-      }
-    }
-    if (inside.empty())
-      throw base::InputError({.file = one,
-                              .what = pilots.size() > pilots_before
-                                          ? "has no result file (*.h5) except those of pilots"
-                                          : "has no result file (*.h5)"});
-    std::ranges::sort(inside);
-    files.in_folders.insert(inside.begin(), inside.end());
-    files.paths.insert(files.paths.end(), inside.begin(), inside.end());
-  }
-  std::ranges::sort(pilots);
-  for (const fs::path& pilot : pilots) {
-    if (is_among(pilot, files.paths)) continue;
-    ++files.pilots;
-    if (!scenarios::has_run(pilot)) files.without_run.push_back(pilot.filename().string());
-  }
-  return files;
-}
-
-std::string note_of_pilots(const ResultFiles& files) {
-  const std::size_t count = files.pilots, lost = files.without_run.size();
-  std::string text =
-      fmt::format("{} (*.pilot-K.h5) {} left out; to include pilots, name their files",
-                  count == 1 ? "1 pilot file" : fmt::format("{} pilot files", count),
-                  count == 1 ? "is" : "are");
-  if (lost > 0)
-    text += fmt::format("; {} no result of {} main run, such as {}",
-                        lost == 1 ? "one has" : fmt::format("{} have", lost),
-                        lost == 1 ? "its" : "their", files.without_run.front());
-  return text;
-}
-
-// Removes duplicate runs. Returns a note for each dropped file. O(runs · log(runs)).
-std::vector<std::string> drop_copies(std::vector<ComparedRun>& runs) {
-  std::map<std::string, std::vector<std::size_t>> copies;
-  for (std::size_t i = 0; i < runs.size(); ++i) copies[identity(runs[i])].push_back(i);
-  std::vector<std::size_t> kept_for(runs.size());
-  for (auto& [text, group] : copies) {
-    const std::size_t kept = *std::ranges::min_element(
-        group, [&](std::size_t a, std::size_t b) { return has_more_progress(runs[a], runs[b]); });
-    for (const std::size_t i : group) kept_for[i] = kept;
-  }
-  std::vector<std::string> notes;
-  std::vector<base::Problem> problems;
-  std::vector<ComparedRun> kept;
-  for (std::size_t i = 0; i < runs.size(); ++i) {
-    const ComparedRun& first = runs[kept_for[i]];
-    if (kept_for[i] == i) continue;
-    if (has_ended(runs[i]) && !same_results(first, runs[i]))
-      problems.push_back(contradiction(first, runs[i]));
-    notes.push_back(note(first, runs[i]));
-  }
-  if (!problems.empty()) throw base::InputError(std::move(problems));
-  for (std::size_t i = 0; i < runs.size(); ++i)
-    if (kept_for[i] == i) kept.push_back(std::move(runs[i]));
-  runs = std::move(kept);
-  return notes;
-}
 
 // Throws InputError if no result has the selected entry, such as a layer name.
 void require_part(const analysis::Quantity& quantity, const std::vector<ComparedRun>& runs) {
@@ -219,63 +72,19 @@ std::vector<std::string> tuned_values_at_border(const fs::path& folder) {
 
 }  // namespace
 
-std::vector<fs::path> result_paths(const std::vector<std::string>& given) {
-  return result_files(given).paths;
-}
-
-scenarios::FormerValues former_values(const std::vector<ComparedRun>& runs) {
-  scenarios::FormerValues former;
-  for (const ComparedRun& run : runs) former.add(run.scenario.former_values);
-  return former;
-}
-
-bool is_config_key(const std::string& key) {
-  return key != "seed" && key != "name" && !key.ends_with(".reference") &&
-         !key.starts_with("output.");
-}
-
 std::vector<ComparedRun> read_runs(const std::vector<std::string>& given,
                                    const ComparedKeys& keys) {
-  ResultFiles files = result_files(given);
-  std::vector<ComparedRun> runs;
-  std::vector<base::Problem> problems, left_out;
-  for (const fs::path& file : files.paths) {
-    try {
-      results::ResultFile result = results::read_result(file, results::Contents::kWithoutEvents);
-      scenarios::Scenario scenario =
-          scenarios::parse_scenario(result.scenario, {.file = file.string(), .directory = {}});
-      std::string row = scenarios::heading_of(scenario, keys.rows);
-      std::string column =
-          keys.columns.empty() ? "" : scenarios::heading_of(scenario, keys.columns);
-      runs.push_back({std::move(result), std::move(scenario), std::move(row), std::move(column)});
-    } catch (const base::InputError& error) {
-      std::vector<base::Problem>& all = files.in_folders.contains(file) ? left_out : problems;
-      all.insert(all.end(), error.problems().begin(), error.problems().end());
-    }
-  }
+  const auto note = [](const std::string& text) { print_note("consim: " + text); };
+  std::vector<ComparedRun> runs = run::read_compared(given, note);
   const scenarios::FormerValues former = former_values(runs);
   for (ComparedRun& run : runs) {
-    run.row = former.respelled(keys.rows, run.row);
-    run.column = former.respelled(keys.columns, run.column);
+    run.row = former.respelled(keys.rows, scenarios::heading_of(run.scenario, keys.rows));
+    if (!keys.columns.empty())
+      run.column =
+          former.respelled(keys.columns, scenarios::heading_of(run.scenario, keys.columns));
   }
-  if (runs.empty()) problems.insert(problems.end(), left_out.begin(), left_out.end());
-  if (!problems.empty()) throw base::InputError(std::move(problems));
-  for (const base::Problem& problem : left_out)
-    print_note("consim: left out: " + to_string(problem));
-  std::erase_if(files.further_folders, [&](const fs::path& folder) {
-    return std::ranges::any_of(given, [&](const auto& one) { return is_among(folder, {one}); });
-  });
-  if (!files.further_folders.empty())
-    print_note(
-        fmt::format("consim: results in subfolders are left out, such as {}; to include them, name "
-                    "the folders",
-                    files.further_folders.front().string()));
-  if (files.pilots > 0) print_note("consim: " + note_of_pilots(files));
-  for (const std::string& note : drop_copies(runs)) print_note("consim: " + note);
-  std::vector<const results::ResultSummary*> summaries;
-  for (const ComparedRun& run : runs) summaries.push_back(&run.file.summary);
-  if (const std::string note = run::mixed_numerics(summaries); !note.empty())
-    print_note("consim: " + note);
+  print_notes(drop_copies(runs));
+  if (const std::string mixed = numerics_note(runs); !mixed.empty()) note(mixed);
   return runs;
 }
 
@@ -417,19 +226,25 @@ std::vector<std::size_t> distinguishing_features(const FeatureTable& table, cons
   return features;
 }
 
-// Splits a name into features: "dsgd,family=ring" gives {"": "dsgd", "family": "ring"}.
+// Splits a name into features: "dsgd,family=ring" gives {"": "dsgd", "family": "ring"}. Any other
+// comma, as in "ring, tuned", is part of the text.
 std::map<std::string, std::string> parts_of_name(const std::string& name,
                                                  ValueFormatter format_value) {
   std::map<std::string, std::string> parts;
-  std::size_t begin = 0;
-  while (begin < name.size()) {
-    const std::size_t end = std::min(name.find(',', begin), name.size());
+  std::string key;
+  for (std::size_t begin = 0, end = 0; begin <= name.size(); begin = end + 1) {
+    end = std::min(name.find(',', begin), name.size());
     const std::string part = name.substr(begin, end - begin);
     const std::size_t equals = part.find('=');
-    const std::string key = part.substr(0, equals == std::string::npos ? 0 : equals);
-    parts[key] = key.empty() ? part : format_value(key, part.substr(equals + 1));
-    begin = end + 1;
+    if (equals > 0 && equals < part.find(' ') && !parts.contains(part.substr(0, equals))) {
+      key = part.substr(0, equals);
+      parts[key] = part.substr(equals + 1);
+    } else {
+      parts[key] += (begin > 0 ? "," : "") + part;
+    }
   }
+  for (auto& [its_key, text] : parts)
+    if (!its_key.empty()) text = format_value(its_key, text);
   return parts;
 }
 
@@ -509,7 +324,8 @@ std::string label_of_absence(const ComparedRun& run, const Texts& different_keys
       if (!key.starts_with("phase.")) return "no " + subject_of(key);
       return run.scenario.phase.empty() ? "no phases" : "fewer phases";
     }
-  return run.scenario.name.substr(0, run.scenario.name.find(','));
+  const std::string own = parts_of_name(run.scenario.name, with_key)[""];
+  return own.empty() ? run.scenario.name : own;
 }
 
 // Splits OLD=NEW. Both sides may contain "=", so split where the prefix names a row or column.

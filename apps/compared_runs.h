@@ -1,53 +1,29 @@
-// Loads the runs that a table or plot compares, and removes duplicates.
+// Labels the runs that a table or plot compares, and checks the options that refer to them.
 //
 //   std::vector<ComparedRun> runs = read_runs({"results/"}, {"name", "seed"});
-//
-// Two results with the same scenario and seed are the same run, regardless of path and name, unless
-// they were computed with different numerics. Of the duplicates in a cell, the complete (or
-// diverged) one is kept; if all were interrupted, the one with the most steps.
 #pragma once
 
-#include <filesystem>
 #include <string>
 #include <vector>
 
 #include "analysis/quantity.h"
 #include "apps/command.h"
-#include "scenarios/former_values.h"
-#include "scenarios/scenario.h"
-#include "sim/results/reader.h"
+#include "run/batch/compared_runs.h"
 
 namespace consim::apps {
+
+using run::ComparedRun;
+using run::is_config_key;
+using run::result_paths;
 
 struct ComparedKeys {
   std::string rows;
   std::string columns;  ///< empty: none
 };
 
-struct ComparedRun {
-  results::ResultFile file;
-  scenarios::Scenario scenario;
-  std::string row, column;  ///< values of the keys
-  bool at_border = false;   ///< a tuned value is at the edge of the search grid
-
-  /// Identifies the run's table cell.
-  std::string cell() const { return row + '\n' + column; }
-};
-
-/// Reads the given result files and, in name order, those in the given folders. Pilot runs and
-/// unreadable files in a folder are skipped with a note. Throws InputError with the problems of all
-/// named files, for a folder without results, and if two finished results of the same run differ.
+/// Reads the runs (run/batch/compared_runs.h), assigns them to cells by the values of `keys`, drops
+/// duplicates, and prints the notes.
 std::vector<ComparedRun> read_runs(const std::vector<std::string>& given, const ComparedKeys& keys);
-
-/// Returns the renamed values that tables of these runs show in their former spelling.
-scenarios::FormerValues former_values(const std::vector<ComparedRun>& runs);
-
-/// Returns whether the key distinguishes configurations. The seed, the name, references and output
-/// keys don't.
-bool is_config_key(const std::string& key);
-
-/// Returns the given result files and those in the given folders, except the folders' pilot runs.
-std::vector<std::filesystem::path> result_paths(const std::vector<std::string>& given);
 
 /// Marks runs whose tuned value is at the edge of the search grid, according to the tuning record
 /// in their folder (run/batch/tuning.h). Returns whether any run was marked.

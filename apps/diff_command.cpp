@@ -9,6 +9,7 @@
 #include "apps/print.h"
 #include "apps/run_summary.h"
 #include "base/printable.h"
+#include "run/batch/compared_runs.h"
 #include "run/numerics.h"
 #include "scenarios/load.h"
 
@@ -26,8 +27,22 @@ void print_aligned(std::vector<Cells> lines) {
   print_text(aligned(lines, analysis::Side::kLeft));
 }
 
+// Between two results, files that have only moved are no difference.
+std::vector<scenarios::Difference> differences_of(const std::string& first,
+                                                  const std::string& second) {
+  if (is_result_file(first) && is_result_file(second)) {
+    const auto runs =
+        run::read_compared({first, second}, [](const std::string& note) { print_notes({note}); });
+    return differences(runs.at(0).scenario, runs.at(1).scenario);
+  }
+  const auto read = [](const std::string& file) {
+    return is_result_file(file) ? described_in(file) : load_any(file, {});
+  };
+  return differences(read(first), read(second));
+}
+
 void compare_scenarios(const std::string& first, const std::string& second) {
-  const auto all = scenarios::differences(load_any(first, {}), load_any(second, {}));
+  const auto all = differences_of(first, second);
   if (all.empty()) {
     print_line("The scenarios are the same.");
     return;

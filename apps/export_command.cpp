@@ -15,8 +15,10 @@
 #include "apps/run_summary.h"
 #include "apps/write_file.h"
 #include "base/errors.h"
+#include "base/files.h"
 #include "models/files/npy_file.h"
 #include "models/module_file.h"
+#include "run/stored_run.h"
 #include "scenarios/load.h"
 #include "sim/record/joint_file.h"
 #include "sim/record/tensorboard_log.h"
@@ -42,14 +44,26 @@ Value input(const results::StoredModel& model, const char* name) {
   return value == nullptr ? Value{} : *value;
 }
 
+// A result has the weights of a TorchScript model, but not its code.
+void read_module(const std::string& result, models::TorchScript& module) {
+  constexpr std::size_t kMaxBytes = std::size_t{1} << 34;
+  if (!fs::exists(module.file))
+    module.file = run::StoredRun(results::read_description(result)).moved(module.file);
+  print_note(fmt::format("consim: this export runs code: the TorchScript model {}", module.file));
+  module.content =
+      std::make_shared<const std::string>(base::read_text_file(module.file, kMaxBytes));
+}
+
 void write_script(const ExportOptions& options, const results::StoredModel& model) {
   const std::string& result = options.results.front();
-  const scenarios::Scenario scenario = load_any(result, {});
-  const auto* workload = std::get_if<scenarios::NetworkWorkload>(&scenario.workload);
+  scenarios::Scenario scenario = described_in(result);
+  auto* workload = std::get_if<scenarios::NetworkWorkload>(&scenario.workload);
   if (workload == nullptr)
     throw base::InputError({.file = result,
                             .what = "has no neural network, only a parameter vector",
                             .allowed = "export it as NAME.npz"});
+  if (auto* module = std::get_if<models::TorchScript>(&workload->model))
+    read_module(result, *module);
   const auto sizes = input<std::vector<double>>(model, "input_shape");
   models::DataShape shape;
   shape.input.assign(sizes.begin(), sizes.end());

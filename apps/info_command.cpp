@@ -4,7 +4,6 @@
 #include <filesystem>
 #include <memory>
 #include <optional>
-#include <sstream>
 #include <utility>
 #include <vector>
 
@@ -60,10 +59,9 @@ std::string traffic(const ResultFile& file, int nodes) {
                      analysis::bytes_text(sent / nodes));
 }
 
-std::string script_notes(const ResultFile& file) {
-  std::istringstream notes(file.summary.attributes.script_notes);
+std::string notes_text(const ResultFile& file) {
   std::string text;
-  for (std::string note; std::getline(notes, note);)
+  for (const std::string& note : file.notes)
     text += fmt::format("note               {}\n", base::printable(note));
   return text;
 }
@@ -84,7 +82,7 @@ std::string summary_text(const ResultFile& file, const Scenario& scenario) {
   return fmt::format("run                {}\n", run_headline(file, scenario)) + describe(summary) +
          metric_lines(file) +
          (others.empty() ? "" : fmt::format("continued by       {}\n", others)) +
-         time_of_nodes(file.nodes) + traffic(file, summary.nodes) + script_notes(file);
+         time_of_nodes(file.nodes) + traffic(file, summary.nodes) + notes_text(file);
 }
 
 struct AttributeJson {
@@ -228,9 +226,10 @@ Command info_command(CLI::App& program) {
             }
             if (!options->json) {
               print_values(object);
-              print_text(describe(phases));
+              print_text(describe(phases) + notes_text(file));
               return int{kDone};
             }
+            object["notes"] = file.notes;
             object["phases"] = to_json(phases);
             print_json(object);
             return int{kDone};

@@ -3,6 +3,10 @@
 #include <algorithm>
 #include <memory>
 
+#include <fmt/ranges.h>
+#include <map>
+#include <optional>
+#include <set>
 #include "analysis/report.h"
 #include "analysis/topology_picture.h"
 #include "apps/command.h"
@@ -17,28 +21,79 @@ namespace {
 constexpr std::size_t kMaxTopologies = 4;
 constexpr int kMaxNodes = 256;  ///< keeps the eigendecomposition fast
 
+// Rebuilds a fixed topology from a result's edges and weights. Returns nothing if they don't fit.
+std::optional<topologies::Topology> recorded_topology(topologies::TopologySpec spec,
+                                                      const results::TopologyRecord& record) {
+  using namespace topologies;
+  const int count = nodes(spec);
+  const auto is_node = [&](std::int64_t node) { return 0 <= node && node < count; };
+  const auto has = [&](const results::Attribute& one) {
+    return std::ranges::count(record.attributes, one) > 0;
+  };
+  if (!has({"period", std::int64_t{1}}) || !std::ranges::all_of(record.row, is_node) ||
+      !std::ranges::all_of(record.column, is_node))
+    return std::nullopt;
+  std::vector<Edge> edges;
+  for (const auto& [from, to] : record.edges) {
+    if (!is_node(from) || !is_node(to) || from == to) return std::nullopt;
+    edges.push_back({static_cast<int>(from), static_cast<int>(to)});
+  }
+  std::vector<std::int64_t> starts;
+  for (int row = 0; row <= count; ++row)
+    starts.push_back(std::ranges::count_if(record.row, [&](auto other) { return other < row; }));
+  std::vector<MixingWeight> weights;
+  for (std::size_t k = 0; k < record.weight.size(); ++k)
+    weights.push_back({static_cast<int>(record.column[k]), record.weight[k]});
+  return Topology{
+      std::move(spec),
+      has({"directed", true}) ? Graph::directed(count, edges) : Graph::undirected(count, edges),
+      MixingSequence(MixingMatrix(std::move(starts), std::move(weights)))};
+}
+
+// Of the topologies that come from files, a result has recorded only that of its first phase.
+std::optional<topologies::Topology> topology_in(const ComparedRun& run,
+                                                const topologies::TopologySpec& spec) {
+  if (files_of(spec).empty()) return topologies::make_topology(spec);
+  const scenarios::Scenario& scenario = run.scenario;
+  const auto own = scenario.phase.empty() ? std::nullopt : scenario.phase.front().topology;
+  if (spec != own.value_or(scenario.topology)) return std::nullopt;
+  return recorded_topology(spec, run.file.topology);
+}
+
 // Draws each distinct topology of the runs and their phases, skipping large ones.
-std::vector<std::string> topologies_of(const std::vector<ComparedRun>& runs) {
+void draw_topologies(const std::vector<ComparedRun>& runs, analysis::Report& report) {
   std::vector<topologies::TopologySpec> specs;
-  const auto add = [&](const topologies::TopologySpec& spec) {
-    if (std::ranges::find(specs, spec) == specs.end()) specs.push_back(spec);
+  const auto draw = [&](const ComparedRun& run, const topologies::TopologySpec& spec) {
+    if (std::ranges::count(specs, spec) > 0 || report.topologies.size() == kMaxTopologies ||
+        topologies::nodes(spec) > kMaxNodes)
+      return;
+    specs.push_back(spec);
+    const std::optional<topologies::Topology> topology = topology_in(run, spec);
+    if (!topology)
+      report.notes.push_back(
+          fmt::format("The topology {} isn't drawn, since that needs its files.", to_string(spec)));
+    if (!topology || topology->graph.edges() > analysis::kMaxDrawnEdges) return;
+    topologies::AnalyzeOptions options;
+    options.eigenvalues = topology->mixing.fixed();
+    report.topologies.push_back(
+        analysis::draw({*topology, topologies::analyze(*topology, options), {}}));
   };
   for (const ComparedRun& run : runs) {
-    if (!run.scenario.script) add(run.scenario.topology);
+    if (!run.scenario.script) draw(run, run.scenario.topology);
     for (const scenarios::Phase& phase : run.scenario.phase)
-      if (phase.topology) add(*phase.topology);
+      if (phase.topology) draw(run, *phase.topology);
   }
-  std::vector<std::string> drawings;
-  for (const topologies::TopologySpec& spec : specs) {
-    if (drawings.size() == kMaxTopologies) break;
-    if (topologies::nodes(spec) > kMaxNodes) continue;
-    const topologies::Topology topology = topologies::make_topology(spec);
-    if (topology.graph.edges() > analysis::kMaxDrawnEdges) continue;
-    topologies::AnalyzeOptions options;
-    options.eigenvalues = topology.mixing.fixed();
-    drawings.push_back(analysis::draw({topology, topologies::analyze(topology, options), {}}));
-  }
-  return drawings;
+}
+
+// Lists each stored note once, with the labels of its runs unless all series have it.
+void add_stored_notes(const std::vector<ComparedRun>& runs, analysis::Report& report) {
+  std::map<std::string, std::set<std::string>> labels;
+  for (const ComparedRun& run : runs)
+    for (const std::string& note : run.file.notes) labels[note].insert(run.row);
+  for (const auto& [note, some] : labels)
+    report.notes.push_back(some.size() == report.series.size()
+                               ? note
+                               : fmt::format("{} ({})", note, fmt::join(some, "; ")));
 }
 
 std::string title_of(const std::vector<ComparedRun>& runs) {
@@ -62,11 +117,8 @@ analysis::Report report_of(const std::vector<ComparedRun>& runs) {
   const auto open = std::ranges::count_if(
       runs, [](const auto& run) { return analysis::outcome_of(run.file.summary) != ""; });
   if (open > 0) report.notes.push_back(fmt::format("{} of the runs are not complete.", open));
-  for (const ComparedRun& run : runs)
-    if (const std::string& notes = run.file.summary.attributes.script_notes;
-        !notes.empty() && std::ranges::count(report.notes, notes) == 0)
-      report.notes.push_back(notes);
-  report.topologies = topologies_of(runs);
+  add_stored_notes(runs, report);
+  draw_topologies(runs, report);
   return report;
 }
 

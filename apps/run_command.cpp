@@ -17,14 +17,16 @@
 #include "apps/run_summary.h"
 #include "base/cores.h"
 #include "base/errors.h"
+#include "base/files.h"
 #include "base/stop_request.h"
-#include "models/files/data_files.h"
 #include "models/module_file.h"
 #include "run/ending.h"
 #include "run/execute.h"
+#include "run/run_notes.h"
 #include "run/script.h"
 #include "run/with_pilots.h"
 #include "scenarios/control_references.h"
+#include "scenarios/load.h"
 #include "sim/record/checkpoint_file.h"
 #include "sim/results/schema.h"
 
@@ -94,18 +96,7 @@ void declare(CLI::App& app, RunCommandOptions& options) {
 }
 
 void note(const RunCommandOptions& options, const std::string& text) {
-  if (!options.quiet) print_note("consim: " + text);
-}
-
-// Warns if the data comes from a fallback location, where it may not be what the user expects.
-void note_data(const RunCommandOptions& options, const run::Assembly& parts) {
-  const auto wanted = models::chosen_data_place();
-  const std::string used = parts.machine.data_dir.value_or("");
-  if (!wanted || used.starts_with(wanted->string())) return;
-  const auto user = models::user_data_place();
-  if (used.starts_with(models::DataFiles::kSystemPlace) ||
-      (user && used.starts_with(user->string())))
-    note(options, fmt::format("using the data in {}; $CONSIM_DATA is set, but not used", used));
+  if (!options.quiet && !text.empty()) print_note("consim: " + text);
 }
 
 void note_gpu(const RunCommandOptions& options, const run::Assembly& parts) {
@@ -148,7 +139,7 @@ run::RunSummary execute_one(const scenarios::Scenario& scenario, const run::RunO
   if (scenario.script) return launch(scenario, run_options, options);
   run::Run run(scenario, run_options);
   for (const std::string& one : notes_on(scenario, run.parts())) note(options, one);
-  note_data(options, run.parts());
+  note(options, run::data_place_note(run.parts()));
   note_gpu(options, run.parts());
   const std::int64_t steps = run.parts().plan.steps;
   if (options.batch_parent != 0) {
@@ -181,6 +172,14 @@ void report_pilot_end(const run::Outcome& outcome) {
                          results::to_string(outcome.summary.status), outcome.summary.reason));
 }
 
+// A batch generates its runs' scenarios, which may exceed the size limit of a hand-written file.
+scenarios::Scenario scenario_to_run(const RunCommandOptions& options) {
+  if (options.batch_parent == 0)
+    return load_runnable(options.scenario, options.overrides, options.output, options.quiet);
+  return scenarios::parse_scenario(base::read_text_file(options.scenario, kMaxGeneratedBytes),
+                                   {.file = options.scenario}, options.overrides);
+}
+
 void require_pauses(const scenarios::Scenario& scenario, const RunCommandOptions& options) {
   if (options.until < 1 && !scenario.run.has_evaluation_interval())
     reject_option("--until", "the run is evaluated only at its end, if at all",
@@ -211,8 +210,7 @@ int run_scenario(RunCommandOptions options) {
   if (options.batch_parent != 0) follow_parent(options.batch_parent, SIGTERM);
   if (options.resume && options.output.empty() && is_result_file(options.scenario))
     options.output = options.scenario;
-  const scenarios::Scenario scenario =
-      load_runnable(options.scenario, options.overrides, options.output, options.quiet);
+  const scenarios::Scenario scenario = scenario_to_run(options);
   require_pauses(scenario, options);
   run::RunOptions run_options{.output = run::output_path(scenario, options.output),
                               .threads = options.threads,
@@ -233,6 +231,7 @@ int run_scenario(RunCommandOptions options) {
   try {
     outcome = execute(scenario, run_options, options);
   } catch (const base::InputError& error) {
+    if (options.batch_parent != 0) throw;
     throw base::InputError(
         located_in_scenario(error.problems(), options.scenario, options.overrides));
   }
@@ -243,7 +242,7 @@ int run_scenario(RunCommandOptions options) {
     print_text(describe(summary));
   else if (!outcome.pilot && !summary.reason.empty())
     print_note(fmt::format("consim: {}: {}", results::to_string(summary.status), summary.reason));
-  if (summary.lost_curves) print_note("consim: the TensorBoard log couldn't be written completely");
+  if (summary.lost_curves) print_notes({run::kLostCurves});
   if (outcome.pilot && summary.status != results::Status::kInterrupted) report_pilot_end(outcome);
   if (std::filesystem::exists(record::checkpoint_path(summary.output)))
     note(options, resume_advice(outcome, options));

@@ -9,6 +9,8 @@
 #include "apps/progress.h"
 #include "base/errors.h"
 #include "base/printable.h"
+#include "run/input_files.h"
+#include "run/stored_run.h"
 #include "scenarios/load.h"
 #include "sim/results/file_access.h"
 #include "sim/results/reader.h"
@@ -147,7 +149,26 @@ scenarios::Scenario load_text(const std::string& file, const std::vector<std::st
   }
 }
 
+// The notice comes first and ignores --quiet, since parsing already loads a library.
+scenarios::Scenario load_stored(const std::string& file, const std::vector<std::string>& overrides,
+                                std::vector<std::string>& notes) {
+  const results::ResultFile result = results::read_result(file, results::Contents::kWithoutEvents);
+  const std::string text = run::runnable_text(result);
+  for (const std::string& code : code_in(scenarios::stored_scenario(text, file)))
+    print_note(fmt::format("consim: the scenario in {} runs code: {}", file, code));
+  scenarios::Scenario scenario = scenarios::parse_scenario(text, {.file = file}, overrides, &notes);
+  if (text != result.scenario) notes.push_back("using the files that have moved with " + file);
+  if (overrides.empty())
+    for (const auto& one : run::changed_inputs(result.summary.attributes.input_files, scenario))
+      notes.push_back(fmt::format("{}: {} has read {}", one.key, file, one.first));
+  return scenario;
+}
+
 }  // namespace
+
+scenarios::Scenario described_in(const std::string& result) {
+  return scenarios::stored_scenario(results::read_description(result).scenario, result);
+}
 
 bool is_result_file(const std::string& file) {
   return file.ends_with(".h5") || results::is_hdf5(file);
@@ -155,7 +176,7 @@ bool is_result_file(const std::string& file) {
 
 std::optional<scenarios::Scenario> scenario_of(const results::ResultFile& file) {
   try {
-    return scenarios::parse_scenario(file.scenario, {.file = file.summary.path.string()});
+    return scenarios::stored_scenario(file.scenario, file.summary.path.string());
   } catch (const base::InputError&) {
     return {};
   }
@@ -278,11 +299,8 @@ Json to_json(const run::Outcome& outcome) {
 scenarios::Scenario load_any(const std::string& file, const std::vector<std::string>& overrides,
                              bool quiet) {
   std::vector<std::string> notes;
-  scenarios::Scenario scenario =
-      is_result_file(file)
-          ? scenarios::parse_scenario(results::read_result(file).scenario,
-                                      {.file = file, .directory = {}}, overrides, &notes)
-          : load_text(file, overrides, notes);
+  scenarios::Scenario scenario = is_result_file(file) ? load_stored(file, overrides, notes)
+                                                      : load_text(file, overrides, notes);
   if (!quiet) print_notes(notes);
   return scenario;
 }

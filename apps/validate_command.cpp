@@ -2,6 +2,8 @@
 
 #include <memory>
 
+#include <fmt/ranges.h>
+#include <optional>
 #include "apps/command.h"
 #include "apps/print.h"
 #include "apps/run_summary.h"
@@ -9,6 +11,7 @@
 #include "run/problems.h"
 #include "scenarios/control_references.h"
 #include "scenarios/load.h"
+#include "scenarios/stored.h"
 
 namespace consim::apps {
 namespace {
@@ -22,6 +25,18 @@ void note_references(const scenarios::Scenario& scenario) {
       print_note(fmt::format("consim: {}: \"{}\" works only in a sweep, with consim batch",
                              reference.key, reference.path));
   }
+}
+
+// Returns a result's scenario if a full check would run its code.
+std::optional<scenarios::Scenario> stored_with_code(const std::string& file) {
+  if (!is_result_file(file)) return std::nullopt;
+  scenarios::Scenario scenario = described_in(file);
+  const std::vector<std::string> code = code_in(scenario);
+  if (code.empty()) return std::nullopt;
+  print_note(
+      fmt::format("consim: only the keys are checked, since the scenario in {} runs code: {}", file,
+                  fmt::join(code, ", ")));
+  return scenario;
 }
 
 }  // namespace
@@ -48,8 +63,11 @@ Command validate_command(CLI::App& program) {
       "Example:\n"
       "  consim validate quickstart --set topology.nodes=8 --print");
   const auto run = [options] {
-    const scenarios::Scenario scenario = load_any(options->scenario, options->overrides);
-    const run::Findings found = run::problems_of(scenario);
+    const auto stored =
+        options->overrides.empty() ? stored_with_code(options->scenario) : std::nullopt;
+    const scenarios::Scenario scenario =
+        stored ? *stored : load_any(options->scenario, options->overrides);
+    const run::Findings found = stored ? run::Findings() : run::problems_of(scenario);
     if (!found.problems.empty())
       throw base::InputError(
           located_in_scenario(found.problems, options->scenario, options->overrides));

@@ -1,8 +1,9 @@
-# consim_add_module(NAME HEADERS ... SOURCES ... PUBLIC ... PRIVATE ... [KIND STATIC|SHARED|MODULE])
+# consim_add_module(NAME HEADERS ... INTERNAL ... SOURCES ... PUBLIC ... PRIVATE ... [KIND STATIC|SHARED|MODULE])
 #
 # One library of the project: `consim_NAME`, alias `consim::NAME`. HEADERS are its public headers, each
 # compiled on its own by the target `consim_NAME_verify_interface_header_sets`. Includes are written from the
-# top of the tree ("topologies/mixing.h"), and a target sees only what PUBLIC and PRIVATE name.
+# top of the tree ("topologies/mixing.h"), and a target sees only what PUBLIC and PRIVATE name. Other modules may
+# also include the INTERNAL headers, but these aren't installed, so they can change.
 #
 # With CMAKE_UNITY_BUILD a module's sources are compiled 25 at a time, which takes a fraction of the time. Where the
 # anonymous namespaces of two of them have the same name, give one the property SKIP_UNITY_BUILD_INCLUSION.
@@ -79,7 +80,7 @@ function(consim_former_headers header)
 endfunction()
 
 function(consim_add_module name)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "" "KIND" "HEADERS;SOURCES;PUBLIC;PRIVATE")
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" "KIND" "HEADERS;INTERNAL;SOURCES;PUBLIC;PRIVATE")
   if(NOT arg_KIND)
     set(arg_KIND STATIC)
   endif()

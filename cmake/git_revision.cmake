@@ -2,7 +2,7 @@
 execute_process(COMMAND git -C "${SOURCE}" describe --always --dirty --abbrev=12 --exclude=*
   OUTPUT_VARIABLE revision OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
 file(CONFIGURE OUTPUT "${OUTPUT}" @ONLY CONTENT
-[[#include "run/numerics.h"
+[[#include <string>
 
 namespace consim::run {
 

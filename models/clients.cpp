@@ -101,6 +101,7 @@ class ClientLearner final : public sim::Learner, public EarlierReleases {
     return learner_->local_parts({sampler_.client(place), place.step});
   }
   std::vector<std::string> metric_names() const override { return learner_->metric_names(); }
+  std::vector<std::string> notes() const override { return learner_->notes(); }
   const sim::CustomOptimizer* custom_optimizer() const override {
     return learner_->custom_optimizer();
   }

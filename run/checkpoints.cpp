@@ -15,6 +15,7 @@
 #include "run/extension.h"
 #include "run/input_files.h"
 #include "run/numerics.h"
+#include "run/stored_run.h"
 #include "scenarios/control_references.h"
 #include "scenarios/load.h"
 #include "scenarios/scenario.h"
@@ -36,9 +37,9 @@ std::string advice_to_start_over(const fs::path& output) {
 }
 
 // Throws InputError with the keys in which the stored scenario differs.
-void require_same(const fs::path& file, const std::string& stored, const Scenario& scenario) {
+void require_same(const fs::path& file, const Scenario& stored, const Scenario& scenario) {
   std::vector<base::Problem> problems;
-  for (const Difference& difference : differences(parse_scenario(stored, {}), scenario))
+  for (const Difference& difference : differences(stored, scenario))
     problems.push_back({.file = file.string(),
                         .key = difference.key,
                         .what = fmt::format("is {} here, but {} in the scenario", difference.first,
@@ -163,7 +164,7 @@ std::string custom_algorithms_text(const Assembly& parts, std::size_t phases) {
 std::optional<results::ResultFile> ended_result(const fs::path& output, const Scenario& scenario) {
   if (!fs::exists(output)) return std::nullopt;
   results::ResultFile file = results::read_result(output);
-  require_same(output, file.scenario, scenario);
+  require_same(output, stored_like(scenario, file), scenario);
   if (!has_ended(file.summary.status)) return std::nullopt;
   base::AllProblems problems;
   for (const Difference& one : changed_inputs(file.summary.attributes.input_files, scenario))
@@ -235,7 +236,7 @@ std::optional<record::Checkpoint> own_checkpoint(const fs::path& output, const S
   const fs::path file = record::checkpoint_path(output);
   std::optional<record::Checkpoint> found = record::read_checkpoint(file);
   if (!found) return std::nullopt;
-  require_same(file, found->text("scenario"), scenario);
+  require_same(file, stored_like(scenario, *found, output), scenario);
   if (!fs::exists(output))
     throw base::InputError(
         base::Problem{.file = output.string(),
@@ -307,10 +308,13 @@ void cut(BranchRows& rows, const record::ResumePoint& point) {
   cut_one(rows.metrics, point.evaluations);
 }
 
-// Parses the stored scenario before comparing, since versions serialize it differently.
-bool matches(const record::Checkpoint& kept, const Scenario& scenario, std::size_t phase) {
-  return prefix_text(phase, parse_scenario(kept.text("scenario"), {})) ==
-         prefix_text(phase, scenario);
+// Returns whether a branch checkpoint of the result `from` has the scenario's first phases. Texts
+// that differ are parsed, since versions serialize a scenario differently, and files move.
+bool matches(const record::Checkpoint& kept, const fs::path& from, const Scenario& scenario,
+             std::size_t phase) {
+  const std::string wanted = prefix_text(phase, scenario);
+  return text_of(kept.texts(), "prefix") == wanted ||
+         prefix_text(phase, stored_like(scenario, kept, from)) == wanted;
 }
 
 }  // namespace
@@ -338,7 +342,8 @@ bool is_kept_for(const Scenario& scenario, std::size_t phase, const fs::path& fi
   const auto version = record::checkpoint_version(file);
   if (!version || !record::is_readable(*version)) return false;
   const auto kept = record::read_checkpoint(file);
-  return kept && matches(*kept, scenario, phase);
+  const fs::path from = file.parent_path() / file.stem().stem();  // inverts branch_path()
+  return kept && matches(*kept, from, scenario, phase);
 }
 
 std::optional<BranchStart> find_branch(const fs::path& from, std::size_t latest,
@@ -348,7 +353,8 @@ std::optional<BranchStart> find_branch(const fs::path& from, std::size_t latest,
     const auto version = record::checkpoint_version(file);
     if (version && !record::is_readable(*version)) continue;
     const auto kept = record::read_checkpoint(file);
-    if (!kept || !matches(*kept, scenario, phase) || !has_same_files(*kept, scenario, parts, phase))
+    if (!kept || !matches(*kept, from, scenario, phase) ||
+        !has_same_files(*kept, scenario, parts, phase))
       continue;
     try {
       BranchStart start{phase, file, kept->texts(), {}, kept->state()};
@@ -379,10 +385,10 @@ std::vector<base::Problem> branch_problems(const fs::path& from, const Scenario&
                phases == 1 ? "this scenario has only phase 0"
                            : fmt::format("this scenario has only phases 0 to {}", phases - 1));
   const record::Checkpoint kept = *record::read_checkpoint(file);
-  if (matches(kept, scenario, phase))
+  if (matches(kept, from, scenario, phase))
     return one(file, "a data, model, graph, weight or reference file has changed since then",
                "restore the old file, or recreate the checkpoint with --keep-phase");
-  const Scenario other = parse_scenario(kept.text("scenario"), {});
+  const Scenario other = stored_like(scenario, kept, from);
   std::vector<base::Problem> problems;
   for (const Difference& difference :
        differences(part_before(phase, other), part_before(phase, scenario)))
@@ -521,8 +527,10 @@ void BranchWriter::offer(std::int64_t done, std::int64_t furthest,
 
 record::NewCheckpoint BranchWriter::new_checkpoint() const {
   const std::size_t phase = config_.phases.front();
-  return {branch_path(config_.output, phase),
-          checkpoint_texts(scenario_, parts_, phase, programs_)};
+  record::CheckpointTexts texts = checkpoint_texts(scenario_, parts_, phase, programs_);
+  add_place(texts, scenario_, config_.output);
+  texts.push_back({"prefix", prefix_text(phase, scenario_)});
+  return {branch_path(config_.output, phase), std::move(texts)};
 }
 
 }  // namespace consim::run

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cmath>
 #include <utility>
 
 #include "base/archive.h"
@@ -18,6 +17,8 @@
 #include "run/numerics.h"
 #include "run/reference_run.h"
 #include "run/result_header.h"
+#include "run/run_notes.h"
+#include "run/stored_run.h"
 #include "scenarios/control_references.h"
 #include "scenarios/scenario.h"
 #include "sim/learning/swarm.h"
@@ -147,8 +148,11 @@ class Run::Session final : public record::RowSink {
     save_checkpoint();
   }
 
-  RunSummary run() {
+  /// Stores `notes`, which the caller has reported, and executes the run.
+  RunSummary run(const std::vector<std::string>& notes) {
     try {
+      writer_->add_notes(notes);
+      store_notes();
       if (!run_.options_.is_trial) recorder_.begin();
       const Status status = simulate();
       recorder_.finish();
@@ -158,6 +162,7 @@ class Run::Session final : public record::RowSink {
       const bool is_callers = dynamic_cast<const base::CallerError*>(&error) != nullptr ||
                               dynamic_cast<const base::InputError*>(&error) != nullptr;
       end.reason = fmt::format("{}{}", is_callers ? "" : "internal error: ", error.what());
+      store_notes();
       writer_->close(end);
       throw;
     }
@@ -276,6 +281,7 @@ class Run::Session final : public record::RowSink {
   record::ResultHeader make_header() const {
     record::ResultHeader header = result_header(run_.scenario_, parts_, run_.options_.threads);
     header.output = run_.options_.output;
+    header.attributes.directory = directory_of(header.output).string();
     header.attributes.numerics_version =
         calculations(run_.scenario_, parts_, programs_.numerics_version);
     header.attributes.program_numerics = programs_.numerics_version;
@@ -285,25 +291,26 @@ class Run::Session final : public record::RowSink {
 
   // Records and reports it if the checkpoint came from a build with different numerics.
   void record_program(const fs::path& file, const record::CheckpointTexts& texts) {
-    const std::string before = as_used(text_of(texts, "numerics"), run_.scenario_, parts_);
-    const std::string now = as_used(numerics(parts_), run_.scenario_, parts_);
     programs_ = programs_of(texts);
-    if (before == now) return;
+    const std::string other_build = other_build_note(file, texts, run_.scenario_, parts_);
+    if (other_build.empty()) return;
+    note(other_build);
     std::string& others = programs_.continued_by;
-    others += fmt::format("{}{} from step {}, with {}", others.empty() ? "" : "; ", program(),
-                          recorder_.steps_done(), now);
-    const auto networks = [](const std::string& text) {
-      return text.substr(std::min(text.find("networks: "), text.size()));
-    };
-    if (run_.options_.note && text_of(texts, "program") == program() &&
-        networks(before) != networks(now))
-      run_.options_.note(fmt::format(
-          "{} was computed with \"{}\". This run, with \"{}\", {}. The result file records this",
-          file.string(), networks(before), networks(now), difference(before, now)));
-    else if (run_.options_.note)
-      run_.options_.note(fmt::format(
-          "{} is from consim {}. This build, {}, {}. The result file records this", file.string(),
-          text_of(texts, "program"), program(), difference(before, now)));
+    others +=
+        fmt::format("{}{} from step {}, with {}", others.empty() ? "" : "; ", program(),
+                    recorder_.steps_done(), as_used(numerics(parts_), run_.scenario_, parts_));
+  }
+
+  void note(const std::string& text) {
+    if (text.empty()) return;
+    if (run_.options_.note) run_.options_.note(text);
+    notes_.push_back(text);
+  }
+
+  // A learner reports its own notes, which may arise in any step.
+  void store_notes() {
+    writer_->add_notes(notes_);
+    if (parts_.machine.learner) writer_->add_notes(parts_.machine.learner->notes());
   }
 
   double host_seconds() const {
@@ -314,6 +321,7 @@ class Run::Session final : public record::RowSink {
   void save_checkpoint(fs::path (*path_of)(const fs::path&) = record::checkpoint_path) {
     const double begin = host_seconds();
     if (board_) board_->flush();
+    store_notes();
     if (!writer_->store()) return;
     try {
       write_state(path_of(run_.options_.output));
@@ -330,6 +338,7 @@ class Run::Session final : public record::RowSink {
         parts_.phases, [&](const PhaseParts& phase) { return phase.start <= furthest; });
     record::CheckpointTexts texts =
         checkpoint_texts(run_.scenario_, parts_, parts_.phases.size(), programs_);
+    add_place(texts, run_.scenario_, run_.options_.output);
     texts.push_back({"next_phase", std::to_string(begun)});
     record::NewCheckpoint checkpoint(file, std::move(texts));
     save_state(checkpoint.state());
@@ -421,16 +430,8 @@ class Run::Session final : public record::RowSink {
     return result;
   }
 
-  // Only an evaluation shows whether a model has an accuracy.
-  void note_missing_accuracy() const {
-    const std::optional<results::EvaluationRow>& last = recorder_.last_evaluation();
-    if (run_.options_.note && run_.scenario_.run.stop_when.test_accuracy && last &&
-        std::isnan(last->test_accuracy) && std::isfinite(last->test_loss))
-      run_.options_.note("run.stop_when.test_accuracy has no effect, since the accuracy is NaN");
-  }
-
   RunSummary finish(Status status) {
-    note_missing_accuracy();
+    note(missing_accuracy_note(run_.scenario_, recorder_.last_evaluation()));
     record::Closing end = closing(status);
     if (swarm_ && !has_ended(status)) swarm_->discard_backlog();
     if (swarm_) swarm_->stop_measuring();
@@ -438,6 +439,8 @@ class Run::Session final : public record::RowSink {
     writer_->set_totals(end.totals);
     if (status == Status::kComplete && swarm_)
       store_models(run_.scenario_.output.models, *parts_.machine.learner, *swarm_, *writer_);
+    if (board_ && board_->failed()) notes_.emplace_back(kLostCurves);
+    store_notes();
     const bool closed = writer_->close(end);
     if (failure() && status != Status::kDiverged) status = Status::kFailed;
     if (closed && has_ended(status)) remove_checkpoint(run_.options_.output);
@@ -515,6 +518,7 @@ class Run::Session final : public record::RowSink {
   std::optional<double> branched_seconds_;
   std::int64_t steps_before_ = 0;
   Programs programs_;
+  std::vector<std::string> notes_;
 };
 
 Run::Run(Scenario scenario, RunOptions options)
@@ -572,6 +576,8 @@ RunSummary Run::execute(record::RowSink* watcher) {
   }
   if (stored) require_same_files(output, *stored, scenario_, parts_);
   if (stored || start) use_layout_of(stored ? stored->texts() : start->texts, parts_);
+  std::vector<std::string> notes = notes_on(scenario_, parts_);
+  notes.insert(notes.end(), {data_place_note(parts_), shortage});
   Session session(*this, watcher);
   if (stored) {
     session.resume(*stored, std::move(lock));
@@ -580,7 +586,7 @@ RunSummary Run::execute(record::RowSink* watcher) {
   } else {
     session.begin(std::move(lock));
   }
-  return session.run();
+  return session.run(notes);
 }
 
 }  // namespace consim::run

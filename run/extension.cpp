@@ -8,6 +8,7 @@
 
 #include "base/errors.h"
 #include "run/checkpoints.h"
+#include "run/stored_run.h"
 #include "scenarios/control_references.h"
 #include "scenarios/load.h"
 #include "sim/results/schema.h"
@@ -53,7 +54,7 @@ std::int64_t steps_of(const RunConfig& run, std::int64_t steps_per_epoch) {
 
 // Returns whether the output is a finished run that `scenario` extends.
 bool is_extended(const fs::path& output, const Scenario& scenario) {
-  Scenario stored = parse_scenario(results::read_description(output).scenario, {});
+  Scenario stored = stored_like(scenario, results::read_description(output));
   if (stored.run.epochs == scenario.run.epochs && stored.run.steps == scenario.run.steps)
     return false;
   const bool was_extendable = stored.output.extendable;
@@ -109,7 +110,7 @@ std::optional<record::Checkpoint> extension_checkpoint(const fs::path& output,
   if (!scenario.output.extendable || !fs::exists(output)) return std::nullopt;
   std::optional<record::Checkpoint> found = record::read_checkpoint(extension_path(output));
   if (!found) return std::nullopt;
-  const Scenario stored = parse_scenario(found->text("scenario"), {});
+  const Scenario stored = stored_like(scenario, *found, output);
   const bool fits = differ_only_in_length(stored, scenario) &&
                     steps_of(stored.run, parts.machine.steps_per_epoch) <= parts.plan.steps;
   return fits ? found : std::nullopt;

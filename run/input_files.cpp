@@ -14,6 +14,7 @@
 #include <utility>
 #include <variant>
 
+#include <sstream>
 #include "base/errors.h"
 #include "base/hash.h"
 #include "models/dataset_files.h"
@@ -104,15 +105,35 @@ void add_topology(InputFiles& files, const std::string& key, const topologies::T
     files.push_back({key + ".path", graph->path, hash_of_bytes});
   if (spec.mixing.rule == topologies::MixingRule::kFile)
     files.push_back({key + ".mixing", spec.mixing.file, hash_of_bytes});
+  if (std::holds_alternative<topologies::GraphFile>(spec.family)) return;
+  const std::vector<std::string> nested = topologies::files_of({spec.family, {}});
+  for (std::size_t i = 0; i < nested.size(); ++i)
+    files.push_back({key, nested[i], hash_of_bytes, std::to_string(i)});
 }
 
-void add_workload(InputFiles& files, const NetworkWorkload& workload) {
+constexpr const char* kDatasetKey = "workload.dataset";
+
+// Selects how a dataset is listed. Its files are found only by searching the file system.
+using AddDataset = void (*)(InputFiles&, const models::DatasetConfig&);
+
+void add_dataset_files(InputFiles& files, const models::DatasetConfig& dataset) {
   base::AllProblems ignored;  // $CONSIM_DATA isn't a folder
   ignored.of([&] {
-    for (const std::string& path : models::dataset_files(workload.dataset))
-      files.push_back(
-          {"workload.dataset", path, hash_of_bytes, fs::path(path).filename().string()});
+    for (const std::string& path : models::dataset_files(dataset))
+      files.push_back({kDatasetKey, path, hash_of_bytes, fs::path(path).filename().string()});
   });
+}
+
+void add_dataset_path(InputFiles& files, const models::DatasetConfig& dataset) {
+  std::visit(
+      [&](const auto& set) {
+        if constexpr (requires { set.file; }) files.push_back({kDatasetKey, set.file, {}});
+      },
+      dataset);
+}
+
+void add_workload(InputFiles& files, const NetworkWorkload& workload, AddDataset add_dataset) {
+  add_dataset(files, workload.dataset);
   if (const auto* script = std::get_if<models::TorchScript>(&workload.model))
     files.push_back({"workload.model.file", script->file, hash_of_bytes});
   if (const auto* partition = std::get_if<models::PartitionFile>(&workload.partition))
@@ -130,7 +151,7 @@ InputFiles libraries_of(const Scenario& scenario, std::size_t phases) {
   return files;
 }
 
-InputFiles inputs_of(const Scenario& scenario) {
+InputFiles inputs_of(const Scenario& scenario, AddDataset add_dataset = add_dataset_files) {
   const std::size_t phases = phases_run(scenario);
   InputFiles files = libraries_of(scenario, phases);
   add_topology(files, "topology", scenario.topology);
@@ -152,7 +173,7 @@ InputFiles inputs_of(const Scenario& scenario) {
     add_topology(files, "cluster.network.fabric.graph", direct->graph);
   if (const auto* workload = std::get_if<NetworkWorkload>(&scenario.workload);
       workload != nullptr && needs_learner(scenario))
-    add_workload(files, *workload);
+    add_workload(files, *workload, add_dataset);
   for (const ControlReference& reference : control_references(scenario))
     if (!reference.is_pilot() && !reference.is_arm())
       files.push_back({reference.key, reference.path,
@@ -180,6 +201,20 @@ std::string input_fingerprints(const Scenario& scenario) { return lines_of(input
 
 std::string library_fingerprints(const Scenario& scenario, std::size_t phases) {
   return lines_of(libraries_of(scenario, phases));
+}
+
+std::map<std::string, std::string> fingerprints_by_path(const std::string& stored,
+                                                        const Scenario& scenario) {
+  std::map<std::string, std::string> found;
+  for (const InputFile& input : inputs_of(scenario, add_dataset_path)) {
+    const std::string own = input.is_library ? input.key : input.label();  // of any revision
+    std::string hashes;
+    std::istringstream lines(stored);
+    for (std::string hash, label; std::getline(lines >> hash >> std::ws, label);)
+      if (label == own || label.starts_with(own + "/")) hashes += hash;
+    if (!hashes.empty()) found.emplace(input.path, hashes);
+  }
+  return found;
 }
 
 std::vector<Difference> changed_inputs(const std::string& stored, const Scenario& scenario) {

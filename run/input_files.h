@@ -19,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include <map>
 #include "scenarios/load.h"
 #include "scenarios/scenario.h"
 
@@ -28,6 +29,10 @@ namespace consim::run {
 std::string input_fingerprints(const scenarios::Scenario& scenario);
 /// Returns the lines of input_fingerprints() for the rule libraries of the first `phases` phases.
 std::string library_fingerprints(const scenarios::Scenario& scenario, std::size_t phases);
+
+/// Returns the fingerprint that `stored` has for each path in the scenario. Opens no file.
+std::map<std::string, std::string> fingerprints_by_path(const std::string& stored,
+                                                        const scenarios::Scenario& scenario);
 
 /// Returns a difference for each file whose fingerprint isn't the stored one:
 ///   {"workload.file", "another version of /data/d.npz", "the current one"}

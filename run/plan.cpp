@@ -12,6 +12,7 @@
 #include "run/ending.h"
 #include "run/input_files.h"
 #include "run/reference_run.h"
+#include "run/stored_run.h"
 #include "scenarios/control_references.h"
 #include "scenarios/load.h"
 #include "scenarios/scenario.h"
@@ -140,8 +141,7 @@ RunState stored_run(const PlannedRun& run, bool retry_failed) {
   const results::ResultFile found = results::read_description(run.output);
   RunState state{status_of(found.summary), found.summary.reason, found.summary.totals};
   if (found.scenario != to_toml(run.scenario))
-    state.differences =
-        differences(parse_scenario(found.scenario, {.file = run.output.string()}), run.scenario);
+    state.differences = differences(stored_like(run.scenario, found), run.scenario);
   if (state.differences.empty() && is_reused(run, state.status, retry_failed))
     state.differences = changed_inputs(found.summary.attributes.input_files, run.scenario);
   if (state.differences.empty() && has_paused(run, found.summary)) {

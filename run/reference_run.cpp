@@ -7,6 +7,7 @@
 
 #include "run/input_files.h"
 #include "run/phase_summary.h"
+#include "run/stored_run.h"
 #include "scenarios/control_references.h"
 #include "scenarios/load.h"
 #include "scenarios/scenario.h"
@@ -61,9 +62,9 @@ results::ResultFile read_file(const fs::path& path, Refusal& refusal) {
   }
 }
 
-Scenario scenario_of(const results::ResultFile& file, Refusal& refusal) {
+Scenario scenario_of(const results::ResultFile& file, const Scenario& current, Refusal& refusal) {
   try {
-    return parse_scenario(file.scenario, {.file = file.summary.path.string(), .directory = {}});
+    return stored_like(current, file);
   } catch (const base::InputError& error) {
     refusal.now(fmt::format("its scenario can't be read: {}", error.what()),
                 "expected a result that this version of consim can read");
@@ -112,7 +113,7 @@ Candidate read_candidate(const Scenario& scenario, const ControlReference& refer
                          const fs::path& path) {
   Refusal refusal(reference, path);
   results::ResultFile file = read_file(path, refusal);
-  Scenario other = scenario_of(file, refusal);
+  Scenario other = scenario_of(file, scenario, refusal);
   require_same_phases(reference, other, scenario, refusal);
   if (reference.is_pilot()) require_no_control(reference, other, refusal);
   return {std::move(file), std::move(other)};

@@ -10,6 +10,8 @@
 #include "run/ending.h"
 #include "run/fabric_notes.h"
 #include "run/result_header.h"
+#include "run/run_notes.h"
+#include "run/stored_run.h"
 #include "run/unused_keys.h"
 #include "scenarios/load.h"
 #include "sim/record/new_file.h"
@@ -47,6 +49,7 @@ ScriptRun::ScriptRun(const scenarios::Scenario& scenario, const RunOptions& opti
       lock_(record::lock_output(options.output, options.overwrite || options.resume)),
       header_(basic_header(scenario)) {
   header_.output = options.output;
+  header_.attributes.directory = directory_of(options.output).string();
   header_.overwrite = options.overwrite || options.resume;
   for (std::size_t i = 0; i < scenario.cluster.device.size(); ++i)
     devices_.push_back(device_of(scenario.cluster, i).profile);
@@ -66,6 +69,7 @@ void ScriptRun::open(const std::string& torch_version) {
   header_.attributes.libtorch_version = torch_version;
   board_ = tensorboard_log(scenario_, options_.output, 0);
   writer_.emplace(header_, std::move(lock_));
+  writer().add_notes(script_findings(scenario_).notes);
 }
 
 results::Totals ScriptRun::totals() const {
@@ -118,6 +122,7 @@ void ScriptRun::note(const std::string& text) {
   if (options_.note) options_.note(text);
   std::string& notes = header_.attributes.script_notes;
   notes += (notes.empty() ? "" : "\n") + text;
+  writer().add_notes({text});
   rewrite();
 }
 
@@ -144,6 +149,7 @@ void ScriptRun::close(results::Status status, const std::string& reason,
   end.nodes = node_rows(replay_.engine(), cluster_.nodes);
   for (std::size_t i = 0; i < end.nodes.size(); ++i) end.nodes[i].steps = steps.at(i);
   if (board_) board_->flush();
+  if (board_ && board_->failed()) writer().add_notes({kLostCurves});
   const bool is_closed = writer().close(end);
   reason_ = writer().failure().value_or(reason);
   if (!is_closed) throw base::InputError({.file = options_.output.string(), .what = reason_});

@@ -8,6 +8,7 @@
 #include <charconv>
 #include <utility>
 
+#include <iterator>
 #include "base/check.h"
 #include "base/description/tagged.h"
 #include "topologies/files/mixing_file.h"
@@ -75,6 +76,7 @@ bool fit_mixing(TopologySpec& spec, const Given& given) {
     spec.mixing = default_mixing(known);
     return true;
   }
+  if (!given.opens_files() && !files_of(spec).empty()) return true;  // the graph is unknown
   const auto refuse = [&](const std::string& what) {
     return given.refuse("mixing", what, allowed_rules(fitting_rules(known), known.period == 1));
   };
@@ -324,15 +326,13 @@ void improve(base::Problem& problem, const std::string& family) {
   problem.suggestion = graph_format(family) ? "file:path=" + family : base::nearest(small, names);
 }
 
-}  // namespace
-
-TopologySpec parse_topology_spec(std::string_view text, std::span<const TopologyOption> overrides,
-                                 const std::string& directory) {
+TopologySpec read_spec(std::string_view text, std::span<const TopologyOption> overrides,
+                       const std::filesystem::path& directory, const StoredPaths* stored) {
   Table table = split_spec(text);
   for (const auto& [key, value] : overrides) table.set(key, value_of(value));
   const std::string family = *table.find("family")->value.get<std::string>();
   Report report({std::string(text)});
-  Reading reading{report, directory};
+  Reading reading{report, directory, stored};
   TopologySpec spec;
   topology_format().read({std::move(table), {}}, {reading, ""}, spec);
   std::vector<base::Problem> problems = report.sorted();
@@ -342,6 +342,30 @@ TopologySpec parse_topology_spec(std::string_view text, std::span<const Topology
     improve(problem, family);
   }
   throw base::InputError(std::move(problems));
+}
+
+}  // namespace
+
+TopologySpec parse_topology_spec(std::string_view text, std::span<const TopologyOption> overrides,
+                                 const std::string& directory) {
+  return read_spec(text, overrides, directory, nullptr);
+}
+
+TopologySpec parse_nested_spec(std::string_view text, const At& at) {
+  return read_spec(text, {}, at.reading.directory, at.reading.stored);
+}
+
+std::vector<std::string> files_of(const TopologySpec& spec) {
+  std::vector<std::string> files;
+  const StoredPaths unopened;
+  if (const auto* graph = std::get_if<GraphFile>(&spec.family)) files = {graph->path};
+  if (const auto* matcha = std::get_if<Matcha>(&spec.family))
+    files = files_of(read_spec(matcha->graph, {}, {}, &unopened));
+  if (const auto* alternating = std::get_if<Alternating>(&spec.family))
+    for (const TopologySpec& graph : alternating->graphs)
+      std::ranges::copy(files_of(graph), std::back_inserter(files));
+  if (spec.mixing.rule == MixingRule::kFile) files.push_back(spec.mixing.file);
+  return files;
 }
 
 // Building the graph and the mixing matrix of each round from a spec.

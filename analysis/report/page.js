@@ -290,7 +290,8 @@ function draw_all() { for (const figure of figures) figure.draw(); }
 function build() {
   document.title = data.title;
   document.querySelector("h1").textContent = data.title;
-  document.getElementById("notes").textContent = data.notes.join(" ");
+  for (const note of data.notes)
+    document.getElementById("notes").appendChild(document.createElement("li")).textContent = note;
   document.querySelector("footer").textContent = data.footer;
   const main = document.querySelector("main");
   table_of(main, data.table);

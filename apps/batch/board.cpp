@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include <cmath>
-#include <sstream>
 
 #include "apps/own_share.h"
 #include "apps/print.h"
@@ -53,15 +52,6 @@ void Board::ended(const run::PlannedRun& run, double seconds, const RunProgress&
                   run.output.stem().string(), distance_text(progress), accuracy_text(progress));
   if (!run.state.reason.empty()) line += ": " + run.state.reason;
   print_note(line);
-}
-
-void Board::relay_notes(const std::string& error_text) {
-  text_.clear();
-  std::istringstream lines(error_text);
-  for (std::string line; std::getline(lines, line);) {
-    if (line.starts_with("consim: complete: ")) continue;  // ended() prints the reason
-    if (line.starts_with("consim: ") && notes_.insert(line).second) print_note(line);
-  }
 }
 
 void Board::draw(const Overview& overview) {

@@ -9,7 +9,6 @@
 #pragma once
 
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -42,8 +41,8 @@ class Board {
   /// Whether stderr is a terminal.
   bool live() const { return live_; }
   void ended(const run::PlannedRun& run, double seconds, const RunProgress& progress);
-  /// Prints consim's notes from a run's stderr, unless an earlier run had the same ones.
-  void relay_notes(const std::string& error_text);
+  /// Removes the live part, so that other lines can be printed.
+  void clear() { text_.clear(); }
   /// Redraws as much of the live part as fits. In a log, prints a line if one is due.
   void draw(const Overview& overview);
 
@@ -51,7 +50,6 @@ class Board {
   bool live_;
   LiveText text_;  ///< the live part
   LogPace log_;
-  std::set<std::string> notes_;
 };
 
 }  // namespace consim::apps

@@ -70,6 +70,9 @@ class ProgressLines final : public record::RowSink {
   std::chrono::steady_clock::time_point last_{};
 };
 
+/// Maximum size of the scenario file that a batch writes for a run.
+inline constexpr std::size_t kMaxGeneratedBytes = std::size_t{1} << 30;
+
 struct Launch {
   std::filesystem::path scenario, output;
   int threads = 1;

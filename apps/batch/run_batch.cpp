@@ -23,7 +23,6 @@
 #include "apps/command.h"
 #include "apps/time_left.h"
 #include "apps/write_file.h"
-#include "base/description/document.h"
 #include "base/errors.h"
 #include "base/files.h"
 #include "base/stop_request.h"
@@ -112,8 +111,7 @@ std::filesystem::path scenario_file(const PlannedRun& run) {
 void write_scenario(const PlannedRun& run) {
   const std::filesystem::path path = scenario_file(run);
   const std::string text = to_toml_as_spelled(run.scenario);
-  if (!std::filesystem::exists(path) ||
-      base::read_text_file(path, description::kMaxDocumentBytes) != text)
+  if (!std::filesystem::exists(path) || base::read_text_file(path, kMaxGeneratedBytes) != text)
     write_file(path.string(), text, true);
 }
 
@@ -165,6 +163,8 @@ class Scheduler {
     const bool all = std::ranges::all_of(
         runs_, [](const PlannedRun& run) { return run.is_pilot() || has_reached_goal(run); });
     if (all) remove_branches(runs_);
+    for (std::size_t i = 0; i < runs_.size(); ++i)  // those of earlier and concurrent batches
+      if (times_[i].wall_seconds == 0 && !runs_[i].is_pilot()) show_notes(runs_[i]);
     BatchReport report;
     report.jobs = options_.jobs;
     report.signal = signal_;
@@ -385,7 +385,16 @@ class Scheduler {
     const bool is_shared = run.begins_at && runs_[run.begins_at->run].belongs_to != run.belongs_to;
     if (is_shared) times.saved_seconds = one.child->progress().branched_seconds;
     board_.ended(run, times.wall_seconds, one.child->progress());
-    if (run.state.status == RunStatus::kComplete) board_.relay_notes(one.child->error_text());
+    show_notes(run);
+  }
+
+  void show_notes(const PlannedRun& run) {
+    board_.clear();
+    base::AllProblems ignored;  // the run's status says why it has no readable result
+    ignored.of([&] {
+      for (const std::string& note : results::read_description(run.output).notes)
+        options_.note(run.output.stem().string(), note);
+    });
   }
 
   static void read_end(PlannedRun& run, int code) {

@@ -20,6 +20,7 @@
 // waits for them. Another signal at least a second later kills them.
 #pragma once
 
+#include <functional>
 #include "apps/batch/shared_folder.h"
 #include "run/batch/plan.h"
 
@@ -32,6 +33,8 @@ struct BatchOptions {
   bool retry_failed = false;
   bool awaits_others = false;
   bool keeps_failed = false;
+  /// Receives the name of a run, and each note that its result has stored.
+  std::function<void(const std::string&, const std::string&)> note = [](auto&, auto&) {};
 };
 
 struct BatchReport {

@@ -263,8 +263,6 @@ Value parse_document(std::string_view text, const std::string& file) {
                              .what = what,
                              .allowed = allowed});
   };
-  if (text.size() > kMaxDocumentBytes)
-    throw base::InputError({.file = file, .what = "is larger than 1 MiB"});
   if (!within_depth(text, place))
     throw problem("nested too deeply",
                   fmt::format("at most {} levels of keys, tables and lists", kMaxDepth));

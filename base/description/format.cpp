@@ -156,7 +156,9 @@ Format<std::string> path(const std::string& what) {
       [](const Value& value, const At& at) -> std::optional<std::string> {
         const auto* text = value.get<std::string>();
         if (text == nullptr || text->empty() || !printable(*text)) return std::nullopt;
-        return (at.reading.directory / *text).lexically_normal().string();
+        const std::string whole = (at.reading.directory / *text).lexically_normal().string();
+        const StoredPaths* stored = at.reading.stored;
+        return stored != nullptr && stored->locate ? stored->locate(whole) : whole;
       },
       [](const std::string& text) { return Value{text, {}}; });
 }

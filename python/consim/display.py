@@ -15,7 +15,11 @@ WIDTH, HEIGHT = 320, 120  # size of the curve in pixels
 
 
 def summary(
-    status: str, attributes: Mapping[str, Any], evaluations: pandas.DataFrame, metrics: Sequence[str] = ()
+    status: str,
+    attributes: Mapping[str, Any],
+    evaluations: pandas.DataFrame,
+    metrics: Sequence[str] = (),
+    notes: Sequence[str] = (),
 ) -> str:
     rows = {"status": status}
     if attributes.get("reason"):
@@ -33,6 +37,7 @@ def summary(
     for name in metrics:
         column = name if name in evaluations and name not in _engine.columns["evaluations"] else f"test_{name}"
         lines += [(column, f"{value:.4g}") for value in evaluations[column].dropna().tail(1)]
+    lines += [("note", note) for note in notes]
     cells = "".join(f"<tr><th>{html.escape(key)}</th><td>{html.escape(str(text))}</td></tr>" for key, text in lines)
     return f'<div style="display: flex; gap: 2em; align-items: center"><table>{cells}</table>{curve}</div>'
 

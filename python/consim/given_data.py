@@ -11,7 +11,7 @@ import torch
 from torch import Tensor
 from torch.utils import data as torch_data
 
-from consim import _engine, data_frames
+from consim import _engine, _notes, data_frames
 from consim.collation import is_pair, stacked
 from consim.samples import Arrays, Columns, Items, Samples
 
@@ -66,7 +66,7 @@ def _is_table(data: Any) -> bool:
 def _columns_of(data: Any, argument: str) -> Columns:
     def column(values: Any, name: Any) -> Any:
         if data_frames.is_pandas(values) and values.ndim == 1 and values.dtype.kind in "OU" and values.hasnans:
-            warnings.warn(f"{argument}: the values{name} {data_frames.gaps_in(values)}", stacklevel=2)
+            _notes.warn(f"{argument}: the values{name} {data_frames.gaps_in(values)}")
         if hasattr(values, "__iter__") and not hasattr(values, "columns") and isinstance(next(iter(values), None), str):
             return numpy.array(list(values), dtype=object)
         if getattr(values, "dtype", None) == numpy.dtype(object):  # a column of lists or arrays
@@ -181,7 +181,7 @@ def _tensor_of(values: Any, subject: str, expected: str = _PAIRS) -> Tensor:
     try:
         if data_frames.is_pandas(values):
             if gaps := data_frames.gaps_in(values):  # no error, since a model or a loss may mask them
-                warnings.warn(f"{subject} {gaps}", stacklevel=2)
+                _notes.warn(f"{subject} {gaps}")
             values = data_frames.array_of(values)
         elif hasattr(values, "columns") and len(set(values.dtypes)) > 1:
             values = values.to_numpy(dtype=numpy.float32)

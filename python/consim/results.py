@@ -11,13 +11,15 @@ import shutil
 import time
 import warnings
 import weakref
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import h5py
 import numpy
 
 from consim import _engine, display, metric_names, state_dicts
+from consim._result_file import opened as _open
+from consim._result_file import source as _source
 
 if TYPE_CHECKING:
     import pandas
@@ -98,7 +100,7 @@ class Result:
         while True:
             try:
                 return read()
-            except FileNotFoundError:
+            except (FileNotFoundError, _engine.InputError):
                 raise
             except Exception:
                 if is_final or time.monotonic() > end:
@@ -198,6 +200,16 @@ class Result:
         """The names of the run's custom or logged metrics."""
         return self._read(_metrics)
 
+    @property
+    def notes(self) -> list[str]:
+        """The caveats that the run has reported, such as a key without effect or an assumption about an input file."""
+        notes: list[str] = vars(self)["notes"] if "notes" in vars(self) else self._read(_notes)
+        return notes
+
+    @notes.setter
+    def notes(self, notes: list[str]) -> None:  # programs may use this name for an attribute of their own
+        vars(self)["notes"] = notes
+
     def state_dict(self, node: int | None = None) -> dict[str, Tensor]:
         """Returns the average of the nodes' final models, or the final model of one node, for `load_state_dict`.
 
@@ -280,23 +292,12 @@ class Result:
         return f"<consim.Result {self.path}: {self.status}, {self.simulated_seconds:.4g} simulated seconds>"
 
     def _repr_html_(self) -> str:
-        return display.summary(self.status, self.attributes, self.evaluations, self.metrics)
+        return display.summary(self.status, self.attributes, self.evaluations, self.metrics, self.notes)
 
 
 def _axis_label(column: str) -> str:
     """Keeps the user's names as they are. Matplotlib would parse text between dollar signs as math."""
     return column.replace("_", " ") if metric_names.is_built_in(column) else column.replace("$", r"\$")
-
-
-def _source(path: pathlib.Path) -> contextlib.AbstractContextManager[Any]:
-    """Returns the path, or a file object if the file system has no locks: HDF5 doesn't lock file objects."""
-    return contextlib.nullcontext(path) if _engine.supports_locks(str(path)) else path.open("rb", buffering=0)
-
-
-@contextlib.contextmanager
-def _open(path: pathlib.Path) -> Iterator[h5py.File]:
-    with _source(path) as source, h5py.File(source, "r") as file:
-        yield file
 
 
 # These functions look members up by name, because h5py's items() silently yields None for those that it can't read.
@@ -322,6 +323,12 @@ def _columns(file: h5py.File, name: str) -> tuple[list[str], dict[str, Any]]:
         if forms is metric_names.LOGGED:
             columns.update({key: own[one] for key, one in metric_names.aliases(own).items() if key not in columns})
     return tables, columns
+
+
+def _notes(file: h5py.File) -> list[str]:
+    # Earlier versions stored only the notes of scripts. A line without its end is still being written.
+    text = bytes(file["notes"][:]) if "notes" in file else bytes(file.attrs.get("script_notes", b"")) + b"\n"
+    return [line.decode(errors="replace") for line in text.split(b"\n")[:-1] if line]
 
 
 def _metrics(file: h5py.File) -> list[str]:

@@ -14,7 +14,7 @@ import warnings
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Union
 
-from consim import _engine, identity, region_tables, rule_state, topologies, torch_state
+from consim import _engine, _notes, identity, region_tables, rule_state, topologies, torch_state
 from consim import progress as progress_bar
 from consim.callbacks import Callback, Dispatcher, check_callbacks
 from consim.launcher import LaunchError
@@ -129,7 +129,7 @@ def run(
         progress: Show a progress bar in a terminal or notebook if the run takes more than a few seconds.
 
     Returns:
-        The result. Notes on the run, such as a key without effect, are issued as warnings.
+        The result. Notes on the run, such as a key without effect, are issued as warnings and kept in `Result.notes`.
 
     Raises:
         InputError: An argument or scenario key is invalid, or the model does something that consim can't simulate.
@@ -164,7 +164,9 @@ def run(
         raise failure
     if summary["status"] in ("diverged", "failed"):
         warnings.warn(f"the run {summary['status']} after {summary['steps']} steps: {summary['reason']}", stacklevel=2)
-    notes = [*summary["notes"], *_unused_workers(work, summary)]
+    unused = _unused_workers(work, summary)
+    _notes.store(summary, unused)
+    notes = [*summary["notes"], *unused]
     if folder is not None:
         flags = {"resume": resume, "overwrite": overwrite}
         notes += [f"{name} has no effect, since output is not given" for name, flag in flags.items() if flag]
@@ -257,7 +259,7 @@ def execute(
     if work.model is None:
         task_of(work)
     arguments = {"keep_phases": [], "begin_from": [], "progress": None, **what, **more}
-    with contextlib.ExitStack() as kept:
+    with contextlib.ExitStack() as kept, _notes.collected() as warned:
         tasks: list[Any] = []
 
         def prepare_pytorch() -> str:
@@ -320,11 +322,12 @@ def execute(
             f"callbacks: the request to stop in step {hooks.stop_step} had no effect, since no evaluation came before "
             "the end; set run.evaluate_every_steps"
         )
-    notes = [*notes, *summary["notes"], *(note for task in tasks for note in task.findings.notes)]
+    notes = [*notes, *summary.pop("late_notes", []), *(note for task in tasks for note in task.findings.notes)]
     notes += instances.notes() if instances else []
     if work.threads and work.processes:
         notes.append("threads has no effect, since processes is given")
-    return {**summary, "notes": list(dict.fromkeys(notes))}
+    _notes.store(summary, [*warned, *notes])
+    return {**summary, "notes": list(dict.fromkeys([*summary["notes"], *notes]))}
 
 
 def _unused_arguments(work: Work, summary: Mapping[str, Any]) -> list[str]:

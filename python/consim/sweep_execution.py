@@ -64,7 +64,7 @@ class Execution:
                     future.cancel()
 
     def run(self) -> Iterator[str]:
-        """Yields the notes of the runs as they end."""
+        """Yields the notes of the runs as they end, after those of the reused results."""
         if not self.work.callbacks and (stopped := sum(map(_was_stopped_by_callback, self.reused))):
             yield f"{stopped} of the reused results were stopped by a callback; for full runs, use another output_dir"
         if self.work.callbacks and self.reused:
@@ -72,6 +72,9 @@ class Execution:
                 "callbacks aren't called for the results that are reused, and aren't compared with theirs; if they "
                 "would stop a run at another step, choose another output_dir"
             )
+        for output in self.reused:
+            with contextlib.suppress(OSError):  # a blocked run has no result
+                yield from Result(output).notes
         while self.waiting or self.running:
             ready = [i for i in sorted(self.waiting) if not self._before(i) & (self.waiting | self.running.keys())]
             for i in ready:

@@ -178,13 +178,14 @@ def sweep(
 def table(
     results: str | os.PathLike[str] | Sequence[str | os.PathLike[str]], *values: str, over_seeds: bool = False
 ) -> pandas.DataFrame:
-    """Compares results in a table. Warns about incomplete runs and about incompatible numerics versions.
+    """Compares results in a table. Warns about incomplete runs, skipped files and incompatible numerics versions.
 
     Args:
         results: Result files, or folders of them.
         *values: Quantities as for `consim table --value`, such as "test_accuracy", "steps/consensus_distance:max" or
             "simulated_time@test_accuracy>=80%". The default is the last test accuracy. A custom metric is "test_NAME".
-        over_seeds: Group the runs that differ only in their seeds, as the `consim table` command does.
+        over_seeds: Group the runs that differ only in their seeds, as the `consim table` command does. A run
+            that is in several files counts once.
 
     Returns:
         A pandas.DataFrame with a row for each run: the keys in which the scenarios differ, the values, and the status.
@@ -192,7 +193,8 @@ def table(
         "VALUE_std", and the number of complete "runs", which are the only ones that count.
 
     Raises:
-        InputError: A file isn't a result, a folder has none, or a quantity is unknown.
+        InputError: A file isn't a result, a folder has none, a quantity is unknown, or two copies of an averaged run
+            disagree.
 
     Example:
         >>> _ = consim.sweep("quadratic-ring", axes={"seed": [1, 2]}, output_dir="seeds")
@@ -202,45 +204,23 @@ def table(
     import pandas
 
     given = [results] if isinstance(results, (str, os.PathLike)) else list(results)
-    paths: list[pathlib.Path] = []
-    for one in map(pathlib.Path, given):
-        inside = sorted(path for path in one.glob("*.h5") if ".pilot-" not in path.name) if one.is_dir() else [one]
-        if not inside:
-            raise _engine.InputError(f"{one}: has no result file (*.h5)")
-        paths += inside
     wanted = list(dict.fromkeys(values or ["test_accuracy"]))
-    rows = _engine.compare([str(path) for path in paths], wanted)
+    found = _engine.compare([os.fspath(one) for one in given], wanted, over_seeds)
+    paths = [pathlib.Path(path) for path in found["paths"]]
     names = [path.stem for path in paths]
     if len(set(names)) < len(names):
         names = [f"{path.parent.name}/{path.stem}" for path in paths]
-    frame = pandas.DataFrame(rows, index=pandas.Index(names, name="run"))
-    for column in frame.columns:
-        try:
-            frame[column] = pandas.to_numeric(frame[column])
-        except (ValueError, TypeError):
-            continue  # a column of text
-    early = [
-        f"{name} ({row['status']})" for name, row in zip(names, rows) if row["status"] not in ("complete", "paused")
-    ]
+    early = [f"{name} ({how})" for name, how in zip(names, found["statuses"]) if how not in ("complete", "paused")]
     if early:
         some = "; ".join(early[:3])
-        warnings.warn(f"{len(early)} of {len(rows)} rows are from incomplete runs: {some}", stacklevel=2)
-    if note := _engine.mixed_numerics([str(path) for path in paths]):
+        warnings.warn(f"{len(early)} of {len(names)} rows are from incomplete runs: {some}", stacklevel=2)
+    for note in found["notes"]:
         warnings.warn(note, stacklevel=2)
-    return _over_seeds(frame, wanted) if over_seeds else frame
-
-
-def _over_seeds(frame: pandas.DataFrame, values: list[str]) -> pandas.DataFrame:
-    import pandas
-
-    keys = [key for key in frame if key not in (*values, "status") and key.rpartition(".")[2] != "seed"]
-    rows = []
-    for _, group in frame.groupby(keys, dropna=False) if keys else [((), frame)]:
-        row, complete = {key: group[key].iloc[0] for key in keys}, group[group["status"] == "complete"]
-        for value in values:  # a run without a value, such as one that missed a target, leaves the group without one
-            row.update({value: complete[value].mean(skipna=False), f"{value}_std": complete[value].std(skipna=False)})
-        rows.append({**row, "runs": len(complete)})
-    return pandas.DataFrame(rows)
+    frame = pandas.DataFrame(found["rows"], index=None if over_seeds else pandas.Index(names, name="run"))
+    for key in found["keys"]:
+        with contextlib.suppress(ValueError, TypeError):  # a column of text
+            frame[key] = pandas.to_numeric(frame[key])
+    return frame.sort_values(found["keys"], ignore_index=True) if over_seeds else frame
 
 
 def _source(

@@ -99,9 +99,10 @@ nb::dict run_scenario(const RunRequest& request, run::RunOptions options, Watche
     summary = execute_with_pilots(scenario, std::move(options), {execute, task}).summary;
   }
   if (PyErr_CheckSignals() != 0) throw nb::python_error();
-  if (summary.status == results::Status::kComplete)
-    for (const std::string& note : notes_on_optimizer(scenario)) notes.push_back(note);
   nb::dict result = to_dict(summary);
+  result["late_notes"] = summary.status == results::Status::kComplete ? notes_on_optimizer(scenario)
+                                                                      : std::vector<std::string>();
+  result["was_reused"] = summary.nothing_to_do;
   result["notes"] = notes;
   result["is_script"] = scenario.script.has_value();
   result["timing_only"] = scenario.run.timing_only;

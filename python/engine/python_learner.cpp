@@ -371,6 +371,11 @@ std::int64_t PythonLearner::worker_rows(int workers) const {
          (nb::cast<bool>(task_.attr("in_processes")) ? (each + 2) * workers : each * workers - 1);
 }
 
+std::vector<std::string> PythonLearner::notes() const {
+  const nb::gil_scoped_acquire lock;
+  return nb::cast<std::vector<std::string>>(task_.attr("findings").attr("notes"));
+}
+
 sim::StepWork PythonLearner::work() const {
   std::vector<std::int64_t> samples(static_cast<std::size_t>(batch_size()));
   this->samples().batch({0, 0}, samples);

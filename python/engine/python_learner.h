@@ -54,6 +54,7 @@ class PythonLearner final : public models::ModelLearner {
                                              const sim::BackendOptions& options) const override;
   sim::PartRange local_parts(sim::BatchPlace place) const override;
   std::vector<std::string> metric_names() const override { return metric_names_; }
+  std::vector<std::string> notes() const override;
   const sim::CustomOptimizer* custom_optimizer() const override {
     return optimizer_ ? &*optimizer_ : nullptr;
   }

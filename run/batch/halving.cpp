@@ -8,7 +8,7 @@
 
 #include "base/errors.h"
 #include "run/ending.h"
-#include "scenarios/load.h"
+#include "scenarios/stored.h"
 #include "sim/results/reader.h"
 
 namespace consim::run {
@@ -35,7 +35,9 @@ std::optional<results::ResultFile> file_at(const PointReport& trial, double unti
     return std::nullopt;
   results::ResultFile file = results::read_result(trial.file, results::Contents::kWithoutEvents);
   std::optional<std::int64_t> pause;
-  if (until < 1) pause = pause_step(until, file, scenarios::parse_scenario(file.scenario, {}));
+  if (until < 1)
+    pause = pause_step(until, file,
+                       scenarios::stored_scenario(file.scenario, file.summary.path.string()));
   if (!pause && trial.state.status != RunStatus::kComplete) return std::nullopt;
   if (pause) cut_after(file, *pause);
   return file;

@@ -29,12 +29,13 @@ void reject_foreign_results(const std::vector<PlannedRun>& runs) {
       by_key[one.key][one].push_back(&run);
   std::vector<base::Problem> problems;
   for (const auto& [key, pairs] : by_key) {
-    std::size_t all = 0;
-    for (const auto& [difference, differing] : pairs) all += differing.size();
+    std::set<const PlannedRun*> all;  // a run has a difference for each file of its dataset
+    for (const auto& [difference, differing] : pairs)
+      all.insert(differing.begin(), differing.end());
     const bool several = pairs.size() > kMaxPairs;
     for (const auto& [difference, differing] : pairs) {
       const std::filesystem::path& first = differing.front()->output;
-      const std::size_t results = several ? all : differing.size();
+      const std::size_t results = several ? all.size() : differing.size();
       const std::string where = results == 1 ? first.filename().string()
                                              : fmt::format("{} results{} {}", results,
                                                            several ? ", such as" : ", the first",

@@ -232,7 +232,7 @@ Part<FabricFile> FabricFile::part() {
                     .required = true})
               .check([](FabricFile& file, const Given& given) {
                 try {
-                  read_links(file);
+                  if (given.opens_files()) read_links(file);
                   return true;
                 } catch (const base::InputError& error) {
                   return given.refuse("path", to_string(error.problems().front()));

@@ -159,6 +159,9 @@ class RegionReader {
         (!value ? missing : opposite > 0.0 ? replaced : zeros).add(from, to);
         value = opposite.value_or(0);
       }
+    // The other pairs carry no messages, but a checkpoint's fingerprint covers them.
+    for (std::size_t i = 0; i < values_.size(); ++i)
+      if (!values_[i]) values_[i] = values_[i % size * size + i / size];
     note(missing,
          fmt::format("missing {} values are taken from the opposite direction", column_.name));
     note(replaced, "latencies of 0 count as unmeasured and are taken from the opposite direction");
@@ -198,6 +201,7 @@ bool check_region_keys(const RegionFabric& fabric, const description::Given& giv
 
 bool read_regions(RegionFabric& fabric, const description::Given& given) {
   if (!check_region_keys(fabric, given)) return false;
+  if (!given.opens_files()) return true;
   fabric.regions = 0;
   fabric.nanoseconds = fabric.bytes_per_second = {};
   fabric.notes.clear();

@@ -54,9 +54,9 @@ bool has_numeric_frame(const std::vector<TextRow>& rows, TextRow& notes) {
   if (is_blank && above == beside && are_positions(top) &&
       (top[0] == "0" || (stands_out && counts)))
     return true;
-  const bool are_labels =
-      is_blank && above.size() > 1 &&
-      (above == beside ? stands_out || counts : stands_out && counts && are_consecutive(beside));
+  const bool are_labels = is_blank && above.size() > 1 &&
+                          (above == beside ? stands_out || (counts && *above.begin() <= 1)
+                                           : stands_out && counts && are_consecutive(beside));
   if (are_labels)
     notes.emplace_back(
         "the numbers in the first row and column are read as names of regions; a word in the "
@@ -231,6 +231,11 @@ void place_by_name(std::vector<TextRow> rows, const TextRow& top, const TextRow&
       reject_matrix(
           fmt::format("the row of {} has {} values", table.names.shown(i), rows[i].size()),
           fmt::format("expected {}, one per column", top.size()));
+    // A diagonal entry whose row and column match no others shows a name with two spellings.
+    if (top.size() == rows.size() && places[i] >= rows.size() && std::ranges::count(places, i) == 0)
+      reject_matrix(fmt::format("the column of {} is missing, and {} has no row",
+                                table.names.shown(i), table.names.shown(places[i])),
+                    "expected the same spelling in the rows and the columns");
     for (std::size_t j = 0; j < top.size(); ++j)
       table.entries[i][places[j]] = std::move(rows[i][j]);
   }

@@ -12,6 +12,7 @@
 #include "sim/record/new_file.h"
 #include "sim/results/file_access.h"
 #include "sim/results/hdf5_handle.h"
+#include "sim/results/notes.h"
 #include "sim/results/schema.h"
 
 namespace consim::record {
@@ -98,7 +99,7 @@ Handle create_dataset(Hdf5Id group, const Text& text, const Shape& shape) {
   if (shape.chunk > 0) {
     const std::vector<hsize_t> chunk = chunk_of(shape);
     require(H5Pset_chunk(properties.id(), static_cast<int>(chunk.size()), chunk.data()), what);
-  } else {
+  } else if (!shape.is_contiguous) {
     protect(properties, shape);
   }
   Handle dataset =
@@ -351,6 +352,18 @@ void write_scenario(Hdf5Id file, const std::string& scenario) {
   write_text(file, {text.name, text.units, text.description}, scenario);
 }
 
+// The notes are bytes, since xarray's netcdf4 engine crashes on strings of fixed length.
+void reserve_notes(Hdf5Id file) {
+  const DatasetText& text = results::fixed_dataset("/", "notes");
+  const Handle dataset = create_dataset(
+      file, {text.name, text.units, text.description},
+      {.type = H5T_STD_U8LE, .extent = {results::kNotesBytes}, .is_contiguous = true});
+  make_scale(dataset.id(), text.name);
+  const std::string empty(results::kNotesBytes, '\0');
+  require(H5Dwrite(dataset.id(), H5T_NATIVE_UINT8, H5S_ALL, H5S_ALL, H5P_DEFAULT, empty.data()),
+          "reserve the notes");
+}
+
 void write_root(Hdf5Id file, const results::RootAttributes& root) {
   create_attribute(file, {"format", std::string(results::kFormat)});
   create_attribute(file, {"format_version", results::kFormatVersion});
@@ -369,6 +382,7 @@ void write_root(Hdf5Id file, const results::RootAttributes& root) {
   create_attribute(file, {"program_numerics", root.program_numerics});
   create_attribute(file, {"continued_by", root.continued_by});
   create_attribute(file, {"input_files", root.input_files});
+  create_attribute(file, {"directory", root.directory});
   create_attribute(file, {"script_notes", root.script_notes});
   create_attribute(file, {"steps_done", std::int64_t{0}});
   create_attribute(file, {"simulated_seconds", 0.0});
@@ -387,6 +401,7 @@ void write_header(const Handle& file, const ResultHeader& header) {
   }
   write_root(file.id(), header.attributes);
   write_scenario(file.id(), header.scenario);
+  reserve_notes(file.id());
   write_topology(file.id(), header.topology);
   write_work(file.id(), header.work);
   create_table<StepRow>(file.id(), header.parts);

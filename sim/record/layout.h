@@ -26,6 +26,7 @@ struct Shape {
   std::uint64_t chunk = 0;                 ///< rows per chunk; 0 for a fixed extent
   std::uint64_t part = 0;                  ///< rows written at a time; 0: all
   bool is_reserved = false;                ///< allocate the space now, for later values
+  bool is_contiguous = false;              ///< without chunks, and so without a checksum
 };
 
 struct Text {

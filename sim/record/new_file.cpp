@@ -22,6 +22,7 @@
 #include "sim/record/layout.h"
 #include "sim/record/row_table.h"
 #include "sim/results/hdf5_handle.h"
+#include "sim/results/notes.h"
 
 namespace consim::record {
 
@@ -124,11 +125,11 @@ std::size_t bytes_of_layers(const std::vector<results::LayerRecord>& layers) {
 std::int64_t space_of_header(const ResultHeader& header) {
   constexpr std::int64_t kStructures = std::int64_t{1} << 20;
   const results::TopologyRecord& topology = header.topology;
-  const std::size_t lists = 20 * topology.edges.size() + 36 * topology.weight.size() +
-                            20 * topology.eigenvalues.size() + header.scenario.size() +
-                            4 * static_cast<std::size_t>(header.evaluated_nodes) +
-                            bytes_of_layers(header.layers) + 8 * header.samples.node.size() +
-                            12 * header.samples.of_class.size();
+  const std::size_t lists =
+      20 * topology.edges.size() + 36 * topology.weight.size() + 20 * topology.eigenvalues.size() +
+      header.scenario.size() + results::kNotesBytes +
+      4 * static_cast<std::size_t>(header.evaluated_nodes) + bytes_of_layers(header.layers) +
+      8 * header.samples.node.size() + 12 * header.samples.of_class.size();
   return static_cast<std::int64_t>(lists) + space_of_models(header.models) + kStructures;
 }
 

@@ -20,6 +20,7 @@
 #include "sim/record/row_table.h"
 #include "sim/results/file_access.h"
 #include "sim/results/hdf5_handle.h"
+#include "sim/results/notes.h"
 #include "sim/results/schema.h"
 #include "sim/results/superblock.h"
 
@@ -155,6 +156,7 @@ void ResultWriter::create(const ResultHeader& header, const results::ResultFile*
 void ResultWriter::copy(const results::ResultFile& old, const ResumePoint& point) {
   require_rows(old, point);
   totals_ = point.totals;
+  add_notes(old.notes);
   const auto first = [](const auto& rows, std::int64_t count) {
     return std::span(rows).first(static_cast<std::size_t>(count));
   };
@@ -164,6 +166,17 @@ void ResultWriter::copy(const results::ResultFile& old, const ResumePoint& point
                         [&](const auto& row) { append(row); });
   for (std::int64_t i = 0; i < point.events; ++i) {
     append(old.events[static_cast<std::size_t>(i)]);
+  }
+}
+
+void ResultWriter::add_notes(const std::vector<std::string>& notes) {
+  if (!file_ || notes.empty()) return;
+  const results::QuietErrors quiet;
+  try {
+    require_uncut();
+    results::append_notes(file_.id(), notes, descriptor_of(file_.id()));
+  } catch (const Hdf5Error& error) {
+    fail(error);
   }
 }
 

@@ -79,10 +79,22 @@ constexpr std::uint64_t kLargestCompression = 1100;
 // H5Fget_filesize would return the expected size if that exceeds the actual one.
 std::uint64_t file_bytes(Hdf5Id file) { return size_of(descriptor_of(file)); }
 
+// Rejects a dataset whose values are in other files, or need a filter that HDF5 would load.
+void require_own_values(Hdf5Id dataset) {
+  const Handle properties = own(H5Dget_create_plist(dataset), H5Pclose, "read how it is stored");
+  const Hdf5Id id = properties.id();
+  bool is_own = H5Pget_layout(id) != H5D_VIRTUAL && H5Pget_external_count(id) == 0;
+  for (int i = 0; i < H5Pget_nfilters(id); ++i)
+    is_own &= H5Pget_filter2(id, static_cast<unsigned>(i), nullptr, nullptr, nullptr, 0, nullptr,
+                             nullptr) <= H5Z_FILTER_SCALEOFFSET;
+  if (!is_own) refuse("is stored in a way that result files don't use");
+}
+
 }  // namespace
 
 DatasetReader::DatasetReader(Hdf5Id file, const std::string& name) : file_(file) {
   dataset_ = own(H5Dopen2(file, name.c_str(), H5P_DEFAULT), H5Dclose, "open it");
+  require_own_values(dataset_.id());
   type_ = own(H5Dget_type(dataset_.id()), H5Tclose, "read its type");
   const Handle space = own(H5Dget_space(dataset_.id()), H5Sclose, "read its extent");
   if (H5Sget_simple_extent_type(space.id()) == H5S_NULL) refuse("has no values");
@@ -352,24 +364,21 @@ bool exists(Hdf5Id file, const std::string& name) {
 
 std::vector<std::string> names_in(Hdf5Id file, const std::string& group_name) {
   const Handle group = own(H5Gopen2(file, group_name.c_str(), H5P_DEFAULT), H5Gclose, "open it");
-  H5G_info_t info{};
-  require(H5Gget_info(group.id(), &info), "list what is in it");
   std::vector<std::string> names;
-  for (hsize_t i = 0; i < info.nlinks; ++i) {
-    const auto length =
-        H5Lget_name_by_idx(group.id(), ".", H5_INDEX_NAME, H5_ITER_INC, i, nullptr, 0, H5P_DEFAULT);
-    require(length, "read a name");
-    std::string& name = names.emplace_back(static_cast<std::size_t>(length), '\0');
-    require(H5Lget_name_by_idx(group.id(), ".", H5_INDEX_NAME, H5_ITER_INC, i, name.data(),
-                               name.size() + 1, H5P_DEFAULT),
-            "read a name");
-  }
+  const auto collect = [](hid_t, const char* name, const H5L_info_t*, void* all) -> herr_t {
+    static_cast<std::vector<std::string>*>(all)->emplace_back(name);
+    return 0;
+  };
+  require(H5Literate(group.id(), H5_INDEX_NAME, H5_ITER_NATIVE, nullptr, collect, &names),
+          "list what is in it");
+  std::ranges::sort(names);
   return names;
 }
 
 bool is_column(Hdf5Id file, const std::string& name) {
   const Handle object = own(H5Oopen(file, name.c_str(), H5P_DEFAULT), H5Oclose, "open it");
   if (H5Iget_type(object.id()) != H5I_DATASET) return false;
+  require_own_values(object.id());
   const Handle space = own(H5Dget_space(object.id()), H5Sclose, "read its extent");
   std::array<hsize_t, H5S_MAX_RANK> most{};
   const int rank = H5Sget_simple_extent_dims(space.id(), nullptr, most.data());

@@ -12,6 +12,7 @@
 #include "sim/results/dataset_reader.h"
 #include "sim/results/file_access.h"
 #include "sim/results/hdf5_handle.h"
+#include "sim/results/notes.h"
 #include "sim/results/table_reader.h"
 
 namespace consim::results {
@@ -48,6 +49,21 @@ void require_format(Hdf5Id file, const std::string& path) {
          .what = fmt::format("is {}{}", version,
                              version > kFormatVersion ? ": a newer consim wrote the file" : ""),
          .allowed = fmt::format("this version reads format {}", kFormatVersion)});
+  }
+}
+
+// HDF5 follows a link into another file as soon as an object is opened. Groups aren't nested.
+void require_own_objects(Hdf5Id file, const std::filesystem::path& path) {
+  const auto check = [&](const std::string& name) {
+    H5L_info_t link{};
+    if (H5Lget_info(file, name.c_str(), &link, H5P_DEFAULT) >= 0 && link.type != H5L_TYPE_HARD)
+      base::refuse_file(path, name + " is a link", "expected a result that holds all of its data");
+  };
+  for (const std::string& name : names_in(file, "/")) {
+    check("/" + name);
+    if (Handle(H5Gopen2(file, name.c_str(), H5P_DEFAULT), H5Gclose))
+      for (const std::string& member : names_in(file, name))
+        check(fmt::format("/{}/{}", name, member));
   }
 }
 
@@ -110,6 +126,7 @@ void read_root(Inspection& inspection, ResultSummary& summary) {
   read("program_numerics", root.program_numerics);
   read("continued_by", root.continued_by);
   read("input_files", root.input_files);
+  read("directory", root.directory);
   read("script_notes", root.script_notes);
   read("steps_done", totals.steps_done);
   read("simulated_seconds", totals.simulated_seconds);
@@ -238,6 +255,11 @@ OptionalParts present_parts(Hdf5Id file) {
 void read_scenario(Inspection& inspection, ResultFile& result) {
   with_dataset(inspection, fixed_dataset("/", "scenario"),
                [&](const DatasetReader& reader) { result.scenario = reader.text(); });
+  result.notes = notes_in(result.summary.attributes.script_notes + '\n');  // of earlier versions
+  with_dataset(inspection, fixed_dataset("/", "notes"), [&](const DatasetReader& reader) {
+    const std::vector<std::int64_t> bytes = reader.integers();
+    result.notes = notes_in(std::string(bytes.begin(), bytes.end()));
+  });
 }
 
 void read_fixed(Inspection& inspection, ResultFile& result) {
@@ -285,6 +307,7 @@ ResultFile read(const std::filesystem::path& path, const ReadParts& read_parts) 
     const OpenFile open = open_for_reading(path);
     result.summary.access = open.access;
     require_format(open.file.id(), path.string());
+    require_own_objects(open.file.id(), path);
     Inspection inspection(open.file.id(), path.string(), open.access);
     read_root(inspection, result.summary);
     read_parts(inspection, result);
@@ -381,6 +404,7 @@ StoredModel read_model(const std::filesystem::path& path, const std::optional<st
   StoredModel model;
   try {
     const OpenFile open = open_for_reading(path);
+    require_own_objects(open.file.id(), path);
     if (!exists(open.file.id(), "model"))
       refuse("has no trained model", "run it with --set output.models=averaged");
     if (node && !exists(open.file.id(), "node_models"))

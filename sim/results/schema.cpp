@@ -10,6 +10,8 @@ constexpr Presence kAdded = Presence::kAdded;
 
 constexpr auto kFixedDatasets = std::to_array<DatasetText>({
     {"/", "scenario", "1", "", "the fully resolved scenario (TOML); consim run FILE.h5 repeats it"},
+    {"/", "notes", "1", "notes",
+     "caveats on the run, one per line: UTF-8 bytes, padded with zeros to 64 KiB", true},
     {"topology", "edge", "1", "edge", "number of the edge, from 0"},
     {"topology", "end", "1", "end", "end of an edge: 0 its source, 1 its target"},
     {"topology", "edges", "1", "edge end", "nodes that the edge joins"},
@@ -73,6 +75,8 @@ constexpr auto kRootAttributes = std::to_array<AttributeText>({
      "other builds that resumed the run and may round differently; empty if none", kAdded},
     {"input_files", "text",
      "fingerprints of the files that the run read, one per line; empty if none", kAdded},
+    {"directory", "text", "folder in which the file was written, to find inputs that move with it",
+     kAdded},
     {"script_notes", "text",
      "caveats on the measurements of a launched script, one per line; empty if none", kAdded},
     {"steps_done", "integer", "logical steps that all nodes have finished"},

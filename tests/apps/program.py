@@ -28,7 +28,7 @@ FROM_PIP = "CONSIM_FROM_PIP" in os.environ
 native_only = unittest.skipIf(FROM_PIP, "tests the native build")
 
 # What a result file may differ in between two runs of one scenario (docs/result-file.md).
-UNLIKE = {"created", "host", "threads", "host_seconds", "input_files"}
+UNLIKE = {"created", "host", "threads", "host_seconds", "input_files", "directory"}
 
 QUADRATIC = """
 schema = 1
@@ -159,7 +159,7 @@ def contents(path):
     with h5py.File(path, "r") as file:
         attributes("/", file)
         file.visititems(visit)
-    for name in ("scenario", "scenario@checksum"):  # holds the output's path
+    for name in ("scenario", "scenario@checksum", "notes"):  # they hold paths
         found.pop(name, None)
     return found
 

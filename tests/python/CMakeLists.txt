@@ -1,7 +1,8 @@
 # The Python package. Every file runs with CONSIM_TEST_PYTHON, or without one with the Python that the package was built for.
 set(path "PYTHONPATH=${PROJECT_BINARY_DIR}/python")
 set(common LABELS training
-  ENVIRONMENT "CONSIM_PROGRAM=$<TARGET_FILE:consim>" "CONSIM_NO_LOCKS_LIBRARY=$<TARGET_FILE:consim_test_no_locks>")
+  ENVIRONMENT "CONSIM_PROGRAM=$<TARGET_FILE:consim>" "CONSIM_NO_LOCKS_LIBRARY=$<TARGET_FILE:consim_test_no_locks>"
+    "CONSIM_MARKING_LIBRARY=$<TARGET_FILE:consim_test_marking_rule>")
 
 file(GLOB files CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" test_*.py)
 foreach(file IN LISTS files)

@@ -16,6 +16,7 @@ import h5py
 import numpy
 import torch
 import torch.distributed as dist
+from environment import launches
 from matplotlib.figure import Figure
 
 import consim
@@ -48,6 +49,7 @@ def scalars(folder, tag):
     return [struct.unpack("<f", rest[:4])[0] for rest in log.read_bytes().split(head)[1:]]
 
 
+@launches
 class Logged(unittest.TestCase):
     @classmethod
     def setUpClass(cls):

@@ -190,7 +190,7 @@ class Regions(InFolder):
             ({"latency": one, "placement": [0, 0, 1]}, "expected 0 to 0"),
             ({"latency": one, "placement": [0]}, "a list of 1 for 3 hosts"),
             ({"latency": numpy.zeros((4, 4))}, "3 hosts in 4 regions"),
-            ({"latency": self.write("ms,a,b\na,0,1\nc,1,\n", "1.csv")}, '"c" and "b" is missing'),
+            ({"latency": self.write("ms,a,b\na,0,1\nc,1,0\n", "1.csv")}, '"c" is missing'),
             ({"latency": self.write("ms,a,b\na,0,1\nb,1,0\n", "2.csv"), "latency_unit": "s"}, "same unit"),
             ({"latency": self.write(links("latency", "5 ms", RING[:2]), "3.csv")}, '"a" and "c" is missing'),
         ):

@@ -79,6 +79,8 @@ class Files(Tables):
             (",140,60\n140,,210\n60,210,\n", "read as values"),
         ):
             self.check(table, note, latency_unit="ms")
+        seconds, _ = self.exchange(latency="-,40,41\n40,-,70\n41,70,-\n", latency_unit="ms", placement=[0, 1])
+        self.assertAlmostEqual(seconds, 0.041, delta=ROUNDING)
 
     def test_shapes_titles_and_units(self):
         for table, note in (

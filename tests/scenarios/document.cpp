@@ -72,9 +72,9 @@ BOOST_DATA_TEST_CASE(dots_that_dont_nest_are_no_depth, boost::unit_test::data::m
   BOOST_TEST(syntax_problem(text.text) == "");
 }
 
-BOOST_AUTO_TEST_CASE(text_above_one_mebibyte_is_refused) {
-  BOOST_TEST(problems_in(std::string(kMaxDocumentBytes + 1, ' ')) ==
-             "f.toml: is larger than 1 MiB");
+// The limit applies to files (save.cpp). A result's scenario may be longer than its file was.
+BOOST_AUTO_TEST_CASE(generated_text_may_exceed_one_mebibyte) {
+  BOOST_TEST(syntax_problem(std::string(kMaxDocumentBytes + 1, ' ')) == "");
 }
 
 BOOST_DATA_TEST_CASE(wrong_syntax_is_one_problem_with_its_place,

@@ -60,7 +60,7 @@ description::Format<std::vector<TopologySpec>> specs() {
     bool good = true;
     for (const std::string& text : *texts) {
       try {
-        out.push_back(parse_topology_spec(text, {}, at.reading.directory.string()));
+        out.push_back(parse_nested_spec(text, at));
       } catch (const base::InputError& error) {
         for (const base::Problem& found : error.problems())
           at.problem(value.place, {.what = to_string(found)});

@@ -16,6 +16,10 @@ bool read_content(GraphFile& file, const description::Given& given) {
     file.directed = *arrows->get<bool>();
   if (file.directed == true && graph_format(file.path) == GraphFormat::kMetis)
     return given.refuse("directed", "METIS graphs are undirected");
+  if (!given.opens_files()) {
+    file.stored_nodes = static_cast<int>(number_of(given, "nodes").value_or(0));
+    return true;
+  }
   try {
     file.content =
         std::make_shared<const FileGraph>(read_graph_file(file.path, {.directed = file.directed}));
@@ -65,6 +69,7 @@ description::Part<GraphFile> GraphFile::part() {
 
 FamilyFacts GraphFile::facts() const {
   FamilyFacts facts;
+  facts.nodes = stored_nodes;
   if (!content) return facts;
   facts.nodes = content->graph.nodes();
   facts.directed = content->graph.directed();

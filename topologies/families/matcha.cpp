@@ -237,11 +237,15 @@ bool is_usable(const TopologySpec& base, const description::Given& given) {
 
 bool read_base_graph(Matcha& matcha, const description::Given& given) {
   try {
-    const TopologySpec base =
-        parse_topology_spec(matcha.graph, {}, given.at(kBaseGraph).reading.directory.string());
-    if (!is_usable(base, given)) return false;
+    const TopologySpec base = parse_nested_spec(matcha.graph, given.at(kBaseGraph));
+    MatchaPlan plan;
+    plan.nodes = nodes(base);
+    if (given.opens_files() || files_of(base).empty()) {
+      if (!is_usable(base, given)) return false;
+      plan = plan_matcha(make_graph(base), matcha.budget);
+    }
     matcha.graph = to_string(base);
-    matcha.plan = std::make_shared<const MatchaPlan>(plan_matcha(make_graph(base), matcha.budget));
+    matcha.plan = std::make_shared<const MatchaPlan>(std::move(plan));
     return true;
   } catch (const base::InputError& error) {
     for (const base::Problem& found : error.problems()) given.refuse(kBaseGraph, to_string(found));

@@ -1,5 +1,7 @@
 #include "sim/algorithms/rules/from_library.h"
 
+#include <algorithm>
+#include <utility>
 #include "base/check.h"
 #include "base/description/document.h"
 #include "base/errors.h"
@@ -30,9 +32,36 @@ Format<Settings> settings_format() {
   return {allowed, schema, read, write};
 }
 
+// The settings of a library that isn't loaded, as a result has stored them.
+class UnloadedRule final : public AnyRule {
+ public:
+  UnloadedRule(std::string file, Value settings)
+      : file_(std::move(file)), settings_(std::move(settings)) {}
+
+  std::string name() const override { return "library"; }
+  std::string doc() const override { return {}; }
+  std::vector<KeyDoc> keys() const override { return {}; }
+  bool has_fixed_exchanges() const override { return false; }
+  std::unique_ptr<const Rule> make(Variables&) const override {
+    base::refuse_file(file_, "isn't loaded, since only a stored run names this library");
+  }
+  Value write() const override { return settings_; }
+  Settings read(const Value& settings, const At&) const override {
+    return std::make_shared<UnloadedRule>(file_, settings);
+  }
+
+ private:
+  std::string file_;
+  Value settings_;
+};
+
 bool open_library(FromLibrary::Config& config, const Given& given) {
+  const StoredPaths* stored = given.at("file").reading.stored;
   try {
-    config.settings = rule_in(config.file);
+    if (stored == nullptr || std::ranges::count(stored->loaded, config.file) > 0)
+      config.settings = rule_in(config.file);
+    else
+      config.settings = std::make_shared<UnloadedRule>(config.file, Value{Table{}, {}});
   } catch (const base::InputError& error) {
     return given.refuse("file", to_string(error.problems().front()));
   }

@@ -1,0 +1,58 @@
+// Selects the runs that a table or figure compares, for the command and for Python alike.
+//
+//   std::vector<ComparedRun> runs = read_compared({"results/"}, print);
+//   for (const std::string& note : drop_copies(runs)) print(note);
+//
+// Only the results are opened, never a file that their scenarios name (scenarios/stored.h).
+//
+// Two results with the same scenario and seed are the same run, regardless of path and name, unless
+// they were computed with different numerics. Of the duplicates in a cell, the complete (or
+// diverged) one is kept; if all were interrupted, the one with the most steps.
+#pragma once
+
+#include <filesystem>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "scenarios/former_values.h"
+#include "scenarios/scenario.h"
+#include "sim/results/reader.h"
+
+namespace consim::run {
+
+struct ComparedRun {
+  results::ResultFile file;
+  scenarios::Scenario scenario;
+  std::string row = {}, column = {};  ///< labels, which the caller sets
+  bool at_border = false;             ///< a tuned value is at the edge of the search grid
+
+  /// Identifies the run's table cell.
+  std::string cell() const { return row + '\n' + column; }
+};
+
+using Notify = std::function<void(const std::string&)>;
+
+/// Reads the given result files and, in name order, those in the given folders. Pilot runs and
+/// unreadable files in a folder are skipped with a note. Throws InputError with the problems of all
+/// named files, and for a folder without results.
+std::vector<ComparedRun> read_compared(const std::vector<std::string>& given, const Notify& note);
+
+/// Removes the duplicates in each cell, and returns a note for each. Throws InputError if two
+/// finished results of the same run differ. O(runs · log(runs)).
+std::vector<std::string> drop_copies(std::vector<ComparedRun>& runs);
+
+/// Returns a warning if the runs were computed with different numerics, and otherwise "".
+std::string numerics_note(const std::vector<ComparedRun>& runs);
+
+/// Returns the renamed values that tables of these runs show in their former spelling.
+scenarios::FormerValues former_values(const std::vector<ComparedRun>& runs);
+
+/// Returns whether the key distinguishes configurations. The seed, the name, references and output
+/// keys don't.
+bool is_config_key(const std::string& key);
+
+/// Returns the given result files and those in the given folders, except the folders' pilot runs.
+std::vector<std::filesystem::path> result_paths(const std::vector<std::string>& given);
+
+}  // namespace consim::run

@@ -1,0 +1,135 @@
+"""Python reads a result without its inputs, shows its notes, and averages runs like the command."""
+
+import csv
+import os
+import pathlib
+import statistics
+import subprocess
+import sys
+import tempfile
+import unittest
+import warnings
+
+import h5py
+import torch
+from environment import launches
+
+import consim
+from consim import _engine
+
+RING = {"topology": {"family": "ring", "nodes": 4}, "run": {"steps": 6}}
+QUADRATIC = {**RING, "workload": {"dataset": "quadratic", "heterogeneity": 1.0}}
+
+
+def with_warnings(function, *args, **kwargs):
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always", UserWarning)
+        return function(*args, **kwargs), [str(one.message) for one in caught if one.category is UserWarning]
+
+
+class StoredResults(unittest.TestCase):
+    def setUp(self):
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        self.addCleanup(os.chdir, os.getcwd())
+        os.chdir(folder.name)
+
+    def test_a_run_in_two_sweeps_counts_once_as_in_the_command(self):
+        consim.sweep(QUADRATIC, axes={"seed": [1, 2]}, output_dir="a")
+        runs = consim.sweep(QUADRATIC, axes={"seed": [1, 2, 3]}, output_dir="b").results.values()
+        losses = [run.evaluations.train_loss.iloc[-1] for run in runs]
+        table, notes = with_warnings(consim.table, ["a", "b"], "train_loss", over_seeds=True)
+        ((mean, deviation, count),) = table.to_numpy()
+        self.assertEqual((count, sum("counted once" in note for note in notes)), (3, 2))
+        self.assertAlmostEqual(mean, statistics.mean(losses), 12)  # a few roundings of numbers near 1
+        self.assertAlmostEqual(deviation, statistics.stdev(losses), 12)
+        words = [os.environ["CONSIM_PROGRAM"], "table", "a", "b", "--value", "train_loss", "--format", "csv"]
+        (row,) = csv.DictReader(subprocess.run(words, capture_output=True, text=True, check=True).stdout.splitlines())
+        self.assertEqual((float(row["mean"]), float(row["standard_deviation"])), (mean, deviation))
+
+    def test_runs_with_different_references_are_not_averaged(self):
+        for name in "ab":
+            consim.run(QUADRATIC, output=f"{name}.h5")
+        scenario = {**QUADRATIC, "algorithm": {"control": {"kind": "fraction_of_max", "fraction": 0.5}}}
+        done = consim.sweep(scenario, axes={"algorithm.control.reference": ["a.h5", "b.h5"]}, output_dir="out")
+        self.assertEqual(done.table("train_loss", over_seeds=True).runs.tolist(), [1, 1])
+
+    @launches
+    def test_equal_scripts_of_two_projects_stay_apart_and_are_announced(self):
+        for name in "ab":
+            os.mkdir(name)
+            pathlib.Path(name, "train.py").write_text("print('the script runs')")
+            consim.run({"topology": {"nodes": 2}, "script": {"path": f"{name}/train.py"}}, output=f"{name}/r.h5")
+            os.rename(f"{name}/r.h5", f"{name}.h5")
+        self.assertEqual(consim.table(".", "simulated_seconds", over_seeds=True).runs.tolist(), [1, 1])
+        words = [sys.executable, "-m", "consim", "run", "a.h5", "-o", "again.h5", "--quiet"]
+        printed = subprocess.check_output(words, stderr=subprocess.STDOUT, text=True)
+        self.assertRegex(printed, "(?s)runs code: the script .*/a/train.py.*the script runs")
+
+    def test_a_moved_sweep_is_completed_and_read_without_its_graph(self):
+        def sweep(home, seeds):
+            scenario = {**QUADRATIC, "topology": {"path": f"{home}/g.txt"}}
+            return consim.sweep(scenario, axes={"seed": seeds}, output_dir=f"{home}/out")
+
+        os.mkdir("a")
+        pathlib.Path("a/g.txt").write_text("0 1\n1 2\n")
+        written = sweep("a", [1]).results["seed=1"].path.stat().st_mtime_ns
+        os.rename("a", "b")
+        self.assertEqual(sweep("b", [1, 2]).results["seed=1"].path.stat().st_mtime_ns, written)
+        os.remove("b/g.txt")
+        self.assertEqual(consim.table("b/out", "train_loss", over_seeds=True).runs.tolist(), [2])
+
+    def test_reading_loads_no_library(self):
+        path = consim.run(QUADRATIC, output="a.h5").path
+        with h5py.File(path, "r+") as file:
+            library = os.environ["CONSIM_MARKING_LIBRARY"]
+            del file["scenario"]
+            file["scenario"] = _engine.toml({**QUADRATIC, "algorithm": {"kind": "library", "file": library}})
+        self.assertEqual(len(consim.table(path, "train_loss")), 1)
+        self.assertIn("complete", consim.open_result(path)._repr_html_())
+        self.assertNotIn(os.path.basename(library), pathlib.Path("/proc/self/maps").read_text())
+
+    def test_data_in_other_files_is_rejected(self):
+        other = consim.run(QUADRATIC, output="other.h5").path
+        layout = h5py.VirtualLayout((6,), "f8")
+        layout[:] = h5py.VirtualSource(other, "steps/epoch", (6,))
+        forms = {
+            "link": lambda steps: steps.update(epoch=h5py.ExternalLink(other, "steps/epoch")),
+            "raw": lambda steps: steps.create_dataset("epoch", (6,), "f8", external=[(other, 0, 48)]),
+            "virtual": lambda steps: steps.create_virtual_dataset("epoch", layout),
+        }
+        for name, replace in forms.items():
+            result = consim.run(QUADRATIC, output=f"{name}.h5")
+            with h5py.File(result.path, "r+") as file:
+                del file["steps/epoch"]
+                replace(file["steps"])
+            self.assertRaisesRegex(consim.InputError, "steps/epoch", result.table, "steps")
+            self.assertRaisesRegex(consim.InputError, "steps/epoch", consim.table, result.path)
+
+    def test_a_result_stores_the_warnings_of_the_engine_the_learner_and_the_package(self):
+        data = torch.eye(8).repeat(4, 1), torch.arange(32) % 2
+        keys = {"workload": {"batch_size": 2, "train_samples": 99}, "algorithm": {"kind": "local_sgd", "period": 9}}
+        model = torch.nn.Sequential(torch.nn.Linear(8, 2), torch.nn.Dropout().eval())
+        task = {"model": model, "loss": torch.nn.functional.cross_entropy, "train": data, "test": data}
+        _, warned = with_warnings(consim.run, {**RING, **keys}, **task, output="a.h5")
+        for topic in ("algorithm.period", "train_samples", "evaluation mode"):
+            self.assertIn(topic, " ".join(warned))
+        result = consim.open_result("a.h5")
+        self.assertCountEqual(result.notes, warned)
+        self.assertIn("algorithm.period", result._repr_html_())
+
+    def test_a_sweep_repeats_the_notes_of_reused_results(self):
+        scenario = {**QUADRATIC, "algorithm": {"kind": "local_sgd", "period": 9}}
+        first, again = (with_warnings(consim.sweep, scenario, axes={"seed": [1]}, output_dir="a")[1] for _ in range(2))
+        self.assertIn("algorithm.period", first[0])
+        self.assertEqual(again, first)
+
+    def test_notes_that_do_not_fit_are_announced(self):
+        result = consim.run(QUADRATIC, output="a.h5")
+        notes = [f"{i:03} " + 498 * "α" for i in range(70)]  # 1,001 bytes with the line break
+        _engine.add_notes("a.h5", notes + notes)
+        self.assertEqual(result.notes, [*notes[: 65536 // 1001], "further notes didn't fit into the result file"])
+
+
+if __name__ == "__main__":
+    unittest.main()
