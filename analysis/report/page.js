@@ -186,7 +186,7 @@ class Figure {
   csv() {
     const quote = text => /[",\n]/.test(text) ? `"${text.replace(/"/g, '""')}"` : text;
     const axis = this.options.x_name || state.axis;
-    const rows = [["series", axis, this.options.name, "least", "greatest"]];
+    const rows = [["series", axis, quote(this.options.name), "least", "greatest"]];
     for (const line of this.lines)
       for (const p of line.points)
         rows.push([quote(data.series[line.series].label), p.x, p.y, p.low ?? p.y, p.high ?? p.y]);

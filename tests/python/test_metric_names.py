@@ -58,7 +58,8 @@ class Logged(unittest.TestCase):
             warnings.filterwarnings("ignore", ".*also a built-in metric")
             cls.result = cls.launch("all", SCALES, output={"tensorboard": str(cls.folder / "live")})
         cls.path = cls.result.path
-        cls.other = cls.launch("other", {"val_loss": 1, "acc@1": 5}).path  # as earlier versions stored "val/loss"
+        # Earlier versions stored "val/loss" as "val_loss".
+        cls.other = cls.launch("other", {"val_loss": 1, "acc@1": 5}, cluster={"step_time": "1 ms"}).path
 
     @classmethod
     def launch(cls, name, scales, program=train, **keys):
@@ -171,7 +172,7 @@ class Custom(unittest.TestCase):
         data = torch.eye(8), torch.arange(8) % 2
         task = {"model": torch.nn.Linear(8, 2), "loss": torch.nn.CrossEntropyLoss(), "train": data, "test": data}
         task.update(metrics={"acc@1": lambda _, targets: targets.sum()}, threads=1)
-        scenario = {"topology": {"nodes": 2}, "workload": {"batch_size": 2}}
+        scenario = {"topology": {"family": "ring", "nodes": 2}, "workload": {"batch_size": 2}}
         scenario["run"] = {"steps": 6, "evaluate_every_steps": 1}
         with tempfile.TemporaryDirectory() as folder:
             stop = consim.EarlyStopping("acc@1", patience=2, mode="max")
