@@ -66,14 +66,6 @@ std::string notes_text(const ResultFile& file) {
   return text;
 }
 
-std::string metric_lines(const ResultFile& file) {
-  std::string text;
-  for (const analysis::Quantity& metric : analysis::metric_quantities({&file}))
-    if (const auto value = quantity_of(file, metric))
-      text += fmt::format("{:<18} {:.6g}\n", base::printable(metric.name), *value);
-  return text;
-}
-
 std::string summary_text(const ResultFile& file, const Scenario& scenario) {
   run::RunSummary summary = run::summary_of(file, scenario, steps_planned(file, scenario));
   summary.nothing_to_do = false;  // `info` doesn't run anything

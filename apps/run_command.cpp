@@ -180,6 +180,11 @@ scenarios::Scenario scenario_to_run(const RunCommandOptions& options) {
                                    {.file = options.scenario}, options.overrides);
 }
 
+std::string logged_lines(const scenarios::Scenario& scenario, const run::RunSummary& summary) {
+  if (!scenario.script) return "";
+  return metric_lines(results::read_result(summary.output, results::Contents::kWithoutEvents));
+}
+
 void require_pauses(const scenarios::Scenario& scenario, const RunCommandOptions& options) {
   if (options.until < 1 && !scenario.run.has_evaluation_interval())
     reject_option("--until", "the run is evaluated only at its end, if at all",
@@ -239,7 +244,7 @@ int run_scenario(RunCommandOptions options) {
   if (options.json)
     print_json(to_json(outcome));
   else if (!options.quiet)
-    print_text(describe(summary));
+    print_text(describe(summary) + logged_lines(scenario, summary));
   else if (!outcome.pilot && !summary.reason.empty())
     print_note(fmt::format("consim: {}: {}", results::to_string(summary.status), summary.reason));
   if (summary.lost_curves) print_notes({run::kLostCurves});

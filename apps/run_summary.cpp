@@ -4,6 +4,7 @@
 
 #include <cmath>
 
+#include "analysis/quantity.h"
 #include "analysis/svg.h"
 #include "apps/print.h"
 #include "apps/progress.h"
@@ -242,6 +243,14 @@ std::string describe(const run::RunSummary& s) {
   }
   text += describe(s.phases);
   return text + fmt::format("trajectory hash    {}\n", hash_text(s.trajectory_hash));
+}
+
+std::string metric_lines(const results::ResultFile& file) {
+  std::string text;
+  for (const analysis::Quantity& metric : analysis::metric_quantities({&file}))
+    if (const auto value = quantity_of(file, metric))
+      text += fmt::format("{:<18} {:.6g}\n", base::printable(metric.name), *value);
+  return text;
 }
 
 Json scores(const results::EvaluationRow& row) {

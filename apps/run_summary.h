@@ -36,6 +36,8 @@ Json to_json(const std::vector<run::PhaseSummary>& phases);
 
 /// Returns the scenario stored in a result file, or nothing if this version cannot parse it.
 std::optional<scenarios::Scenario> scenario_of(const results::ResultFile& file);
+/// Returns a line with the last value of each custom or logged metric.
+std::string metric_lines(const results::ResultFile& file);
 /// Returns the scenario of a result file without opening its inputs (scenarios/stored.h).
 scenarios::Scenario described_in(const std::string& result);
 /// Returns the planned number of steps, or 0 if the file doesn't determine it, as with

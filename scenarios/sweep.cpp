@@ -561,7 +561,7 @@ Trials load_trials(const SweepRequest& request) {
   if (!mentions("test_") && !mentions("test[")) return trials;
   for (const SweepPoint& point : trials.points) {
     const std::string held_out = value_of(point.scenario, "workload.validation_samples");
-    if (held_out != "0" && held_out != kNotGiven) continue;
+    if (point.scenario.script || (held_out != "0" && held_out != kNotGiven)) continue;
     throw base::InputError(
         {.file = request.file.string(),
          .line = tuning->seeds.place.line,

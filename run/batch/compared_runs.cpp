@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "analysis/first_difference.h"
 #include "analysis/quantity.h"
 #include "base/errors.h"
 #include "run/numerics.h"
@@ -41,11 +42,18 @@ bool has_more_progress(const ComparedRun& a, const ComparedRun& b) {
 bool same_results(const ComparedRun& a, const ComparedRun& b) {
   const results::ResultSummary& first = a.file.summary;
   const results::ResultSummary& second = b.file.summary;
+  // A script's trajectory hash doesn't cover the values that it logs.
+  if (a.scenario.script && !analysis::first_differences(a.file, b.file).empty()) return false;
   return first.status == second.status && first.totals.steps_done == second.totals.steps_done &&
          first.totals.trajectory_hash == second.totals.trajectory_hash;
 }
 
 base::Problem contradiction(const ComparedRun& kept, const ComparedRun& other) {
+  if (kept.file.summary.totals.trajectory_hash == other.file.summary.totals.trajectory_hash)
+    return {.file = other.file.summary.path.string(),
+            .what = fmt::format("the same run as {}, but with different results",
+                                kept.file.summary.path.string()),
+            .allowed = "pass only one of them; consim diff shows where they differ"};
   return {.file = other.file.summary.path.string(),
           .what = fmt::format("the same run as {}, but with different results (trajectory hash "
                               "{:016x} instead of {:016x})",

@@ -66,6 +66,12 @@ class StoredResults(unittest.TestCase):
         printed = subprocess.check_output(words, stderr=subprocess.STDOUT, text=True)
         self.assertRegex(printed, "(?s)runs code: the script .*/a/train.py.*the script runs")
 
+    @launches
+    def test_launches_that_log_different_values_are_no_copies(self):
+        for i in (1, 2):
+            consim.launch(lambda x: consim.log(reward=x), {"topology": {"nodes": 2}}, args=[i], output=f"{i}.h5")
+        self.assertRaisesRegex(consim.InputError, "different results", consim.table, ".", "reward", over_seeds=True)
+
     def test_a_moved_sweep_is_completed_and_read_without_its_graph(self):
         def sweep(home, seeds):
             scenario = {**QUADRATIC, "topology": {"path": f"{home}/g.txt"}}
