@@ -14,7 +14,7 @@ import project
 from program import FROM_PIP, SCENARIOS, ProgramTest, consim
 
 MODEL = "import sys, torch; torch.jit.script(torch.nn.Linear(16, 2)).save(sys.argv[1])"
-SCRIPT = "import os; open(os.environ['CONSIM_MARK'], 'w')"
+SCRIPT = "import os, torch; open(os.environ['CONSIM_MARK'], 'w'); torch.distributed.init_process_group('gloo')"
 
 
 class Standalone(ProgramTest):
@@ -48,7 +48,7 @@ class Standalone(ProgramTest):
         made.mkdir()
         commands = [
             ["table", out, "--value", "simulated_seconds"],
-            ["plot", out, "--y", "train_loss", "-o", made / "all.svg"],
+            ["plot", out, "--value", "train_loss", "-o", made / "all.svg"],
             ["export", out, "--csv", made / "csv"],
             ["export", out, "--hdf5", made / "all.h5"],
             ["export", out, "--tensorboard", made / "board"],

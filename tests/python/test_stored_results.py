@@ -19,6 +19,12 @@ from consim import _engine
 
 RING = {"topology": {"family": "ring", "nodes": 4}, "run": {"steps": 6}}
 QUADRATIC = {**RING, "workload": {"dataset": "quadratic", "heterogeneity": 1.0}}
+SCRIPT = "import torch; torch.distributed.init_process_group('gloo'); print('the script runs')"
+
+
+def log_reward(value):
+    torch.distributed.init_process_group("gloo")
+    consim.log(reward=value)
 
 
 def with_warnings(function, *args, **kwargs):
@@ -58,7 +64,7 @@ class StoredResults(unittest.TestCase):
     def test_equal_scripts_of_two_projects_stay_apart_and_are_announced(self):
         for name in "ab":
             os.mkdir(name)
-            pathlib.Path(name, "train.py").write_text("print('the script runs')")
+            pathlib.Path(name, "train.py").write_text(SCRIPT)
             consim.run({"topology": {"nodes": 2}, "script": {"path": f"{name}/train.py"}}, output=f"{name}/r.h5")
             os.rename(f"{name}/r.h5", f"{name}.h5")
         self.assertEqual(consim.table(".", "simulated_seconds", over_seeds=True).runs.tolist(), [1, 1])
@@ -69,7 +75,7 @@ class StoredResults(unittest.TestCase):
     @launches
     def test_launches_that_log_different_values_are_no_copies(self):
         for i in (1, 2):
-            consim.launch(lambda x: consim.log(reward=x), {"topology": {"nodes": 2}}, args=[i], output=f"{i}.h5")
+            consim.launch(log_reward, {"topology": {"nodes": 2}}, args=[i], output=f"{i}.h5")
         self.assertRaisesRegex(consim.InputError, "different results", consim.table, ".", "reward", over_seeds=True)
 
     def test_a_moved_sweep_is_completed_and_read_without_its_graph(self):
@@ -115,7 +121,7 @@ class StoredResults(unittest.TestCase):
     def test_a_result_stores_the_warnings_of_the_engine_the_learner_and_the_package(self):
         data = torch.eye(8).repeat(4, 1), torch.arange(32) % 2
         keys = {"workload": {"batch_size": 2, "train_samples": 99}, "algorithm": {"kind": "local_sgd", "period": 9}}
-        model = torch.nn.Sequential(torch.nn.Linear(8, 2), torch.nn.Dropout().eval())
+        model = torch.nn.Sequential(torch.nn.Sequential(torch.nn.Linear(8, 2)).eval(), torch.nn.Tanh())
         task = {"model": model, "loss": torch.nn.functional.cross_entropy, "train": data, "test": data}
         _, warned = with_warnings(consim.run, {**RING, **keys}, **task, output="a.h5")
         for topic in ("algorithm.period", "train_samples", "evaluation mode"):
