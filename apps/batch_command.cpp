@@ -339,20 +339,10 @@ void check_locks(const SharedFolder& folder, const std::string& name) {
 // Notes mixed numerics: results from another version are kept, and its unfinished runs are resumed.
 void note_numerics(const Points& points) {
   std::vector<results::ResultSummary> summaries;
-  std::vector<std::string> continued;
   base::AllProblems ignored;  // a file may have been modified after its run ended
   for (const PointReport& point : points)
     if (point.state.status == RunStatus::kComplete)
-      ignored.of([&] {
-        summaries.push_back(results::read_summary(point.file));
-        if (point.action != run::Action::kSkip && !summaries.back().attributes.continued_by.empty())
-          continued.push_back(point.file.string());
-      });
-  if (!continued.empty())
-    print_note(
-        fmt::format("consim: another build, which may round differently, computed part of {} of "
-                    "these runs, such as {}. The result files record this",
-                    continued.size(), continued.front()));
+      ignored.of([&] { summaries.push_back(results::read_summary(point.file)); });
   std::vector<const results::ResultSummary*> all;
   for (const results::ResultSummary& one : summaries) all.push_back(&one);
   if (const std::string note = run::mixed_numerics(all); !note.empty())

@@ -28,8 +28,6 @@ class StoredRun {
   explicit StoredRun(const results::ResultFile& file);
 
   const scenarios::Scenario& scenario() const { return scenario_; }
-  /// The folder in which the result was written; its current one if that is unknown.
-  const std::filesystem::path& directory() const { return before_; }
   /// Returns where a stored path is now, if it has moved together with the result.
   std::string moved(const std::string& path) const;
   /// Assumes from now on that no input has moved with the result.

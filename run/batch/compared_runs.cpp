@@ -169,7 +169,7 @@ class CommonPaths {
     std::map<std::string, std::string> replaced;
     for (const std::string& path : paths_in(stored.scenario())) {
       // Equal files in two places of one project stay apart, since a sweep may compare them.
-      const Known own{path, stored.directory()};
+      const Known own{path, file.summary.attributes.directory};
       const Known& equal = by_content_.try_emplace(stored.identity(path), own).first->second;
       const std::string& common =
           by_place_
