@@ -151,10 +151,10 @@ class Batches(program.ProgramTest):
         process.send_signal(signal.SIGTERM)
         process.wait()
         by_another_program(checkpoint)
-        for told in (1, 0):
+        for _ in range(2):  # the second batch shows the stored note
             done = self.run_ok("batch", *words)
             self.assertIn("3 complete", done.stdout)
-            self.assertEqual(done.stderr.count("may round differently"), told, done.stderr)
+            self.assertEqual(done.stderr.count("may round differently"), 1, done.stderr)
 
     @unittest.skipUnless("CONSIM_WITH_TORCH" in os.environ, "needs LibTorch")
     @program.native_only
