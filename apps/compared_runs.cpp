@@ -15,7 +15,6 @@
 #include "apps/print.h"
 #include "base/errors.h"
 #include "base/quantity.h"
-#include "run/batch/tuning.h"
 #include "run/numerics.h"
 #include "scenarios/key_docs.h"
 #include "scenarios/load.h"
@@ -60,16 +59,6 @@ void require_row(const analysis::Quantity& quantity, const std::vector<ComparedR
                 : fmt::format("expected a row index from 0 to {}", most - 1));
 }
 
-// An unreadable tuning record only causes a note, because the table doesn't depend on it.
-std::vector<std::string> tuned_values_at_border(const fs::path& folder) {
-  try {
-    return run::tuned_at_border(folder);
-  } catch (const base::InputError& error) {
-    print_note("consim: left out: " + to_string(error.problems().front()));
-    return {};
-  }
-}
-
 }  // namespace
 
 std::vector<ComparedRun> read_runs(const std::vector<std::string>& given,
@@ -89,19 +78,7 @@ std::vector<ComparedRun> read_runs(const std::vector<std::string>& given,
 }
 
 bool mark_tuned_at_border(std::vector<ComparedRun>& runs) {
-  std::map<fs::path, std::vector<std::string>> known;
-  bool any = false;
-  for (ComparedRun& run : runs) {
-    const fs::path& path = run.file.summary.path;
-    const auto [found, added] = known.try_emplace(path.parent_path());
-    if (added) found->second = tuned_values_at_border(path.parent_path());
-    const std::string name = path.stem().string();
-    run.at_border = std::ranges::any_of(found->second, [&](const std::string& point) {
-      return name == point || name.starts_with(point + ",seed=");
-    });
-    any |= run.at_border;
-  }
-  return any;
+  return run::mark_tuned_at_border(runs, [](const std::string& note) { print_notes({note}); });
 }
 
 void require_key(const std::string& option, const std::string& key,

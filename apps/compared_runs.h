@@ -25,8 +25,7 @@ struct ComparedKeys {
 /// duplicates, and prints the notes.
 std::vector<ComparedRun> read_runs(const std::vector<std::string>& given, const ComparedKeys& keys);
 
-/// Marks runs whose tuned value is at the edge of the search grid, according to the tuning record
-/// in their folder (run/batch/tuning.h). Returns whether any run was marked.
+/// Calls run::mark_tuned_at_border(), and prints its notes.
 bool mark_tuned_at_border(std::vector<ComparedRun>& runs);
 
 /// Throws InputError if no scenario has the key.

@@ -117,6 +117,7 @@ analysis::Report report_of(const std::vector<ComparedRun>& runs) {
   const auto open = std::ranges::count_if(
       runs, [](const auto& run) { return analysis::outcome_of(run.file.summary) != ""; });
   if (open > 0) report.notes.push_back(fmt::format("{} of the runs are not complete.", open));
+  if (const std::string note = border_note(runs); !note.empty()) report.notes.push_back(note);
   add_stored_notes(runs, report);
   draw_topologies(runs, report);
   return report;
@@ -146,6 +147,7 @@ Command report_command(CLI::App& program) {
                             "a name that ends in .html");
             std::vector<ComparedRun> runs = read_runs(options->results, {"seed", ""});
             label_runs(runs, {.for_figure = true});
+            mark_tuned_at_border(runs);
             rename_runs(runs, options->labels);
             write_file(options->output, report_page(report_of(runs)), options->overwrite);
             return int{kDone};

@@ -214,6 +214,7 @@ void FieldList::write(const void* whole, Table& table) const {
     table.entries.back().incidental = field.key.incidental;
     for (const FormerName& former : field.key.former)
       table.entries.back().former.push_back(former.name);
+    if (!field.key.alias.empty()) table.entries.back().former.push_back(field.key.alias);
   }
 }
 

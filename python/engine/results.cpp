@@ -207,6 +207,8 @@ nb::dict compare(const Texts& given, const Texts& values, bool over_seeds) {
   Runs runs = run::read_compared(given, note);
   if (over_seeds) std::ranges::for_each(drop_copies(runs), note);
   note(numerics_note(runs));
+  mark_tuned_at_border(runs, note);
+  note(border_note(runs));
   std::erase(notes, "");
   for (const run::ComparedRun& one : runs) {
     paths.push_back(one.file.summary.path.string());

@@ -10,6 +10,7 @@
 #include "analysis/first_difference.h"
 #include "analysis/quantity.h"
 #include "base/errors.h"
+#include "run/batch/tuning.h"
 #include "run/numerics.h"
 #include "run/stored_run.h"
 #include "scenarios/control_references.h"
@@ -213,6 +214,16 @@ class CommonPaths {
   std::set<fs::path> homes_;  ///< the folders in which the results were written
 };
 
+// An unreadable tuning record only causes a note, because the table doesn't depend on it.
+std::vector<std::string> tuned_values_at_border(const fs::path& folder, const Notify& note) {
+  try {
+    return tuned_at_border(folder);
+  } catch (const base::InputError& error) {
+    note("left out: " + to_string(error.problems().front()));
+    return {};
+  }
+}
+
 void note_skipped(ResultFiles files, const std::vector<std::string>& given, const Notify& note) {
   std::erase_if(files.further_folders, [&](const fs::path& folder) {
     return std::ranges::any_of(given, [&](const auto& one) { return is_among(folder, {one}); });
@@ -289,6 +300,32 @@ std::vector<std::string> drop_copies(std::vector<ComparedRun>& runs) {
     if (kept_for[i] == i) kept.push_back(std::move(runs[i]));
   runs = std::move(kept);
   return notes;
+}
+
+bool mark_tuned_at_border(std::vector<ComparedRun>& runs, const Notify& note) {
+  std::map<fs::path, std::vector<std::string>> known;
+  bool any = false;
+  for (ComparedRun& run : runs) {
+    const fs::path& path = run.file.summary.path;
+    const auto [found, added] = known.try_emplace(path.parent_path());
+    if (added) found->second = tuned_values_at_border(path.parent_path(), note);
+    const std::string name = path.stem().string();
+    run.at_border = std::ranges::any_of(found->second, [&](const std::string& point) {
+      return name == point || name.starts_with(point + ",seed=");
+    });
+    any |= run.at_border;
+  }
+  return any;
+}
+
+std::string border_note(const std::vector<ComparedRun>& runs) {
+  const auto first = std::ranges::find_if(runs, &ComparedRun::at_border);
+  if (first == runs.end()) return "";
+  return fmt::format(
+      "a tuned value is at the edge of the search grid in {} of the runs, such as {}; a value "
+      "beyond it may be better",
+      std::ranges::count_if(runs, &ComparedRun::at_border),
+      first->file.summary.path.stem().string());
 }
 
 std::string numerics_note(const std::vector<ComparedRun>& runs) {

@@ -42,6 +42,12 @@ std::vector<ComparedRun> read_compared(const std::vector<std::string>& given, co
 /// finished results of the same run differ. O(runs · log(runs)).
 std::vector<std::string> drop_copies(std::vector<ComparedRun>& runs);
 
+/// Marks runs whose tuned value is at the edge of the search grid, according to the tuning record
+/// in their folder (run/batch/tuning.h). Returns whether any run was marked.
+bool mark_tuned_at_border(std::vector<ComparedRun>& runs, const Notify& note);
+/// Returns a warning if any run is marked, and otherwise "".
+std::string border_note(const std::vector<ComparedRun>& runs);
+
 /// Returns a warning if the runs were computed with different numerics, and otherwise "".
 std::string numerics_note(const std::vector<ComparedRun>& runs);
 

@@ -206,7 +206,7 @@ bool read_regions(RegionFabric& fabric, const description::Given& given) {
   fabric.nanoseconds = fabric.bytes_per_second = {};
   fabric.notes.clear();
   RegionNames names;
-  const char* key = "latency";
+  std::string key = "latency";
   try {
     if (fabric.latency)
       fabric.nanoseconds =
@@ -216,7 +216,10 @@ bool read_regions(RegionFabric& fabric, const description::Given& given) {
       fabric.bytes_per_second = RegionReader(kBandwidthColumn, fabric, names)
                                     .read(*fabric.bandwidth, fabric.bandwidth_unit);
   } catch (const base::InputError& error) {
-    return given.refuse(key, to_string(error.problems().front()));
+    base::Problem problem = error.problems().front();
+    const auto& matrix = key == kLatencyColumn.name ? fabric.latency : fabric.bandwidth;
+    if (problem.file.empty()) problem.file = matrix.value().path;
+    return given.refuse(key, to_string(problem));
   }
   for (std::optional<double>& latency : fabric.nanoseconds)
     if (latency && fabric.round_trip) *latency /= 2;

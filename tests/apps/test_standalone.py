@@ -86,6 +86,7 @@ class Standalone(ProgramTest):
         self.assertIn("spectral gap 0.5,", (made / "mixing.html").read_text())  # eigenvalues (1 + cos(πk/2)) / 2
         self.assertIn("needs its files", (made / "phase.html").read_text())
         shutil.rmtree(self.home)
+        self.assertIn("arrows.dot", self.run_ok("table", out, "--rows", "topology.file").stdout)  # an alias
         self.assertIn("3.0", self.run_ok("table", out, "--rows", "algorithm.settings.label").stdout)
 
     def test_running_a_stored_library_says_so_before_loading_it(self):

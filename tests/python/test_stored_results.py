@@ -78,6 +78,13 @@ class StoredResults(unittest.TestCase):
             consim.launch(log_reward, {"topology": {"nodes": 2}}, args=[i], output=f"{i}.h5")
         self.assertRaisesRegex(consim.InputError, "different results", consim.table, ".", "reward", over_seeds=True)
 
+    def test_a_table_and_a_report_warn_of_a_tuned_value_at_the_edge_of_its_grid(self):
+        tune = {"axes": {"optimizer.learning_rate": [0.01, 0.02]}, "seeds": [9], "lowest": "train_loss"}
+        with_warnings(consim.sweep, QUADRATIC, axes={"seed": [1]}, tune=tune, output_dir="out")
+        self.assertIn("edge of the search grid", with_warnings(consim.table, "out", "train_loss")[1][0])
+        subprocess.run([os.environ["CONSIM_PROGRAM"], "report", "out", "-o", "r.html"], check=True)
+        self.assertIn("edge of the search grid", pathlib.Path("r.html").read_text())
+
     def test_a_moved_sweep_is_completed_and_read_without_its_graph(self):
         def sweep(home, seeds):
             scenario = {**QUADRATIC, "topology": {"path": f"{home}/g.txt"}}
@@ -129,6 +136,11 @@ class StoredResults(unittest.TestCase):
         result = consim.open_result("a.h5")
         self.assertCountEqual(result.notes, warned)
         self.assertIn("algorithm.period", result._repr_html_())
+
+    def test_node_names_that_differ_only_in_letter_case_get_a_note(self):
+        pathlib.Path("g.txt").write_text("Bern,Rome\nRome,Oslo\nOslo,bern\n")
+        result, _ = with_warnings(consim.run, {**QUADRATIC, "topology": {"path": "g.txt"}})
+        self.assertIn('"Bern" and "bern" are different nodes', " ".join(result.notes))
 
     def test_a_sweep_repeats_the_notes_of_reused_results(self):
         scenario = {**QUADRATIC, "algorithm": {"kind": "local_sgd", "period": 9}}
