@@ -255,6 +255,7 @@ EXCEPTIONS = {
 
 # What a result file repeats of the scenario, and what depends on the host.
 NOT_RESULTS = {"scenario", "checksum", "created", "host_seconds", "seed", "spec", "family", "mixing", "algorithm"}
+NOT_RESULTS |= {"directory", "notes"}
 NOT_RESULTS |= {"input_files"}
 
 
