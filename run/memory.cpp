@@ -189,8 +189,9 @@ void check_workload_memory(const scenarios::Scenario& scenario, std::int64_t byt
   const std::int64_t budget = memory_budget(scenario), resident = base::resident_memory();
   const double limit = static_cast<double>(budget) * (scenario.run.memory ? kRejectedShare : 1);
   if (bytes < resident || static_cast<double>(bytes + resident) <= limit) return;
+  const bool is_quadratic = std::holds_alternative<models::QuadraticConfig>(scenario.workload);
   throw base::InputError(
-      {.key = "run.memory",
+      {.key = is_quadratic ? "workload.dimension" : "run.memory",
        .what = fmt::format("the run needs about {} for the data and libraries alone, and {} {}",
                            gigabytes(bytes + resident),
                            scenario.run.memory ? "the budget is" : "this process may use",

@@ -122,6 +122,7 @@ class OtherNames(program.ProgramTest):
         for wrong, right in (("lr=0.1", "optimizer.learning_rate"), ("epochs=3", "run.epochs"), ("optimizer.lr=0.1", "optimizer.learning_rate"),
                              ("workload.num_epochs=3", "run.epochs"), ("world_size=4", "topology.nodes")):
             self.refused("validate", self.scenario(SHORT), "--set", wrong, says=[f'did you mean "{right}"?'])
+        self.run_ok("run", self.scenario(SHORT), "-o", self.folder / "a.h5")  # it could have a metric of that name
         self.refused("table", self.folder, "--value", "accuracy", says=['did you mean "test_accuracy"?'])
         for speed in ("10 Gbps", "10 Gbit/s"):
             printed = self.run_ok("validate", self.scenario(SHORT), "--print", "--set", "cluster.network.latency=1 us",

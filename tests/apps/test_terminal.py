@@ -113,7 +113,7 @@ class Text(program.ProgramTest):
         for style in ("text", "csv", "markdown", "latex"):
             text = self.run_ok("table", output, "--value", "steps_done", "--format", style).stdout
             self.assert_harmless(text)
-            self.assertIn("Ξ", text)
+            self.assertIn(r"$\Xi$" if style == "latex" else "Ξ", text)
 
     def test_json_of_names_that_are_not_utf8(self):
         output = os.fsencode(self.folder) + b"/a\xff\xce\x9e.h5"
