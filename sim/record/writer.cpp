@@ -69,6 +69,7 @@ struct ResultWriter::Tables {
   RowTable<MetricRow> metrics;
   RowTable<PhaseRow> phases;
   RowTable<NodeRow> nodes;
+  std::int64_t evaluated_step = -1;  ///< step of the last row of `evaluations`
 
   Tables(results::Hdf5Id file, const ResultHeader& header)
       : steps(file), evaluations(file), phases(file), nodes(file) {
@@ -358,7 +359,10 @@ ResultWriter::ResultWriter(ResultWriter&&) noexcept = default;
 
 bool ResultWriter::append(const StepRow& row) { return append(tables_->steps, row, false); }
 bool ResultWriter::append(const EvaluationRow& row) {
-  return append(tables_->evaluations, row, true);
+  // A script may log thousands of rows in one step. They are flushed once per smallest chunk.
+  const bool is_repeated = std::exchange(tables_->evaluated_step, row.step) == row.step;
+  return append(tables_->evaluations, row,
+                !is_repeated || tables_->evaluations.rows() % kLateRows == 0);
 }
 bool ResultWriter::append(const EventRow& row) { return append(tables_->events, row, false); }
 bool ResultWriter::append(const MetricRow& row) { return keep(tables_->metrics, row); }
