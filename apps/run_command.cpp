@@ -53,7 +53,7 @@ void stop_on_signal(int signal) {
 }
 
 void declare(CLI::App& app, RunCommandOptions& options) {
-  constexpr const char* kRare = "Sharing phases between runs (docs/batch.md)";
+  constexpr const char* kRare = "Sharing phases between runs (docs/sweeps.md)";
   app.add_option("scenario", options.scenario,
                  "scenario file (TOML), example name (consim list examples), or a result file "
                  "whose scenario to run again")

@@ -402,7 +402,7 @@ std::vector<base::Problem> branch_problems(const fs::path& from, const Scenario&
       file, "the later phases differ in settings that affect the whole run",
       "momentum, Nesterov momentum, weight decay and recomputed batch-norm statistics must each be "
       "used by both runs or by neither, and dpa must end with the same phase "
-      "(docs/batch.md)");
+      "(docs/sweeps.md)");
 }
 
 void require_other_output(const RunOptions& options) {

@@ -1,5 +1,5 @@
 // A sweep is a base scenario plus the keys to vary. It expands to points, one scenario per run,
-// which `consim batch` executes (docs/batch.md).
+// which `consim batch` executes (docs/sweeps.md).
 //
 //   base = "ring-32.toml"                       # relative to the sweep file, or an example
 //   [axes]                                      # grid; seed varies fastest, then the last axis

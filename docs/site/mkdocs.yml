@@ -83,12 +83,12 @@ nav:
           - Custom datasets: own-data.md
           - TorchScript models: own-networks.md
           - Non-IID data: non-iid.md
-          - Language models and translation: text.md
+          - Language models and translation: language-models.md
           - Step functions and data formats: step-functions.md
           - Custom optimizers and schedulers: optimizers.md
           - Custom metrics and callbacks: metrics.md
           - Fine-tuning with Hugging Face and LoRA: fine-tuning.md
-          - Trained models: trained-models.md
+          - Trained models: model-files.md
           - Mixed precision: mixed-precision.md
           - Gradient accumulation and threads: large-batches.md
           - Large models and memory: large-models.md
@@ -97,7 +97,7 @@ nav:
           - Devices and networks: clusters.md
           - Topologies: topologies.md
           - Stragglers: stragglers.md
-          - Churn, outages and message loss: churn.md
+          - Churn, outages and message loss: faults.md
           - Byzantine nodes: byzantine.md
           - Client sampling: client-sampling.md
       - Algorithms:
@@ -106,7 +106,7 @@ nav:
           - Custom algorithms in Python: python-algorithms.md
           - Custom algorithms in C++: adding-an-algorithm.md
       - Experiments:
-          - Sweeps and hyperparameter tuning: batch.md
+          - Sweeps and hyperparameter tuning: sweeps.md
           - Checkpoints and resuming: checkpoints.md
           - Early stopping: early-stopping.md
           - Figures and tables: figures.md

@@ -1,4 +1,4 @@
-// A custom model, written in Python and saved as TorchScript. See docs/own-networks.md for
+// A custom model, written in Python and saved as TorchScript. See docs/model-files.md for
 // examples.
 //
 //   torch.jit.script(Network()).save("network.pt")                       in Python

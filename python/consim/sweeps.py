@@ -97,7 +97,7 @@ def sweep(
     After an interruption, call `sweep` again: it skips finished runs and resumes the rest.
 
     Args:
-        scenario: A scenario as for `consim.run`. Without `axes` and `tune`, a path names a sweep file (docs/batch.md).
+        scenario: A scenario as for `consim.run`. Without `axes` and `tune`, a path names a sweep file (docs/sweeps.md).
         axes: Keys and their values; every combination is a run.
         tune: The `[tune]` table of a sweep file, as a dict.
         set: Keys to override in all runs.

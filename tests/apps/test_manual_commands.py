@@ -1,6 +1,6 @@
 """The commands of README.md and docs/*.md work. Each page's commands run in order, in a separate folder.
 
-A command is run here unless ELSEWHERE names its test, or NOT_RUN a reason. `-k batch` tests only batch.md.
+A command is run here unless ELSEWHERE names its test, or NOT_RUN a reason. `-k sweeps` tests only sweeps.md.
 """
 
 import fnmatch
@@ -26,8 +26,8 @@ SHELL_BLOCKS = {
     "own-data": (1, "tests/apps/test_own_data.py"),
     "own-networks": (1, "tests/apps/test_own_networks.py"),
     "scaling": (1, "tests/apps/test_slurm.py"),
-    "text": (1, "tests/apps/test_text.py"),
-    "trained-models": (1, "tests/apps/test_trained_models.py"),
+    "language-models": (1, "tests/apps/test_text.py"),
+    "model-files": (1, "tests/apps/test_trained_models.py"),
     "tutorial-launch": (2, "tests/python/test_launch_command.py"),
     "with-other-tools": (2, "tests/python/test_other_tools.py"),
 }
@@ -48,8 +48,8 @@ PYTHON_BLOCKS = {
     "python-algorithms": (3, "tests/python/test_documentation.py"),
     "result-file": (5, "tests/sim/record/test_reading.py"),
     "step-functions": (1, "tests/python/test_documentation.py"),
-    "text": (1, "tests/apps/test_text.py"),
-    "trained-models": (1, "tests/apps/test_trained_models.py"),
+    "language-models": (1, "tests/apps/test_text.py"),
+    "model-files": (1, "tests/apps/test_trained_models.py"),
     "tutorial-launch": (1, "tests/python/test_launch_command.py"),
     "tutorial-python": (5, "tests/python/test_documentation.py"),
     "with-other-tools": (7, "tests/python/test_other_tools.py"),
@@ -123,7 +123,7 @@ SHRUNK = {
 # Commands that create what a page expects its readers to have.
 QUICK = "consim run quickstart" + SMALL
 BEFORE = {
-    "batch": "consim batch tuned.toml -o DIR",
+    "sweeps": "consim batch tuned.toml -o DIR",
     "cost": f"{QUICK} -o results/a.h5",
     "figures": f"{QUICK} -o results/a.h5; {QUICK} -o results/b.h5 --set topology.family=star",
     "json": "cp scenario.toml ring.toml",
