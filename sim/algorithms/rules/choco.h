@@ -2,7 +2,7 @@
 //
 //   X̂⁺ = X̂ + Q(X̃ − X̂),   X⁺ = X̃ + γ (W − I) X̂⁺        X̃ = X − ηU,  X̂_0 = 0
 //
-// Q is any compressor of sim/learning/compression.h. State: X̂ and WX̂. Traffic: Q's output.
+// Q is any compressor (sim/learning/compression.h). State: X̂ and WX̂. Traffic: Q's output.
 // Requires a fixed W.
 //
 //   Variables variables;

@@ -3,7 +3,7 @@
 // Every H local steps, a node contributes the pseudo-gradient of one of P model fragments to the
 // next average. The average starts when all nodes have joined, or when a quorum has joined and the
 // grace period is over. Each node is weighted by the steps that it has taken since its last
-// contribution. When the mean arrives, all nodes apply the outer step of streaming_diloco.h,
+// contribution. When the mean arrives, all nodes apply the outer step of `streaming_diloco`,
 // including stragglers and nodes that were offline.
 //
 //   Variables variables;

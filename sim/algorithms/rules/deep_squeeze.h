@@ -2,7 +2,7 @@
 //
 //   V = X̃ + R,   R⁺ = V − Q(V),   X⁺ = X̃ + γ (W − I) Q(V)        X̃ = X − ηU,  R_0 = 0
 //
-// Q is any compressor of sim/learning/compression.h. State: the compression error R. Traffic: Q's
+// Q is any compressor (sim/learning/compression.h). State: the compression error R. Traffic: Q's
 // output.
 //
 //   Variables variables;

@@ -4,7 +4,7 @@
 //   x_i <- x_i − ηu_i                   in every step
 //   x_i <- Σ_j p_j x_j / Σ_j p_j        in every period-th step, and before the first one
 //
-// With cluster.clients (models/clients.h), there are more clients than nodes, and each round
+// With `cluster.clients` (models/clients.h), there are more clients than nodes, and each round
 // samples its participants. By default p_j = 1, and optimizer state and buffers stay on the node;
 // FedAvg then equals `diloco` with an outer learning rate of 1 and no outer momentum. With
 // `weights = "samples"`, p_j is the client's number of samples, as in Flower's `aggregate`.

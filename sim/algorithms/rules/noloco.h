@@ -2,7 +2,7 @@
 //
 //   V⁺ = μV + W (X − X_H) + (γ/α) (I − W) X,   X⁺ = X − αV⁺      X_H: after H local steps from X
 //
-// The published method pairs nodes at random: topology.family = "random_matching". The inner
+// The published method pairs nodes at random: `topology.family = "random_matching"`. The inner
 // optimizer is usually AdamW, and its state persists across rounds. State: X at the start of the
 // round (`anchor`), and V. Traffic: two variables every H steps.
 //
