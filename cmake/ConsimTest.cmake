@@ -1,6 +1,7 @@
 # consim_add_test(NAME SOURCES ... LINK ... [LABELS ...] [SUITES ...])
 #
 # One Boost.Test program `test_NAME`, run by CTest as `NAME`, or once for each of its SUITES under the suite's name.
+# Without SUITES, each case that tests/second_tier.txt lists is a separate test, `NAME/SUITE/CASE`.
 # Label `training`: needs LibTorch and seconds to minutes.
 # RapidCheck draws from one fixed seed; RC_PARAMS="seed=…" ./test_NAME tries another.
 #
@@ -39,7 +40,14 @@ function(consim_add_test name)
     endforeach()
   else()
     set(tests ${name})
-    add_test(NAME ${name} COMMAND ${target} ${options})
+    consim_second_tier_cases(${name} cases)
+    list(TRANSFORM cases PREPEND --run_test=! OUTPUT_VARIABLE excluded)
+    add_test(NAME ${name} COMMAND ${target} ${excluded} ${options})
+    foreach(case IN LISTS cases)  # one at a time, so that a name without a match fails
+      add_test(NAME ${name}/${case} COMMAND ${target} --run_test=${case} ${options})
+      list(APPEND tests ${name}/${case})
+      list(APPEND consim_second_tier ${name}/${case})
+    endforeach()
   endif()
   set_tests_properties(${tests} PROPERTIES LABELS "${arg_LABELS}" TIMEOUT ${CONSIM_TEST_TIMEOUT}
     ENVIRONMENT "${CONSIM_TEST_ENVIRONMENT};RC_PARAMS=seed=20210718")
