@@ -23,7 +23,7 @@ away = [f'{{ node = {node}, from = "{begin} s", to = "{end} s" }}'
 
 print("[cluster]")
 print("step_time =", [f"{3 * BATCH_SIZE * float(device['computation']):.3f} ms" for device in devices])
-print(f"outages = {{ kind = 'given', list = [{', '.join(away)}] }}")
+print(f"outages = {{ kind = 'scheduled', list = [{', '.join(away)}] }}")
 print("[cluster.network]")
 print("latency = '50 ms'\nbandwidth = '1 Gbit/s'\nsharing = 'flows'")
 print("port =", [f"{float(device['communication']):.3f} kbit/s" for device in devices])

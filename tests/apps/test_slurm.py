@@ -1,4 +1,4 @@
-"""A batch on several machines, with Slurm's own daemons and the job of docs/scaling.md."""
+"""A batch on several machines, with Slurm's own daemons and the job of docs/sweeps.md."""
 
 import os
 import re
@@ -46,8 +46,8 @@ class Slurm(program.ProgramTest):
         """The job of the documentation, on two machines with one run each."""
         self.scenario(SCENARIO)
         (self.folder / "sweep.toml").write_text(SWEEP)
-        page = (program.SCENARIOS.parent / "docs" / "scaling.md").read_text()
-        script = re.search(r"```sh\n(.*?)```", page, re.S)[1].replace("consim batch", f"{program.PROGRAM} batch")
+        page = (program.SCENARIOS.parent / "docs" / "sweeps.md").read_text()
+        script = re.search(r"```sh\n(#!/bin/bash.*?)```", page, re.S)[1].replace("consim batch", f"{program.PROGRAM} batch")
         script = script.replace("--nodes=4 --ntasks-per-node=1 --cpus-per-task=32", f"{machines} --ntasks-per-node=1 --cpus-per-task=1")
         (self.folder / "job.sh").write_text(script)
         done = subprocess.run(["sbatch", "--parsable", "--output=job.log", "job.sh"], cwd=self.folder, env=self.cluster.environment,
