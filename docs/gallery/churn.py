@@ -1,4 +1,4 @@
-"""What happens to consensus when nodes join and leave?"""
+"""How does churn affect consensus?"""
 
 import matplotlib.pyplot as plt
 

@@ -13,7 +13,7 @@ scenario = {
 algorithms: dict[str, dict] = {"D-SGD, uncompressed": {"kind": "dsgd"}}
 for fraction, consensus_step in ((0.1, 0.5), (0.01, 0.1)):  # stronger compression needs a smaller consensus step
     compression = {"kind": "top_k", "fraction": fraction}
-    algorithms[f"CHOCO-SGD, top {fraction:.0%}"] = {
+    algorithms[f"CHOCO-SGD, top {100 * fraction:g} %"] = {
         "kind": "choco",
         "compression": compression,
         "consensus_step": consensus_step,

@@ -27,7 +27,7 @@ results = {
 }
 
 ax = plt.figure().subplots()
-ax.plot(x, y, color="0.8", linewidth=6, label="target")
+ax.plot(x, y, "-", color="0.8", linewidth=6, label="target")
 errors = {}
 for label, result in results.items():
     model.load_state_dict(result.state_dict())  # the average of the nodes' models

@@ -13,11 +13,11 @@ scenario = {
 }
 ax = plt.figure().subplots()
 final = {}
-for kind, label, color in (("dsgd", "D-SGD", "C0"), ("gradient_tracking", "gradient tracking", "C1")):
-    for data, heterogeneity, style in (("non-IID", 1.0, "-"), ("IID", 0.0, ":")):
+for kind, label in (("dsgd", "D-SGD"), ("gradient_tracking", "gradient tracking")):
+    for data, heterogeneity in (("non-IID", 1.0), ("IID", 0.0)):
         result = consim.run(scenario, set={"algorithm.kind": kind, "workload.heterogeneity": heterogeneity})
         distance = result.steps.set_index("step").consensus_distance
-        ax.semilogy(distance, style, color=color, label=f"{label}, {data}")
+        ax.semilogy(distance, label=f"{label}, {data}")
         final[kind, data] = distance.tail(50).mean()
 
 ax.set(xlabel="step", ylabel="consensus distance")

@@ -34,6 +34,6 @@ scenario = {"topology": {"family": "complete", "nodes": 4}, "run": {"steps": 150
 distance = {}
 for share in (0.005, 0.05, 0.5):
     result = consim.run(scenario, model=model, loss=loss, train=train, test=test, rule=Sparta(share), threads=1)
-    result.plot("consensus_distance", x="step", label=f"{share:.1%} of the parameters").legend(loc=(0.6, 0.15))
+    result.plot("consensus_distance", x="step", label=f"{100 * share:g} % of the parameters").legend(loc=(0.55, 0.15))
     distance[share] = result.steps.consensus_distance.iloc[-1]
 plt.savefig("sparta.svg")

@@ -1,4 +1,4 @@
-"""What would my script cost across three regions?"""
+"""How much slower is DDP across three regions?"""
 
 import matplotlib.pyplot as plt
 import pandas as pd
