@@ -1,16 +1,19 @@
-"""Generates json.md from output.schema.json, and formulas.md from the algorithms' headers, below their introductions.
+"""Updates the generated parts of the reference pages.
 
-    python3 docs/generate.py
+python3 docs/generate.py                              # json.md and formulas.md
+python3 docs/generate.py build/release/apps/consim    # commands.md too
 """
 
 import json
 import pathlib
-import re
+import runpy
+import sys
 from collections.abc import Iterator
 from typing import Any
 
 DOCS = pathlib.Path(__file__).resolve().parent
-MARK = "<!-- docs/generate.py writes the rest of this page. -->"
+BEGIN = "<!-- docs/generate.py writes the following part of this page. -->"
+END = "<!-- End of the generated part. -->"
 
 
 def rows(schema: dict[str, Any], prefix: str = "") -> Iterator[str]:
@@ -29,36 +32,18 @@ def json_reference() -> Iterator[str]:
         yield "\n".join(["| key | type | meaning |", "|---|---|---|", *rows(schema)])
 
 
-def section(title: str, header: pathlib.Path) -> Iterator[str]:
-    """Yield the paragraphs of a header's top comment, without its C++ example."""
-    yield f"## {title}"
-    comment = header.read_text(encoding="utf-8").partition("\n#pragma once")[0]
-    for paragraph in re.sub(r"(?m)^// ?", "", comment).split("\n\n"):
-        if not paragraph.startswith("  "):
-            yield paragraph
-        elif not re.search(r"(?m)\);( +//.*)?$", paragraph):
-            yield re.sub(r"(?m)^", "  ", paragraph)
-    yield f"Defined in [`{header.name}`](../{header.relative_to(DOCS.parent)})."
-
-
-def formulas() -> Iterator[str]:
-    headers = {}
-    for source in DOCS.parent.glob("sim/algorithms/rules/*.cpp"):
-        kind = re.search(r'::part\(\) \{.*?return \{\s*"(\w+)"', source.read_text(encoding="utf-8"), re.DOTALL)
-        if kind and kind[1] not in ("library", "given"):  # placeholders for custom algorithms
-            headers[kind[1]] = source.with_suffix(".h")
-    for name, header in sorted(headers.items()):
-        yield from section(f"`{name}`", header)
-    yield from section("Compression", DOCS.parent / "sim/learning/compression.h")
-
-
-def pages() -> Iterator[tuple[pathlib.Path, str]]:
-    """Yield the path and the up-to-date text of each generated page."""
-    for page, paragraphs in ((DOCS / "json.md", json_reference()), (DOCS / "formulas.md", formulas())):
-        introduction = page.read_text(encoding="utf-8").partition(MARK)[0]
-        yield page, introduction + "\n\n".join([MARK, *paragraphs]) + "\n"
+def pages(program: str | None = None) -> Iterator[tuple[pathlib.Path, str]]:
+    """Yield the path and the up-to-date text of each generated page. commands.md needs the consim command."""
+    parts = {"json.md": json_reference()}
+    parts["formulas.md"] = runpy.run_path(str(DOCS / "site/algorithm_reference.py"))["paragraphs"]()
+    if program:
+        parts["commands.md"] = runpy.run_path(str(DOCS / "site/command_reference.py"))["paragraphs"](program)
+    for name, paragraphs in parts.items():
+        before, rest = (DOCS / name).read_text(encoding="utf-8").split(BEGIN)
+        _, after = rest.split(END)
+        yield DOCS / name, before + "\n\n".join([BEGIN, *paragraphs, END]) + after
 
 
 if __name__ == "__main__":
-    for path, text in pages():
+    for path, text in pages(*sys.argv[1:]):
         path.write_text(text, encoding="utf-8")

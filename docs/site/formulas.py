@@ -14,7 +14,6 @@ import unicodedata
 from latex2mathml import converter
 
 LOG = logging.getLogger("mkdocs.hooks")
-GENERATED = "<!-- docs/generate.py writes the rest of this page. -->"
 FUNCTIONS = "max|min|sign|log|exp|dist|mean"
 ARROWS = {"<-": "←", "->": "→", "<=": "≤", ">=": "≥", "!=": "≠"}
 SCRIPTS = str.maketrans("⁺²³ᵀ₀₁₂", "+23T012")
@@ -54,16 +53,16 @@ def render_latex(page: str) -> str:
 
 def typeset_page(markdown: str) -> str:
     """Typeset the generated part of formulas.md: indented blocks as aligned formulas, and symbols within prose."""
-    introduction, _, generated = markdown.partition(GENERATED)
+    introduction, generated, appendix = re.split(r"<!--.*-->", markdown)
     paragraphs = [introduction]
     for paragraph in generated.split("\n\n"):
         if paragraph.startswith("    "):
             paragraphs.append(_block(textwrap.dedent(paragraph).splitlines()))
-        elif paragraph.startswith(("#", "Defined in [")):
+        elif paragraph.startswith(("#", "|", "```", "**Keys", "[View")):
             paragraphs.append(paragraph)
         else:
             paragraphs.append("\n".join(map(_line, re.split(r"\n(?=\* )", paragraph))))
-    return "\n\n".join(paragraphs)
+    return "\n\n".join([*paragraphs, appendix])
 
 
 def _block(lines: list[str]) -> str:

@@ -8,6 +8,7 @@ import re
 import api_reference
 import citations
 import formulas
+import gallery
 import linked_files
 from mkdocs.config.defaults import MkDocsConfig
 from mkdocs.plugins import event_priority
@@ -19,7 +20,8 @@ LOG = logging.getLogger("mkdocs.hooks")
 # Debian's fonts-lmodern. Without it, formulas use a math font of the reader's system.
 MATH_FONT = pathlib.Path("/usr/share/texmf/fonts/opentype/public/lm-math/latinmodern-math.otf")
 # These pages mention nearly every term. Search ranks them below the guides that explain it.
-LOW_RANK = ("api.md", "formulas.md", "gallery.md", "index.md", "json.md", "result-file.md", "scenario.md")
+LOW_RANK = ("api", "commands", "formulas", "gallery", "index", "json", "result-file", "scenario")
+WITH_KEYS = ("formulas.md", "scenario.md")
 # Browsers don't start a worker from a file:// address, but they do start one from a blob.
 OFFLINE_WORKER = """if (location.protocol === "file:") {
   const source = URL.createObjectURL(new Blob([%s], {type: "text/javascript"}));
@@ -50,16 +52,20 @@ def on_files(files: Files, config: MkDocsConfig) -> None:
 
 def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
     name = page.file.src_uri
-    if name in LOW_RANK:
+    if name.removesuffix(".md") in LOW_RANK:
         page.meta["search"] = {"boost": 0.1}
     if name.startswith("source/"):
-        page.meta.update(search={"exclude": True}, hide=["navigation"])
+        if page.parent:  # it is in the navigation
+            page.meta["search"] = {"boost": 0.05}
+        else:
+            page.meta.update(search={"exclude": True}, hide=["navigation"])
         return markdown
     if name == "index.md":
         page.meta["hide"] = ["navigation"]
     if name == "gallery.md":
+        page.meta["hide"] = ["toc"]  # the thumbnails replace it
         markdown = linked_files.with_scripts(markdown)
-    if name == "scenario.md":
+    if name in WITH_KEYS:
         markdown = re.sub(r"(?m)^\| `.*", _key_row, markdown)
     if name == "formulas.md":
         markdown = formulas.typeset_page(markdown)
@@ -77,7 +83,13 @@ def on_page_content(html: str, page: Page, config: MkDocsConfig, **_: object) ->
         package = config.plugins["mkdocstrings"].get_handler("python").collect("consim", {})
         for name in api_reference.undocumented(package, html):
             LOG.warning("api.md: %s is public, but isn't documented", name)
-    if page.file.src_uri == "scenario.md":
+    if page.file.src_uri == "gallery.md":
+        html = gallery.with_thumbnails(html)
+    if page.file.src_uri in ("commands.md", "formulas.md"):
+        html = re.sub(
+            r"<table>(?=\s*<thead>\s*<tr>\s*<th>(?:Algorithm|Argument|Command)<)", '<table class="terms">', html
+        )
+    if page.file.src_uri in WITH_KEYS:
         html = re.sub(
             r"(?i)<table>(?=\s*<thead>\s*<tr>(?:\s*<th>\w+</th>){2}\s*<th>default<)", '<table class="keys">', html
         )

@@ -19,7 +19,9 @@ LINK = re.compile(r"(?ms)^ *```.*?^ *```|`[^`\n]*`|\]\((?!\w+:)(?P<path>[^)\s#]+
 def pages() -> dict[str, str | bytes]:
     """Return the content of each additional file of the site, by its path in the site."""
     found: dict[str, str | bytes] = {NOTEBOOK.with_suffix(".md").name: "\n\n".join(_notebook())}
-    pending = [target for page in DOCS.glob("*.md") for target in _targets(page)]
+    found["source/citing.md"] = _citing()
+    pending = [ROOT / name for name in ("README.md", "CHANGELOG.md", "CONTRIBUTING.md")]
+    pending += [target for page in DOCS.glob("*.md") for target in _targets(page)]
     while pending:
         path = pending.pop()
         name = _site_path(path)
@@ -51,6 +53,13 @@ def with_scripts(markdown: str) -> str:
         return f'??? example "Code: `docs/{line[1]}`"\n\n' + textwrap.indent(_listing(DOCS / line[1]), "    ")
 
     return re.sub(r"(?m)^Code: \[.*\]\((gallery/\w+\.py)\)$", box, markdown)
+
+
+def _citing() -> str:
+    """Return the README's section "Citing" as a page."""
+    readme = ROOT / "README.md"
+    _, section = readme.read_text(encoding="utf-8").split("\n## Citing\n")
+    return relink("# Citing consim\n" + section.partition("\n## ")[0], readme)
 
 
 def _targets(page: pathlib.Path) -> list[pathlib.Path]:

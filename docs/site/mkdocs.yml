@@ -67,65 +67,59 @@ plugins:
             show_symbol_type_heading: true
             signature_crossrefs: true
 
+# Pages appear under their own titles.
 nav:
   - Home: index.md
   - Tutorials:
-      - Installation: install.md
-      - First steps with the command: tutorial.md
-      - First steps in Python: tutorial-python.md
-      - Your torchrun script across regions: tutorial-launch.md
-      - Gossip or all-reduce? (notebook): first-steps.md
-      - Gallery: gallery.md
+      - overview.md
+      - install.md
+      - tutorial.md
+      - tutorial-python.md
+      - tutorial-launch.md
+      - first-steps.md
+      - gallery.md
   - How-to guides:
       - Models and data:
-          - Custom models in Python: python.md
-          - Launching torch.distributed scripts: launch.md
-          - Custom datasets: own-data.md
-          - TorchScript models: own-networks.md
-          - Non-IID data: non-iid.md
-          - Language models and translation: language-models.md
-          - Step functions and data formats: step-functions.md
-          - Custom optimizers and schedulers: optimizers.md
-          - Custom metrics and callbacks: metrics.md
-          - Fine-tuning with Hugging Face and LoRA: fine-tuning.md
-          - Trained models: model-files.md
-          - Mixed precision: mixed-precision.md
-          - Gradient accumulation and threads: large-batches.md
-          - Large models and memory: large-models.md
+          - python.md
+          - launch.md
+          - own-data.md
+          - non-iid.md
+          - language-models.md
+          - metrics.md
+          - model-files.md
+          - large-models.md
       - The simulated cluster:
-          - Training time and traffic: cost.md
-          - Devices and networks: clusters.md
-          - Topologies: topologies.md
-          - Stragglers: stragglers.md
-          - Churn, outages and message loss: faults.md
-          - Byzantine nodes: byzantine.md
-          - Client sampling: client-sampling.md
+          - cost.md
+          - clusters.md
+          - topologies.md
+          - faults.md
       - Algorithms:
-          - Choosing an algorithm: algorithms.md
-          - Consensus control: consensus-control.md
-          - Custom algorithms in Python: python-algorithms.md
-          - Custom algorithms in C++: adding-an-algorithm.md
+          - algorithms.md
+          - consensus-control.md
+          - adding-an-algorithm.md
       - Experiments:
-          - Sweeps and hyperparameter tuning: sweeps.md
-          - Checkpoints and resuming: checkpoints.md
-          - Early stopping: early-stopping.md
-          - Figures and tables: figures.md
-          - Training on a GPU: gpu.md
-          - Slurm and MPI: scaling.md
-          - Weights & Biases, TensorBoard, Hydra, submitit: with-other-tools.md
+          - sweeps.md
+          - checkpoints.md
+          - figures.md
+          - gpu.md
+          - with-other-tools.md
   - Explanation:
-      - How the simulation works: time-and-order.md
-      - Spectral gap and consensus distance: spectral-gap.md
-      - Validation of simulated times: validation.md
-      - Algorithm benchmarks: benchmarks.md
-      - Reference accuracies: results.md
-      - The consensus control study: study.md
-      - Performance: performance.md
+      - time-and-order.md
+      - spectral-gap.md
+      - validation.md
+      - benchmarks.md
+      - study.md
+      - performance.md
   - Reference:
-      - Scenario file: scenario.md
-      - Tables: tables.md
-      - Algorithm formulas: formulas.md
-      - Python API: api.md
-      - Result file: result-file.md
-      - JSON output: json.md
-      - Guarantees and compatibility: reliability.md
+      - commands.md
+      - scenario.md
+      - formulas.md
+      - api.md
+      - tables.md
+      - result-file.md
+      - json.md
+      - reliability.md
+  - Project:
+      - source/CHANGELOG.md.md
+      - source/citing.md
+      - source/CONTRIBUTING.md.md

@@ -12,14 +12,14 @@ import browser
 SITE = pathlib.Path(__file__).resolve().parents[2] / "build" / "docs"
 FIRST_RESULTS = {
     "non-IID": "non-iid",
-    "churn": "churn",
-    "Byzantine": "byzantine",
-    "mixed precision": "mixed-precision",
-    "client sampling": "client-sampling",
-    "straggler": "stragglers",
-    "early stopping": "early-stopping",
+    "churn": "faults",
+    "Byzantine": "faults",
+    "mixed precision": "large-models",
+    "client sampling": "non-iid",
+    "straggler": "faults",
+    "early stopping": "metrics",
     "checkpoint": "checkpoints",
-    "LoRA": "fine-tuning",
+    "LoRA": "language-models",
     "spectral gap": "spectral-gap",
     "open_result": "api",
 }
@@ -68,6 +68,18 @@ class Site(unittest.TestCase):
         self.assertIn(
             "<cite>Consensus Control for Decentralized Deep Learning</cite></a> (Kong et al., 2021)", formulas
         )
+
+    def test_each_script_of_the_gallery_has_a_thumbnail_that_links_to_its_section(self) -> None:
+        grid, *sections = (SITE / "gallery.html").read_text(encoding="utf-8").split('<h2 id="')
+        for script in (SITE.parents[1] / "docs/gallery").glob("*.py"):
+            (anchor,) = (section.partition('"')[0] for section in sections if f"docs/gallery/{script.name}" in section)
+            self.assertIn(f'<a href="#{anchor}"><img alt="" src="gallery/{script.stem}.svg">', grid)
+
+    def test_the_navigation_has_changelog_citation_and_contributing(self) -> None:
+        titles = self.tab.evaluate("document.querySelector('.md-nav--primary').textContent")
+        for title in ("Changelog", "Citing", "Contributing"):
+            self.assertIn(title, titles)
+        self.assertIn("@software", (SITE / "source/citing.html").read_text(encoding="utf-8"))
 
     def test_no_page_embeds_remote_content_or_shows_markup(self) -> None:
         for page in SITE.rglob("*.html"):
