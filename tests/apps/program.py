@@ -224,9 +224,11 @@ class ProgramTest(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr + done.stdout)
         return done
 
-    def run_page(self, page, script):
-        """What the commands of a page of docs/ print, with its Python in the file `script` and its scenario in own.toml."""
+    def run_page(self, page, script, until=None):
+        """Runs a page's last example before the heading `until`, saved as `script` and own.toml, and returns its output."""
         text = (SCENARIOS.parent / "docs" / page).read_text()
+        if until:
+            text = text[: text.index(f"\n## {until}\n")]
         blocks = dict(re.findall(r"```(\w+)\n(.*?)```", text, re.S))
         (self.folder / script).write_text(blocks["python"])
         (self.folder / "own.toml").write_text(blocks["toml"])

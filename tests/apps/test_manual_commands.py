@@ -23,36 +23,30 @@ FORMULAS = PAGES.pop("formulas")  # some formulas start with a word, and would b
 # Pages whose `sh` blocks are run by another test, and the number of these blocks. Their `bash` blocks are run here.
 SHELL_BLOCKS = {
     "adding-an-algorithm": (4, "tests/install/test_own_algorithm.py"),
-    "own-data": (1, "tests/apps/test_own_data.py"),
-    "own-networks": (1, "tests/apps/test_own_networks.py"),
-    "scaling": (1, "tests/apps/test_slurm.py"),
     "language-models": (1, "tests/apps/test_text.py"),
-    "model-files": (1, "tests/apps/test_trained_models.py"),
+    "model-files": (2, "tests/apps/test_trained_models.py", "tests/apps/test_own_networks.py"),
+    "own-data": (1, "tests/apps/test_own_data.py"),
+    "sweeps": (1, "tests/apps/test_slurm.py"),
     "tutorial-launch": (2, "tests/python/test_launch_command.py"),
-    "with-other-tools": (2, "tests/python/test_other_tools.py"),
+    "with-other-tools": (1, "tests/python/test_other_tools.py"),
 }
 # Likewise for `python` blocks.
 PYTHON_BLOCKS = {
     "README": (1, "tests/python/test_documentation.py"),
-    "adding-an-algorithm": (1, "tests/install/test_own_algorithm.py"),
-    "byzantine": (1, "tests/apps/test_attackers.py"),
+    "adding-an-algorithm": (4, "tests/python/test_documentation.py", "tests/install/test_own_algorithm.py"),
+    "algorithms": (1, "tests/apps/test_attackers.py"),
     "figures": (1, "tests/apps/test_export.py"),
-    "fine-tuning": (2, "tests/python/test_other_tools.py"),
+    "language-models": (3, "tests/apps/test_text.py", "tests/python/test_other_tools.py"),
     "large-models": (1, "tests/python/test_documentation.py"),
     "metrics": (2, "tests/python/test_documentation.py"),
+    "model-files": (2, "tests/apps/test_trained_models.py", "tests/apps/test_own_networks.py"),
     "non-iid": (1, "tests/python/test_documentation.py"),
-    "optimizers": (2, "tests/python/test_documentation.py"),
     "own-data": (1, "tests/apps/test_own_data.py"),
-    "own-networks": (1, "tests/apps/test_own_networks.py"),
-    "python": (5, "tests/python/test_documentation.py"),
-    "python-algorithms": (3, "tests/python/test_documentation.py"),
+    "python": (6, "tests/python/test_documentation.py"),
     "result-file": (5, "tests/sim/record/test_reading.py"),
-    "step-functions": (1, "tests/python/test_documentation.py"),
-    "language-models": (1, "tests/apps/test_text.py"),
-    "model-files": (1, "tests/apps/test_trained_models.py"),
     "tutorial-launch": (1, "tests/python/test_launch_command.py"),
     "tutorial-python": (5, "tests/python/test_documentation.py"),
-    "with-other-tools": (7, "tests/python/test_other_tools.py"),
+    "with-other-tools": (6, "tests/python/test_other_tools.py"),
 }
 
 # In both lists, * stands for any text.
@@ -105,6 +99,7 @@ SHRUNK = {
     r"--model resnet50( --pixels 224)?": "--model resnet8",
     r"batch scenarios/study/\S+": r"\g<0> --only seed=1" + DIGITS + SMALL + SHORT,
     r"estimate scenarios/study/\S+": "estimate sweep.toml",
+    r"batch \S+/trade-off.toml": r"\g<0> --only seed=1",
     r"batch \S+/(algorithms|gut-short).toml": r"\g<0> --only dsgd,seed=1" + DIGITS + SMALL + SHORT,
     r"batch \S+/ring-64.toml": r"\g<0> --only iid,seed=1 --set topology.nodes=4 --set run.steps=10" + DIGITS + SMALL,
     r"batch \S+/attackers.toml": r"\g<0> --only median,attackers=none,seed=1 --set run.epochs=1",
@@ -123,12 +118,11 @@ SHRUNK = {
 # Commands that create what a page expects its readers to have.
 QUICK = "consim run quickstart" + SMALL
 BEFORE = {
-    "sweeps": "consim batch tuned.toml -o DIR",
+    "sweeps": "consim batch tuned.toml -o DIR; consim batch sweep.toml -o results/sweep --only seed=1",
     "cost": f"{QUICK} -o results/a.h5",
     "figures": f"{QUICK} -o results/a.h5; {QUICK} -o results/b.h5 --set topology.family=star",
     "json": "cp scenario.toml ring.toml",
     "result-file": "consim run scenario.toml -o ring.h5",
-    "scaling": "consim batch sweep.toml -o results/sweep --only seed=1",
 }
 FILES = {
     "scenario.toml": program.TIMED,
@@ -145,7 +139,7 @@ SHOWN = {
 }
 
 # Only such commands are run, so that a new one never installs or builds something unasked.
-RUNNABLE = re.compile(r"(mpirun .*|for .*; do )?consim |docs/\S+\.py |flock ")
+RUNNABLE = re.compile(r"(mpirun .*|for .*; do )?consim |docs/\S+\.py |flock |export PATH=")
 # A sentence that only names a subcommand or an option: --help must know it.
 MENTION = re.compile(r"consim ([a-z]+)(?: (-[a-z-]+)(?: [A-Z]+)?)?")
 
@@ -217,9 +211,10 @@ for page in PAGES:
 class Lists(unittest.TestCase):
     def test_other_tests_know_all_blocks_that_are_left_to_them(self):
         for language, pages in (("sh", SHELL_BLOCKS), ("python", PYTHON_BLOCKS)):
-            for name, (count, test) in pages.items():
-                self.assertEqual(len(blocks(PAGES[name], language)), count, f"does {test} run all of {name}.md?")
-                self.assertIn(f"{name}.md", (TOP / test).read_text())
+            for name, (count, *tests) in pages.items():
+                self.assertEqual(len(blocks(PAGES[name], language)), count, f"do {tests} run all of {name}.md?")
+                for test in tests:
+                    self.assertIn(f"{name}.md", (TOP / test).read_text())
         self.assertEqual([test for test in ELSEWHERE.values() if not (TOP / test).exists()], [])
 
     def test_the_verbs_of_dev_exist(self):

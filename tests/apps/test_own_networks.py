@@ -182,7 +182,7 @@ class OwnNetworks(program.ProgramTest):
             )
 
     def test_the_example_of_the_documentation(self):
-        self.assertIn("test accuracy", self.run_page("own-networks.md", "network.py"))
+        self.assertIn("test accuracy", self.run_page("model-files.md", "model.py"))
 
 
 if __name__ == "__main__":

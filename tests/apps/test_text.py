@@ -120,7 +120,7 @@ evaluate_every_epochs = 0
             self.assertGreater(file["evaluations/test_bleu"][-1], 90)
 
     def test_the_page_about_text(self):
-        self.assertIn("test accuracy", self.run_page("language-models.md", "text.py"))
+        self.assertIn("test accuracy", self.run_page("language-models.md", "text.py", until="Fine-tune a Hugging Face model"))
 
 
 if __name__ == "__main__":

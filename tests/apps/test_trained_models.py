@@ -127,7 +127,7 @@ class TrainedModels(program.ProgramTest):
         self.assertFalse(target.exists())
 
     def test_the_page_about_trained_models(self):
-        printed = self.run_page("model-files.md", "use.py")
+        printed = self.run_page("model-files.md", "use.py", until="TorchScript models")
         self.assertRegex(printed, r"fc.weight \(10, 64\)")
         with h5py.File(self.folder / "first.h5") as a, h5py.File(self.folder / "second.h5") as b:
             self.assertAlmostEqual(a["evaluations/test_loss"][-1], b["evaluations/test_loss"][0], places=6)

@@ -14,9 +14,12 @@ matplotlib.use("Agg")
 DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs"
 
 
-def run_examples(page, names):
-    """Execute the Python blocks of a page in the namespace `names`, and return it."""
-    for code in re.findall(r"(?ms)^```python\n(.*?)^```$", page.read_text(encoding="utf-8")):
+def run_examples(page, names, section=None):
+    """Execute the Python blocks of a page, or of one section, in the namespace `names`, and return it."""
+    text = page.read_text(encoding="utf-8")
+    if section:
+        text = text.split(f"\n## {section}\n")[1].split("\n## ")[0]
+    for code in re.findall(r"(?ms)^```python\n(.*?)^```$", text):
         exec(code, names)
     return names
 
@@ -33,7 +36,9 @@ class Documentation(unittest.TestCase):
         self.assertTrue(0 < needs.memory < needs.budget)
 
     def test_the_guide_to_step_functions_trains_a_language_model(self):
-        perplexity = run_examples(DOCS / "step-functions.md", {})["result"].evaluations.test_perplexity
+        names = run_examples(DOCS / "tutorial-python.md", {}, "1. Define a model and data")
+        run_examples(DOCS / "tutorial-python.md", names, "2. Describe the cluster and train")
+        perplexity = run_examples(DOCS / "python.md", names, "Step functions")["language"].evaluations.test_perplexity
         self.assertLess(perplexity.iloc[-1], 0.5 * perplexity.iloc[0])
 
     def test_the_guide_to_non_iid_data_scores_clients_on_their_own_samples(self):
@@ -76,15 +81,14 @@ class Documentation(unittest.TestCase):
         guide = run_examples(DOCS / "python.md", dict(tutorial))
         self.assertEqual((guide["built_in"].status, guide["own_loss"].status), ("complete", "complete"))
 
-        rates = run_examples(DOCS / "optimizers.md", dict(tutorial))
-        self.assertEqual(rates["annealed"].steps.learning_rate[0], 3e-3)
-        self.assertEqual(rates["tunable"].steps.learning_rate.max(), 0.01)
+        self.assertEqual(guide["annealed"].steps.learning_rate[0], 3e-3)
+        self.assertEqual(guide["tunable"].steps.learning_rate.max(), 0.01)
         last = run_examples(DOCS / "metrics.md", dict(tutorial))["measured"].evaluations.iloc[-1]
         self.assertTrue(0.5 < last.test_recall <= last.test_accuracy)
 
-        rules = run_examples(DOCS / "python-algorithms.md", dict(tutorial))
+        rules = run_examples(DOCS / "adding-an-algorithm.md", dict(tutorial), "Write a rule in Python")
         self.assertEqual(rules["corrected"].status, "complete")
-        self.assertLess(list(rules["results"].values())[1].steps.gossip_rounds.mean(), 0.5)
+        self.assertLess(rules["sporadic"].steps.gossip_rounds.mean(), 0.5)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""The examples of docs/with-other-tools.md and docs/fine-tuning.md run, and the tools get what consim recorded."""
+"""The examples of docs/with-other-tools.md and docs/language-models.md run, and the tools get what consim recorded."""
 
 import functools
 import importlib.util
@@ -20,9 +20,11 @@ import consim
 
 DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs"
 PAGE = (DOCS / "with-other-tools.md").read_text(encoding="utf-8")
-SECTIONS = {part.partition("\n")[0]: part for part in PAGE.split("\n## ")}
-SECTIONS["Hugging Face"] = (DOCS / "fine-tuning.md").read_text(encoding="utf-8")
-STAND_INS = {"srun": 'shift; exec "$@"', "scontrol": 'echo "$@" > requeued'}  # for job scripts without Slurm
+PAGES = [PAGE, *((DOCS / name).read_text(encoding="utf-8") for name in ("language-models.md", "tutorial-python.md"))]
+SECTIONS = {part.partition("\n")[0]: part for page in PAGES for part in page.split("\n## ")}
+SECTIONS["Hugging Face"] = SECTIONS["Fine-tune a Hugging Face model"]
+# For job scripts without Slurm.
+STAND_INS = {"srun": 'while [ "${1#--}" != "$1" ]; do shift; done; exec "$@"', "scontrol": 'echo "$@" > requeued'}
 
 
 def blocks(title, kind="python"):
@@ -40,6 +42,8 @@ class OtherTools(unittest.TestCase):
         self.addCleanup(folder.cleanup)
         self.addCleanup(os.chdir, os.getcwd())
         os.chdir(folder.name)
+        tutorial = "".join(blocks("1. Define a model and data") + blocks("2. Describe the cluster and train"))
+        pathlib.Path("task.py").write_text(tutorial[: tutorial.index("result = ")], encoding="utf-8")
         # The blocks that begin with a file's name are these files.
         for name, text in re.findall(r"^```\w+\n# (\w+\.\w+)\n(.*?)^```$", PAGE, re.DOTALL | re.MULTILINE):
             pathlib.Path(name).write_text(text, encoding="utf-8")
@@ -77,9 +81,9 @@ class OtherTools(unittest.TestCase):
         from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
 
         evaluations = self.run_blocks("TensorBoard")["result"].evaluations
-        events = EventAccumulator("boards/ring").Reload()
+        events = EventAccumulator(f"boards/{pathlib.Path.cwd().name}/ring").Reload()
         for name in ("test_accuracy", "test_loss", "bytes_sent"):
-            found = events.Scalars(name)
+            found = events.Scalars(f"evaluations/{name}")
             self.assertEqual([event.step for event in found], list(evaluations.step))
             self.assertEqual([event.wall_time for event in found], list(evaluations.simulated_time))
             self.assertEqual([event.value for event in found], list(evaluations[name].astype(numpy.float32)))
@@ -108,9 +112,10 @@ class OtherTools(unittest.TestCase):
         for name, code in {**STAND_INS, "python3": f'exec {sys.executable} "$@"'}.items():
             pathlib.Path(name).write_text(f"#!/bin/sh\n{code}\n", encoding="utf-8")
             pathlib.Path(name).chmod(0o755)
-        (script,) = blocks("submitit", "sh")
+        (script,) = re.findall(r"(?s)```sh\n(#!/bin/bash.*?)```", (DOCS / "sweeps.md").read_text(encoding="utf-8"))
+        script = re.sub(r"consim batch .*", "python3 long.py", script)
         task = pathlib.Path("task.py")
-        task.write_text(task.read_text(encoding="utf-8").replace('"epochs": 10', '"epochs": 100'), encoding="utf-8")
+        task.write_text(task.read_text(encoding="utf-8").replace('"epochs": 5', '"epochs": 100'), encoding="utf-8")
         here = {**os.environ, "PATH": f"{os.getcwd()}:{os.environ['PATH']}", "SLURM_CPUS_PER_TASK": "1"}
         job = subprocess.Popen(["bash", "-c", script], env={**here, "SLURM_JOB_ID": "7"})
         while not pathlib.Path("long.h5").exists():
