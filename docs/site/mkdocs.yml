@@ -71,7 +71,6 @@ plugins:
 nav:
   - Home: index.md
   - Tutorials:
-      - overview.md
       - install.md
       - tutorial.md
       - tutorial-python.md
