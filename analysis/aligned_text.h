@@ -3,6 +3,7 @@
 //   aligned({{"graph", "rounds"}, {"ring", "179"}}) == "graph  rounds\nring      179\n"
 #pragma once
 
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -15,6 +16,14 @@ enum class Side : std::uint8_t { kRight, kLeft };
 
 /// All lines must have the same number of cells, and only printable text (base/printable.h).
 std::string aligned(const std::vector<std::vector<std::string>>& lines, Side side = Side::kRight);
+
+/// Returns a formatted number followed by a noun, which gets an "s" unless the number is "1".
+inline std::string count_text(const std::string& number, const std::string& noun) {
+  return number + " " + noun + (number == "1" ? "" : "s");
+}
+std::string count_text(std::integral auto count, const std::string& noun) {
+  return count_text(std::to_string(count), noun);
+}
 
 // A sparkline: a curve in one line of a terminal.
 //

@@ -4,10 +4,12 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <limits>
 #include <string_view>
 
+#include "analysis/legend.h"
 #include "analysis/svg.h"
 #include "base/check.h"
 
@@ -15,7 +17,7 @@ namespace consim::analysis {
 
 namespace {
 
-constexpr double kFont = 8, kSmall = 7, kGap = 4, kBetween = 10, kLine = 14, kRight = 8;
+constexpr double kFont = 8, kSmall = 7, kGap = 4, kBetween = 10, kRight = 8;
 constexpr std::string_view kGrid = "#e2e2e2";
 
 // The range of all values on an axis, with a margin on both sides.
@@ -83,7 +85,15 @@ double widest(const std::vector<Tick>& ticks) {
 struct Style {
   std::string_view colour;
   Dashes dashes = Dashes::kNone;
+  Marker marker;
 };
+
+// Cycles through 3 line styles and 10 markers, which gives 30 different pairs.
+Style series_style(std::size_t index) {
+  return {kColours[index % kColours.size()],
+          static_cast<Dashes>(index % 3),
+          {static_cast<Shape>(index % 5), index % 10 >= 5}};
+}
 
 class Drawing {
  public:
@@ -104,19 +114,44 @@ class Drawing {
       x_size_ = kSmall * std::min(1.0, room / (widest(x_ticks_) + kGap));
     const bool has_titles =
         std::ranges::any_of(chart.columns, [](const auto& title) { return !title.empty(); });
-    top_ = legend_height() + (has_titles ? kFont + 2 * kGap : kGap);
+    top_ = has_titles ? kFont + 2 * kGap : kGap;
+    if (has_legend()) add_legend();
+  }
+
+  const Legend& legend() const { return legend_; }
+
+  double height() const {
+    const auto rows = static_cast<double>(chart_.y.size());
+    return top_ + rows * panel_height_ + (rows - 1) * kBetween + kSmall + kFont + 3 * kGap;
+  }
+
+  // Returns the indices of the points that get a marker. Long curves get a few, evenly spaced on
+  // the page and staggered so that coinciding curves stay visible.
+  std::vector<std::size_t> marked_points(const Curve& curve) const {
+    constexpr std::size_t kFewPoints = 15;
+    const bool all = !chart_.lines || curve.x.size() <= kFewPoints;
+    if (!all && chart_.labels.size() == 1) return {};
+    const Scale x{chart_.x.logarithmic, x_range_, 0, panel_width_};
+    const double spacing = all ? 0 : std::min(40.0, x(curve.x.back()) - x(curve.x.front()));
+    double next = spacing * (static_cast<double>(index_of(curve.label)) + 0.5) /
+                  static_cast<double>(chart_.labels.size());
+    std::vector<std::size_t> marked;
+    for (std::size_t i = 0; i < curve.x.size(); ++i) {
+      const double at = x(curve.x[i]) - x(curve.x.front());
+      if (!all && at < next) continue;
+      marked.push_back(i);
+      next = at + spacing;
+    }
+    return marked;
   }
 
   std::string finish() {
-    const auto rows = static_cast<double>(chart_.y.size());
-    const double bottom = kSmall + kFont + 3 * kGap;
-    const double height = top_ + rows * panel_height_ + (rows - 1) * kBetween + bottom;
-    Svg svg(chart_.width, std::ceil(height), "pt");
+    Svg svg(chart_.width, std::ceil(height()), "pt");
     draw_legend(svg);
     for (std::size_t row = 0; row < chart_.y.size(); ++row)
       for (std::size_t column = 0; column < chart_.columns.size(); ++column)
         draw_panel(svg, row, column);
-    svg.text({left_ + (chart_.width - left_ - kRight) / 2, std::ceil(height) - kGap},
+    svg.text({left_ + (chart_.width - left_ - kRight) / 2, std::ceil(height()) - kGap},
              chart_.x.label, {.size = kFont, .anchor = "middle"});
     return svg.finish();
   }
@@ -136,17 +171,15 @@ class Drawing {
     return extent.range();
   }
 
-  Style style_of(const std::string& label) const {
-    const auto place =
-        static_cast<std::size_t>(std::ranges::find(chart_.labels, label) - chart_.labels.begin());
-    return {kColours[place % kColours.size()], static_cast<Dashes>(place / kColours.size() % 3)};
+  std::size_t index_of(const std::string& label) const {
+    return static_cast<std::size_t>(std::ranges::find(chart_.labels, label) -
+                                    chart_.labels.begin());
   }
 
   // Returns a horizontal offset that keeps points of the same category from overlapping.
   double place_beside(const std::string& label) const {
     if (chart_.x.names.empty()) return 0;
-    const auto place =
-        static_cast<double>(std::ranges::find(chart_.labels, label) - chart_.labels.begin());
+    const auto place = static_cast<double>(index_of(label));
     const auto count = static_cast<double>(chart_.labels.size());
     const double room = panel_width_ / static_cast<double>(chart_.x.names.size());
     return (place - (count - 1) / 2) * std::min(6.0, 0.7 * room / count);
@@ -159,49 +192,41 @@ class Drawing {
   }
   bool has_legend() const { return chart_.labels.size() > 1 || !chart_.labels.front().empty(); }
 
-  // Calls visit(label, position) for each legend entry, and returns the y of the last row. If the
-  // entries need several rows, they are aligned in columns.
-  template <class Visit>
-  double for_each_entry(const Visit& visit) const {
-    double widest = 0, all = -kBetween;
-    for (const std::string& label : chart_.labels) {
-      if (!has_curve(label)) continue;
-      widest = std::max(widest, entry_width(label));
-      all += entry_width(label) + kBetween;
+  // Lays out the legend, and makes the panels taller if it would exceed a fifth of the figure.
+  void add_legend() {
+    std::vector<std::string> labels;
+    for (const std::string& label : chart_.labels)
+      if (has_curve(label)) labels.push_back(label);
+    constexpr double kRatio = 4;  // of the rest of the figure to the legend
+    const double width = chart_.width - 2 * kGap, rest = height();
+    const auto rows = static_cast<double>(chart_.y.size());
+    legend_ = fit_legend(labels, width, rest / kRatio);
+    if (!legend_.omitted.empty()) {
+      const double growth = rows * (std::min(2 * panel_width_, 240.0) - panel_height_);
+      legend_ = fit_legend(labels, width, (rest + growth) / kRatio, static_cast<int>(legend_.font));
     }
-    const bool is_one_row = left_ + all <= chart_.width;
-    const double begin = is_one_row ? left_ : kGap;
-    Point at{begin, kFont + 1};
-    for (const std::string& label : chart_.labels) {
-      if (!has_curve(label)) continue;
-      const double width = is_one_row ? entry_width(label) : widest;
-      if (at.x > begin && at.x + width > chart_.width) at = {begin, at.y + kFont + kGap};
-      visit(label, at);
-      at.x += width + kBetween;
-    }
-    return at.y;
-  }
-  static double entry_width(const std::string& label) {
-    return kLine + kGap + text_width(label, kFont);
-  }
-  double legend_height() const {
-    return has_legend() ? for_each_entry([](const std::string&, Point) {}) + kGap : 0;
+    panel_height_ += std::max(0.0, kRatio * legend_.height - rest) / rows;
+    top_ += legend_.height;
   }
   void draw_legend(Svg& svg) const {
-    if (!has_legend()) return;
-    for_each_entry([&](const std::string& label, Point at) {
-      const Style style = style_of(label);
-      const double middle = at.y - 0.35 * kFont;
+    const double font = legend_.font, handle = Legend::kHandle * font;
+    const double left = std::clamp(chart_.width - kGap - legend_.width, kGap, left_);
+    for (std::size_t i = 0; i < legend_.texts.size(); ++i) {
+      const std::string& label = legend_.texts[i];
+      const Point at{left + legend_.places[i].x, legend_.places[i].y};
+      const double begin = at.x + handle + Legend::kPad * font, middle = at.y - 0.35 * font;
+      svg.text({begin, at.y}, label,
+               {.size = font * std::min(1.0, (chart_.width - begin) / text_width(label, font))});
+      if (!legend_.omitted.empty() && i + 1 == legend_.texts.size()) break;
+      const Style style = series_style(index_of(label));
       if (chart_.lines)
-        svg.line({at.x, middle}, {at.x + kLine, middle},
-                 {.stroke = style.colour, .width = 1.5, .dashes = style.dashes});
-      else
-        svg.circle({at.x + kLine / 2, middle}, 2.2, style.colour);
-      const double room = chart_.width - at.x - kLine - kGap;
-      svg.text({at.x + kLine + kGap, at.y}, label,
-               {.size = kFont * std::min(1.0, room / text_width(label, kFont))});
-    });
+        svg.line({at.x, middle}, {at.x + handle, middle},
+                 {.stroke = style.colour, .width = 1.2, .dashes = style.dashes});
+      if (!chart_.lines || chart_.labels.size() > 1)
+        svg.marker({at.x + handle / 2, middle}, marker_radius(), style.marker, style.colour);
+    }
   }
+  double marker_radius() const { return chart_.lines ? 1.6 : 2; }
 
   void draw_panel(Svg& svg, std::size_t row, std::size_t column) const {
     const double left = left_ + static_cast<double>(column) * (panel_width_ + kBetween);
@@ -246,7 +271,7 @@ class Drawing {
   }
 
   void draw_curve(Svg& svg, const Curve& curve, const Scales& at) const {
-    const Style style = style_of(curve.label);
+    const Style style = series_style(index_of(curve.label));
     std::vector<Point> line, shade;
     const double aside = place_beside(curve.label);
     for (std::size_t i = 0; i < curve.x.size(); ++i)
@@ -259,17 +284,16 @@ class Drawing {
       if (!shade.empty()) svg.area(shade, style.colour, 0.18);
       svg.polyline(line, {.stroke = style.colour, .width = 1.2, .dashes = style.dashes});
     }
-    constexpr std::size_t kFewPoints = 15;  // curves this short get markers
-    if (chart_.lines && line.size() > kFewPoints) return;
-    for (std::size_t i = 0; i < line.size(); ++i) {
-      svg.circle(line[i], chart_.lines && line.size() > 1 ? 1.5 : 2.2, style.colour);
+    for (const std::size_t i : marked_points(curve)) {
       if (!shade.empty() && !chart_.lines)
         svg.line(shade[i], shade[shade.size() - 1 - i], {.stroke = style.colour});
+      svg.marker(line[i], marker_radius(), style.marker, style.colour);
     }
   }
 
   const Chart& chart_;
   Range x_range_;
+  Legend legend_;
   std::vector<Range> y_ranges_;
   std::vector<Tick> x_ticks_;
   std::vector<std::vector<Tick>> y_ticks_;
@@ -283,6 +307,10 @@ class Drawing {
 std::string draw(const Chart& chart) {
   CONSIM_ASSERT(chart.curves.size() == chart.y.size() * chart.columns.size(), chart.curves.size());
   return Drawing(chart).finish();
+}
+
+std::vector<std::string> omitted_labels(const Chart& chart) {
+  return Drawing(chart).legend().omitted;
 }
 
 // The script that matplotlib_script() writes: the data, followed by the plotting code.
@@ -322,25 +350,43 @@ std::string text_of(const Axis& axis) {
                      list(axis.names));
 }
 
+std::string script_styles(std::size_t count) {
+  constexpr std::array kLineStyles = {"-", "--", ":"};
+  constexpr std::string_view kShapes = "os^Dv";
+  std::string text = "STYLES = [  # for each label: color, line style, marker, hollow\n";
+  for (std::size_t i = 0; i < count; ++i) {
+    const Style style = series_style(i);
+    text += fmt::format("    (\"{}\", \"{}\", \"{}\", {}),\n", style.colour,
+                        kLineStyles[static_cast<std::size_t>(style.dashes)],
+                        kShapes[static_cast<std::size_t>(style.marker.shape)],
+                        style.marker.hollow ? "True" : "False");
+  }
+  return text + "]\n";
+}
+
+std::string script_legend(const Legend& legend) {
+  return fmt::format(
+      "LEGEND = {}\nLEGEND_HEIGHT = {:g}\n"
+      "LEGEND_STYLE = dict(ncols={}, fontsize={:g}, handlelength={:g}, handletextpad={:g}, "
+      "columnspacing={:g})\n",
+      list(legend.texts), legend.height, legend.columns, legend.font, Legend::kHandle, Legend::kPad,
+      Legend::kColumnGap);
+}
+
 constexpr const char* kDrawing = R"(
 pyplot.rcParams.update({"font.size": 8, "pdf.fonttype": 42, "axes.spines.top": False,
                         "axes.spines.right": False})
-labels = [label for label in LABELS if label in {curve[2] for curve in CURVES}]
-width = WIDTH / 72
-legend_columns = max(1, int(width / (0.45 + 0.065 * max(map(len, labels)))))
-legend_rows = -(-len(labels) // legend_columns) if labels != [""] else 0
-height = 0.4 + 0.7 * width / len(COLUMNS) * len(ROWS) + 0.18 * legend_rows
 figure, panels = pyplot.subplots(len(ROWS), len(COLUMNS), sharex=True, sharey="row", squeeze=False,
-                                 figsize=(width, height), layout="constrained")
-above = 0.18 * legend_rows + 0.06 * bool(legend_rows)  # inches, for the legend
-figure.get_layout_engine().set(rect=(0, 0, 1, 1 - above / height))
-for row, column, label, x, y, low, high in CURVES:
-    place = LABELS.index(label)
-    colour = COLOURS[place % len(COLOURS)]
-    dashes = ("-", "--", ":")[place // len(COLOURS) % 3]
+                                 figsize=(WIDTH / 72, HEIGHT / 72), layout="constrained")
+figure.get_layout_engine().set(rect=(0, 0, 1, 1 - LEGEND_HEIGHT / HEIGHT))
+lines = {}
+for row, column, label, x, y, low, high, marked in CURVES:
+    colour, dashes, marker, hollow = STYLES[LABELS.index(label)]
     panel = panels[row][column]
-    panel.plot(x, y, label=label, color=colour, linestyle=dashes if LINES else "none",
-               marker="" if LINES and not X[3] and len(x) > 1 else "o", markersize=4, linewidth=1.2)
+    lines[label], = panel.plot(x, y, label=label, color=colour, linewidth=1.2,
+                               linestyle=dashes if LINES else "none", marker=marker if marked else "",
+                               markevery=marked or None, markersize=3.5, markeredgewidth=0.6,
+                               markerfacecolor="white" if hollow else colour)
     if low and not LINES:
         panel.vlines(x, low, high, color=colour, linewidth=1)
     elif low:
@@ -357,11 +403,10 @@ for column, title in enumerate(COLUMNS):
     if X[3]:
         panels[-1][column].set_xticks(range(len(X[3])), X[3])
 figure.supxlabel(X[0], fontsize=8)
-if legend_rows:
-    entries = {label: line for panel in panels.flat
-               for line, label in zip(*panel.get_legend_handles_labels())}
-    figure.legend(entries.values(), entries.keys(), loc="upper center", ncols=legend_columns,
-                  frameon=False)
+if LEGEND:
+    blank = pyplot.Line2D([], [], linestyle="none")
+    figure.legend([lines.get(label, blank) for label in LEGEND], LEGEND, loc="upper center",
+                  frameon=False, borderpad=0, borderaxespad=0.25, labelspacing=0.2, **LEGEND_STYLE)
 figure.savefig(FILE, dpi=300)
 )";
 
@@ -372,20 +417,25 @@ std::string matplotlib_script(const Chart& chart, const std::string& file) {
       "\"\"\"Draws a figure with matplotlib. Edit it, then run it with python3.\"\"\"\n\n"
       "import matplotlib.pyplot as pyplot\n"
       "from matplotlib.ticker import EngFormatter\n\n";
-  text += fmt::format("FILE = {}\nWIDTH = {:g}  # in points, 72 per inch\nLINES = {}\n",
-                      literal(file), chart.width, chart.lines ? "True" : "False");
-  text += fmt::format("COLOURS = [\"{}\"]\n", fmt::join(kColours, "\", \""));
+  const Drawing drawing(chart);
+  constexpr double kLargerMargins = 12;  // matplotlib needs more room around the panels
+  text += fmt::format(
+      "FILE = {}\nWIDTH = {:g}  # in points, 72 per inch\nHEIGHT = {:.0f}\nLINES = {}\n",
+      literal(file), chart.width, drawing.height() + kLargerMargins,
+      chart.lines ? "True" : "False");
+  text += script_styles(chart.labels.size()) + script_legend(drawing.legend());
   text += fmt::format("X = {}  # label, scale, in bytes, names\nROWS = [", text_of(chart.x));
   for (const Axis& axis : chart.y) text += text_of(axis) + ", ";
   text += fmt::format(
-      "]\nCOLUMNS = {}\nLABELS = {}\nCURVES = [  # row, column, label, x, y, low, high\n",
+      "]\nCOLUMNS = {}\nLABELS = {}\nCURVES = [  # row, column, label, x, y, low, high, marked\n",
       list(chart.columns), list(chart.labels));
   for (std::size_t panel = 0; panel < chart.curves.size(); ++panel)
     for (const Curve& curve : chart.curves[panel])
-      text += fmt::format("    ({}, {}, {},\n     [{}],\n     [{}],\n     [{}],\n     [{}]),\n",
-                          panel / chart.columns.size(), panel % chart.columns.size(),
-                          shown(curve.label), fmt::join(curve.x, ", "), fmt::join(curve.y, ", "),
-                          fmt::join(curve.low, ", "), fmt::join(curve.high, ", "));
+      text += fmt::format(
+          "    ({}, {}, {},\n     [{}],\n     [{}],\n     [{}],\n     [{}],\n     [{}]),\n",
+          panel / chart.columns.size(), panel % chart.columns.size(), shown(curve.label),
+          fmt::join(curve.x, ", "), fmt::join(curve.y, ", "), fmt::join(curve.low, ", "),
+          fmt::join(curve.high, ", "), fmt::join(drawing.marked_points(curve), ", "));
   return text + "]\n" + kDrawing;
 }
 

@@ -1,8 +1,11 @@
 // Draws curves in a grid of panels with shared axes, sized for a paper.
 //
-// Panels in a row share the y axis, and all panels share the x axis. A curve's color depends on the
-// index of its label in `labels`. The legend, above the panels, lists the labels that occur. The
-// shaded band around a curve spans `low` to `high`.
+// Panels in a row share the y axis, and all panels share the x axis. A curve's color, line style
+// and marker depend on the index of its label in `labels`: 30 curves, or 10 sets of points, differ
+// even in grayscale. The shaded band around a curve spans `low` to `high`.
+//
+// The legend, above the panels, lists the labels that occur, in at most a fifth of the height. To
+// make it fit, its font shrinks, then the panels grow, and finally it ends with "and 3 more".
 //
 //   Chart chart{.x = {"epoch"}, .y = {{"test accuracy [%]"}}, .columns = {""}, .labels = {"ring"}};
 //   chart.curves = {{{.label = "ring", .x = {1, 2, 3}, .y = {40, 52, 58}}}};
@@ -48,6 +51,9 @@ struct Chart {
 /// Returns an SVG document. Requires an entry of `curves` per panel, and a drawable point in each
 /// row.
 std::string draw(const Chart& chart);
+
+/// Returns the labels that the legend has no room for. It has the preconditions of draw().
+std::vector<std::string> omitted_labels(const Chart& chart);
 
 /// Returns a Python script that draws the chart with matplotlib and saves it to `file`.
 std::string matplotlib_script(const Chart& chart, const std::string& file);

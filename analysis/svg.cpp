@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <cmath>
 #include <iterator>
 #include <utility>
@@ -39,6 +40,13 @@ std::string stroke_attributes(const Stroke& stroke) {
   if (stroke.dashes == Dashes::kShort) text += R"( stroke-dasharray="1.5 2")";
   if (stroke.arrow) text += " marker-end=\"url(#arrow)\"";
   return text;
+}
+
+std::vector<Point> marker_corners(Shape shape) {
+  if (shape == Shape::kSquare) return {{-0.9, -0.9}, {0.9, -0.9}, {0.9, 0.9}, {-0.9, 0.9}};
+  if (shape == Shape::kDiamond) return {{0, -1.25}, {1.25, 0}, {0, 1.25}, {-1.25, 0}};
+  const double tip = shape == Shape::kTriangleUp ? -1.4 : 1.4;
+  return {{0, tip}, {1.2, -tip / 2}, {-1.2, -tip / 2}};
 }
 
 }  // namespace
@@ -103,6 +111,21 @@ void Svg::ring(Point centre, double radius, const Stroke& stroke) {
   fmt::format_to(std::back_inserter(text_),
                  "<circle cx=\"{:.2f}\" cy=\"{:.2f}\" r=\"{:.2f}\" fill=\"none\" {}/>\n", centre.x,
                  centre.y, radius, stroke_attributes(stroke));
+}
+
+void Svg::marker(Point center, double radius, Marker kind, std::string_view color) {
+  const std::string paint = fmt::format(R"(fill="{}" {})", kind.hollow ? "#ffffff" : color,
+                                        stroke_attributes({.stroke = color, .width = 0.6}));
+  if (kind.shape == Shape::kCircle) {
+    text_ += fmt::format("<circle cx=\"{:.2f}\" cy=\"{:.2f}\" r=\"{:.2f}\" {}/>\n", center.x,
+                         center.y, radius, paint);
+    return;
+  }
+  text_ += "<path d=\"M";
+  for (const Point& corner : marker_corners(kind.shape))
+    text_ +=
+        fmt::format("{:.2f},{:.2f} ", center.x + radius * corner.x, center.y + radius * corner.y);
+  text_ += fmt::format("z\" {}/>\n", paint);
 }
 
 void Svg::text(Point at, std::string_view words, const TextStyle& style) {
@@ -194,9 +217,12 @@ std::vector<Tick> decade_ticks(const Range& range, int most) {
 
 std::string bytes_text(double bytes, int digits) {
   constexpr std::array kUnits = {"B", "kB", "MB", "GB", "TB", "PB"};
+  // Rounds first, because rounding may carry into the next unit.
+  const std::string rounded = fmt::format("{:.{}g}", bytes, digits);
+  std::from_chars(rounded.data(), rounded.data() + rounded.size(), bytes);
   std::size_t unit = 0;
-  for (; bytes >= 1000 && unit + 1 < kUnits.size(); ++unit) bytes /= 1000;
-  return fmt::format("{:.{}g} {}", bytes, digits, kUnits[unit]);
+  for (; std::abs(bytes) >= 1000 && unit + 1 < kUnits.size(); ++unit) bytes /= 1000;
+  return fmt::format("{:.{}g} {}", bytes, std::max(digits, 3), kUnits[unit]);
 }
 
 }  // namespace consim::analysis

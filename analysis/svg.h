@@ -26,6 +26,13 @@ struct Point {
 
 enum class Dashes : std::uint8_t { kNone, kLong, kShort };
 
+enum class Shape : std::uint8_t { kCircle, kSquare, kTriangleUp, kDiamond, kTriangleDown };
+
+struct Marker {
+  Shape shape = Shape::kCircle;
+  bool hollow = false;
+};
+
 struct Stroke {
   std::string_view stroke = "#000000";
   double width = 1;
@@ -61,6 +68,8 @@ class Svg {
   void area(std::span<const Point> corners, std::string_view fill, double opacity);
   void circle(Point centre, double radius, std::string_view fill);
   void ring(Point centre, double radius, const Stroke& stroke);
+  /// Draws a marker with about the area of a circle of this radius.
+  void marker(Point center, double radius, Marker kind, std::string_view color);
   void text(Point at, std::string_view words, const TextStyle& style);
 
   /// Returns the document. The object can't be used afterwards.
@@ -90,7 +99,7 @@ struct Tick {
 std::vector<Tick> linear_ticks(const Range& range, int most);
 std::vector<Tick> decade_ticks(const Range& range, int most);
 
-/// Formats a byte count, such as "1.217 GB".
+/// Formats a byte count, such as "1.217 GB", rounded to `digits` >= 1 significant digits.
 std::string bytes_text(double bytes, int digits = 4);
 
 }  // namespace consim::analysis

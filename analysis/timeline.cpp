@@ -238,8 +238,9 @@ void draw_names(Svg& svg, const Timeline& timeline, double left) {
         ActivityKind::kWait, ActivityKind::kAway}) {
     if (!has(timeline, doing)) continue;
     fill(svg, {left, kSpace}, {left + 8, kSpace + 6}, kFills[static_cast<std::size_t>(doing)]);
-    svg.text({left + 11, kSpace + 6}, to_string(doing), {.size = kFontSize});
-    left += 11 + text_width(to_string(doing), kFontSize) + 2 * kSpace;
+    const char* name = doing == ActivityKind::kAway ? "offline" : to_string(doing);
+    svg.text({left + 11, kSpace + 6}, name, {.size = kFontSize});
+    left += 11 + text_width(name, kFontSize) + 2 * kSpace;
   }
 }
 
@@ -266,7 +267,7 @@ std::string draw(const Timeline& timeline, const Period& period, double width) {
   const double bottom = top + bar * static_cast<double>(nodes);
   const double right = width - kRightEdge;
   Svg svg(width, bottom + 2 * kFontSize + 4 * kSpace, "pt");
-  draw_names(svg, timeline, left);
+  draw_names(svg, timeline, has(timeline, ActivityKind::kAway) ? kSpace : left);  // five must fit
   const auto length = static_cast<double>(period.end - period.begin);
   const auto place = [&](std::int64_t time) {
     return left + (right - left) * static_cast<double>(time - period.begin) / length;

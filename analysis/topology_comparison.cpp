@@ -150,8 +150,9 @@ std::string describe_cost(const TopologyReport& report, const GossipCost& cost, 
   text +=
       fmt::format("; {} to reach {} of the consensus distance", seconds(found->seconds), fraction);
   if (cost.local_step > base::Duration{})
-    text += fmt::format(" in {} steps of {} and {} gossip rounds", found->steps,
-                        seconds(base::seconds(cost.local_step)), cost.rounds_per_step);
+    text += fmt::format(" in {} of {} and {}", count_text(found->steps, "step"),
+                        seconds(base::seconds(cost.local_step)),
+                        count_text(cost.rounds_per_step, "gossip round"));
   return text + '\n';
 }
 

@@ -206,9 +206,10 @@ class Calibration {
     }
     for (double& one : left) one = std::abs(one);
     std::ranges::sort(left);
-    return analysis::aligned(lines) + fmt::format("\nhalf within {:.1f} %, all within {:.1f} %\n",
-                                                  100 * left[(left.size() - 1) / 2],
-                                                  100 * left.back());
+    return analysis::aligned(lines) +
+           fmt::format("\nabsolute error: median {:.1f} %, maximum {:.1f} %\n",
+                       50 * (left[(left.size() - 1) / 2] + left[left.size() / 2]),
+                       100 * left.back());
   }
 
   std::string values() const {

@@ -8,6 +8,7 @@
 #include <optional>
 #include <vector>
 
+#include "analysis/aligned_text.h"
 #include "analysis/result_table.h"
 #include "apps/command.h"
 #include "apps/compared_runs.h"
@@ -203,8 +204,9 @@ void export_hdf5(const ExportOptions& options) {
     joint.files.push_back(std::move(run.file));
   }
   record::write_joint_file(options.hdf5, joint);
-  print_line(
-      fmt::format("{}  {} runs: {}", options.hdf5, joint.files.size(), fmt::join(keys, ", ")));
+  print_line(fmt::format("{}  {}{}{}", options.hdf5,
+                         analysis::count_text(joint.files.size(), "run"), keys.empty() ? "" : ": ",
+                         fmt::join(keys, ", ")));
 }
 
 // TensorBoard would merge a second log in the same folder with the first.

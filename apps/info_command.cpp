@@ -55,7 +55,7 @@ std::string traffic(const ResultFile& file, int nodes) {
   if (file.steps.empty()) return "";
   double sent = file.nodes.empty() ? static_cast<double>(file.steps.back().bytes_sent) : 0;
   for (const results::NodeRow& node : file.nodes) sent += static_cast<double>(node.bytes_sent);
-  return fmt::format("traffic            {}, {} a node\n", analysis::bytes_text(sent),
+  return fmt::format("traffic            {}, {} per node\n", analysis::bytes_text(sent),
                      analysis::bytes_text(sent / nodes));
 }
 

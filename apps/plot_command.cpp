@@ -5,6 +5,7 @@
 #include <memory>
 #include <set>
 
+#include "analysis/aligned_text.h"
 #include "analysis/run_chart.h"
 #include "analysis/timeline.h"
 #include "apps/command.h"
@@ -97,8 +98,14 @@ void note(const std::vector<ComparedRun>& runs, const analysis::RunChart& made) 
       open.push_back(fmt::format("{} ({})", run.file.summary.path.string(),
                                  analysis::outcome_of(run.file.summary)));
   if (!open.empty())
-    print_note(fmt::format("consim: {} of {} runs {} complete, such as {}", open.size(),
-                           runs.size(), open.size() == 1 ? "isn't" : "aren't", open.front()));
+    print_note(fmt::format("consim: {} of {} {} complete, such as {}", open.size(),
+                           analysis::count_text(runs.size(), "run"),
+                           open.size() == 1 ? "isn't" : "aren't", open.front()));
+  if (const auto omitted = omitted_labels(made.chart); !omitted.empty())
+    print_note(
+        fmt::format("consim: the legend has no room for {} curves (try --wide, --columns or a "
+                    "shorter --label): {}",
+                    omitted.size(), fmt::join(omitted, "; ")));
   if (made.rows_a_point > 1)
     print_note(fmt::format("consim: each point is the mean of {} rows", made.rows_a_point));
   if (!made.left_out.empty())
@@ -118,7 +125,7 @@ double width_of(const PlotOptions& options) {
 analysis::Range shown_range(const PlotOptions& options) {
   if (options.shown.empty()) return analysis::ChartRequest{}.shown;
   if (options.values.size() > 1)
-    reject_option("--ylim", "given with several values", "one --value");
+    reject_option("--ylim", "can't be used with several values", "expected one --value");
   analysis::Range range;
   char end = 0;
   // NOLINTNEXTLINE(cert-err34-c): the return value is checked
@@ -150,7 +157,7 @@ analysis::Period period_of(const PlotOptions& options, const analysis::Timeline&
 
 int draw_timeline(const PlotOptions& options) {
   if (options.results.size() > 1)
-    reject_option("--timeline", "given with several results", "one result");
+    reject_option("--timeline", "can't be used with several results", "expected one result");
   const analysis::Timeline timeline = analysis::timeline_of(read_traced(options.results.front()));
   write_figure(options.output, draw(timeline, period_of(options, timeline), width_of(options)),
                options.overwrite);

@@ -4,6 +4,7 @@
 
 #include <cmath>
 
+#include "analysis/aligned_text.h"
 #include "analysis/quantity.h"
 #include "analysis/svg.h"
 #include "apps/print.h"
@@ -37,11 +38,15 @@ std::string target_text(const PhaseSummary& phase) {
   return fmt::format(" (≤ {:.6g} of Xi_max {:.6g})", *phase.target, *phase.reference_distance);
 }
 
+std::string rounded_count(double count, const std::string& noun) {
+  return analysis::count_text(fmt::format("{:.4g}", count), noun);
+}
+
 std::string line_of(const PhaseSummary& phase) {
   const results::PhaseRow& row = phase.row;
-  std::string text =
-      fmt::format("{:<18} {} steps", fmt::format("phase {}", row.phase), phase.steps());
-  if (std::isfinite(phase.epochs)) text += fmt::format(" ({:.4g} epochs)", phase.epochs);
+  std::string text = fmt::format("{:<18} {}", fmt::format("phase {}", row.phase),
+                                 analysis::count_text(phase.steps(), "step"));
+  if (std::isfinite(phase.epochs)) text += " (" + rounded_count(phase.epochs, "epoch") + ")";
   text += " of " + row.algorithm;
   if (row.algorithm != "allreduce") text += " on " + phase.topology;
   if (!phase.control.empty()) text += ", " + phase.control + target_text(phase);
@@ -53,10 +58,11 @@ std::string line_of(const PhaseSummary& phase) {
       row.max_consensus_distance_after_mixing != row.max_consensus_distance)
     add(fmt::format("{:.6g} after mixing", row.max_consensus_distance_after_mixing));
   if (std::isfinite(row.mean_rounds) && row.algorithm != "allreduce")
-    add(fmt::format("{:.4g} rounds a step", row.mean_rounds));
+    add(rounded_count(row.mean_rounds, "round") + " per step");
   if (row.distance_tests > 0)
-    add(fmt::format("{:.4g} tests a step",
-                    static_cast<double>(row.distance_tests) / static_cast<double>(phase.steps())));
+    add(rounded_count(static_cast<double>(row.distance_tests) / static_cast<double>(phase.steps()),
+                      "test") +
+        " per step");
   if (row.bytes_sent >= 0) add(analysis::bytes_text(static_cast<double>(row.bytes_sent)) + " sent");
   if (std::isfinite(row.simulated_seconds)) add(fmt::format("{:.6g} s", row.simulated_seconds));
   if (std::isfinite(row.test_accuracy))

@@ -255,6 +255,8 @@ class Result:
     def plot(self, y: str | None = None, x: str = "simulated_time", ax: Axes | None = None, **style: Any) -> Axes:
         """Plots a column of `evaluations` or `steps` with Matplotlib.
 
+        Curves on the same axes differ in line style or marker as well as color, unless you choose either yourself.
+
         Args:
             y: A column or metric; by default the test accuracy, or the test loss if there is no accuracy.
             x: The column for the horizontal axis.
@@ -283,7 +285,7 @@ class Result:
             raise KeyError(f"{column}: no such column; there are {', '.join([*self.evaluations, *table])}")
         ax = ax or matplotlib.pyplot.gca()
         seen = table[table[column].notna()]
-        ax.plot(seen[x], seen[column], **style)
+        ax.plot(seen[x], seen[column], **_distinct_style(len(ax.lines), style))
         ax.set_xlabel(_axis_label(x) + (" [s]" if x == "simulated_time" else ""))
         ax.set_ylabel(_axis_label(column))
         return ax
@@ -293,6 +295,19 @@ class Result:
 
     def _repr_html_(self) -> str:
         return display.summary(self.status, self.attributes, self.evaluations, self.metrics, self.notes)
+
+
+def _distinct_style(index: int, style: dict[str, Any]) -> dict[str, Any]:
+    """Adds a line style and a marker for the curve with this index, unless the call or the style sheet sets one."""
+    import matplotlib
+
+    chosen = {*style, *matplotlib.rcParams["axes.prop_cycle"].keys}
+    if index == 0 or chosen & {"linestyle", "ls", "dashes", "marker"}:
+        return style
+    own: dict[str, Any] = {"linestyle": ("-", "--", ":", "-.")[index % 4]}
+    if index >= 4:
+        own.update(marker="os^DvPX"[(index - 4) % 7], markevery=0.15)
+    return {**own, **style}
 
 
 def _axis_label(column: str) -> str:

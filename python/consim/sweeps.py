@@ -57,7 +57,8 @@ class Sweep:
         return table([result.path for result in self.results.values()], *values, over_seeds=over_seeds)
 
     def __repr__(self) -> str:
-        lines = [f"<consim.Sweep of {len(self.results.keys() | self.failures.keys())} runs>"]
+        count = len(self.results.keys() | self.failures.keys())
+        lines = [f"<consim.Sweep of {count} run{'' if count == 1 else 's'}>"]
         lines += [f"tuned{' ' + name if name else ''}: {values}" for name, values in self.tuned.items()]
         return "\n".join([*lines, *(f"{name}: {reason}" for name, reason in self.failures.items())])
 
@@ -297,7 +298,7 @@ def _final_notes(planned: _engine.Sweep, done: Sweep) -> Iterator[str]:
     elif done.failures:
         have = "has" if len(done.failures) == 1 else "have"
         count = len(done.results.keys() | done.failures.keys())
-        yield f"{len(done.failures)} of {count} runs {have} no complete result: {some}"
+        yield f"{len(done.failures)} of {count} run{'' if count == 1 else 's'} {have} no complete result: {some}"
     for group in planned.tuned():
         for key in group["at_border"]:
             chosen = f"{key} = {group['values'][key]}" + (f" of {group['name']}" if group["name"] else "")

@@ -42,6 +42,13 @@ BOOST_AUTO_TEST_CASE(a_narrow_panel_has_two_ticks_too) {
   BOOST_TEST(linear_ticks({0.9, 4.1}, 2).size() >= 2);
 }
 
+BOOST_AUTO_TEST_CASE(rounded_bytes_have_no_exponent) {
+  BOOST_TEST(bytes_text(987e6, 2) == "990 MB");
+  BOOST_TEST(bytes_text(997e6, 2) == "1 GB");
+  BOOST_TEST(bytes_text(1.54e6, 2) == "1.5 MB");
+  BOOST_TEST(bytes_text(-1.2171e9) == "-1.217 GB");
+}
+
 // Of any range: at least two ticks, in it, in order, not many more than were asked for, and equally
 // far apart. Ticks may lie outside by 1e-9 of a step, and are products that are rounded. A range
 // has at least a millionth of its place, as all that charts draw.

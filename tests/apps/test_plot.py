@@ -76,6 +76,46 @@ class Plot(program.ComparisonTest):
         if not program.FROM_PIP:  # vl-convert writes a PDF's dictionaries in a random order
             self.assertEqual(self.plot("again.pdf").read_bytes(), (self.folder / "figure.pdf").read_bytes())
 
+    def test_a_pdf_has_glyphs_for_greek_letters(self):
+        pdf = self.plot("greek.pdf", "--label", "ring=αβΞ").read_bytes()
+        streams = b"".join(zlib.decompress(part) for part in re.findall(rb"stream\n(x.*?)\nendstream", pdf, re.DOTALL))
+        for letter in "αβΞ":  # the font's map from glyphs to Unicode, in which glyph 0 is a missing one
+            self.assertRegex((pdf + streams).lower(), rb"<(?!0+>)[0-9a-f]+> <%04x>" % ord(letter))
+
+    def test_series_differ_without_color(self):
+        by = ("--by", "topology.family", "--by", "seed", "--value", "consensus_distance")
+        root = xml.parse(self.plot("lines.svg", *by)).getroot()
+        self.assertEqual(len({line.get("stroke-dasharray") for line in root.findall(SVG + "polyline")}), 3)
+        for figure in (root, xml.parse(self.plot("points.svg", *by, "--against", "train_loss")).getroot()):
+            shapes = {}  # by color: the corners of each marker, relative to its first
+            for marker in figure.findall(SVG + "path") + figure.findall(SVG + "circle"):
+                corners = numpy.array(re.findall(r"([\d.]+),([\d.]+)", marker.get("d", "0,0")), float)
+                shapes.setdefault(marker.get("stroke"), []).append(tuple(numpy.sign(corners - corners[0]).flat))
+            self.assertEqual([len(set(found)) for found in shapes.values()], [1] * 4)
+            self.assertEqual(len({found[0] for found in shapes.values()}), 4)
+            self.assertGreater(min(map(len, shapes.values())), 1)  # in the legend and in the panel
+
+    def test_a_legend_takes_at_most_a_fifth_and_reports_what_it_omits(self):
+        scenario, files, names = self.scenario(program.QUADRATIC), [], []
+        for k in range(1, 12):
+            names.append(f"a name that is too long for two columns {k:02}")
+            files.append(self.folder / f"{k}.h5")
+            self.run_ok("run", scenario, "-o", files[-1], "--set", f'name="{names[-1]}"', "--set", "run.epochs=1",
+                        "--set", f"workload.dimension={k}")
+        for count, words, fits in ((2, (), True), (8, (), True), (11, (), False), (11, ("--wide",), True)):
+            with self.subTest(count=count, words=words):
+                done = self.run_ok("plot", *files[:count], "--by", "name", "-o", self.folder / "a.svg", "--overwrite", *words)
+                root = xml.parse(self.folder / "a.svg").getroot()
+                texts = {text.text: text for text in root.iter(SVG + "text")}
+                omitted = [name for name in names[:count] if name not in texts]
+                self.assertEqual(omitted, [name for name in names if name in done.stderr])
+                self.assertEqual(not omitted, fits)
+                self.assertEqual(len(root.findall(SVG + "polyline")), count)
+                for entry in [name for name in names if name in texts] + ([] if fits else [f"and {len(omitted)} more"]):
+                    baseline, size = (float(texts[entry].get(key)) for key in ("y", "font-size"))
+                    self.assertGreaterEqual(size, 6)
+                    self.assertLessEqual(baseline + size / 4, float(root.get("viewBox").split()[3]) / 5)
+
     def test_a_script_draws_the_same_with_matplotlib(self):
         script = self.folder / "plot.py"
         self.plot("by-consim.svg", "--value", "consensus_distance", "--log", "y", "--columns", "topology.family",

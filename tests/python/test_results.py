@@ -1,5 +1,6 @@
 """What consim.run returns, as people use it."""
 
+import io
 import os
 import pathlib
 import shutil
@@ -46,6 +47,17 @@ class Results(unittest.TestCase):
         line = axes.lines[0]
         self.assertEqual(list(line.get_ydata()), list(self.result.steps.consensus_distance))
         self.assertEqual((axes.get_xlabel(), line.get_color()), ("step", "red"))
+
+    def test_curves_on_the_same_axes_differ_without_color(self):
+        from matplotlib.figure import Figure
+
+        axes = Figure().subplots()
+        for _ in range(12):
+            self.result.plot(ax=axes)
+        self.assertEqual(len({(line.get_linestyle(), line.get_marker()) for line in axes.lines}), 12)
+        axes.figure.savefig(io.BytesIO(), format="svg")
+        own = self.result.plot(ax=axes, ls=":").lines[-1]
+        self.assertEqual((own.get_linestyle(), own.get_marker()), (":", "None"))
 
     def test_a_result_without_a_name_goes_with_its_object(self):
         result = train()
