@@ -26,12 +26,13 @@ std::string capitalized(std::string text) {
 
 void add_rows(const std::vector<KeyDoc>& docs, const std::string& prefix, std::string& text) {
   for (const KeyDoc& doc : docs) {
-    if (doc.section) continue;
+    if (doc.section && prefix.empty()) continue;  // it gets its own heading
     const std::string condition =
         doc.condition.empty() ? "" : fmt::format(" *({})*", doc.condition);
     text += fmt::format("| `{}{}`{} | {} | {} | {} |\n", prefix, doc.name, condition, doc.allowed,
                         doc.default_text, doc.doc);
-    add_rows(doc.inner, prefix + doc.name + ".", text);
+    // A section inside an inline table, such as `fabric.graph`, reuses another section's keys.
+    if (!doc.section) add_rows(doc.inner, prefix + doc.name + ".", text);
   }
 }
 
@@ -131,7 +132,7 @@ std::string scenario_reference() {
   add_table(device, text);
   text += "\n## Keys of a link profile\n\n";
   add_table(table(sim::LinkProfile::keys()).inner, text);
-  text += "\n## Former names\n\nThese key names from earlier versions still work.\n\n";
+  text += "\n## Former names\n\nThese keys and values from earlier versions still work.\n\n";
   text += "| former name | name |\n|---|---|\n";
   add_former(docs, "", text);
   add_former(device, "", text);

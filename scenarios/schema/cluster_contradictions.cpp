@@ -193,7 +193,7 @@ class ClusterContradictions : private Inspection {
           "expected either a link or latency and bandwidth");
     else if (network.latency.has_value() != network.bandwidth.has_value())
       add(network.latency ? "cluster.network.latency" : "cluster.network.bandwidth",
-          network.latency ? "given without bandwidth" : "given without latency",
+          network.latency ? "is set, but bandwidth is missing" : "is set, but latency is missing",
           "expected either a link or latency and bandwidth");
     if (network.collective == sim::AllReduce::kHierarchical && sound({"topology"}) && nodes() > 1 &&
         server_size(network, static_cast<int>(nodes())) == 1)
@@ -211,8 +211,8 @@ class ClusterContradictions : private Inspection {
         {"hosts", !network.hosts.empty()}};
     for (const auto& [key, changed] : keys)
       if (changed)
-        add(fmt::format("cluster.network.{}", key), "given without flows",
-            "expected sharing = \"flows\"");
+        add(fmt::format("cluster.network.{}", key),
+            "only the flow-level network model uses this key", "expected sharing = \"flows\"");
   }
 
   void check_fabric() const {

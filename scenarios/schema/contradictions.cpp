@@ -242,13 +242,15 @@ class Contradictions : private Inspection {
     if (std::ranges::adjacent_find(at, std::ranges::greater_equal{}) != at.end())
       add(key + ".decay_at", "not ascending", "expected each fraction above the one before");
     if (!at.empty() && rate.schedule != sim::Decay::kSteps)
-      add(key + ".decay_at", "given with another schedule", "expected schedule = \"steps\"");
+      add(key + ".decay_at", "the selected schedule doesn't use this key",
+          "expected schedule = \"steps\"");
     if (rate.end != 0 && !rate.has_end())
-      add(key + ".end", "given with another schedule",
+      add(key + ".end", "the selected schedule doesn't use this key",
           "expected schedule = \"cosine\", \"linear\" or \"wsd\"");
     if (rate.decay_fraction != sim::LearningRate{}.decay_fraction &&
         rate.schedule != sim::Decay::kWarmupStableDecay)
-      add(key + ".decay_fraction", "given with another schedule", "expected schedule = \"wsd\"");
+      add(key + ".decay_fraction", "the selected schedule doesn't use this key",
+          "expected schedule = \"wsd\"");
   }
 
   void check_phase_optimizer(const std::string& key, const Phase& phase) const {
@@ -259,7 +261,7 @@ class Contradictions : private Inspection {
     const auto* sgd = std::get_if<sim::Sgd>(&all);
     if (sgd == nullptr && (own.momentum || own.nesterov))
       add(key + (own.momentum ? ".momentum" : ".nesterov"),
-          "given for an optimizer other than \"sgd\"", "expected weight_decay or a learning rate");
+          "only the optimizer \"sgd\" uses this key", "expected weight_decay or a learning rate");
     if (own.nesterov)
       check_nesterov(key + ".nesterov", all);
     else if (own.momentum && sgd != nullptr && sgd->nesterov && sgd->momentum == 0)

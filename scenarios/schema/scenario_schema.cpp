@@ -63,7 +63,8 @@ Format<Scenario> describe() {
             .doc = "name of the run",
             .default_text = "the file name without `.toml`"})
       .add(&Scenario::seed, integer<std::uint64_t>(0, std::numeric_limits<std::int64_t>::max()),
-           {.name = "seed", .doc = "random seed for the whole run; below 2^63"})
+           {.name = "seed",
+            .doc = "random seed, below 2^63; random graphs use `topology.seed` instead"})
       .add(&Scenario::topology, topologies::topology_format(),
            {.name = "topology",
             .doc = "the communication graph and its mixing weights",
@@ -355,7 +356,8 @@ Format<NetworkConfig> network() {
                    "limits its rate to window / (2α); 0: unlimited"})
       .add(&NetworkConfig::hosts, list_of(integer<int>(0, kMaxFlowNodes - 1)),
            {.name = "hosts",
-            .doc = "with `flows`: index of each node's host in the fabric, from 0; messages "
+            .doc = "with `flows`: index of each node's host (an endpoint of the fabric), from 0; "
+                   "messages "
                    "between nodes on the same host take no time",
             .default_text = "node i is host i"});
   return table(fields, {.section = true});

@@ -214,11 +214,11 @@ Part<Dgx1> Dgx1::part() {
 Part<DirectFabric> DirectFabric::part() {
   return {
       "direct", "nodes are linked directly along a graph, without switches, and forward messages",
-      Fields<DirectFabric>().add(
-          &DirectFabric::graph, topologies::topology_format(),
-          {.name = "graph",
-           .doc = "topology whose edges are the links; it must have as many nodes as the cluster",
-           .required = true})};
+      Fields<DirectFabric>().add(&DirectFabric::graph, topologies::topology_format(),
+                                 {.name = "graph",
+                                  .doc = "graph whose edges are the links, with the keys of "
+                                         "`[topology]`; it must have as many nodes as the cluster",
+                                  .required = true})};
 }
 
 Part<FabricFile> FabricFile::part() {

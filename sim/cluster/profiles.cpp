@@ -43,7 +43,7 @@ description::Fields<Device> Device::keys() {
             .former = {{"launch_overhead"}}})
       .add(&Device::call_time, duration(Zero::kAllowed),
            {.name = "call_time",
-            .doc = "host time to dispatch one operator",
+            .doc = "time that the node's CPU takes to dispatch one operator",
             .former = {{"operator_overhead",
                         "host and device time now overlap instead of adding up"}}})
       .add(&Device::sources, list_of(any_text()),

@@ -191,11 +191,11 @@ bool check_region_keys(const RegionFabric& fabric, const description::Given& giv
   const std::pair<const char*, bool> of_latency[] = {
       {"latency_unit", fabric.latency_unit.has_value()}, {"round_trip", fabric.round_trip}};
   for (const auto& [key, is_set] : of_latency)
-    if (is_set && !fabric.latency) return given.refuse(key, "given without a latency matrix");
+    if (is_set && !fabric.latency) return given.refuse(key, "requires a latency matrix");
   const std::pair<const char*, bool> of_bandwidth[] = {
       {"bandwidth_unit", fabric.bandwidth_unit.has_value()}, {"shared", fabric.shared}};
   for (const auto& [key, is_set] : of_bandwidth)
-    if (is_set && !fabric.bandwidth) return given.refuse(key, "given without a bandwidth matrix");
+    if (is_set && !fabric.bandwidth) return given.refuse(key, "requires a bandwidth matrix");
   return true;
 }
 

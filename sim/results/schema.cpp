@@ -64,7 +64,7 @@ constexpr auto kRootAttributes = std::to_array<AttributeText>({
     {"device", "text",
      "device that computed the gradients: cpu, or a GPU such as cuda:0; empty if none", kAdded},
     {"threads", "integer", "worker threads"},
-    {"seed", "integer", "seed of all randomness (unsigned, 64 bits)"},
+    {"seed", "integer", "the scenario's `seed` (unsigned, 64 bits)"},
     {"numerics_version", "integer",
      "version of the numerics: results with the same version are comparable", kAdded},
     {"program_numerics", "integer",

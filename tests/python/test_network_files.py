@@ -186,7 +186,7 @@ class Regions(InFolder):
             ({"latency": [[0, ""], ["", 0]]}, "expected a duration"),
             ({"latency": [[0, 1]]}, "square"),
             ({"latency": one, "bandwidth": [[1, 1], [1, 1]]}, "as in the latency matrix"),
-            ({"latency": one, "shared": True}, "without a bandwidth"),
+            ({"latency": one, "shared": True}, "requires a bandwidth"),
             ({"latency": one, "placement": [0, 0, 1]}, "expected 0 to 0"),
             ({"latency": one, "placement": [0]}, "a list of 1 for 3 hosts"),
             ({"latency": numpy.zeros((4, 4))}, "3 hosts in 4 regions"),

@@ -197,11 +197,11 @@ const WrongKeys kUnknown[] = {
      "f.toml:2:8: topology.path: /nowhere/g.csv: can't be read: No such file or directory"},
     {"[topology]\nfamily = 'ring'\nn = 4\nfile = 'g.csv'\n" QUADRATIC,
      "f.toml:4:1: topology.file: unknown key with family = \"ring\"; expected one of family, "
-     "nodes, neighbours, mixing"},
+     "nodes, neighbors, mixing"},
     {"[topology]\nfamily = 'ring'\nrows = 4\n" QUADRATIC,
      "f.toml:1:1: topology.nodes: missing; expected an integer from 1 to 16777216\n"
      "f.toml:3:1: topology.rows: unknown key with family = \"ring\"; expected one of family, "
-     "nodes, neighbours, mixing; rows goes with family = \"torus\""},
+     "nodes, neighbors, mixing; rows goes with family = \"torus\""},
     {"[topology]\nfamily = 'ring'\nn = 4\nnodes = 4\n" QUADRATIC,
      "f.toml:4:1: topology.nodes: given twice; \"n\" is short for \"nodes\""},
     {"[topology]\nfamily = 'ring'\nn = '4'\n" QUADRATIC,
@@ -265,10 +265,12 @@ const WrongKeys kContradictions[] = {
      "[optimizer]\nmomentum = 0.9\ndampening = 0.5\n[[phase]]\noptimizer = { nesterov = true }",
      "f.toml:10:26: phase.0.optimizer.nesterov: true with dampening; expected dampening = 0"},
     {RING QUADRATIC "[optimizer.learning_rate]\nschedule = 'cosine'\ndecay_at = [0.5]",
-     "f.toml:8:12: optimizer.learning_rate.decay_at: given with another schedule; expected "
+     "f.toml:8:12: optimizer.learning_rate.decay_at: the selected schedule doesn't use this key; "
+     "expected "
      "schedule = \"steps\""},
     {RING QUADRATIC "[optimizer.learning_rate]\nend = 0.01",
-     "f.toml:7:7: optimizer.learning_rate.end: given with another schedule; expected schedule = "
+     "f.toml:7:7: optimizer.learning_rate.end: the selected schedule doesn't use this key; "
+     "expected schedule = "
      "\"cosine\", \"linear\" or \"wsd\""},
     {RING QUADRATIC "[optimizer]\nkind = 'adam'\n[algorithm]\ncontrol = { kind = 'critical', "
                     "fraction = 1 }",
@@ -288,8 +290,10 @@ const WrongKeys kContradictions[] = {
      "f.toml:9:8: cluster.network.port: a list, but the GPUs of a server share their ports; "
      "expected one for all"},
     {RING QUADRATIC "[cluster.network]\nport = '1 Gbit/s'\nhosts = [0, 1, 2, 3]",
-     "f.toml:7:8: cluster.network.port: given without flows; expected sharing = \"flows\"\n"
-     "f.toml:8:9: cluster.network.hosts: given without flows; expected sharing = \"flows\""},
+     "f.toml:7:8: cluster.network.port: only the flow-level network model uses this key; expected "
+     "sharing = \"flows\"\n"
+     "f.toml:8:9: cluster.network.hosts: only the flow-level network model uses this key; expected "
+     "sharing = \"flows\""},
     {RING QUADRATIC "[cluster.network]\nsharing = 'flows'\nhosts = [0, 1]",
      "f.toml:8:9: cluster.network.hosts: a list of 2 for 4 nodes; expected one for each node"},
     {RING QUADRATIC "[cluster.network]\nsharing = 'flows'\n"

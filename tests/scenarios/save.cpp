@@ -242,7 +242,7 @@ seed = 1
 [topology]
 family = "ring"
 nodes = 4
-neighbours = 2
+neighbors = 2
 mixing = "metropolis"
 
 [cluster]

@@ -53,7 +53,7 @@ description::Part<GraphFile> GraphFile::part() {
   Fields<GraphFile> keys;
   keys.add(&GraphFile::path, description::path("the path of a file"),
            {.name = "path",
-            .doc = "path of the graph file: " + graph_extensions() + "; alias `file`",
+            .doc = "path of the graph file: " + graph_extensions() + ", .adjlist; alias `file`",
             .required = true,
             .alias = "file"})
       .add(std::identity(), derived<GraphFile, int>(node_count(), nodes),

@@ -40,7 +40,10 @@ Format<std::uint64_t> seed() {
   return integer<std::uint64_t>(0, std::numeric_limits<std::int64_t>::max());
 }
 
-Key seed_key() { return {.name = "seed", .doc = "seed of the random graph, below 2^63"}; }
+Key seed_key() {
+  return {.name = "seed",
+          .doc = "seed of the random graph, independent of the run's `seed`; below 2^63"};
+}
 
 std::optional<std::int64_t> number_of(const Given& given, const std::string& key) {
   const Value* value = given.find(key);

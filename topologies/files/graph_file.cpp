@@ -384,9 +384,10 @@ FileGraph read_graph_file(const std::string& path, const GraphReading& reading) 
     if (const auto found = format_by_beginning(text)) format = found;
   if (!format || *format == GraphFormat::kEdgeList) refuse_others(text, path);
   if (!format)
-    throw base::InputError(base::Problem{.file = path,
-                                         .what = "unknown file extension for a graph",
-                                         .allowed = "allowed: " + graph_extensions()});
+    throw base::InputError(
+        base::Problem{.file = path,
+                      .what = "unknown file extension for a graph",
+                      .allowed = "allowed: " + graph_extensions() + ", .adjlist"});
   return parse({text, path, reading.directed, reading.number}, *format);
 }
 
