@@ -384,7 +384,8 @@ for row, column, label, x, y, low, high, marked in CURVES:
     colour, dashes, marker, hollow = STYLES[LABELS.index(label)]
     panel = panels[row][column]
     lines[label], = panel.plot(x, y, label=label, color=colour, linewidth=1.2,
-                               linestyle=dashes if LINES else "none", marker=marker if marked else "",
+                               linestyle=dashes if LINES else "none",
+                               marker=marker if marked else "",
                                markevery=marked or None, markersize=3.5, markeredgewidth=0.6,
                                markerfacecolor="white" if hollow else colour)
     if low and not LINES:

@@ -29,6 +29,12 @@ def lines_of(text):
     return [" ".join(line.split()) for line in text.splitlines()]
 
 
+def reworded(recorded):
+    """Returns the lines that a release printed, with the same values in the current wording."""
+    text = re.sub(r"(B|rounds|tests) a (node|step)\b", r"\1 per \2", recorded)
+    return lines_of(re.sub(r"(?<=[ (])1 (round|epoch)s\b", r"1 \1", text))
+
+
 class Released(program.ProgramTest):
     def setUp(self):
         super().setUp()
@@ -46,7 +52,7 @@ class Released(program.ProgramTest):
                                           text=True, check=False)
                     self.assertEqual(done.returncode, 0, done.stderr)
                     # Later versions tell more.
-                    self.assertEqual([line for line in lines_of(told) if line not in lines_of(done.stdout)], [])
+                    self.assertEqual([line for line in reworded(told) if line not in lines_of(done.stdout)], [])
 
     def test_every_command_takes_them(self):
         for folder in self.folders:
@@ -165,7 +171,7 @@ class PausedBy5e45d5a9(program.ProgramTest):
                 done = program.consim(*words.split(), cwd=self.stored)
                 self.assertEqual(done.returncode, 0, done.stderr)
                 self.assertNotIn("starts over", done.stderr)
-                self.assertEqual([line for line in lines_of(recorded) if line not in lines_of(done.stdout)], [])
+                self.assertEqual([line for line in reworded(recorded) if line not in lines_of(done.stdout)], [])
 
     @unittest.skipUnless("CONSIM_WITH_TORCH" in os.environ, "without LibTorch")
     def test_paused_runs_of_a_model_end_like_the_uninterrupted_ones(self):
