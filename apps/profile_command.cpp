@@ -96,7 +96,8 @@ scenarios::Scenario profiled(const ProfileOptions& options) {
   for (const auto& [name, value] :
        {std::pair{"--pixels", options.pixels}, std::pair{"--classes", options.classes}})
     if (value > 0)
-      reject_option(name, "given for a scenario", "expected --model, or a scenario's own keys");
+      reject_option(name, "can't be used with a scenario",
+                    "expected --model, or a scenario's own keys");
   std::vector<std::string> overrides = options.overrides;
   if (!options.device.empty()) {
     sim::load_device(options.device);  // else a wrong name would be reported as that of a --set

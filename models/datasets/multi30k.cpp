@@ -106,10 +106,12 @@ description::Part<Multi30k> Multi30k::part() {
   Fields<Multi30k> keys = DataFiles::keys<Multi30k>("folder of the text files");
   keys.add(&Multi30k::source, language, {.name = "source", .doc = "language to translate from"})
       .add(&Multi30k::target, language, {.name = "target", .doc = "language to translate to"})
-      .add(&Multi30k::tokenised, flag(),
-           {.name = "tokenized",
-            .doc = "read the lowercased, pretokenized files instead of the raw ones",
-            .former = {description::spelled("tokenised")}})
+      .add(
+          &Multi30k::tokenised, flag(),
+          {.name = "tokenised",
+           .doc =
+               "read the lowercased, pretokenized files instead of the raw ones; alias `tokenized`",
+           .alias = "tokenized"})
       .add(
           &Multi30k::vocabulary, integer<int>(300, 60'000),
           {.name = "vocabulary", .doc = "size of the subword vocabulary that both languages share"})

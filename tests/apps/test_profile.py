@@ -54,7 +54,7 @@ class Profile(program.ProgramTest):
         scenario = self.scenario(program.PICTURES)
         for words, says in (([], "expected a scenario file or --model"),
                             ([scenario, "--model", "mlp"], "given together with --model"),
-                            ([scenario, "--pixels", "64"], "--pixels: given for a scenario"),
+                            ([scenario, "--pixels", "64"], "--pixels: can't be used with a scenario"),
                             ([scenario, "--device", "v101"], 'no profile "v101"'),
                             (["--model", "resnet"], "--model: found"),
                             (["--model", "gpt"], "--model: "),

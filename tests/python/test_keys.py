@@ -73,7 +73,7 @@ PERIODIC = (
 VALUES: dict[str, list[Any]] = {
     "topology.nodes": [4, 8],
     "topology.n": [8],
-    "topology.neighbors": [4, 2],
+    "topology.neighbours": [4, 2],
     "topology.mixing": ["lazy_metropolis"],
     "topology.mixing.file": [file("mean.csv"), file("lazy.csv")],
     "topology[torus].sides": ["2x4"],

@@ -197,11 +197,11 @@ const WrongKeys kUnknown[] = {
      "f.toml:2:8: topology.path: /nowhere/g.csv: can't be read: No such file or directory"},
     {"[topology]\nfamily = 'ring'\nn = 4\nfile = 'g.csv'\n" QUADRATIC,
      "f.toml:4:1: topology.file: unknown key with family = \"ring\"; expected one of family, "
-     "nodes, neighbors, mixing"},
+     "nodes, neighbours, mixing"},
     {"[topology]\nfamily = 'ring'\nrows = 4\n" QUADRATIC,
      "f.toml:1:1: topology.nodes: missing; expected an integer from 1 to 16777216\n"
      "f.toml:3:1: topology.rows: unknown key with family = \"ring\"; expected one of family, "
-     "nodes, neighbors, mixing; rows goes with family = \"torus\""},
+     "nodes, neighbours, mixing; rows goes with family = \"torus\""},
     {"[topology]\nfamily = 'ring'\nn = 4\nnodes = 4\n" QUADRATIC,
      "f.toml:4:1: topology.nodes: given twice; \"n\" is short for \"nodes\""},
     {"[topology]\nfamily = 'ring'\nn = '4'\n" QUADRATIC,

@@ -93,7 +93,7 @@ const std::vector<Change> kChanges = {
     {"seed=2", "seed 2 1"},
     {"topology.nodes=5", "topology.nodes 5 4"},
     {"topology.family=complete",
-     "topology.family \"complete\" \"ring\"; topology.neighbors (not given) 2"},
+     "topology.family \"complete\" \"ring\"; topology.neighbours (not given) 2"},
     {"topology.mixing=uniform", "topology.mixing \"uniform\" \"metropolis\""},
     {"workload.noise=2.0", "workload.noise 2.0 1.0"},
     {"optimizer.learning_rate.peak=0.2", "optimizer.learning_rate.peak 0.2 0.1"},

@@ -193,7 +193,7 @@ const Wrong kWrong[] = {
      "such as \"12 ms\", above 0, at most 1000 h"},
     {"topology.famly=star",
      "--set[1]:1:1: topology.famly: unknown key with family = \"ring\"; expected one of family, "
-     "nodes, neighbors, mixing; did you mean \"family\"?"},
+     "nodes, neighbours, mixing; did you mean \"family\"?"},
     {"topolgy.nodes=3",
      "--set[1]:1:1: topolgy: unknown key; expected one of schema, name, seed, topology, cluster, "
      "workload, optimizer, "
@@ -218,7 +218,7 @@ BOOST_AUTO_TEST_CASE(keys_that_only_the_family_before_had_fall_away) {
   BOOST_TEST((s.topology == topologies::parse_topology_spec("ring:n=8")));
   BOOST_TEST(problems_in(torus, {"topology.family=ring", "topology.rows=3"}) ==
              "--set[2]:1:1: topology.rows: unknown key with family = \"ring\"; expected one of "
-             "family, nodes, neighbors, mixing; rows goes with family = \"torus\"");
+             "family, nodes, neighbours, mixing; rows goes with family = \"torus\"");
 }
 
 BOOST_AUTO_TEST_CASE(values_are_toml_or_bare_words) {

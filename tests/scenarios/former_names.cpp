@@ -183,14 +183,6 @@ const std::vector<std::pair<std::string, std::string>> kRespelled = {
      "cluster.outages={kind='scheduled',list=[{node=1,from='1 s',to='2 s'}]}"},
     {"cluster.members={kind='given',list=[{node=1,from=1}]}",
      "cluster.members={kind='scheduled',list=[{node=1,from=1}]}"},
-    {"topology={family='ring',nodes=8,neighbours=4}",
-     "topology={family='ring',nodes=8,neighbors=4}"},
-    {"topology={family='watts_strogatz',nodes=8,neighbours=4,rewire=0}",
-     "topology={family='watts_strogatz',nodes=8,neighbors=4,rewire=0}"},
-    {"topology={family='matcha',graph='ring:n=8,neighbours=4',budget=1}",
-     "topology={family='matcha',graph='ring:n=8,neighbors=4',budget=1}"},
-    {"workload={dataset='multi30k',model='transformer',tokenised=false}",
-     "workload={dataset='multi30k',model='transformer',tokenized=false}"},
     {"algorithm.mixing_scale.least=0.5", "algorithm.mixing_scale.minimum=0.5"},
     {"algorithm={kind='streaming_diloco',parts=2,kept=0.25}",
      "algorithm={kind='streaming_diloco',fragments=2,local_weight=0.25}"},
@@ -220,6 +212,17 @@ BOOST_AUTO_TEST_CASE(both_spellings_are_the_same_scenario_without_a_note) {
   }
   for (const description::Spelling& one : scenario_spellings())
     BOOST_TEST(tested.find(one.former) != std::string::npos, one.former);
+}
+
+BOOST_AUTO_TEST_CASE(american_spellings_are_read_and_the_released_ones_are_written) {
+  const std::vector<std::pair<std::string, std::string>> cases = {
+      {"topology={family='ring',nodes=8,neighbors=4}", "neighbours = 4"},
+      {"topology={family='watts_strogatz',nodes=8,neighbors=4,rewire=0}", "neighbours = 4"},
+      {"workload={dataset='multi30k',model='transformer',tokenized=false}", "tokenised = false"}};
+  for (const auto& [given, written] : cases)
+    BOOST_TEST(
+        to_toml(parse_scenario(kMinimal, kOrigin, {given})).find(written) != std::string::npos,
+        given);
 }
 
 BOOST_AUTO_TEST_CASE(labels_match_in_either_spelling) {

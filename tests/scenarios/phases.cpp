@@ -147,7 +147,7 @@ BOOST_AUTO_TEST_CASE(phases_are_addressed_by_index_and_differ_by_key) {
   const Scenario ring = load_with(two, {"phase.0.topology.family=ring", "phase.0.until=0.5"});
   const std::vector<Difference> expected = {{"phase.0.until", "0.25", "0.5"},
                                             {"phase.0.topology.family", "\"star\"", "\"ring\""},
-                                            {"phase.0.topology.neighbors", "(not given)", "2"}};
+                                            {"phase.0.topology.neighbours", "(not given)", "2"}};
   BOOST_TEST((differences(star, ring) == expected));
   BOOST_TEST(differences(star, load_with("")).size() == 5u);  // until twice, three of the topology
 }

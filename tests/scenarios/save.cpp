@@ -242,7 +242,7 @@ seed = 1
 [topology]
 family = "ring"
 nodes = 4
-neighbors = 2
+neighbours = 2
 mixing = "metropolis"
 
 [cluster]

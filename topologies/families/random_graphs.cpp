@@ -243,21 +243,22 @@ description::Part<WattsStrogatz> WattsStrogatz::part() {
   return {"watts_strogatz", "small world: a ring of nearest neighbors, some edges rewired",
           with_nodes<WattsStrogatz>()
               .add(&WattsStrogatz::neighbours, integer<int>(2, kMaxNeighbors),
-                   {.name = "neighbors",
-                    .doc = "number of nearest neighbors on the ring before rewiring; must be even",
+                   {.name = "neighbours",
+                    .doc = "number of nearest neighbors on the ring before rewiring; must be even; "
+                           "alias `neighbors`",
                     .required = true,
-                    .former = {description::spelled("neighbours")}})
+                    .alias = "neighbors"})
               .add(&WattsStrogatz::rewire, number({.least = 0, .most = 1}),
                    {.name = "rewire", .doc = "probability of rewiring each edge", .required = true})
               .add(&WattsStrogatz::seed, topologies::seed(), seed_key())
               .check([](WattsStrogatz& graph, const Given& given) {
                 if (graph.neighbours % 2 != 0 || graph.neighbours >= graph.nodes)
-                  return given.refuse("neighbors",
+                  return given.refuse("neighbours",
                                       fmt::format("{} of {} nodes", graph.neighbours, graph.nodes),
                                       "an even number below nodes");
                 return affordable(given, graph.nodes, graph.neighbours);
               }),
-          "watts_strogatz:n=100,neighbors=6,rewire=0.1,seed=7"};
+          "watts_strogatz:n=100,neighbours=6,rewire=0.1,seed=7"};
 }
 
 FamilyFacts WattsStrogatz::facts() const { return {.nodes = nodes}; }

@@ -30,12 +30,12 @@ description::Part<Ring> Ring::part() {
   return {"ring", "a cycle: each node is connected to its nearest neighbors on both sides",
           with_nodes<Ring>()
               .add(&Ring::neighbours, integer<int>(2, kMaxNodes),
-                   {.name = "neighbors",
-                    .doc = "number of neighbors of each node; must be even",
-                    .former = {spelled("neighbours")}})
+                   {.name = "neighbours",
+                    .doc = "number of neighbors of each node; must be even; alias `neighbors`",
+                    .alias = "neighbors"})
               .check([](Ring& ring, const Given& given) {
                 if (ring.neighbours % 2 != 0)
-                  return given.refuse("neighbors", fmt::format("{} is odd", ring.neighbours),
+                  return given.refuse("neighbours", fmt::format("{} is odd", ring.neighbours),
                                       "an even number, half on each side");
                 return affordable(given, ring.nodes, std::min(ring.neighbours, ring.nodes - 1));
               }),
