@@ -57,7 +57,7 @@ class Table(program.ComparisonTest):
     @unittest.skipUnless(has_latex(), "needs texlive-latex-recommended")
     def test_latex_compiles_each_kind_of_table(self):
         odd = self.folder / "odd.h5"
-        name = "[0.5, 50 %] <a|b> ≥ 3 × 10^2 ~ x_y {z} \\\\ $1 & #2 – Zürich"
+        name = "[0.5, 50 %] <a|b> ≥ 3 × 10^2 ~ x_y {z} \\\\ $1 & #2 – Zürich αβγ Ξ²"
         self.run_ok("run", self.scenario(program.QUADRATIC.replace("epochs = 40", "epochs = 1")), "-o", odd, "--set", f'name="{name}"')
         for i, words in enumerate((["--value", "train_loss"], ["--rows", "seed", "--value", "simulated_time@train_loss<=1e9"],
                                    ["--columns", "seed"], ["--value", "bytes_sent", "--value", "consensus_distance"])):
