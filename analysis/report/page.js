@@ -10,7 +10,8 @@ const state = {axis: lacks_epochs ? "step" : "epoch", logarithmic: false};
 const figures = [];
 
 const colour = k => COLOURS[k % COLOURS.length];
-const dashes = k => [null, "6 4", "2 3"][Math.floor(k / COLOURS.length) % 3];
+const DASHES = ["none", "6 3", "2 2", "8 2 2 2", "12 3", "2 5", "6 2 2 2 2 2"];  // their number is coprime to that of the colors
+const line_style = k => ({fill: "none", stroke: colour(k), "stroke-width": 1.8, "stroke-dasharray": DASHES[k % DASHES.length]});
 
 function set(node, attributes) {
   for (const [name, value] of Object.entries(attributes)) node.setAttribute(name, value);
@@ -90,8 +91,7 @@ class Figure {
         shape(panel, "path", {d: path([...above, ...below.reverse()]), fill: ink, "fill-opacity": 0.18});
       }
       if (is_line)
-        shape(panel, "path", {d: path(points.map(p => this.place(p))), fill: "none", stroke: ink, "stroke-width": 1.8,
-          "stroke-dasharray": dashes(series) ?? "none"});
+        shape(panel, "path", {d: path(points.map(p => this.place(p))), ...line_style(series)});
       if (!is_line || points.length <= 15)  // short curves get markers
         for (const [cx, cy] of points.map(p => this.place(p))) shape(panel, "circle", {cx, cy, r: is_line ? 2.5 : 4.5, fill: ink});
     }
@@ -178,8 +178,11 @@ class Figure {
     set(copy, {"font-family": "DejaVu Sans, Helvetica, Arial, sans-serif", color: "#222222"});
     const entries = this.lines.map(line => line.series).filter((k, place, all) => all.indexOf(k) === place);
     const [, , width, height] = copy.getAttribute("viewBox").split(" ").map(Number);
-    entries.forEach((k, place) => shape(copy, "text",
-      {x: this.left, y: height + 14 * (place + 1), fill: colour(k), "font-size": 11}, data.series[k].label));
+    entries.forEach((k, place) => {
+      const y = height + 14 * (place + 1);
+      shape(copy, "line", {x1: this.left, x2: this.left + 24, y1: y - 4, y2: y - 4, ...line_style(k)});
+      shape(copy, "text", {x: this.left + 30, y, fill: colour(k), "font-size": 11}, data.series[k].label);
+    });
     const total = height + 14 * entries.length + 8;
     return new XMLSerializer().serializeToString(set(copy, {viewBox: `0 0 ${width} ${total}`, height: total}));
   }
@@ -236,8 +239,7 @@ function controls(parent) {
   const list = element(bar, "div", undefined, {class: "series", role: "group", "aria-label": "curves"});
   data.series.forEach((series, k) => {
     const button = element(list, "button", undefined, {type: "button", "aria-pressed": "true"});
-    element(button, "span", undefined, {class: "mark"}).style.cssText =
-      `border-top-color:${colour(k)};border-top-style:${dashes(k) ? "dashed" : "solid"}`;
+    shape(shape(button, "svg", {class: "mark"}), "line", {x2: 24, y1: 2, y2: 2, ...line_style(k)});
     element(button, "span", series.label);
     button.onclick = () => {
       shown[k] = !shown[k];

@@ -139,6 +139,8 @@ class Report(program.ComparisonTest):
         self.assertEqual((found["curves"], found["fewer"]), (4, 2))  # with shades
         self.assertEqual({one["label"] for one in found["hovered"]}, {"ring", "star"})
         self.assertIn("star", found["svg"])
+        drawn, legend = (re.findall(rf'<{tag} [^>]*dasharray="(.*?)"', found["svg"]) for tag in ("path", "line"))
+        self.assertEqual((len(set(drawn)), drawn), (2, legend))
 
     def test_texts_of_files_are_shown_and_not_executed(self):
         output = self.folder / "hostile.h5"
