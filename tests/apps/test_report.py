@@ -140,7 +140,8 @@ class Report(program.ComparisonTest):
         self.assertEqual({one["label"] for one in found["hovered"]}, {"ring", "star"})
         self.assertIn("star", found["svg"])
         drawn, legend = (re.findall(rf'<{tag} [^>]*dasharray="(.*?)"', found["svg"]) for tag in ("path", "line"))
-        self.assertEqual((len(set(drawn)), drawn), (2, legend))
+        self.assertEqual(drawn, legend)
+        self.assertRegex(drawn[0], r"\d")  # the first, solid curve was hidden before saving, and the second is dashed
 
     def test_texts_of_files_are_shown_and_not_executed(self):
         output = self.folder / "hostile.h5"
