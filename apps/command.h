@@ -52,6 +52,7 @@ Command watch_command(CLI::App& program);
 Command table_command(CLI::App& program);
 Command plot_command(CLI::App& program);
 Command report_command(CLI::App& program);
+Command evaluate_command(CLI::App& program);
 Command repair_command(CLI::App& program);
 Command trace_command(CLI::App& program);
 Command export_command(CLI::App& program);

@@ -138,7 +138,7 @@ std::vector<Command> all_commands(CLI::App& program, const std::vector<std::stri
       {"Analyze results",
        {info_command(program), plot_command(program), report_command(program),
         table_command(program), diff_command(program), trace_command(program),
-        export_command(program)}},
+        evaluate_command(program), export_command(program)}},
       {"Inspect and calibrate",
        {topology_command(program), profile_command(program), calibrate_command(program),
         benchmark_command(program), list_command(program), data_command(program)}},

@@ -101,6 +101,7 @@ if(CONSIM_TORCH)
   consim_add_program_test(stopped_evaluations training)
   set_property(TEST stopped_evaluations APPEND PROPERTY ENVIRONMENT
     "CONSIM_STOPPING_MODULE=$<TARGET_FILE:consim_test_stopping_module>" "CONSIM_REAL_MODULE=$<TARGET_FILE:consim_models_torch>")
+  consim_add_program_test(evaluate training)
   consim_add_program_test(manual_commands training)
   consim_add_program_test(own_data training)
   consim_add_program_test(own_networks training)

@@ -1,0 +1,85 @@
+#include "run/stored_model.h"
+
+#include <fmt/format.h>
+
+#include <variant>
+
+#include "base/check.h"
+#include "base/errors.h"
+#include "run/input_files.h"
+#include "run/machine.h"
+#include "run/stored_run.h"
+#include "scenarios/load.h"
+#include "scenarios/stored.h"
+#include "sim/learning/swarm.h"
+#include "sim/results/reader.h"
+
+namespace consim::run {
+namespace {
+
+using scenarios::NetworkWorkload;
+using scenarios::Scenario;
+
+NetworkWorkload model_and_data(const Scenario& stored, const std::string& result) {
+  const auto* found = std::get_if<NetworkWorkload>(&stored.workload);
+  if (found == nullptr) base::refuse_file(result, "has no neural network, only a parameter vector");
+  if (std::holds_alternative<models::GivenNetwork>(found->model))
+    base::refuse_file(result, "has the weights of a model from Python, but not its code",
+                      "load them in Python: consim.open_result(…).state_dict()");
+  NetworkWorkload workload = *found;
+  workload.partition = {};
+  workload.start_from = {};
+  return workload;
+}
+
+scenarios::RunConfig evaluated_samples(const scenarios::RunConfig& stored,
+                                       const EvaluationOptions& options) {
+  scenarios::RunConfig run;
+  run.train_samples_evaluated = options.train_samples.value_or(stored.train_samples_evaluated);
+  run.test_samples_evaluated =
+      options.test_samples ? options.test_samples : stored.test_samples_evaluated;
+  run.gradient_samples = options.gradient_samples.value_or(stored.gradient_samples);
+  if (options.sharpness && run.gradient_samples == 0) run.gradient_samples = kSharpnessSamples;
+  run.translations = stored.translations;
+  run.evaluation_batch_size = stored.evaluation_batch_size;
+  return run;
+}
+
+// Returns a scenario whose only node starts from the stored model.
+Scenario evaluation_scenario(const std::string& result, const EvaluationOptions& options) {
+  const results::ResultFile file = results::read_description(result);
+  const Scenario stored = scenarios::stored_scenario(runnable_text(file), result);
+  Scenario scenario;
+  scenario.seed = stored.seed;
+  scenario.topology.family = topologies::Complete{1};
+  scenario.workload = model_and_data(stored, result);
+  scenario.run = evaluated_samples(stored.run, options);
+  for (const std::string& code : code_in(scenario))
+    options.note("this evaluation runs code: " + code);
+  scenario = scenarios::parse_scenario(to_toml(scenario), {.file = result});
+  for (const auto& changed : changed_inputs(file.summary.attributes.input_files, scenario))
+    base::refuse_file(result, "was trained with " + changed.first, "restore that file");
+  std::get<NetworkWorkload>(scenario.workload).start_from = models::StartFrom{.file = result};
+  return scenario;
+}
+
+}  // namespace
+
+results::EvaluationRow evaluate_stored_model(const std::string& result,
+                                             const EvaluationOptions& options) {
+  const std::int64_t step = results::read_model(result).step;
+  const Scenario scenario = evaluation_scenario(result, options);
+  const Task task = make_task(scenario, options.device);
+  if (!task.note.empty()) options.note(task.note);
+  if (options.sharpness)
+    options.note(fmt::format("measuring sharpness on up to {} training samples",
+                             scenario.run.gradient_samples));
+  sim::Swarm swarm(*task.learner, {.threads = task.learner->workers_for(options.threads),
+                                   .plan = {.sharpness = options.sharpness}});
+  std::optional<sim::Evaluation> scores = swarm.evaluate();
+  CONSIM_ASSERT(scores.has_value(), result);  // nothing requests a stop
+  scores->step = step;
+  return *scores;
+}
+
+}  // namespace consim::run

@@ -1,0 +1,96 @@
+"""`consim evaluate` scores the model that a result has stored."""
+
+import json
+import unittest
+
+import h5py
+import jsonschema
+import numpy
+import program
+import torch
+
+SCENARIO = """
+topology = { family = "file", path = "graph.txt" }
+workload = { dataset = "arrays", file = "data.npz", model = { name = "mlp", hidden = [5] }, batch_size = 4 }
+run = { epochs = 3, train_samples_evaluated = 7, test_samples_evaluated = 9 }
+output.models = "averaged"
+"""
+SCHEMA = json.loads((program.SCENARIOS.parent / "docs/output.schema.json").read_text(encoding="utf-8"))["$defs"]["evaluate"]
+X = numpy.random.default_rng(1).normal(size=(90, 3)).astype(numpy.float32)
+Y = (X.prod(axis=1) > 0).astype(numpy.int64)
+
+
+def logits(parameters, x):
+    w1, b1, w2, b2 = parameters.split([15, 5, 10, 2])
+    return torch.relu(torch.tensor(x).double() @ w1.view(5, 3).T + b1) @ w2.view(2, 5).T + b2
+
+
+def loss(parameters, samples):
+    return torch.nn.functional.cross_entropy(logits(parameters, X[samples]), torch.tensor(Y[samples]))
+
+
+class Evaluate(program.ProgramTest):
+    def train(self, *options):
+        project = self.folder / "project"
+        project.mkdir()
+        numpy.savez(project / "data.npz", x_train=X[:60], y_train=Y[:60], x_test=X[60:], y_test=Y[60:])
+        (project / "graph.txt").write_text("0 1\n1 2\n2 3\n")
+        (project / "a.toml").write_text(SCENARIO)
+        self.run_ok("run", project / "a.toml", "-o", project / "a.h5", *options)
+        return project / "a.h5"
+
+    def scores(self, *words):
+        found = json.loads(self.run_ok("evaluate", *words, "--json").stdout)
+        jsonschema.validate(found, SCHEMA)
+        return found
+
+    def assert_repeats_the_last_evaluation(self, result):
+        found = self.scores(result)
+        with h5py.File(result) as file:
+            for name in ("step", "train_loss", "train_accuracy", "test_loss", "test_accuracy"):
+                self.assertEqual(found[name], file["evaluations"][name][-1], name)
+        self.assertIsNone(found["hessian_eigenvalue"])
+
+    def test_scores_and_sharpness_are_those_of_pytorch(self):
+        result = self.train()
+        found = self.scores(result, "--sharpness", "--train-samples", 60, "--test-samples", 30)
+        with h5py.File(result) as file:
+            arrays = [file["model"][name][:].ravel() for name in ("hidden.0.weight", "hidden.0.bias", "fc.weight", "fc.bias")]
+        parameters = torch.tensor(numpy.concatenate(arrays)).double()
+        # consim computes these losses, which are about 1, in float32.
+        self.assertAlmostEqual(found["train_loss"], loss(parameters, slice(60)).item(), delta=1e-6)
+        self.assertAlmostEqual(found["test_loss"], loss(parameters, slice(60, 90)).item(), delta=1e-6)
+        self.assertEqual(found["test_accuracy"], numpy.mean(logits(parameters, X[60:]).argmax(1).numpy() == Y[60:]))
+        hessian = torch.autograd.functional.hessian(lambda p: loss(p, slice(60)), parameters).numpy()
+        numpy.testing.assert_allclose(found["hessian_eigenvalue"], numpy.linalg.eigvalsh(hessian)[-1], rtol=0.01)  # as documented
+        # The standard deviation of Hutchinson's estimator with 16 vectors.
+        deviation = numpy.sqrt(2 * ((hessian**2).sum() - (hessian.diagonal() ** 2).sum()) / 16)
+        self.assertAlmostEqual(found["hessian_trace"], hessian.trace(), delta=3 * deviation)
+
+    def test_a_moved_result_needs_only_its_data(self):
+        moved = self.train("--set", "workload.validation_samples=12", "--set", "seed=5").parent.rename(self.folder / "moved")
+        (moved / "graph.txt").unlink()
+        self.assert_repeats_the_last_evaluation(moved / "a.h5")
+
+    def test_the_stored_batch_norm_statistics_are_used(self):
+        for statistics in ("average", "recompute"):
+            with self.subTest(statistics):
+                result = self.folder / f"{statistics}.h5"
+                keys = ("run.epochs=1", "output.models=averaged", f"run.batch_norm_statistics={statistics}")
+                self.run_ok("run", self.scenario(program.PICTURES), "-o", result, *(f"--set={key}" for key in keys))
+                self.assert_repeats_the_last_evaluation(result)
+
+    def test_changed_or_missing_data_is_rejected(self):
+        result = self.train()
+        data = result.with_name("data.npz")
+        numpy.savez(data, x_train=X[30:], y_train=Y[30:], x_test=X[:30], y_test=Y[:30])
+        self.refused("evaluate", result, says=["another version of", "data.npz"])
+        data.unlink()
+        self.refused("evaluate", result, says=["data.npz"])
+
+    def test_a_result_without_a_model_is_rejected(self):
+        self.refused("evaluate", self.train("--set", "output.models=none"), says=["output.models"])
+
+
+if __name__ == "__main__":
+    unittest.main()
