@@ -15,7 +15,7 @@ workload = { dataset = "arrays", file = "data.npz", model = { name = "mlp", hidd
 run = { epochs = 3, train_samples_evaluated = 7, test_samples_evaluated = 9 }
 output.models = "averaged"
 """
-SCHEMA = json.loads((program.SCENARIOS.parent / "docs/output.schema.json").read_text(encoding="utf-8"))["$defs"]["evaluate"]
+SCHEMA = json.loads((program.SCENARIOS.parent / "docs/output.schema.json").read_text(encoding="utf-8"))
 X = numpy.random.default_rng(1).normal(size=(90, 3)).astype(numpy.float32)
 Y = (X.prod(axis=1) > 0).astype(numpy.int64)
 
@@ -41,7 +41,7 @@ class Evaluate(program.ProgramTest):
 
     def scores(self, *words):
         found = json.loads(self.run_ok("evaluate", *words, "--json").stdout)
-        jsonschema.validate(found, SCHEMA)
+        jsonschema.validate(found, SCHEMA["$defs"]["evaluate"])
         return found
 
     def assert_repeats_the_last_evaluation(self, result):
@@ -55,20 +55,23 @@ class Evaluate(program.ProgramTest):
         result = self.train()
         found = self.scores(result, "--sharpness", "--train-samples", 60, "--test-samples", 30)
         with h5py.File(result) as file:
-            arrays = [file["model"][name][:].ravel() for name in ("hidden.0.weight", "hidden.0.bias", "fc.weight", "fc.bias")]
+            names = ("hidden.0.weight", "hidden.0.bias", "fc.weight", "fc.bias")
+            arrays = [file["model"][name][:].ravel() for name in names]
         parameters = torch.tensor(numpy.concatenate(arrays)).double()
         # consim computes these losses, which are about 1, in float32.
         self.assertAlmostEqual(found["train_loss"], loss(parameters, slice(60)).item(), delta=1e-6)
         self.assertAlmostEqual(found["test_loss"], loss(parameters, slice(60, 90)).item(), delta=1e-6)
         self.assertEqual(found["test_accuracy"], numpy.mean(logits(parameters, X[60:]).argmax(1).numpy() == Y[60:]))
         hessian = torch.autograd.functional.hessian(lambda p: loss(p, slice(60)), parameters).numpy()
-        numpy.testing.assert_allclose(found["hessian_eigenvalue"], numpy.linalg.eigvalsh(hessian)[-1], rtol=0.01)  # as documented
+        # The iteration stops at a residual of 1 %.
+        numpy.testing.assert_allclose(found["hessian_eigenvalue"], numpy.linalg.eigvalsh(hessian)[-1], rtol=0.01)
         # The standard deviation of Hutchinson's estimator with 16 vectors.
         deviation = numpy.sqrt(2 * ((hessian**2).sum() - (hessian.diagonal() ** 2).sum()) / 16)
         self.assertAlmostEqual(found["hessian_trace"], hessian.trace(), delta=3 * deviation)
 
     def test_a_moved_result_needs_only_its_data(self):
-        moved = self.train("--set", "workload.validation_samples=12", "--set", "seed=5").parent.rename(self.folder / "moved")
+        result = self.train("--set", "workload.validation_samples=12", "--set", "seed=5")
+        moved = result.parent.rename(self.folder / "moved")
         (moved / "graph.txt").unlink()
         self.assert_repeats_the_last_evaluation(moved / "a.h5")
 
