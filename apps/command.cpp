@@ -16,10 +16,17 @@ void reject_option(const std::string& key, std::string what, std::string allowed
                                        .suggestion = std::move(suggestion)});
 }
 
+void add_threads_option(CLI::App& app, int& threads) {
+  app.add_option("--threads", threads,
+                 "number of threads (default: number of cores); it doesn't change the results")
+      ->check(CLI::Range(1, 1024));
+}
+
 void add_device_option(CLI::App& app, std::string& device) {
-  app.add_option("--device", device,
-                 "device to train on: cpu, or a GPU such as cuda or cuda:1; auto uses all GPUs, or "
-                 "the CPU if there is none")
+  app.add_option(
+         "--device", device,
+         "device to compute on: cpu, or a GPU such as cuda or cuda:1; auto uses all GPUs, or "
+         "the CPU if there is none")
       ->capture_default_str();
 }
 

@@ -250,16 +250,6 @@ FeatureTable values_of(const std::vector<ComparedRun>& runs, const Texts& keys,
   return table;
 }
 
-// Returns the keys in which the runs differ, ignoring names, seeds and references (whose paths
-// contain a seed).
-Texts different_keys(const std::vector<ComparedRun>& runs) {
-  Texts keys;
-  for (const ComparedRun& run : runs)
-    for (const auto& [key, a, b] : scenarios::differences(runs.front().scenario, run.scenario))
-      if (is_config_key(key) && std::ranges::find(keys, key) == keys.end()) keys.push_back(key);
-  return keys;
-}
-
 // Returns the features that distinguish runs with the same column and x value.
 FeatureTable distinguishing_values(const std::vector<ComparedRun>& runs, const LabelKeys& labels,
                                    ValueFormatter format_value) {
@@ -295,8 +285,8 @@ bool is_unlabeled(const std::vector<ComparedRun>& runs, const std::string& key) 
 }
 
 // Labels a run that sets none of the keys in the other runs' labels, such as "no control".
-std::string label_of_absence(const ComparedRun& run, const Texts& different_keys) {
-  for (const std::string& key : different_keys)
+std::string label_of_absence(const ComparedRun& run, const Texts& different) {
+  for (const std::string& key : different)
     if (scenarios::heading_of(run.scenario, key) == scenarios::kNotGiven) {
       if (!key.starts_with("phase.")) return "no " + subject_of(key);
       return run.scenario.phase.empty() ? "no phases" : "fewer phases";
@@ -353,6 +343,14 @@ void note_unlabeled_differences(const std::vector<ComparedRun>& runs) {
     if (is_unlabeled(runs, key)) unlabeled.push_back(key);
   if (!unlabeled.empty())
     print_note(fmt::format("consim: the runs also differ in {}", fmt::join(unlabeled, ", ")));
+}
+
+std::vector<std::string> different_keys(const std::vector<ComparedRun>& runs) {
+  Texts keys;
+  for (const ComparedRun& run : runs)
+    for (const auto& [key, a, b] : scenarios::differences(runs.front().scenario, run.scenario))
+      if (is_config_key(key) && std::ranges::find(keys, key) == keys.end()) keys.push_back(key);
+  return keys;
 }
 
 std::vector<std::string> distinguishing_keys(const std::vector<ComparedRun>& runs) {

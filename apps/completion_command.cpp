@@ -146,7 +146,8 @@ Command completion_command(CLI::App& program) {
   app->add_option("shell", *shell, "bash, zsh or fish")->required()->check(CLI::IsMember(kScripts));
   app->footer(
       "For bash, add this line to ~/.bashrc:\n  source <(consim completion bash)\n"
-      "For zsh, add this line to ~/.zshrc:\n  source <(consim completion zsh)\nFor fish, run:\n"
+      "For zsh, add this line to ~/.zshrc, after compinit:\n  source <(consim completion zsh)\nFor "
+      "fish, run:\n"
       "  consim completion fish > ~/.config/fish/completions/consim.fish");
   return {app, [shell] {
             print_text(kScripts.at(*shell));

@@ -59,9 +59,7 @@ Command evaluate_command(CLI::App& program) {
             fmt::format("training samples for the gradient and the Hessian (default: the run's, or "
                         "else {} with --sharpness)",
                         run::kSharpnessSamples));
-  app->add_option("--threads", evaluation.threads,
-                  "number of threads (default: number of cores); it doesn't change the results")
-      ->check(CLI::Range(1, 1024));
+  add_threads_option(*app, evaluation.threads);
   add_device_option(*app, evaluation.device);
   app->add_flag("--json", options->json, "print the scores as one JSON object");
   app->footer(

@@ -191,7 +191,7 @@ void export_hdf5(const ExportOptions& options) {
       base::refuse_file(options.hdf5, "is one of the results", "expected another file");
   record::JointRuns joint;
   const scenarios::FormerValues former = former_values(runs);
-  std::vector<std::string> keys = distinguishing_keys(runs);
+  std::vector<std::string> keys = different_keys(runs);
   keys.insert(keys.begin(), {"name", "seed"});
   for (const std::string& key : keys) {
     record::JointKey& added = joint.keys.emplace_back(key);
@@ -204,9 +204,8 @@ void export_hdf5(const ExportOptions& options) {
     joint.files.push_back(std::move(run.file));
   }
   record::write_joint_file(options.hdf5, joint);
-  print_line(fmt::format("{}  {}{}{}", options.hdf5,
-                         analysis::count_text(joint.files.size(), "run"), keys.empty() ? "" : ": ",
-                         fmt::join(keys, ", ")));
+  print_line(fmt::format("{}  {}: {}", options.hdf5,
+                         analysis::count_text(joint.files.size(), "run"), fmt::join(keys, ", ")));
 }
 
 // TensorBoard would merge a second log in the same folder with the first.
@@ -272,7 +271,8 @@ Command export_command(CLI::App& program) {
       "  consim export results/ --tensorboard boards\n"
       "  consim export results/ --hdf5 all.h5\n"
       "  consim export ring.h5 --csv tables\n"
-      "  consim export ring.h5 --model ring.npz");
+      "  consim run quickstart --set output.models=averaged -o trained.h5\n"
+      "  consim export trained.h5 --model trained.npz");
   return {app, [options] { return export_results(*options); }};
 }
 

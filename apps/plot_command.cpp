@@ -179,6 +179,7 @@ int run(const PlotOptions& options) {
     values = {
         analysis::parse_quantity(options.by_phase ? "generalization_gap" : default_metric(runs))};
   require_values_exist(values, runs);
+  print_notes(budget_notes(runs, values));
   const Against against = against_of(options.against, runs);
   require_room(options, runs);
   const auto* axis = std::get_if<analysis::KeyAxis>(&against);

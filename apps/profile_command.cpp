@@ -158,7 +158,7 @@ Command profile_command(CLI::App& program) {
       "and the slower of host and device determines the step time.\n\n"
       "Examples:\n"
       "  consim profile quickstart\n"
-      "  consim profile --model resnet50 --batch 64 --device v100-sxm2-16gb");
+      "  consim profile --model resnet20 --batch 64 --device v100-sxm2-16gb");
   return {app, [options] { return profile(*options); }};
 }
 

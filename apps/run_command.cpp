@@ -62,9 +62,7 @@ void declare(CLI::App& app, RunCommandOptions& options) {
       ->allow_extra_args(false)
       ->take_all();
   app.add_option("-o,--output", options.output, "result file (HDF5)");
-  app.add_option("--threads", options.threads,
-                 "number of threads (default: number of cores); it doesn't change the results")
-      ->check(CLI::Range(1, 1024));
+  add_threads_option(app, options.threads);
   add_device_option(app, options.device);
   app.add_flag("--resume", options.resume,
                "continue an interrupted run from its checkpoint, or extend a finished one "

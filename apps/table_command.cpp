@@ -127,6 +127,7 @@ int run(TableOptions options) {
     quantities = analysis::parse_quantities(options.values);
   }
   require_values_exist(quantities, runs);
+  print_notes(budget_notes(runs, quantities));
   if (!options.columns.empty() && has_captions(options))
     for (Run& one : runs) one.column = column_title(options.columns, one.column);
   rename_runs(runs, options.labels);

@@ -11,6 +11,7 @@
 #include "models/module_file.h"
 #include "models/quadratic.h"
 #include "run/memory.h"
+#include "run/run_notes.h"
 #include "scenarios/scenario.h"
 #include "sim/cluster/profiles.h"
 #include "sim/learning/custom_optimizer.h"
@@ -77,7 +78,8 @@ Task network_task(const Scenario& scenario, const NetworkWorkload& workload,
   const bool has_one_batch = needs_one_batch(scenario, workload);
   if (has_one_batch) keep_one_batch(config);
   models::Dataset data = models::load(config);
-  std::string note = models::note_on(config, data);
+  std::string note = data.has_classes() ? ordered_tests_note(scenario.run, data.test.classes())
+                                        : models::note_on(config, data);
   const bool leaves_out_tests = config.test_samples_evaluated < data.test.size();
   return {.learner = make_learner ? make_learner(config, std::move(data))
                                   : models::make_network_learner(config, std::move(data)),

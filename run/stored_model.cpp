@@ -40,6 +40,7 @@ scenarios::RunConfig evaluated_samples(const scenarios::RunConfig& stored,
       options.test_samples ? options.test_samples : stored.test_samples_evaluated;
   run.gradient_samples = options.gradient_samples.value_or(stored.gradient_samples);
   if (options.sharpness && run.gradient_samples == 0) run.gradient_samples = kSharpnessSamples;
+  run.evaluate_local_models = sim::LocalModels::kNever;
   run.translations = stored.translations;
   run.evaluation_batch_size = stored.evaluation_batch_size;
   return run;

@@ -4,8 +4,9 @@
 //   scores.test_accuracy;  scores.hessian_eigenvalue;
 //
 // The model keeps its stored buffers, and the samples are those of the run. So with the default
-// options, the scores repeat the run's last evaluation (sim/learning/evaluation.h). Of the run's
-// inputs, only the dataset and a TorchScript model are opened.
+// options, losses and accuracies repeat those of the averaged model in the run's last evaluation
+// (sim/learning/evaluation.h). Of the run's inputs, only the dataset and a TorchScript model are
+// opened.
 //
 // Errors: InputError if the result has no neural network, if the model was passed from Python, or
 // if one of those inputs is missing or has changed since the run.

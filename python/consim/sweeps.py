@@ -182,7 +182,7 @@ def table(
     """Compares results in a table. Warns about incomplete runs, skipped files and incompatible numerics versions.
 
     Args:
-        results: Result files, or folders of them.
+        results: `Result` objects, result files, or folders of them.
         *values: Quantities as for `consim table --value`, such as "test_accuracy", "steps/consensus_distance:max" or
             "simulated_time@test_accuracy>=80%". The default is the last test accuracy. A custom metric is "test_NAME".
         over_seeds: Group the runs that differ only in their seeds, as the `consim table` command does. A run

@@ -12,10 +12,12 @@
 #include "base/description/document.h"
 #include "base/description/overrides.h"
 #include "base/description/report.h"
+#include "python/engine/arrays.h"
 #include "python/engine/data.h"
 #include "python/engine/python_learner.h"
 #include "python/engine/python_optimizer.h"
 #include "python/engine/python_rule.h"
+#include "run/run_notes.h"
 #include "run/unused_keys.h"
 #include "scenarios/load.h"
 
@@ -127,6 +129,12 @@ std::vector<std::string> settings_with_workload(const RunRequest& request) {
   return settings;
 }
 
+// `data` is a batches.Data. With `local_test`, local models aren't evaluated on its test set.
+std::string note_on_tests(scenarios::RunConfig config, const nb::object& data) {
+  if (!data.attr("local_test").is_none()) config.local_samples = 0;
+  return run::ordered_tests_note(config, numbers<std::int32_t>(data.attr("test").attr("labels")));
+}
+
 }  // namespace
 
 std::vector<std::string> given_workload(const std::string& text, const std::string& file) {
@@ -206,9 +214,12 @@ run::Task task_of(const Scenario& scenario, const Given& given, const std::strin
   const auto& workload = std::get<NetworkWorkload>(scenario.workload);
   given.task.attr("has_step_time") = scenario.cluster.step_time.has_value();
   given.task.attr("learning_rate") = scenario.optimizer.learning_rate.peak;
+  std::string note =
+      workload.validation_samples > 0 ? "" : note_on_tests(scenario.run, given.task.attr("data"));
   try {
     return {.learner = std::make_unique<PythonLearner>(
-                given.task, run::network_learner_config(scenario, workload))};
+                given.task, run::network_learner_config(scenario, workload)),
+            .note = std::move(note)};
   } catch (const base::InputError& error) {
     throw base::InputError(run::with_workload_keys(error.problems()));
   }

@@ -141,11 +141,16 @@ KeyColumns group_keys(const Runs& runs) {
   return shown;
 }
 
+analysis::ResultFiles files_of(const Runs& runs) {
+  analysis::ResultFiles files;
+  for (const run::ComparedRun& one : runs) files.push_back(&one.file);
+  return files;
+}
+
 // Returns an entry for each run and value. Its row is the index of the first run of its group.
 std::vector<analysis::TableEntry> entries_of(const Runs& runs, const KeyColumns& keys,
                                              const Texts& values) {
-  analysis::ResultFiles files;
-  for (const run::ComparedRun& one : runs) files.push_back(&one.file);
+  const analysis::ResultFiles files = files_of(runs);
   const std::vector<analysis::Quantity> quantities = analysis::parse_quantities(values, files);
   for (const analysis::Quantity& one : quantities)
     if (one.group == "metrics" &&
@@ -209,6 +214,8 @@ nb::dict compare(const Texts& given, const Texts& values, bool over_seeds) {
   note(numerics_note(runs));
   mark_tuned_at_border(runs, note);
   note(border_note(runs));
+  std::ranges::for_each(budget_notes(runs, analysis::parse_quantities(values, files_of(runs))),
+                        note);
   std::erase(notes, "");
   for (const run::ComparedRun& one : runs) {
     paths.push_back(one.file.summary.path.string());

@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "analysis/aligned_text.h"
 #include "analysis/first_difference.h"
 #include "analysis/quantity.h"
 #include "base/errors.h"
@@ -107,7 +108,7 @@ ResultFiles result_files(const std::vector<std::string>& given) {
       continue;
     }
     std::vector<fs::path> inside;
-    const std::size_t pilots_before = pilots.size();
+    const std::size_t pilots_before = pilots.size(), folders_before = files.further_folders.size();
     for (const fs::directory_entry& entry : fs::directory_iterator(one)) {
       const fs::path& path = entry.path();
       if (entry.is_directory()) {
@@ -117,6 +118,9 @@ ResultFiles result_files(const std::vector<std::string>& given) {
         (scenarios::is_pilot_path(path) ? pilots : inside).push_back(path);
       }
     }
+    if (inside.empty() && files.further_folders.size() > folders_before)
+      base::refuse_file(one, "has no result file (*.h5), but its subfolders do",
+                        "name them, such as " + files.further_folders.back().string());
     if (inside.empty())
       throw base::InputError({.file = one,
                               .what = pilots.size() > pilots_before
@@ -239,6 +243,25 @@ void note_skipped(ResultFiles files, const std::vector<std::string>& given, cons
 
 std::vector<fs::path> result_paths(const std::vector<std::string>& given) {
   return result_files(given).paths;
+}
+
+std::vector<std::string> budget_notes(const std::vector<ComparedRun>& runs,
+                                      const std::vector<analysis::Quantity>& values) {
+  std::vector<std::string> notes;
+  for (const analysis::Quantity& value : values) {
+    if (!value.within || std::holds_alternative<analysis::Goal>(*value.within)) continue;
+    if (value.group != "evaluations" && value.group != "metrics") continue;
+    const analysis::Quantity step{.group = "evaluations", .column = "step", .within = value.within};
+    const auto untrained = std::ranges::count_if(runs, [&](const ComparedRun& run) {
+      return !run.scenario.script && quantity_of(run.file, step) == 0.0;
+    });
+    if (untrained > 0)
+      notes.push_back(fmt::format(
+          "{}: in {} of {}, only the initial model was evaluated within this budget; raise it, or "
+          "evaluate more often with run.evaluate_every_steps",
+          label_of(value), untrained, analysis::count_text(runs.size(), "run")));
+  }
+  return notes;
 }
 
 scenarios::FormerValues former_values(const std::vector<ComparedRun>& runs) {

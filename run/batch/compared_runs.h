@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "analysis/quantity.h"
 #include "scenarios/former_values.h"
 #include "scenarios/scenario.h"
 #include "sim/results/reader.h"
@@ -50,6 +51,11 @@ std::string border_note(const std::vector<ComparedRun>& runs);
 
 /// Returns a warning if the runs were computed with different numerics, and otherwise "".
 std::string numerics_note(const std::vector<ComparedRun>& runs);
+
+/// Returns a warning for each value whose budget of time or traffic leaves some run with only the
+/// evaluation of its initial model.
+std::vector<std::string> budget_notes(const std::vector<ComparedRun>& runs,
+                                      const std::vector<analysis::Quantity>& values);
 
 /// Returns the renamed values that tables of these runs show in their former spelling.
 scenarios::FormerValues former_values(const std::vector<ComparedRun>& runs);

@@ -11,6 +11,7 @@ import unittest
 import warnings
 
 import h5py
+import numpy
 import torch
 from environment import launches
 
@@ -27,6 +28,10 @@ def log_reward(value):
     consim.log(reward=value)
 
 
+def command(*words):
+    return subprocess.run([os.environ["CONSIM_PROGRAM"], *words], capture_output=True, text=True, check=True)
+
+
 def with_warnings(function, *args, **kwargs):
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always", UserWarning)
@@ -39,6 +44,45 @@ class StoredResults(unittest.TestCase):
         self.addCleanup(folder.cleanup)
         self.addCleanup(os.chdir, os.getcwd())
         os.chdir(folder.name)
+
+    def test_a_budget_that_covers_only_the_initial_model_is_reported(self):
+        slow, fast = (consim.run(QUADRATIC, set={"cluster.step_time": time}) for time in ("1 s", "1 ms"))
+        table, notes = with_warnings(consim.table, [slow, fast], "train_loss@0.5s", "train_loss@1h")
+        self.assertEqual(table["train_loss@0.5s"].iloc[0], slow.evaluations.train_loss.iloc[0])
+        self.assertEqual(len(notes), 1, notes)
+        self.assertIn("in 1 of 2 runs, only the initial model", notes[0])
+        self.assertIn(notes[0], command("table", slow, fast, "--value", "train_loss@0.5s").stderr)
+
+    def test_a_merged_export_has_keys_that_change_together(self):
+        for nodes, steps in ((4, 2), (6, 3)):
+            consim.run(QUADRATIC, set={"topology.nodes": nodes, "run.steps": steps}, output=f"{nodes}.h5")
+        command("export", "4.h5", "6.h5", "--hdf5", "all.h5")
+        with h5py.File("all.h5") as file:
+            self.assertEqual([list(file["steps"][key]) for key in ("topology.nodes", "run.steps")], [[4, 6], [2, 3]])
+
+    def test_a_folder_of_folders_names_one_of_them(self):
+        consim.sweep(QUADRATIC, axes={"seed": [1]}, output_dir="all/ring")
+        with self.assertRaisesRegex(consim.InputError, "its subfolders do.*all/ring"):
+            consim.table("all")
+
+    def test_scores_from_the_start_of_a_sorted_test_set_are_reported(self):
+        x, mixed = torch.zeros(3000, 2), torch.arange(3000) % 3
+        never = {"run.evaluate_local_models": "never"}
+        for labels, keys, expected in (
+            (mixed.sort().values, {}, ["run.local_samples: the first 1000 test samples have only 1"]),
+            (mixed.sort().values, {**never, "run.test_samples_evaluated": 2000},
+             ["run.test_samples_evaluated: the first 2000 test samples have only 2"]),
+            (mixed.sort().values, never, []),
+            (mixed, {}, []),
+            (mixed, {"run.local_samples": 2}, []),  # a random sample of this size misses a class too
+        ):
+            numpy.savez("data.npz", x_train=x[:256], y_train=mixed[:256], x_test=x, y_test=labels)
+            custom = {"model": torch.nn.Linear(2, 3), "loss": torch.nn.CrossEntropyLoss()}
+            custom.update(train=(x[:256], mixed[:256]), test=(x, labels), set=keys)
+            built_in = {"set": {"workload": {"dataset": "arrays", "file": "data.npz", "model": "mlp"}, **keys}}
+            for arguments in (custom, built_in):
+                notes = with_warnings(consim.run, RING, **arguments)[0].notes
+                self.assertEqual([one.partition(" of the 3 classes")[0] for one in notes if "classes" in one], expected)
 
     def test_a_run_in_two_sweeps_counts_once_as_in_the_command(self):
         consim.sweep(QUADRATIC, axes={"seed": [1, 2]}, output_dir="a")
