@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import dataclasses
 import difflib
+import inspect
 from collections.abc import Callable, Mapping, Sequence
 from typing import Union
 
-from consim import _engine
+from consim import _engine, source
 from consim._engine import Message, Outbox, Step, Variable
 
 __all__ = ["Exchange", "Message", "Outbox", "Rule", "Step", "Variable"]
@@ -20,13 +21,13 @@ Settings = Mapping[str, Union[str, float, bool, Sequence[str]]]  # keys such as 
 
 # The only names that a rule can't use for its own variables and methods. Never add to them: existing rules may use any
 # other name, which must win over attributes that Rule gains.
+_HOOKS = ("exchanges", "leaves_out", "prepare", "adapt", "receive", "mixed")
 _RESERVED = (
     *("x", "gradient", "variables", "period", "mixing", "needs"),
     *("fixed_exchanges", "decays_parameters", "needs_new_statistics"),
-    *("exchanges", "leaves_out", "prepare", "adapt", "receive", "mixed"),
+    *_HOOKS,
 )
-# Hooks added since. Each resembles a reserved name so closely that Rule.__init_subclass__ has always rejected it as a
-# typo, so no existing subclass has such a method for another purpose.
+# Hooks that 0.1.0 lacks. It rejects their names as typos, so no rule has such a method for another purpose.
 _NEW_HOOKS = ("skip_exchanges", "receive_all")
 
 
@@ -95,8 +96,9 @@ class Rule:
             far from the points at which gradients were evaluated.
 
     Raises:
-        InputError: When a subclass defines a method whose name looks like a misspelled hook. `consim.run` raises it if
-            `variables` repeats a name or uses a reserved one, or if the scenario doesn't meet `needs`.
+        InputError: When a subclass has a public method that it never calls and that looks like a misspelled hook.
+            `consim.run` raises it if `variables` repeats a name or uses a reserved one, or if the scenario doesn't meet
+            `needs`.
 
     Example:
         D² removes the bias of non-IID data with a correction C. With the local step X̃, it computes X ← W (X̃ + C) and
@@ -223,11 +225,14 @@ class Rule:
 
     def __init_subclass__(cls) -> None:
         super().__init_subclass__()
-        known = [*_RESERVED, *_NEW_HOOKS]
         for name, value in vars(cls).items():
-            if callable(value) and name not in known and difflib.get_close_matches(name, _RESERVED, 1, 0.75):
-                meant = difflib.get_close_matches(name, known, 1, 0.75)[0]
-                raise _engine.InputError(f"{cls.__name__}.{name}: unknown method; did you mean {meant!r}?")
+            if not callable(value) or name in (*_RESERVED, *_NEW_HOOKS) or name.startswith("_"):
+                continue
+            if difflib.get_close_matches(name, _HOOKS, 1, 0.75) and not _is_helper(cls, name):
+                meant = difflib.get_close_matches(name, [*_HOOKS, *_NEW_HOOKS], 1, 0.75)[0]
+                raise _engine.InputError(
+                    f"{cls.__name__}.{name}: unknown method; did you mean {meant!r}? If not, name it _{name}"
+                )
 
     def _declared(self) -> dict[str, Settings | str | None]:
         """Maps the name of each variable to the settings with which it is sent."""
@@ -248,6 +253,12 @@ class Rule:
         simple = {key: value for key, value in vars(self).items() if isinstance(value, (int, float, str))}
         settings = ", ".join(f"{key}={value}" for key, value in simple.items())
         return type(self).__name__ + (f"({settings})" if settings else "")
+
+
+def _is_helper(kind: type, name: str) -> bool:
+    """Returns whether another method of the class refers to this name."""
+    others = (one for base in kind.__mro__ if base is not Rule for key, one in vars(base).items() if key != name)
+    return any(name in source.uses_of(inspect.unwrap(one).__code__).names for one in filter(inspect.isfunction, others))
 
 
 def _receives_all(rule: Rule) -> bool:

@@ -159,6 +159,21 @@ class Rules(unittest.TestCase):
         self.assertTrue(alone.steps.train_loss.notna().all())  # it is measured all the same
         self.assertGreater(alone.steps.consensus_distance.iloc[-1], 0)
 
+    def test_a_rule_may_have_methods_that_resemble_reserved_names(self):
+        class Mine(consim.Rule):
+            def adapt(self, step, out):
+                self.adapted(out)
+
+            def adapted(self, out):
+                out.apply()
+
+            clip_gradient = _prepare = adapted
+
+        own, plain = (consim.run(SCENARIO, rule=one).steps.train_loss for one in (Mine, None))
+        self.assertTrue(own.equals(plain))
+        with self.assertRaisesRegex(consim.InputError, "did you mean 'exchanges'"):
+            type("Typo", (Mine,), {"exchange": lambda self, first, periodic: []})
+
     def test_what_a_rule_needs_is_checked(self):
         with self.assertRaisesRegex(consim.InputError, "changes from round to round"):
             outcome(CHANGING, rule=rules.D2)
