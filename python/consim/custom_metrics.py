@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import contextlib
 import copy
-from collections.abc import Mapping
+import math
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 import torch
 from torch import Tensor
 
 from consim import _engine, collation, metric_names
-from consim.nested import each
+from consim.nested import each, tensors_in
 
 
 def checked(metrics: Any) -> dict[str, Any]:
@@ -32,20 +34,25 @@ def checked(metrics: Any) -> dict[str, Any]:
 class Meter:
     """One worker's metrics. Objects are updated with each batch, and functions get all batches at once."""
 
-    def __init__(self, metrics: Mapping[str, Any]) -> None:
+    def __init__(self, metrics: Mapping[str, Any], note: Callable[[str], None]) -> None:
+        self._note = note
         self._metrics = {name: _on_cpu(one) if _accumulates(one) else one for name, one in metrics.items()}
-        self._objects = [one for one in self._metrics.values() if _accumulates(one)]
+        self._objects = {name: one for name, one in self._metrics.items() if _accumulates(one)}
         self._batches: list[tuple[Any, Any]] = []
+        self._failed: set[str] = set()
+        self._is_finite = True
 
     def reset(self) -> None:
-        self._batches.clear()
-        for metric in self._objects:
+        self._batches, self._failed, self._is_finite = [], set(), True
+        for metric in self._objects.values():
             metric.reset()
 
     @torch.no_grad()
     def update(self, outputs: Any, targets: Any) -> None:
-        for metric in self._objects:
-            metric.update(*each((outputs, targets), _own_copy))
+        self._is_finite &= all(one.isfinite().all() for one in tensors_in(outputs) if one.layout == torch.strided)
+        for name, metric in self._objects.items():
+            with self._tolerating_divergence(name):
+                metric.update(*each((outputs, targets), _own_copy))
         if len(self._objects) < len(self._metrics):
             self._batches.append(each((outputs, targets), _own_copy))
 
@@ -60,10 +67,24 @@ class Meter:
                 "expected an object with reset, update and compute, as in torchmetrics"
             ) from None
         self._batches.clear()
-        return [
-            _number(name, metric.compute() if _accumulates(metric) else metric(*each(whole, Tensor.clone)))
-            for name, metric in self._metrics.items()
-        ]
+        values = {}
+        for name, metric in self._metrics.items():
+            if name not in self._failed:
+                with self._tolerating_divergence(name):
+                    values[name] = metric.compute() if name in self._objects else metric(*each(whole, Tensor.clone))
+        return [_number(name, values.get(name, math.nan)) for name in self._metrics]
+
+    @contextlib.contextmanager
+    def _tolerating_divergence(self, name: str) -> Iterator[None]:
+        """Many metrics reject the outputs of a diverged model. Others accept infinities, such as masked logits."""
+        try:
+            yield
+        except Exception as error:
+            if self._is_finite:
+                raise
+            self._failed.add(name)
+            cause = f"{type(error).__name__}: {error}".splitlines()[0]
+            self._note(f"metrics: {name} is NaN where the outputs aren't finite, since it raised {cause}")
 
 
 def _accumulates(metric: Any) -> bool:

@@ -56,7 +56,7 @@ class Worker:
         self._generators = [*replica.inside.generators, *training.shared_generators]
         self.objective = training.objective(replica.model, replica.loss)
         self._scorer = scoring.Scorer(self.objective)
-        self._meter = Meter(training.metrics) if training.metrics else None
+        self._meter = Meter(training.metrics, self._findings.note) if training.metrics else None
         self.mlp = PlainMlp.of(replica) if training.uses_kernels else None
         self._forward: Callable[[], Any] = self.precision.forward
         if training.uses_kernels and self.mlp is None:

@@ -95,6 +95,26 @@ class Metrics(unittest.TestCase):
         }.items():
             self.assertTrue(result.evaluations.equals(expected), name)
 
+    def test_one_that_rejects_nan_lets_a_run_end_as_diverged(self):
+        def strict(outputs, targets):
+            return numpy.asarray_chkfinite(outputs).size
+
+        class Strict(F1):
+            def update(self, outputs, targets):
+                self.total += strict(outputs, targets)
+
+        model = nn.Sequential(nn.Linear(8, 16), nn.Linear(16, 2))
+        task = {**TASK, "model": model, "set": {"optimizer.learning_rate": 1e6, "run.evaluate_every_steps": 1}}
+        metrics = {"function": strict, "object": Strict(), "samples": lambda outputs, targets: len(targets)}
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore")
+            plain, result = (consim.run(SCENARIO, **task, metrics=one) for one in (None, metrics))
+        self.assertEqual((result.status, result.summary["steps"]), ("diverged", plain.summary["steps"]))
+        values = result.evaluations[["test_function", "test_object", "test_samples"]].iloc[[0, -1]]
+        numpy.testing.assert_array_equal(values, [[64, 0, 32], [math.nan, math.nan, 32]])
+        self.assertEqual(sum("since it raised ValueError" in one for one in result.notes), 2)
+        self.assertRaises(ZeroDivisionError, run, metrics={"broken": lambda outputs, targets: 1 / 0})
+
     def test_stop_when_takes_a_metric(self):
         values = run(metrics=METRICS).evaluations.set_index("step").test_auc
         result = run(metrics=METRICS, set={"run.stop_when": {"metric": "auc", "at_least": values[6]}})
