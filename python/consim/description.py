@@ -1,7 +1,8 @@
 """Fingerprints an object by the user's code that it can run, and by the values that this code reads.
 
 Left out are attributes that no code reads, such as `args.resume`, and what the code itself writes: caches, counters
-and lazily opened files. Libraries count by their names and public attributes. Paths are reported separately."""
+and lazily opened files. Libraries count by their names and public attributes. Paths, the unread fields of
+configurations and the libraries are reported separately."""
 
 from __future__ import annotations
 
@@ -13,13 +14,15 @@ import functools
 import importlib
 import importlib.util
 import inspect
+import itertools
 import marshal
+import numbers
 import os
 import re
 import sys
 import types
 import zlib
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import numpy
@@ -32,6 +35,7 @@ TOLERANCE = 1e-5  # about 100 units in the last place of a float32
 
 _MAX_ITEMS = 100_000  # longer lists of objects are subsampled evenly
 _MAX_DEPTH = 60
+_MAX_FIELDS = 500  # larger containers hold data, such as a vocabulary
 _CONSTRUCTORS = ("__init__", "__new__", "__post_init__", "__setstate__", "__getstate__", "__del__")
 _REFLECTION = {"vars", "asdict", "astuple", "__dict__", "items", "values", "keys"}  # they read without naming
 _PLAIN_BASES = ("object", "Generic", "ABC", "Dataset", "SimpleNamespace", "Namespace", "_AttributeHolder")
@@ -46,6 +50,9 @@ class Description(NamedTuple):
     values: Signal
     paths: Signal
     environment: dict[str, str]  # the variables that the code names, if it reads the environment
+    names: set[str]  # the attributes and keys that the code reads
+    unread: list[tuple[str, str]]  # the other simple fields of its dicts and plain objects, with their values
+    libraries: set[str]  # the names of the library modules whose code it can run
 
 
 class _Place(NamedTuple):
@@ -59,9 +66,12 @@ class _Place(NamedTuple):
     is_read_whole: bool = False  # within a dict that code passes on
 
 
-def describe(value: Any, known: Mapping[int, str] | None = None) -> Description:
-    """Describes a value. `known` maps the `id` of objects that are described elsewhere to their text."""
-    walk = _Walk(known or {})
+def describe(value: Any, known: Mapping[int, str] | None = None, names: Iterable[str] = ()) -> Description:
+    """Describes a value.
+
+    `known` maps the `id` of objects that are described elsewhere to their text. `names` are attributes and keys that
+    other code reads."""
+    walk = _Walk(known or {}, set(names) - _REFLECTION)
     while True:  # more names lead to more code, which has more names
         text = walk.start(value)
         if not walk.learn():
@@ -72,7 +82,8 @@ def describe(value: Any, known: Mapping[int, str] | None = None) -> Description:
         sketch.add(array)
     # Another version of Python has other bytecode, and an executor's worker may lack the source.
     code = Signal("/".join(short_hash(map(one, walk.functions)) for one in (source.digest_of, source.compiled_digest)))
-    return Description(code, sketch.signal(TOLERANCE), Signal(short_hash(walk.paths)), _environment(walk.functions))
+    paths, environment = Signal(short_hash(walk.paths)), _environment(walk.functions)
+    return Description(code, sketch.signal(TOLERANCE), paths, environment, walk.names, walk.unread, walk.libraries)
 
 
 def _environment(functions: Iterable[types.CodeType]) -> dict[str, str]:
@@ -81,9 +92,8 @@ def _environment(functions: Iterable[types.CodeType]) -> dict[str, str]:
 
 
 class _Walk:
-    def __init__(self, known: Mapping[int, str]) -> None:
-        self._known = known
-        self._names: set[str] = set()
+    def __init__(self, known: Mapping[int, str], names: set[str]) -> None:
+        self._known, self.names = known, names
         self._live: set[types.CodeType] = set()  # functions that can run during training
         self._passed_on: set[str] = set()  # a dict of such a name may be read by computed keys
         self._assigned: set[source.Target] = set()
@@ -93,15 +103,17 @@ class _Walk:
         self.functions: list[types.CodeType] = []
         self.arrays: list[Any] = []
         self.paths: list[str] = []
+        self.unread: list[tuple[str, str]] = []
+        self.libraries: set[str] = set()
         self._texts: dict[int, tuple[Any, str]] = {key: (None, text) for key, text in self._known.items()}
         self._entries: set[types.CodeType] = set()
         return self._of(value, _Place(is_restored=_is_module(value.__self__ if inspect.ismethod(value) else value)))
 
     def learn(self) -> bool:
         """Collects what the code that was found reads and writes. Returns whether any of that is new."""
-        before = len(self._names), len(self._live)
+        before = len(self.names), len(self._live)
         for code in self.functions:
-            self._names |= source.uses_of(code).names | (source.uses_of(code).globals & _REFLECTION)
+            self.names |= source.uses_of(code).names | (source.uses_of(code).globals & _REFLECTION)
         live = set(self._entries)
         while live:
             self._live |= live
@@ -112,7 +124,7 @@ class _Walk:
             called = set().union(*(one.names | one.globals for one in map(source.uses_of, self._live)))
             live = {one for one in self.functions if one.co_name in called and one.co_name not in _CONSTRUCTORS}
             live -= self._live
-        return before != (len(self._names), len(self._live))
+        return before != (len(self.names), len(self._live))
 
     def _of(self, value: Any, place: _Place) -> str:
         if value is None or isinstance(value, (bool, int, bytes, enum.Enum, range)):
@@ -173,10 +185,16 @@ class _Walk:
     def _unwritten(self, items: Iterable[tuple[Any, Any]], place: _Place) -> list[tuple[Any, Any]]:
         return [(key, one) for key, one in items if place.is_restored or not self._is_written((place.name, key), one)]
 
-    def _named(self, items: list[tuple[Any, Any]]) -> list[tuple[Any, Any]]:
+    def _named(self, items: list[tuple[Any, Any]], place: _Place) -> list[tuple[Any, Any]]:
         """The items that code reads by name; all if it may read them in another way."""
-        named = [(key, one) for key, one in items if key in self._names]
-        return named if named and not self._names & _REFLECTION else items
+        named = [(key, one) for key, one in items if key in self.names]
+        if not named or self.names & _REFLECTION:
+            return items
+        with contextlib.suppress(Exception):  # an unread proxy mustn't change the fingerprint of its owner
+            others = self._unwritten([(key, one) for key, one in items if key not in self.names], place)
+            fields = _simple_fields(place.name if isinstance(place.name, str) else "", others)
+            self.unread += itertools.islice(fields, _MAX_FIELDS)
+        return named
 
     def _function(self, function: types.FunctionType, place: _Place) -> str:
         code, variables = function.__code__, {}
@@ -184,6 +202,7 @@ class _Walk:
             with contextlib.suppress(ValueError):  # an empty cell
                 variables[name] = cell.cell_contents
         if source.is_library_file(code.co_filename):  # a decorator holds the user's function
+            self.libraries.add(function.__globals__.get("__name__", ""))
             return function.__name__ + self._all(variables.values(), place._replace(library_depth=1))
         self.functions.append(code)
         if place.is_called:
@@ -197,6 +216,7 @@ class _Walk:
 
     def _class(self, kind: type, place: _Place) -> str:
         if source.is_library(kind):
+            self.libraries.update(base.__module__ for base in kind.__mro__)
             return kind.__name__
         texts = [kind.__name__, self._all(kind.__bases__, place)]
         members = [
@@ -211,15 +231,16 @@ class _Walk:
                 if not _is_generated(kind, value):
                     is_called = is_special or (overrides and key not in _CONSTRUCTORS)
                     texts.append(key + self._of(value, place._replace(is_called=is_called)))
-            elif not key.startswith("__") and (key in self._names or (overrides and not key.startswith("_"))):
+            elif not key.startswith("__") and (key in self.names or (overrides and not key.startswith("_"))):
                 if not (self._is_state(kind, key, value) and isinstance(value, _CONTAINERS)):
                     texts.append(self._items([(key, value)], place))
         return ",".join(texts)
 
     def _python_module(self, module: types.ModuleType, place: _Place) -> str:
         if source.is_library_module(module):
+            self.libraries.add(module.__name__)
             return module.__name__
-        items = [(key, one) for key, one in vars(module).items() if key in self._names and not key.startswith("__")]
+        items = [(key, one) for key, one in vars(module).items() if key in self.names and not key.startswith("__")]
         return self._items(self._unwritten(sorted(items), place._replace(is_restored=False)), place)
 
     def _array(self, value: Any, place: _Place) -> str:
@@ -239,7 +260,7 @@ class _Walk:
         if isinstance(value, Mapping):
             entries = source.former_settings(list(value.items()))
             place = place._replace(is_read_whole=place.is_read_whole or place.name in self._passed_on)
-            read = entries if place.is_read_whole else self._named(entries)
+            read = entries if place.is_read_whole else self._named(entries, place)
             return self._items(self._unwritten(read, place), place)
         if isinstance(value, (set, frozenset)):
             return ",".join(sorted(self._of(one, place) for one in list(value)))
@@ -266,7 +287,7 @@ class _Walk:
         text = self._of(kind, place)
         items = sorted(_attributes(value).items())
         if _has_plain_bases(kind):
-            items = self._named(items)
+            items = self._named(items, place)
         if not place.is_restored:
             items = [(key, one) for key, one in self._unwritten(items, place) if not _is_cache(key, one)]
             items = [(key, one) for key, one in items if not self._is_state(kind, key, one)]
@@ -283,7 +304,7 @@ class _Walk:
             for key, one in sorted(attributes.items())
             if key not in derived
             and key != "training"
-            and (_is_setting(kind, key, one) if source.is_library(kind) else key[0] != "_" or key in self._names)
+            and (is_setting(kind, key, one) if source.is_library(kind) else key[0] != "_" or key in self.names)
             and not key.startswith(("_parameters", "_modules", "_buffers", "_forward_", "_backward_"))
         ]
         if not place.is_restored:
@@ -303,6 +324,7 @@ class _Walk:
         is_stream = hasattr(kind, "close") or hasattr(kind, "__next__")
         if is_stream or kind.__module__.startswith(_OPAQUE) or place.library_depth > 2:
             return kind.__name__
+        self.libraries.update(base.__module__ for base in kind.__mro__)
         if kind.__module__ == "torch" and kind.__name__ == "device":
             return "device"
         if kind.__module__ == "datasets.arrow_dataset":  # Hugging Face hashes the rows and each later transform
@@ -311,9 +333,29 @@ class _Walk:
             text = repr(value)
             return kind.__name__ if " at 0x" in text else text
         is_wrapper = kind.__module__.startswith(("torch.utils.data", "torchvision"))
-        items = [(key, one) for key, one in sorted(vars(value).items()) if _is_setting(kind, key, one)]
+        items = [(key, one) for key, one in sorted(vars(value).items()) if is_setting(kind, key, one)]
         inner = place._replace(library_depth=place.library_depth + (not is_wrapper))
         return kind.__name__ + self._items(self._unwritten(items, place), inner)
+
+
+def is_simple(value: Any) -> bool:
+    """Returns whether a value is a number, a string, an enum member, None, or a short list or tuple of these."""
+    items = value if isinstance(value, (list, tuple)) and len(value) <= _MAX_FIELDS else [value]
+    return all(one is None or isinstance(one, (numbers.Number, str, enum.Enum)) for one in items)
+
+
+def _simple_fields(owner: str, items: list[tuple[Any, Any]], depth: int = 0) -> Iterator[tuple[str, str]]:
+    """Yields the dotted names and the values of a configuration's simple fields, also those of its sections."""
+    for key, value in items if len(items) <= _MAX_FIELDS and depth < 4 else ():
+        if not isinstance(key, str) or key.startswith("_"):
+            continue
+        name = f"{owner}.{key}".lstrip(".")
+        if is_simple(value):
+            yield name, repr(value)
+        elif isinstance(value, dict):
+            yield from _simple_fields(name, list(value.items()), depth + 1)
+        elif _has_plain_bases(type(value)):
+            yield from _simple_fields(name, sorted(_attributes(value).items()), depth + 1)
 
 
 def _resolved(config: Any) -> dict[Any, Any] | list[Any]:
@@ -381,7 +423,7 @@ def _attributes(value: Any) -> dict[str, Any]:
     return found
 
 
-def _is_setting(kind: type, key: str, value: Any) -> bool:
+def is_setting(kind: type, key: str, value: Any) -> bool:
     """Whether a library object's attribute counts. Defaults don't, so that newly added options are ignored."""
     if key.startswith(("_", "prev")) or key.endswith("_version") or value is None:  # context managers set `prev`
         return False

@@ -45,7 +45,7 @@ class Estimate:
 def estimate(
     scenario: runs.Scenario,
     *,
-    model: nn.Module | None = None,
+    model: nn.Module | Callable[[], nn.Module] | None = None,
     loss: Callable[..., Tensor] | None = None,
     step: Callable[[nn.Module, Any], Any] | None = None,
     train: Data | runs.NodeData | None = None,
@@ -72,7 +72,7 @@ def estimate(
 
     Args:
         scenario: A scenario file, the name of an example, or a dict of scenario keys.
-        model: A custom model; requires `loss` or `step`, `train` and `test`.
+        model: A custom model, or a function that returns one; requires `loss` or `step`, `train` and `test`.
         loss: A function of (outputs, targets) that returns the mean loss of a batch.
         step: Instead of `loss`, a function of (model, batch) that returns the mean loss.
         train: The samples to partition among the nodes.
@@ -105,7 +105,7 @@ def estimate(
     work = runs.Work.of(locals())
     given, file = runs.read(scenario)
     what = {"scenario": given, "file": file, "set": runs.with_graphs(set or {}), "output": "unused.h5", "resume": False}
-    found = runs.execute(work, what, True, _engine.estimate)
+    found = runs.execute(work.for_scenario(what), what, True, _engine.estimate)
     for note in found["notes"]:
         warnings.warn(note, stacklevel=2)
     return Estimate(**{field.name: found[field.name] for field in dataclasses.fields(Estimate)})

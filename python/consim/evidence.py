@@ -7,7 +7,7 @@ import functools
 import math
 import sys
 import zlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 import numpy
@@ -113,6 +113,13 @@ class Sketch:
         """Returns the signal. Rounding errors add up like a random walk, so the tolerance grows beyond 100 arrays."""
         numbers = tuple(map(float, self._sums)) if self._count else ()
         return Signal(short_hash(self._exact), numbers, tolerance * max(1.0, math.sqrt(self._count) / 10))
+
+
+def of_arrays(arrays: Iterable[Any], tolerance: float) -> Signal:
+    sketch = Sketch()
+    for array in arrays:
+        sketch.add(array)
+    return sketch.signal(tolerance)
 
 
 @functools.cache

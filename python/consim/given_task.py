@@ -16,6 +16,7 @@ def make(work: Any, device: str, in_processes: bool | None) -> Task:
     function, data = _loss_or_step(work), _data(work)
     task = Task(work.model, function, data, device, in_processes)
     task.objective = objectives.Objective if work.step is None else objectives.StepObjective
+    task.origin = work.origin
     task.loader_batch_size = given_data.batch_size_of(work.train)
     task.metrics = custom_metrics.checked(work.metrics)
     if work.optimizer is not None or work.scheduler is not None:
@@ -30,7 +31,7 @@ def make(work: Any, device: str, in_processes: bool | None) -> Task:
 
 
 def _loss_or_step(work: Any) -> Any:
-    for name, value in {"model": work.model, "loss": work.loss, "step": work.step}.items():
+    for name, value in {"loss": work.loss, "step": work.step}.items():
         if isinstance(value, type):
             raise _engine.InputError(
                 f"{name}: found the class {value.__name__}; expected an object: {value.__name__}(…)"

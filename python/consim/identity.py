@@ -6,6 +6,7 @@ stored name.
 
     probes.py            the evidence of a model, its loss and its data
     description.py       code, and the values that it reads (source.py)
+    _fingerprint/        the source files of installed packages
     evidence.py          fingerprints that survive rounding
     legacy_identity.py   the names of results without an identity
 """
@@ -23,7 +24,8 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
 from consim import _engine, evidence, legacy_identity, results
-from consim.description import describe
+from consim._fingerprint import packages
+from consim.description import Description, describe
 from consim.evidence import Signal
 from consim.source import short_hash
 
@@ -31,6 +33,9 @@ _SUBJECTS = {
     "parameters": "the model's trainable parameters (names, shapes or requires_grad)",
     "modes": "the model's training and evaluation modes",
     "model": "the values that the model uses (attributes, buffers, frozen weights, hooks or global variables)",
+    "model.fields": "the values that the step or the optimizer reads from the model",
+    "factory": "the function that makes the model, or the values that it reads",
+    "factory.code": "the code that makes the model",
     "model.code": "the model's code",
     "outputs": "the model's outputs",
     "loss": "the values that the loss uses",
@@ -59,7 +64,14 @@ _SUBJECTS = {
     "rule": "the rule's attributes or the global variables that it reads",
     "rule.code": "the rule's code",
 }
-OPTIONAL = ("optimizer", "metrics", "local_test", "partition")  # signals that exist only if their argument is given
+# Signals that exist only if their argument is given.
+OPTIONAL = ("optimizer", "metrics", "local_test", "partition", "factory")
+# Signals that depend on the seed if a function makes the model. Their keys then end with ":SEED".
+_SEEDED = ("model", "model.fields", "initial", "outputs", "loss.value")
+_FIELD = "field."
+_MAX_FIELDS = 300  # further fields share one signal
+# Signals that may or may not affect training, by the prefix of their keys. A warning names those that differ.
+_UNCERTAIN = {_FIELD: "the value of", packages.PREFIX: "the code of the installed package"}
 _WARNINGS = {
     "initial": "the initial parameters differ from those of the stored results, which are reused anyway, since an "
     "unseeded model differs on every start; to train from the new weights, choose another output or output_dir, or "
@@ -92,10 +104,25 @@ Labeler = Callable[[str], Labels]  # the engine calls it with a scenario's outpu
 class _Part:
     """The identity of the model with its loss and data, or that of the rule."""
 
-    def __init__(self, title: str, signals: dict[str, Signal], legacy: Callable[[], str], version: str | None) -> None:
-        self.signals, self._legacy = signals, legacy
-        decisive = {key: one for key, one in signals.items() if key not in _WARNINGS}
+    def __init__(
+        self,
+        title: str,
+        signals: dict[str, Signal],
+        described: list[Description],
+        legacy: Callable[[], str],
+        version: str | None,
+    ) -> None:
+        self.signals, self._described, self._legacy = signals, described, legacy
+        decisive = {key: one for key, one in signals.items() if _is_decisive(key) and ":" not in key}
         self.name = f"{title} {version or short_hash([evidence.to_text(decisive)])}"
+
+    def add_uncertain_signals(self) -> None:
+        fields: dict[str, list[str]] = {}
+        for name, value in (one for part in self._described for one in part.unread):
+            key = _FIELD + re.sub(r"[^\w.-]", "_", name)[-60:]
+            fields.setdefault(key if key in fields or len(fields) < _MAX_FIELDS else _FIELD + "…", []).append(value)
+        self.signals.update({key: Signal(short_hash(values)) for key, values in fields.items()})
+        self.signals.update(packages.signals(one for part in self._described for one in part.libraries))
 
     @functools.cached_property
     def legacy_name(self) -> str:
@@ -104,12 +131,13 @@ class _Part:
         return ""
 
     def differences(self, name: str, identity: str) -> list[str]:
-        """Returns the keys of the signals that differ. Signals that one side couldn't measure are skipped."""
+        """Returns the keys of the signals that differ, up to a colon. Signals that one side lacks are skipped."""
         if not identity:
             return [] if name == self.legacy_name else ["legacy"]
         stored = evidence.from_text(identity)
         added = [key for key in OPTIONAL if (key in stored) != (key in self.signals)]
-        return added + [key for key, one in self.signals.items() if key in stored and not one.matches(stored[key])]
+        changed = [key for key, one in self.signals.items() if key in stored and not one.matches(stored[key])]
+        return list(dict.fromkeys(key.partition(":")[0] for key in added + changed))
 
 
 class Identity:
@@ -134,22 +162,30 @@ class Identity:
             from consim import probes  # it imports PyTorch
 
             legacy = functools.partial(legacy_identity.model_name, task)
-            self.model = _Part(type(task.model).__name__, probes.structure(task), legacy, self.version)
+            signals, described = probes.structure(task)
+            self.model = _Part(type(task.model).__name__, self._by_seed(signals), described, legacy, self.version)
         if rule is not None:
             found = describe(rule)
             signals = {"rule": found.values, "rule.code": found.code, "paths": found.paths}
             signals["environment"] = Signal(short_hash(map(repr, sorted(found.environment.items()))))
-            self.rule = _Part(rule._name(), signals, functools.partial(legacy_identity.rule_name, rule), self.version)
+            legacy = functools.partial(legacy_identity.rule_name, rule)
+            self.rule = _Part(rule._name(), signals, [found], legacy, self.version)
+
+    def _by_seed(self, signals: dict[str, Signal]) -> dict[str, Signal]:
+        origin = self._task.origin
+        return {f"{key}:{origin[1]}" if origin and key in _SEEDED else key: one for key, one in signals.items()}
 
     def probe(self, stored: Iterable[Labels] = ()) -> None:
-        """Adds the evidence of behavior, before a comparison with `stored`."""
+        """Adds the evidence that a temporary result doesn't need, before a comparison with `stored`."""
+        for part in filter(None, (self.model, self.rule)):
+            part.add_uncertain_signals()
         if self.model is None:
             return
         from consim import probes
 
         if any(one.model and not one.model_identity for one in stored) and self.model.legacy_name:
             self._task.fingerprint = legacy_identity.fingerprint(self._task)  # a read sample would change them
-        self.model.signals.update(probes.behavior(self._task))
+        self.model.signals.update(self._by_seed(probes.behavior(self._task)))
 
     def probe_nodes(self) -> None:
         """Adds the evidence of data that is loaded on demand, once the engine has set the number of nodes."""
@@ -176,7 +212,7 @@ class Identity:
 
     def conflicts(self, stored: Labels) -> list[str]:
         """Returns the differences that rule out reusing a result. `version=` can't excuse other parameter shapes."""
-        found = [key for key in self.differences(stored) if key not in _WARNINGS]
+        found = [key for key in self.differences(stored) if _is_decisive(key)]
         if self.version is None or not _versions(stored):
             return found
         if self.version in _versions(stored):
@@ -249,6 +285,12 @@ class Outputs:
 
     def _note(self, differences: list[str]) -> None:
         notes = [_WARNINGS[key] for key in differences if key in _WARNINGS]
+        for prefix, subject in _UNCERTAIN.items():
+            if names := sorted({key.removeprefix(prefix) for key in differences if key.startswith(prefix)}):
+                notes.append(
+                    f"stored results are reused although {subject} {', '.join(names)} has changed; if that affects "
+                    "training, choose another output or output_dir, or pass a new version= with overwrite=True"
+                )
         if overruled := _subjects(differences):
             notes.append(
                 f'stored results are used since they have version "{self._identity.version}", despite {overruled}'
@@ -266,9 +308,13 @@ class Outputs:
         return f"{path}: comes from a run with {found}; {self._advice}{overruling}"
 
 
+def _is_decisive(key: str) -> bool:
+    return key not in _WARNINGS and not key.startswith(tuple(_UNCERTAIN))
+
+
 def _subjects(keys: list[str]) -> str:
     """Names the differences for a message. Outputs and loss follow from the rest, so they are named only alone."""
-    keys = [key for key in (one.partition(":")[0] for one in keys) if key in _SUBJECTS]
+    keys = [key for key in keys if key in _SUBJECTS]
     causes = [key for key in keys if key not in ("outputs", "loss.value")] or keys[:1]
     return "differences in " + " and ".join(dict.fromkeys(_SUBJECTS[key] for key in causes)) if causes else ""
 

@@ -8,7 +8,7 @@ import contextlib
 import dataclasses
 import math
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
 import numpy
@@ -16,11 +16,12 @@ import torch
 from torch import Tensor
 
 from consim import reach, torch_state
-from consim.description import TOLERANCE, describe
-from consim.evidence import Signal, Sketch
+from consim.description import TOLERANCE, Description, describe, is_setting, is_simple
+from consim.evidence import Signal, Sketch, of_arrays
 from consim.nested import as_containers, cloned, tensors_in, to_device
 from consim.node_data import PerNode
 from consim.objectives import Objective
+from consim.optimizers import Recipe
 from consim.precision import autocast_type
 from consim.replica import Findings, Replica, Rows
 from consim.replicas import Replicas, lock_of
@@ -33,11 +34,13 @@ from consim.training import Task
 _MAX_SAMPLES, _MAX_ELEMENTS = 256, 1 << 21  # limits on what is read from a Dataset
 _SAMPLE_TOLERANCE = 1e-3  # resizing an 8-bit image rounds a few pixels differently on another CPU
 _BATCH_SIZE = 4
+# Programs choose these options by the machine, and newer versions of PyTorch add the last to AdamW.
+_IGNORED_OPTIONS = ("foreach", "fused", "capturable", "decoupled_weight_decay")
 _CPU = torch.device("cpu")
 
 
-def structure(task: Task) -> dict[str, Signal]:
-    """Returns the evidence that doesn't require calling the user's code."""
+def structure(task: Task) -> tuple[dict[str, Signal], list[Description]]:
+    """Returns the evidence that doesn't require calling the user's code, and the descriptions of the task's parts."""
     model = task.model
     with lock_of(model):
         trained = _trained(task)
@@ -45,7 +48,7 @@ def structure(task: Task) -> dict[str, Signal]:
         parts = {"model": describe(model, known)}
         known.update({id(one): f"model.{name}" for name, one in model.named_modules()})
         parts["loss"] = describe(task.loss, known)
-        initial = _sketch(trained.values(), TOLERANCE)
+        initial = of_arrays(trained.values(), TOLERANCE)
         modules = [*model.modules(), *_loss_modules(task)]
         # A run switches a model that is in evaluation mode as a whole to training mode.
         modes = [one.training or (not model.training and id(one) in known) for one in modules]
@@ -59,6 +62,9 @@ def structure(task: Task) -> dict[str, Signal]:
         "partition": data.partition,
     }
     parts.update({name: describe(one, known) for name, one in optional.items() if one})
+    read = {name for reader in ("loss", "optimizer") if reader in parts for name in parts[reader].names}
+    if task.origin:
+        parts["factory"] = describe(task.origin[0], names=read)
     signals = {
         "parameters": Signal(short_hash(f"{name}{list(one.shape)}" for name, one in trained.items())),
         "modes": Signal(short_hash(map(str, modes))),
@@ -68,7 +74,19 @@ def structure(task: Task) -> dict[str, Signal]:
         signals.update({name: part.values, f"{name}.code": part.code})
     paths = Signal(short_hash(part.paths.digest for part in parts.values()))
     variables = sorted({item for part in parts.values() for item in part.environment.items()})
-    return {**signals, "initial": initial, "paths": paths, "environment": Signal(short_hash(map(repr, variables)))}
+    signals.update(initial=initial, paths=paths, environment=Signal(short_hash(map(repr, variables))))
+    signals.update(_read_through_model(model, read))
+    return signals, list(parts.values())
+
+
+def _read_through_model(model: torch.nn.Module, names: set[str]) -> dict[str, Signal]:
+    """Returns a signal if other code reads values of the model that its own code doesn't, such as `model.args.mu`."""
+    if not names:
+        return {}
+    with lock_of(model):
+        known = {id(one): name for name, one in [*model.named_parameters(), *model.named_buffers()]}
+        own, together = (describe(model, known, more).values for more in ((), names))
+    return {} if own == together else {"model.fields": together}
 
 
 def behavior(task: Task) -> dict[str, Signal]:
@@ -84,7 +102,24 @@ def behavior(task: Task) -> dict[str, Signal]:
         with contextlib.suppress(Exception):
             if _is_repeatable(task.train):
                 signals.update(_at_fixed_point(task))
+        with contextlib.suppress(Exception):
+            if task.optimizer:
+                signals["optimizer:groups"] = _hyperparameters(task.optimizer)
     return signals
+
+
+def _hyperparameters(recipe: Recipe) -> Signal:
+    """Makes the optimizers for fixed parameters, and returns the values in their groups that aren't defaults."""
+    ones = {name: one.new_ones(()).expand(one.shape) for name, one in recipe.model.named_parameters()}
+    with lock_of(recipe.model), torch_state.seeded(0):
+        groups = [(type(one), dict(group)) for one in recipe.make(ones, 0.01)[1] for group in one.param_groups]
+    if not recipe.takes_rate:
+        groups[0][1].pop("lr", None)  # the scenario has it
+    found: list[Any] = []
+    for kind, group in groups:
+        values = [(key, one) for key, one in sorted(group.items()) if key not in _IGNORED_OPTIONS and is_simple(one)]
+        found += [kind.__name__, len(group["params"]), *(one for one in values if is_setting(kind, *one))]
+    return describe(found).values
 
 
 def on_demand(task: Task) -> dict[str, PerNode]:
@@ -147,13 +182,6 @@ def _content(samples: Samples) -> Any:
     return samples.columns if isinstance(samples, Columns) else samples
 
 
-def _sketch(tensors: Iterable[Tensor], tolerance: float) -> Signal:
-    sketch = Sketch()
-    for tensor in tensors:
-        sketch.add(tensor)
-    return sketch.signal(tolerance)
-
-
 @contextlib.contextmanager
 def _reading(samples: Samples) -> Iterator[None]:
     """Seeds a dataset's random transforms, and afterwards undoes what reading has changed, such as its cache."""
@@ -180,7 +208,7 @@ def _batch(samples: Samples) -> Any:
 
 
 def _is_repeatable(samples: Samples) -> bool:
-    first, second = (_sketch(tensors_in(as_containers(_batch(samples))), 0) for _ in range(2))
+    first, second = (of_arrays(tensors_in(as_containers(_batch(samples))), 0) for _ in range(2))
     return first == second
 
 
@@ -188,7 +216,7 @@ def _some_samples(samples: Samples) -> Signal:
     elements = sum(one.numel() for one in tensors_in(as_containers(_batch(samples)))) // _BATCH_SIZE
     count = min(max(_MAX_ELEMENTS // max(elements, 1), 16), _MAX_SAMPLES)
     with _reading(samples):
-        return _sketch(tensors_in(as_containers(samples.batch(_spread(samples, count)))), _SAMPLE_TOLERANCE)
+        return of_arrays(tensors_in(as_containers(samples.batch(_spread(samples, count)))), _SAMPLE_TOLERANCE)
 
 
 def _at_fixed_point(task: Task) -> dict[str, Signal]:
@@ -233,7 +261,7 @@ def _evaluate(replicas: Replicas, objective: Objective, batch: Any, parameters: 
                 inputs, targets = objective.pair(cloned(batch))
                 with objective.evaluating():
                     outputs = objective.outputs(inputs)
-                found = {"outputs": _sketch((one for one in tensors_in(outputs) if one.is_floating_point()), 0)}
+                found = {"outputs": of_arrays((one for one in tensors_in(outputs) if one.is_floating_point()), 0)}
                 loss = float(objective.loss(outputs, targets))
         finally:
             snapshot.restore(snapshot.changes(thorough=True))

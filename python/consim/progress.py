@@ -8,9 +8,11 @@ from typing import Any
 
 
 class Bar:
-    """Shows the progress of a run. Each pilot run gets its own bar."""
+    """Shows the progress of a run or a sweep. Each pilot run gets its own bar."""
 
-    def __init__(self, wanted: bool) -> None:
+    def __init__(self, wanted: bool, **style: Any) -> None:
+        """`style` has arguments for tqdm."""
+        self._style = {"unit": "step", "delay": 2, **style}
         self.make: Any = None
         self.bar: Any = None
         if wanted and (sys.stderr.isatty() or "ipykernel" in sys.modules):
@@ -23,7 +25,7 @@ class Bar:
     def _show(self, done: int, steps: int) -> None:
         if self.bar is None or self.bar.total != steps or done < self.bar.n:
             self.close()
-            self.bar = self.make(total=steps, unit="step", delay=2)
+            self.bar = self.make(total=steps, **self._style)
         self.bar.update(done - self.bar.n)
 
     def close(self) -> None:

@@ -52,7 +52,7 @@ _OF_MODEL = (
 def run(
     scenario: Scenario,
     *,
-    model: nn.Module | None = None,
+    model: nn.Module | Callable[[], nn.Module] | None = None,
     loss: Callable[..., Tensor] | None = None,
     step: Callable[[nn.Module, Any], Any] | None = None,
     train: Data | NodeData | None = None,
@@ -85,8 +85,8 @@ def run(
     Args:
         scenario: A scenario file, the name of an example such as `"quickstart"`, or a dict of scenario keys such as
             `{"topology": {"family": "ring", "nodes": 16}}`.
-        model: A custom model; requires `loss` or `step`, `train` and `test`. By default, the scenario selects a
-            built-in model.
+        model: A custom model; requires `loss` or `step`, `train` and `test`. A function that returns the model is
+            called with the random generators set to the run's seed. By default, the scenario selects a built-in model.
         loss: A function of (outputs, targets) that returns the mean loss of a batch. Parameters of a loss module are
             trained with the model.
         step: Instead of `loss`, a function of (model, batch) that returns the mean loss, or a dict with "loss" and
@@ -149,6 +149,7 @@ def run(
     output = output or os.path.join(str(folder), "result.h5")
     what = {"scenario": given, "file": file, "set": with_graphs(set or {}), "output": os.fspath(output)}
     try:
+        work = work.for_scenario(what)
         with progress_bar.Bar(progress) as bar:
             summary = execute(work, what, folder is not None, resume=resume, overwrite=overwrite, progress=bar.show)
     except BaseException as error:
@@ -157,7 +158,7 @@ def run(
         elif isinstance(error, KeyboardInterrupt):
             raise KeyboardInterrupt(f"to continue {output}, pass resume=True") from None
         raise
-    result = Result(output, summary=summary, folder=folder, model=model)
+    result = Result(output, summary=summary, folder=folder, model=work.model)
     if summary["is_script"] and summary["status"] == "failed":
         failure = LaunchError(summary["reason"])
         failure.result = result
@@ -217,6 +218,7 @@ class Work:
     callbacks: Any = None
     kernels: bool = True
     backend: str = "auto"
+    origin: tuple[Any, int] | None = None  # the function and the seed that have made `model`
 
     @staticmethod
     def of(arguments: Mapping[str, Any]) -> Work:
@@ -227,6 +229,22 @@ class Work:
         for name in ("threads", "processes"):
             given[name] = _checked_count(name, given[name])
         return Work(**given)
+
+    def for_seed(self, seed: int) -> Work:
+        """Returns the work of one run. If `model` is a function, it is replaced by the model of this seed."""
+        if self.model is None:
+            return self
+        from consim._torch import seeded_model
+
+        if not seeded_model.is_factory(self.model):
+            return self
+        return dataclasses.replace(self, model=seeded_model.make(self.model, seed), origin=(self.model, seed))
+
+    def for_scenario(self, what: Mapping[str, Any]) -> Work:
+        """Like `for_seed`, given the arguments of `execute`."""
+        if self.model is None:
+            return self
+        return self.for_seed(_engine.seed_of(what["scenario"], what["file"], what["set"]))
 
     def configure(self, task: Task) -> None:
         task.threads, task.allows_kernels, task.backend = self.workers, bool(self.kernels), self.backend

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
+import importlib.util
 import os
 import pathlib
+import pickle
 import re
 import time
 import traceback
@@ -15,6 +17,7 @@ from typing import Any
 
 from consim import _engine, runs
 from consim.callbacks import STOPPED_BY
+from consim.progress import Bar
 from consim.results import Result
 
 POLLING_INTERVAL = 0.05  # seconds
@@ -30,11 +33,15 @@ class Execution:
     reaches workers on other machines, and tasks that a pool can no longer cancel.
     """
 
-    def __init__(self, planned: _engine.Sweep, folder: pathlib.Path, executor: Any, work: runs.Work) -> None:
-        self.planned, self.executor, self.work = planned, executor, work
+    def __init__(
+        self, planned: _engine.Sweep, folder: pathlib.Path, executor: Any, work: runs.Work, progress: bool
+    ) -> None:
+        self.planned, self.executor, self.work, self.progress = planned, executor, work, progress
+        self.bar = Bar(progress, unit="run", desc="trials" if planned.is_tuning else "sweep", miniters=0, smoothing=0)
         self.marker = folder / f".sweep-{uuid.uuid4().hex}"
         self.all = planned.begin_stage()
         self.waiting = {i for i, run in enumerate(self.all) if run["will_run"]}
+        self.total = len(self.waiting)
         reused = [run["output"] for run in self.all if not run["will_run"] and not run["is_pilot"]]
         self.reused = [] if planned.is_tuning else reused
         self.running: dict[int, Any] = {}
@@ -54,6 +61,7 @@ class Execution:
 
     def __exit__(self, *error: object) -> None:
         self.marker.unlink(missing_ok=True)
+        self.bar.close()
         try:
             # Cancelling a Slurm job kills it, so the checkpoints come first. Another Ctrl-C ends the wait.
             while any(_may_be_writing(self.all[i]["output"]) and not f.done() for i, f in self.running.items()):
@@ -78,14 +86,20 @@ class Execution:
         while self.waiting or self.running:
             ready = [i for i in sorted(self.waiting) if not self._before(i) & (self.waiting | self.running.keys())]
             for i in ready:
+                self._show_progress()
                 self.waiting.remove(i)
                 yield from self._begin(i)
             ended = [i for i, future in self.running.items() if future.done()]
             for i in ended:
                 yield from self._end(i, self.running.pop(i).result)
+            self._show_progress()
             if not ready and not ended:
                 time.sleep(POLLING_INTERVAL)
         self.planned.tidy_up()
+
+    def _show_progress(self) -> None:
+        if self.bar.show:
+            self.bar.show(self.total - len(self.waiting) - len(self.running), self.total)
 
     def _before(self, i: int) -> set[int]:
         run = self.all[i]
@@ -102,8 +116,9 @@ class Execution:
             begin_from = [] if begins_after is None else [self.all[begins_after]["output"]]
             work = dataclasses.replace(self.work, callbacks=None) if run["is_pilot"] else self.work
             if self.executor is None:
-                return self._end(i, lambda: _make(run, begin_from, work))
-            self.running[i] = self.executor.submit(_make, run, begin_from, work, str(self.marker))
+                with Bar(self.progress, desc=run["name"], leave=False) as bar:
+                    return self._end(i, lambda: _make(run, begin_from, work, progress=bar.show))
+            self.running[i] = self.executor.submit(_make, run, begin_from, _Portable(**vars(work)), str(self.marker))
         return []
 
     def _end(self, i: int, result: Callable[[], Outcome]) -> list[str]:
@@ -111,6 +126,8 @@ class Execution:
             status, notes = result()
         except Exception as error:
             status, notes = f"{type(error).__name__}: {error}", []
+            if self.executor and "pickl" in status.lower() and importlib.util.find_spec("cloudpickle") is None:
+                status += "; to send lambdas to other processes, run pip install cloudpickle"
             if not isinstance(error, _engine.InputError) and status not in self.failures.values():
                 lines = traceback.format_exception(type(error), error, error.__traceback__)
                 notes = [f"the run {self.all[i]['name']} failed:\n{''.join(lines).rstrip()}"]
@@ -121,6 +138,32 @@ class Execution:
     def _fail(self, i: int, reason: str) -> None:
         self.failed.add(i)
         self.failures[self.all[i]["name"]] = reason
+
+
+class _Portable(runs.Work):
+    """Work that an executor can pickle even if it has lambdas or local classes, provided that cloudpickle is installed.
+
+    Other work is left to the executor's own pickler, which may put tensors in shared memory."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        fields = vars(self)
+        if not _is_picklable(fields):
+            with contextlib.suppress(Exception):  # the executor's pickler may succeed, or else reports the cause
+                import cloudpickle
+
+                return pickle.loads, (cloudpickle.dumps(runs.Work(**fields)),)
+        return runs.Work, tuple(fields.values())
+
+
+def _is_picklable(value: Any) -> bool:
+    class WithoutArrays(pickle.Pickler):
+        def persistent_id(self, value: Any) -> int | None:
+            return 0 if hasattr(type(value), "__array__") else None
+
+    with open(os.devnull, "wb") as sink, contextlib.suppress(Exception):
+        WithoutArrays(sink).dump(value)
+        return True
+    return False
 
 
 def _was_stopped_by_callback(output: str) -> bool:
@@ -136,13 +179,16 @@ def _may_be_writing(output: str) -> bool:
     return os.path.exists(output) and Result(output).attributes["status"] == "running"
 
 
-def _make(run: dict[str, Any], begin_from: list[str], work: runs.Work, marker: str = "") -> Outcome:
+def _make(
+    run: dict[str, Any], begin_from: list[str], work: runs.Work, marker: str = "", progress: Any = None
+) -> Outcome:
     """Executes one run, possibly on another machine."""
     if marker and (_engine.signal_is_pending() or not pathlib.Path(marker).exists()):
         return "not started: the sweep was stopped, or the worker can't see output_dir", []
     what = {"scenario": run["scenario"], "file": "", "set": {}, "output": run["output"]}
     how = {"resume": not run["starts_over"], "overwrite": run["starts_over"], "keep_phases": run["keep_phases"]}
-    summary = runs.execute(work, what, **how, begin_from=begin_from, until=run["until"], marker=marker)
+    how.update(begin_from=begin_from, until=run["until"], marker=marker, progress=progress)
+    summary = runs.execute(work.for_scenario(what), what, **how)
     status = _engine.status(run["output"]) if summary["status"] == "interrupted" else summary["status"]
     # The sweep itself has run the pilots first.
     return status, [note for note in summary["notes"] if not re.match(r"the pilot of phase \d+ already exists", note)]

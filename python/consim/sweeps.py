@@ -16,7 +16,7 @@ import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from consim import _engine, identity, metric_names, rule_state, runs, torch_state
+from consim import _engine, evidence, identity, metric_names, rule_state, runs, torch_state
 from consim.results import Result
 from consim.sweep_execution import Execution
 
@@ -33,6 +33,12 @@ if TYPE_CHECKING:
 
 # File names for the TOML texts generated from arguments. Stored results have the second as their scenario's name.
 _ARGUMENTS, _DICT = "<arguments>", "run.toml"
+
+_PLANNING_SEED = 1  # the model of this seed stands for all of them in the identity of a sweep
+_ONE_INITIALIZATION = (
+    "model: all seeds start from the same initial parameters, so their spread leaves out that source of variance; to "
+    "include it, pass a function that draws new parameters, such as model=lambda: Net()"
+)
 
 
 class Sweep:
@@ -73,7 +79,7 @@ def sweep(
     executor: Executor | None = None,
     retry_failed: bool = False,
     overwrite: bool = False,
-    model: nn.Module | None = None,
+    model: nn.Module | Callable[[], nn.Module] | None = None,
     loss: Callable[..., Tensor] | None = None,
     step: Callable[[nn.Module, Any], Any] | None = None,
     train: runs.Data | runs.NodeData | None = None,
@@ -92,6 +98,7 @@ def sweep(
     backend: str = "auto",
     kernels: bool = True,
     version: str | None = None,
+    progress: bool = True,
 ) -> Sweep:
     """Runs a scenario for every combination of values, optionally after tuning its hyperparameters.
 
@@ -107,7 +114,8 @@ def sweep(
             similar library. By default, this process runs them one after another.
         retry_failed: Also repeat runs that failed or diverged.
         overwrite: Replace results in the folder that come from other settings or other input files.
-        model: A custom model, as for `consim.run`.
+        model: A custom model, as for `consim.run`. Pass a function that returns it, so that each seed has its own
+            initialization.
         loss: Its loss function.
         step: Its step function, instead of `loss`.
         train: Its training samples.
@@ -127,6 +135,7 @@ def sweep(
         kernels: Use consim's faster CPU kernels, as for `consim.run`.
         device: The device that computes gradients.
         version: A label for the model, loss, data and rule, which replaces their fingerprints when results are reused.
+        progress: Show progress bars in a terminal or notebook if the sweep takes more than a few seconds.
 
     Returns:
         The results, the failures and the tuned values.
@@ -157,21 +166,25 @@ def sweep(
     if local_test is not None and "local_test" in repr(tune):
         warn(["tune: trials are compared on local_test, which validation samples don't replace; pass validation sets"])
     with _planning(work, source) as notes:
-        task, rule = runs.task_of(work), runs.instance_of(rule)
+        task, rule = runs.task_of(work.for_seed(_PLANNING_SEED)), runs.instance_of(rule)
         outputs = identity.of_sweep(identity.Identity(task, rule, version), folder, [scenario, axes, set], overwrite)
         how["rule"] = None if rule is None else rule_state.Instances(rule)
         planned = _engine.Sweep(**source, **how, folder=str(folder), task=task, labels=outputs.labels)
     folder.mkdir(parents=True, exist_ok=True)
     while True:
         warn([*notes, *planned.notes(), *outputs.notes])
-        with Execution(planned, folder, executor, work) as stage:
+        with Execution(planned, folder, executor, work, progress) as stage:
             warn(stage.run())
         if not planned.is_tuning:
             break
         with _planning(work, source) as notes:
             if not planned.advance():
                 break
-    done = _outcome(planned, stage, model)
+    results, initializations = _results([*planned.trials(), *stage.all], work)
+    done = _outcome(planned, stage, results)
+    starts = [initializations[seed] for seed in {run["seed"] for run in stage.all} & initializations.keys()]
+    if len(starts) > 1 and all(one == starts[0] for one in starts):
+        warn([_ONE_INITIALIZATION])
     warn(_final_notes(planned, done))
     return done
 
@@ -276,10 +289,26 @@ def _planning(work: runs.Work, source: Mapping[str, Any]) -> Iterator[list[str]]
         raise _engine.InputError(_in_terms_of_arguments(str(error), source)) from None
 
 
-def _outcome(planned: _engine.Sweep, last: Execution, model: Any) -> Sweep:
+def _results(planned: list[dict[str, Any]], work: runs.Work) -> tuple[dict[str, Result], dict[int, evidence.Signal]]:
+    """Returns the results by path, and a fingerprint of each seed's initial custom model.
+
+    A result needs the model of its own seed for `state_dict`, since frozen weights may be random too."""
+    outputs: dict[int, list[str]] = {}
+    for run in planned:
+        if not run["is_pilot"] and os.path.exists(run["output"]):
+            outputs.setdefault(run["seed"], []).append(run["output"])
+    results, initializations = {}, {}
+    for seed, paths in outputs.items():
+        model = work.for_seed(seed).model
+        results.update({path: Result(path, model=model) for path in paths})
+        if model is not None and len(outputs) > 1:
+            initializations[seed] = evidence.of_arrays((one for one in model.parameters() if one.requires_grad), 0)
+    return results, initializations
+
+
+def _outcome(planned: _engine.Sweep, last: Execution, by_path: Mapping[str, Result]) -> Sweep:
     def results(stage: list[dict[str, Any]]) -> dict[str, Result]:
-        points = [run for run in stage if not run["is_pilot"] and os.path.exists(run["output"])]
-        return {run["name"]: Result(run["output"], model=model) for run in points}
+        return {run["name"]: by_path[run["output"]] for run in stage if run["output"] in by_path}
 
     if planned.is_tuning:  # a trial that diverges is no failure: it just isn't chosen
         failed = {run["name"] for run in planned.trials() if run["status"] != "diverged"}

@@ -57,6 +57,7 @@ class Task:
     objective: type[Objective] = Objective  # how `loss` is called; it may be a step function
     loader_batch_size: int | None = None  # that of a DataLoader that was passed as `train`
     optimizer: Recipe | None = None  # by default, the scenario's
+    origin: tuple[Any, int] | None = None  # the function and the seed that have made the model
     backend = "auto"
     batching: choice.Batching | None = None  # found by its first run
     allows_kernels = True

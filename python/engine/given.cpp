@@ -154,6 +154,13 @@ base::InputError for_python(const base::InputError& error) {
   return base::InputError(std::move(problems));
 }
 
+std::uint64_t seed_of(const RunRequest& request) {
+  const description::Value root = document_of(request, request.settings);
+  const description::Value* found = description::find_value(root, "seed");
+  const std::int64_t* seed = found == nullptr ? nullptr : found->get<std::int64_t>();
+  return seed == nullptr || *seed < 0 ? Scenario().seed : static_cast<std::uint64_t>(*seed);
+}
+
 Scenario scenario_of(const RunRequest& request) {
   const bool has_model = !request.given.task.is_none();
   const std::vector<std::string> settings =

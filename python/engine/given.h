@@ -8,6 +8,7 @@
 #include <nanobind/nanobind.h>
 
 #include <array>
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -42,6 +43,8 @@ struct RunRequest {
 /// Returns the overrides that prepare a scenario for a custom model; none if it names a dataset and
 /// a model.
 std::vector<std::string> given_workload(const std::string& text, const std::string& file);
+/// Returns the seed of the run. For an invalid one, which scenario_of() rejects, it is the default.
+std::uint64_t seed_of(const RunRequest& request);
 /// Parses the scenario and inserts the caller's objects. Throws InputError. Requires the GIL.
 scenarios::Scenario scenario_of(const RunRequest& request);
 /// Replaces the scenario's model, data and rule by the caller's. Requires the GIL, and for a custom

@@ -180,6 +180,9 @@ NB_MODULE(_engine, module) {
   module.def("usable_cores", &base::usable_cores);
   module.def("supports_locks", [](const std::string& file) { return base::supports_locks(file); });
   module.def("labels_in", &labels_in, "scenario"_a);
+  module.def("seed_of", [](const nb::object& scenario, std::string file, const nb::dict& set) {
+    return seed_of({text_of(scenario), std::move(file), settings_of(set), {}});
+  });
   module.def("toml", &text_of, "scenario"_a);
   module.def(
       "named_text",

@@ -62,7 +62,7 @@ std::set<std::string> varied_keys(const std::vector<SweepPoint>& points) {
 
 // Replaces check_points(), which would load data and build learners. Each run validates itself.
 std::vector<std::string> notes_on_points(const run::Batch& batch) {
-  std::vector<std::string> notes = {note_on_unused_graphs(batch)};
+  std::vector<std::string> notes = {note_on_unused_graphs(batch), note_on_one_graph(batch)};
   std::erase(notes, "");
   return notes;
 }
@@ -160,6 +160,7 @@ class Sweep {
       nb::dict entry;
       entry["name"] = one.is_pilot() ? one.output.stem().string() : batch.point_of(one).name;
       entry["scenario"] = scenarios::to_toml_as_spelled(one.scenario);
+      entry["seed"] = one.scenario.seed;
       entry["output"] = one.output.string();
       entry["status"] = std::string(to_string(one.state.status));
       entry["is_pilot"] = one.is_pilot();

@@ -154,6 +154,21 @@ std::string note_on_unused_graphs(const Batch& batch) {
                               : "");
 }
 
+std::string note_on_one_graph(const Batch& batch) {
+  std::set<std::uint64_t> seeds;
+  std::set<std::string> graph_seeds;
+  for (const PlannedRun& run : batch.runs) {
+    if (run.is_pilot() || !uses_graph(run.scenario)) continue;
+    const std::string graph_seed = value_of(run.scenario, "topology.seed");
+    if (graph_seed == scenarios::kNotGiven) continue;
+    seeds.insert(run.scenario.seed);
+    graph_seeds.insert(graph_seed);
+  }
+  if (seeds.size() < 2 || graph_seeds.size() > 1) return "";
+  return "all seeds use the same random graph, so their spread leaves out the variance between "
+         "graphs; to include it, vary topology.seed too";
+}
+
 std::vector<std::string> check_points(const Batch& batch) {
   std::vector<std::string> notes, missing;
   scenarios::PointProblems problems("");
@@ -182,8 +197,8 @@ std::vector<std::string> check_points(const Batch& batch) {
       add_located(problems, batch.point_of(*run), data.misfits(run->scenario));
   }
   problems.throw_if_any(batch.points.size());
-  if (std::string note = note_on_unused_graphs(batch); !note.empty())
-    notes.push_back(std::move(note));
+  for (std::string note : {note_on_unused_graphs(batch), note_on_one_graph(batch)})
+    if (!note.empty()) notes.push_back(std::move(note));
   notes.insert(notes.end(), missing.begin(), missing.end());
   return notes;
 }

@@ -81,6 +81,19 @@ CHANGES = [
         "loss = lambda o, t: F.cross_entropy(o, t, **C['loss']) * (t != C['loss']['ignore_index']).any()",
     ),
     ("optimizer", "model[0].bias.no_decay = $ == 1\noptimizer = lambda m: torch.optim.SGD(m.parameters(), 0.1)"),
+    (
+        "model.fields",
+        "model.args = argparse.Namespace(T=2, mu=$)\nmodel.register_forward_hook(lambda m, i, o: o / m.args.T)\n"
+        "loss = lambda o, t: F.cross_entropy(o, t) * (1 + model.training * model.args.mu)",
+    ),
+    (
+        "optimizer",
+        "import os; os.environ['M'] = '0.$'\n"
+        "optimizer = lambda m: torch.optim.SGD(m.parameters(), 0.1, float(os.getenv('M')))",
+    ),
+    ("factory", "width = $\nmodel = lambda: nn.Sequential(nn.Linear(4, 2), nn.Dropout(width / 4))"),
+    ("factory", "model = [nn.Linear(4, 2), lambda: nn.Linear(4, 2)][$ - 1]"),
+    ("factory.code", "def model():\n made = nn.Linear(4, 2)\n nn.init.normal_(made.weight, std=$)\n return made"),
     ("parameters", "model[0].bias.requires_grad_($ == 1)"),
     ("modes", "model.append(nn.Dropout().train($ == 1))"),
     (
@@ -121,6 +134,9 @@ IRRELEVANT = [
     "class T:\n def loss(self, o, t):\n  self.log.append(1)\n  return F.cross_entropy(o, t)\n"
     "trainer = T(); trainer.log = [0] * $; loss = trainer.loss",
     "model.train($ == 1)",
+    "optimizer = lambda m: torch.optim.SGD(m.parameters(), 0.1, weight_decay=m[0].weight.norm().item())",
+    "model.args = argparse.Namespace(T=2, resume=$)\nmodel.register_forward_hook(lambda m, i, o: o / m.args.T)\n"
+    "loss = lambda o, t: sum({'main': F.cross_entropy(o, t)}.values())",
     "nn.utils.weight_norm(model[0])\nwith torch.set_grad_enabled($ == 1): model(X)",
     "x = torch.nextafter(X, X * ($ - 1) * 2); train = x, Y",  # rounded the other way
     "scale = 1 / 3 + $e-9\nloss = lambda o, t: F.cross_entropy(o * scale, t)",
@@ -158,7 +174,7 @@ def program(text="", value=1):
 def identity_of(arguments):
     work = runs.Work(**{"rule": None, **arguments}, threads=1, processes=None, device="cpu")
     with torch_state.state.kept():
-        found = identity.Identity(runs.task_of(work), runs.instance_of(work.rule), None)
+        found = identity.Identity(runs.task_of(work.for_seed(1)), runs.instance_of(work.rule), None)
         found.probe()
     return found
 
@@ -337,6 +353,28 @@ class StoredResults(unittest.TestCase):
         os.environ["SKIP"] = "yes"
         with self.assertWarnsRegex(UserWarning, "environment variables"):
             consim.run("quadratic-ring", **how)
+
+    def test_a_changed_field_that_no_code_names_gets_a_warning(self):
+        text = "args = argparse.Namespace(T=2, jobs=4, late={'mu': %s})\n"
+        text += "loss = lambda o, t: F.cross_entropy(o / args.T, t)"
+        self.sweep(text % 1)
+        with self.reusing(), self.assertWarnsRegex(UserWarning, "the value of args.late.mu has changed"):
+            self.sweep(text % 2)
+        with self.reusing(), warnings.catch_warnings():
+            warnings.filterwarnings("error", "stored results")
+            self.sweep(text % 1)
+
+    def test_an_edited_installed_package_gets_a_warning(self):
+        package = self.folder / "site-packages" / "my_method"
+        package.mkdir(parents=True)
+        (package / "__init__.py").write_text("import consim\nfrom . import values\nclass Mine(consim.Rule): pass")
+        (package / "values.py").write_text("FACTOR = 1")
+        sys.path.append(str(package.parent))
+        self.addCleanup(sys.path.remove, str(package.parent))
+        self.sweep("from my_method import Mine as rule")
+        (package / "values.py").write_text("FACTOR = 2")
+        with self.reusing(), self.assertWarnsRegex(UserWarning, "installed package my_method has changed"):
+            self.sweep("from my_method import Mine as rule")
 
     def test_a_worker_reports_that_it_runs_something_else(self):
         with concurrent.futures.ThreadPoolExecutor(2) as pool, torch.autocast("cpu", torch.bfloat16):

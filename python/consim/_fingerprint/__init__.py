@@ -1,0 +1,1 @@
+"""Fingerprints of code and values, by which stored results are recognized."""

@@ -1,0 +1,129 @@
+"""Each seed has its own initial model and graph, or the sweep says that it doesn't."""
+
+import concurrent.futures
+import contextlib
+import functools
+import io
+import itertools
+import multiprocessing
+import pathlib
+import tempfile
+import unittest
+import warnings
+from unittest import mock
+
+import torch
+from environment import current
+from torch import nn
+from torch.nn import functional as F
+
+import consim
+
+X = torch.randn(16, 4, generator=torch.Generator().manual_seed(0))
+Y = X[:, :3].argmax(1)
+SCENARIO = {
+    "topology": {"family": "complete", "nodes": 2},
+    "workload": {"batch_size": 16},
+    "optimizer": {"learning_rate": 0.1},
+    "run": {"steps": 3},
+}
+TASK = {"loss": F.cross_entropy, "train": (X, Y), "test": (X, Y), "partition": [range(16)] * 2, "threads": 1}
+
+
+def random_features():
+    return nn.Sequential(nn.Linear(4, 8).requires_grad_(False), nn.Tanh(), nn.Linear(8, 3))
+
+
+def always_the_same():
+    torch.manual_seed(0)
+    return random_features()
+
+
+def plain_loop(seed):
+    """Both nodes take the full batch, so the run is gradient descent. The default tolerance covers its rounding."""
+    torch.manual_seed(seed)
+    model = random_features()
+    optimizer = torch.optim.SGD(model.parameters(), 0.1)
+    for _ in range(3):
+        optimizer.zero_grad()
+        F.cross_entropy(model(X), Y).backward()
+        optimizer.step()
+    return dict(model.state_dict())
+
+
+class Seeds(unittest.TestCase):
+    def setUp(self):
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        self.folder = pathlib.Path(folder.name)
+
+    def sweep(self, name="out", scenario=SCENARIO, axes=None, **arguments):
+        with warnings.catch_warnings(record=True) as caught:
+            warnings.simplefilter("always", UserWarning)
+            done = consim.sweep(scenario, axes=axes or {"seed": [2, 3]}, output_dir=self.folder / name, **arguments)
+        self.assertEqual(done.failures, {})
+        return done, [str(one.message) for one in caught if one.category is UserWarning]
+
+    def check(self, done):
+        for seed in (2, 3):
+            torch.testing.assert_close(done.results[f"seed={seed}"].state_dict(), plain_loop(seed))
+
+    def test_a_run_starts_from_the_model_of_its_seed(self):
+        before = torch.get_rng_state()
+        results = {
+            1: consim.run(SCENARIO, model=random_features, **TASK),
+            2: consim.run({**SCENARIO, "seed": 2}, model=random_features, **TASK),
+            3: consim.run({**SCENARIO, "seed": 2}, set={"seed": 3}, model=random_features, **TASK),
+        }
+        self.assertTrue(torch.equal(torch.get_rng_state(), before))
+        for seed, result in results.items():
+            torch.testing.assert_close(result.state_dict(), plain_loop(seed))
+        self.assertEqual(list(consim.table(list(results.values()), over_seeds=True).runs), [3])
+
+    def test_a_sweep_does_so_too_and_reuses_its_results(self):
+        times = set()
+        for _ in range(2):
+            done, notes = self.sweep(model=random_features, **TASK)
+            self.check(done)
+            self.assertEqual(notes, [])
+            times.add(done.results["seed=2"].path.stat().st_mtime_ns)
+        self.assertEqual(len(times), 1)
+
+    @current
+    def test_a_process_pool_takes_lambdas(self):
+        with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as pool:
+            done, notes = self.sweep(model=lambda: random_features(), executor=pool, **TASK)
+        self.check(done)
+        self.assertEqual(notes, [])
+
+    def test_one_initialization_for_several_seeds_is_reported(self):
+        for name, model in {"object": random_features(), "function": always_the_same}.items():
+            self.assertEqual(self.sweep(name, axes={"seed": [2]}, model=model, **TASK)[1], [])
+            (note,) = self.sweep(name, model=model, **TASK)[1]
+            self.assertIn("all seeds start from the same initial parameters", note)
+
+    def test_one_random_graph_for_several_seeds_is_reported(self):
+        graph = {"family": "random_regular", "nodes": 6, "degree": 3}
+        scenario = {"topology": graph, "workload": {"dataset": "quadratic"}, "run": {"steps": 2}}
+        (note,) = self.sweep("one", scenario)[1]
+        self.assertIn("all seeds use the same random graph", note)
+        self.assertEqual(self.sweep("two", scenario, {"seed": [1, 2], "topology.seed": [1, 2]})[1], [])
+
+    def test_a_function_must_return_a_model_without_arguments(self):
+        for text, model in {"it returned NoneType": lambda: None, "missing a required argument": lambda x: x}.items():
+            with self.assertRaisesRegex(consim.InputError, text):
+                consim.run(SCENARIO, model=model, **TASK)
+
+    @current
+    def test_a_sweep_shows_its_progress_in_a_terminal(self):
+        clock = functools.partial(next, itertools.count(0, 10))
+        for progress in (True, False):
+            terminal = io.StringIO()
+            terminal.isatty = lambda: True
+            with contextlib.redirect_stderr(terminal), mock.patch("tqdm.std.time", clock):
+                self.sweep(str(progress), "quadratic-ring", set={"run.steps": 2}, progress=progress)
+            self.assertEqual([text in terminal.getvalue() for text in ("1/2", "sweep: 100%")], [progress] * 2)
+
+
+if __name__ == "__main__":
+    unittest.main()
