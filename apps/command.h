@@ -26,6 +26,7 @@ struct Command {
 
 /// Adds --device, which selects the host CPU or GPU that trains the models.
 void add_device_option(CLI::App& app, std::string& device);
+/// Adds --threads.
 void add_threads_option(CLI::App& app, int& threads);
 
 /// Adds --set and --only, which modify and select the points of a sweep.

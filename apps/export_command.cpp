@@ -204,6 +204,10 @@ void export_hdf5(const ExportOptions& options) {
     joint.files.push_back(std::move(run.file));
   }
   record::write_joint_file(options.hdf5, joint);
+  if (constexpr std::size_t kListed = 8; keys.size() > kListed + 1) {
+    keys[kListed] = fmt::format("and {} more keys", keys.size() - kListed);
+    keys.resize(kListed + 1);
+  }
   print_line(fmt::format("{}  {}: {}", options.hdf5,
                          analysis::count_text(joint.files.size(), "run"), fmt::join(keys, ", ")));
 }

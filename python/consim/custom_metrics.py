@@ -40,16 +40,17 @@ class Meter:
         self._objects = {name: one for name, one in self._metrics.items() if _accumulates(one)}
         self._batches: list[tuple[Any, Any]] = []
         self._failed: set[str] = set()
-        self._is_finite = True
+        self._has_diverged = False
 
     def reset(self) -> None:
-        self._batches, self._failed, self._is_finite = [], set(), True
+        self._batches, self._failed, self._has_diverged = [], set(), False
         for metric in self._objects.values():
             metric.reset()
 
     @torch.no_grad()
     def update(self, outputs: Any, targets: Any) -> None:
-        self._is_finite &= all(one.isfinite().all() for one in tensors_in(outputs) if one.layout == torch.strided)
+        floats = (one for one in tensors_in(outputs) if one.layout == torch.strided and one.is_floating_point())
+        self._has_diverged |= not all((one < math.inf).all() for one in floats)  # −∞ may be a masked logit
         for name, metric in self._objects.items():
             with self._tolerating_divergence(name):
                 metric.update(*each((outputs, targets), _own_copy))
@@ -76,11 +77,11 @@ class Meter:
 
     @contextlib.contextmanager
     def _tolerating_divergence(self, name: str) -> Iterator[None]:
-        """Many metrics reject the outputs of a diverged model. Others accept infinities, such as masked logits."""
+        """Turns an error into NaN if the model has diverged, since many metrics reject such outputs."""
         try:
             yield
         except Exception as error:
-            if self._is_finite:
+            if not self._has_diverged:
                 raise
             self._failed.add(name)
             cause = f"{type(error).__name__}: {error}".splitlines()[0]

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import collections
 import contextlib
+import copy
 import dataclasses
 import enum
 import functools
@@ -37,6 +38,7 @@ _MAX_ITEMS = 100_000  # longer lists of objects are subsampled evenly
 _MAX_DEPTH = 60
 _MAX_FIELDS = 500  # larger containers hold data, such as a vocabulary
 _CONSTRUCTORS = ("__init__", "__new__", "__post_init__", "__setstate__", "__getstate__", "__del__")
+_GENERATED = [f"__{one}__" for one in "init repr eq hash lt le gt ge setattr delattr".split()]
 _REFLECTION = {"vars", "asdict", "astuple", "__dict__", "items", "values", "keys"}  # they read without naming
 _PLAIN_BASES = ("object", "Generic", "ABC", "Dataset", "SimpleNamespace", "Namespace", "_AttributeHolder")
 _OPAQUE = ("logging", "threading", "_thread", "queue", "multiprocessing", "random", "numpy.random", "torch._dynamo")
@@ -51,7 +53,7 @@ class Description(NamedTuple):
     paths: Signal
     environment: dict[str, str]  # the variables that the code names, if it reads the environment
     names: set[str]  # the attributes and keys that the code reads
-    unread: list[tuple[str, str]]  # the other simple fields of its dicts and plain objects, with their values
+    unread: list[tuple[str, Any]]  # the other simple fields of its dicts and plain objects, with their values
     libraries: set[str]  # the names of the library modules whose code it can run
 
 
@@ -66,12 +68,9 @@ class _Place(NamedTuple):
     is_read_whole: bool = False  # within a dict that code passes on
 
 
-def describe(value: Any, known: Mapping[int, str] | None = None, names: Iterable[str] = ()) -> Description:
-    """Describes a value.
-
-    `known` maps the `id` of objects that are described elsewhere to their text. `names` are attributes and keys that
-    other code reads."""
-    walk = _Walk(known or {}, set(names) - _REFLECTION)
+def describe(value: Any, known: Mapping[int, str] | None = None) -> Description:
+    """Describes a value. `known` maps the `id` of objects that are described elsewhere to their text."""
+    walk = _Walk(known or {})
     while True:  # more names lead to more code, which has more names
         text = walk.start(value)
         if not walk.learn():
@@ -92,8 +91,9 @@ def _environment(functions: Iterable[types.CodeType]) -> dict[str, str]:
 
 
 class _Walk:
-    def __init__(self, known: Mapping[int, str], names: set[str]) -> None:
-        self._known, self.names = known, names
+    def __init__(self, known: Mapping[int, str]) -> None:
+        self._known = known
+        self.names: set[str] = set()
         self._live: set[types.CodeType] = set()  # functions that can run during training
         self._passed_on: set[str] = set()  # a dict of such a name may be read by computed keys
         self._assigned: set[source.Target] = set()
@@ -103,7 +103,7 @@ class _Walk:
         self.functions: list[types.CodeType] = []
         self.arrays: list[Any] = []
         self.paths: list[str] = []
-        self.unread: list[tuple[str, str]] = []
+        self.unread: list[tuple[str, Any]] = []
         self.libraries: set[str] = set()
         self._texts: dict[int, tuple[Any, str]] = {key: (None, text) for key, text in self._known.items()}
         self._entries: set[types.CodeType] = set()
@@ -307,6 +307,9 @@ class _Walk:
             and (is_setting(kind, key, one) if source.is_library(kind) else key[0] != "_" or key in self.names)
             and not key.startswith(("_parameters", "_modules", "_buffers", "_forward_", "_backward_"))
         ]
+        if place.is_restored and not source.is_library(kind):
+            private = [(key, one) for key, one in attributes.items() if key[0] == "_" and key not in self.names]
+            self.unread += [(key, one) for key, one in private if type(one) in (bool, int, float, str)]
         if not place.is_restored:
             settings = [(key, one) for key, one in settings if not self._is_state(kind, key, one)]
             settings.append(("training", module.training))
@@ -344,14 +347,14 @@ def is_simple(value: Any) -> bool:
     return all(one is None or isinstance(one, (numbers.Number, str, enum.Enum)) for one in items)
 
 
-def _simple_fields(owner: str, items: list[tuple[Any, Any]], depth: int = 0) -> Iterator[tuple[str, str]]:
+def _simple_fields(owner: str, items: list[tuple[Any, Any]], depth: int = 0) -> Iterator[tuple[str, Any]]:
     """Yields the dotted names and the values of a configuration's simple fields, also those of its sections."""
     for key, value in items if len(items) <= _MAX_FIELDS and depth < 4 else ():
         if not isinstance(key, str) or key.startswith("_"):
             continue
         name = f"{owner}.{key}".lstrip(".")
         if is_simple(value):
-            yield name, repr(value)
+            yield name, copy.copy(value)
         elif isinstance(value, dict):
             yield from _simple_fields(name, list(value.items()), depth + 1)
         elif _has_plain_bases(type(value)):
@@ -390,7 +393,8 @@ def _is_generated(kind: type, method: Any) -> bool:
     """Whether dataclass generated the method. Such methods name all fields and differ between Python versions."""
     file = getattr(getattr(inspect.unwrap(method), "__code__", None), "co_filename", "")
     is_record = dataclasses.is_dataclass(kind) or issubclass(kind, tuple)
-    return is_record and (file == "<string>" or source.is_library_file(file))
+    was_sent = file == "<dynamic-code>" and getattr(method, "__name__", "") in _GENERATED  # by cloudpickle
+    return is_record and (file == "<string>" or was_sent or source.is_library_file(file))
 
 
 def _has_plain_bases(kind: type) -> bool:

@@ -41,6 +41,9 @@ class Signal:
         return ",".join([self.digest, *(numbers if self.numbers else [])])
 
 
+NOTHING = Signal("none")  # a search has found nothing; unlike a missing signal, this is compared
+
+
 def to_text(signals: Mapping[str, Signal]) -> str:
     return " ".join(f"{key}={signal}" for key, signal in signals.items())
 

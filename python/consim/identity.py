@@ -34,8 +34,7 @@ _SUBJECTS = {
     "modes": "the model's training and evaluation modes",
     "model": "the values that the model uses (attributes, buffers, frozen weights, hooks or global variables)",
     "model.fields": "the values that the step or the optimizer reads from the model",
-    "factory": "the function that makes the model, or the values that it reads",
-    "factory.code": "the code that makes the model",
+    "factory": "the initial parameters that the function for model= makes",
     "model.code": "the model's code",
     "outputs": "the model's outputs",
     "loss": "the values that the loss uses",
@@ -66,12 +65,11 @@ _SUBJECTS = {
 }
 # Signals that exist only if their argument is given.
 OPTIONAL = ("optimizer", "metrics", "local_test", "partition", "factory")
-# Signals that depend on the seed if a function makes the model. Their keys then end with ":SEED".
-_SEEDED = ("model", "model.fields", "initial", "outputs", "loss.value")
+REFERENCE_SEED = 1  # if a function makes the models, that of this seed stands for all of them
 _FIELD = "field."
 _MAX_FIELDS = 300  # further fields share one signal
 # Signals that may or may not affect training, by the prefix of their keys. A warning names those that differ.
-_UNCERTAIN = {_FIELD: "the value of", packages.PREFIX: "the code of the installed package"}
+_UNCERTAIN = {_FIELD: "the configuration", packages.PREFIX: "installed code"}
 _WARNINGS = {
     "initial": "the initial parameters differ from those of the stored results, which are reused anyway, since an "
     "unseeded model differs on every start; to train from the new weights, choose another output or output_dir, or "
@@ -113,14 +111,15 @@ class _Part:
         version: str | None,
     ) -> None:
         self.signals, self._described, self._legacy = signals, described, legacy
-        decisive = {key: one for key, one in signals.items() if _is_decisive(key) and ":" not in key}
+        decisive = {key: one for key, one in signals.items() if _is_decisive(key) and one != evidence.NOTHING}
         self.name = f"{title} {version or short_hash([evidence.to_text(decisive)])}"
 
     def add_uncertain_signals(self) -> None:
-        fields: dict[str, list[str]] = {}
+        fields: dict[str, list[str]] = {_FIELD: []}  # the prefix alone marks an identity that lists its fields
         for name, value in (one for part in self._described for one in part.unread):
             key = _FIELD + re.sub(r"[^\w.-]", "_", name)[-60:]
-            fields.setdefault(key if key in fields or len(fields) < _MAX_FIELDS else _FIELD + "…", []).append(value)
+            has_room = key in fields or len(fields) < _MAX_FIELDS
+            fields.setdefault(key if has_room else _FIELD + "…", []).append(repr(value))
         self.signals.update({key: Signal(short_hash(values)) for key, values in fields.items()})
         self.signals.update(packages.signals(one for part in self._described for one in part.libraries))
 
@@ -136,6 +135,8 @@ class _Part:
             return [] if name == self.legacy_name else ["legacy"]
         stored = evidence.from_text(identity)
         added = [key for key in OPTIONAL if (key in stored) != (key in self.signals)]
+        if _FIELD in stored:
+            added += sorted(key for key in stored.keys() ^ self.signals.keys() if key.startswith(_FIELD))
         changed = [key for key, one in self.signals.items() if key in stored and not one.matches(stored[key])]
         return list(dict.fromkeys(key.partition(":")[0] for key in added + changed))
 
@@ -162,18 +163,17 @@ class Identity:
             from consim import probes  # it imports PyTorch
 
             legacy = functools.partial(legacy_identity.model_name, task)
+            if task.origin and task.origin[1] != REFERENCE_SEED:
+                task = probes.with_seed(task, REFERENCE_SEED)
+            self._weights = task.origin and probes.weights(task)
             signals, described = probes.structure(task)
-            self.model = _Part(type(task.model).__name__, self._by_seed(signals), described, legacy, self.version)
+            self.model = _Part(type(task.model).__name__, signals, described, legacy, self.version)
         if rule is not None:
             found = describe(rule)
             signals = {"rule": found.values, "rule.code": found.code, "paths": found.paths}
             signals["environment"] = Signal(short_hash(map(repr, sorted(found.environment.items()))))
             legacy = functools.partial(legacy_identity.rule_name, rule)
             self.rule = _Part(rule._name(), signals, [found], legacy, self.version)
-
-    def _by_seed(self, signals: dict[str, Signal]) -> dict[str, Signal]:
-        origin = self._task.origin
-        return {f"{key}:{origin[1]}" if origin and key in _SEEDED else key: one for key, one in signals.items()}
 
     def probe(self, stored: Iterable[Labels] = ()) -> None:
         """Adds the evidence that a temporary result doesn't need, before a comparison with `stored`."""
@@ -185,7 +185,13 @@ class Identity:
 
         if any(one.model and not one.model_identity for one in stored) and self.model.legacy_name:
             self._task.fingerprint = legacy_identity.fingerprint(self._task)  # a read sample would change them
-        self.model.signals.update(self._by_seed(probes.behavior(self._task)))
+        task = probes.with_seed(self._task, REFERENCE_SEED) if self._task.origin else self._task
+        if self._weights and not self._weights.matches(probes.weights(task)):
+            raise _engine.InputError(
+                "model: the function returns different weights for the same seed, so its runs couldn't be resumed; "
+                "draw them from the global generators of PyTorch, NumPy or Python, which consim seeds"
+            )
+        self.model.signals.update(probes.behavior(task))
 
     def probe_nodes(self) -> None:
         """Adds the evidence of data that is loaded on demand, once the engine has set the number of nodes."""
@@ -288,7 +294,7 @@ class Outputs:
         for prefix, subject in _UNCERTAIN.items():
             if names := sorted({key.removeprefix(prefix) for key in differences if key.startswith(prefix)}):
                 notes.append(
-                    f"stored results are reused although {subject} {', '.join(names)} has changed; if that affects "
+                    f"stored results are reused although {subject} has changed ({', '.join(names)}); if that affects "
                     "training, choose another output or output_dir, or pass a new version= with overwrite=True"
                 )
         if overruled := _subjects(differences):
@@ -350,7 +356,10 @@ def of_planned(task: Any, rule: Any, scenario: str, is_remote: bool) -> tuple[La
     identity = Identity(task, rule, None)
     identity.probe()
     found = _subjects(identity.differences(labels))
-    note = f"results may not be those of this call, since a worker of the executor finds {found}"
+    note = (
+        f"results may not be those of this call, since a worker of the executor finds {found}; workers have their own "
+        "global variables, so bind such values with functools.partial, and choose another output_dir"
+    )
     return lambda _: labels, [note] if found else []
 
 

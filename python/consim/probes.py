@@ -5,6 +5,7 @@ Nothing here runs a backward pass, after which PyTorch couldn't train in forked 
 from __future__ import annotations
 
 import contextlib
+import copy
 import dataclasses
 import math
 import sys
@@ -16,8 +17,9 @@ import torch
 from torch import Tensor
 
 from consim import reach, torch_state
+from consim._torch import seeded_model
 from consim.description import TOLERANCE, Description, describe, is_setting, is_simple
-from consim.evidence import Signal, Sketch, of_arrays
+from consim.evidence import NOTHING, Signal, Sketch, of_arrays
 from consim.nested import as_containers, cloned, tensors_in, to_device
 from consim.node_data import PerNode
 from consim.objectives import Objective
@@ -33,6 +35,7 @@ from consim.training import Task
 
 _MAX_SAMPLES, _MAX_ELEMENTS = 256, 1 << 21  # limits on what is read from a Dataset
 _SAMPLE_TOLERANCE = 1e-3  # resizing an 8-bit image rounds a few pixels differently on another CPU
+_WEIGHT_TOLERANCE = 1e-3  # an orthogonal initialization amplifies the rounding of another CPU
 _BATCH_SIZE = 4
 # Programs choose these options by the machine, and newer versions of PyTorch add the last to AdamW.
 _IGNORED_OPTIONS = ("foreach", "fused", "capturable", "decoupled_weight_decay")
@@ -62,9 +65,6 @@ def structure(task: Task) -> tuple[dict[str, Signal], list[Description]]:
         "partition": data.partition,
     }
     parts.update({name: describe(one, known) for name, one in optional.items() if one})
-    read = {name for reader in ("loss", "optimizer") if reader in parts for name in parts[reader].names}
-    if task.origin:
-        parts["factory"] = describe(task.origin[0], names=read)
     signals = {
         "parameters": Signal(short_hash(f"{name}{list(one.shape)}" for name, one in trained.items())),
         "modes": Signal(short_hash(map(str, modes))),
@@ -74,19 +74,31 @@ def structure(task: Task) -> tuple[dict[str, Signal], list[Description]]:
         signals.update({name: part.values, f"{name}.code": part.code})
     paths = Signal(short_hash(part.paths.digest for part in parts.values()))
     variables = sorted({item for part in parts.values() for item in part.environment.items()})
-    signals.update(initial=initial, paths=paths, environment=Signal(short_hash(map(repr, variables))))
-    signals.update(_read_through_model(model, read))
+    signals.update(paths=paths, environment=Signal(short_hash(map(repr, variables))))
+    if task.origin:  # a function is seeded, so other initial parameters come from other code
+        signals["factory"] = of_arrays((one for one in model.parameters() if one.requires_grad), _WEIGHT_TOLERANCE)
+    signals.update({"initial": initial, "model.fields": _read_through_model(parts)})
     return signals, list(parts.values())
 
 
-def _read_through_model(model: torch.nn.Module, names: set[str]) -> dict[str, Signal]:
-    """Returns a signal if other code reads values of the model that its own code doesn't, such as `model.args.mu`."""
-    if not names:
-        return {}
-    with lock_of(model):
-        known = {id(one): name for name, one in [*model.named_parameters(), *model.named_buffers()]}
-        own, together = (describe(model, known, more).values for more in ((), names))
-    return {} if own == together else {"model.fields": together}
+def _read_through_model(parts: dict[str, Description]) -> Signal:
+    """Returns the fields of the model that only the step or the optimizer names, such as `model.args.mu`."""
+    read = {name for reader in ("loss", "optimizer") if reader in parts for name in parts[reader].names}
+    fields = [(name, value) for name, value in parts["model"].unread if name.rpartition(".")[2] in read]
+    return describe(fields).values if fields else NOTHING
+
+
+def with_seed(task: Task, seed: int) -> Task:
+    """Returns a copy of a task whose model comes from a function, with a new model. It is only for probes."""
+    assert task.origin is not None
+    other = copy.copy(task)
+    other.model = seeded_model.make(task.origin[0], seed)
+    return other
+
+
+def weights(task: Task) -> Signal:
+    with lock_of(task.model):
+        return of_arrays([*task.model.parameters(), *task.model.buffers()], _WEIGHT_TOLERANCE)
 
 
 def behavior(task: Task) -> dict[str, Signal]:
@@ -112,14 +124,18 @@ def _hyperparameters(recipe: Recipe) -> Signal:
     """Makes the optimizers for fixed parameters, and returns the values in their groups that aren't defaults."""
     ones = {name: one.new_ones(()).expand(one.shape) for name, one in recipe.model.named_parameters()}
     with lock_of(recipe.model), torch_state.seeded(0):
-        groups = [(type(one), dict(group)) for one in recipe.make(ones, 0.01)[1] for group in one.param_groups]
-    if not recipe.takes_rate:
-        groups[0][1].pop("lr", None)  # the scenario has it
-    found: list[Any] = []
+        model, optimizers = recipe.make(ones, 0.01)
+    names = {id(one): name for name, one in model.named_parameters()}
+    groups = [(type(one), dict(group)) for one in optimizers for group in one.param_groups]
+    peak = 1 if recipe.takes_rate else max(float(group.get("lr") or 0) for _, group in groups)  # the scenario has it
+    found = []
     for kind, group in groups:
+        members = sorted(names[id(one)] for one in group["params"])
+        rate = f"{float(group.pop('lr', 0) or 0) / (peak or 1):.5g}"
         values = [(key, one) for key, one in sorted(group.items()) if key not in _IGNORED_OPTIONS and is_simple(one)]
-        found += [kind.__name__, len(group["params"]), *(one for one in values if is_setting(kind, *one))]
-    return describe(found).values
+        settings = [one for one in values if all(is_setting(base, *one) for base in kind.__mro__)]
+        found.append((members, kind.__name__, rate, settings))
+    return describe(sorted(found, key=lambda one: one[:3])).values
 
 
 def on_demand(task: Task) -> dict[str, PerNode]:

@@ -290,9 +290,6 @@ class Result:
         ax.set_ylabel(_axis_label(column))
         return ax
 
-    def __fspath__(self) -> str:
-        return os.fspath(self.path)
-
     def __repr__(self) -> str:
         return f"<consim.Result {self.path}: {self.status}, {self.simulated_seconds:.4g} simulated seconds>"
 

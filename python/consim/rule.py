@@ -12,7 +12,7 @@ import inspect
 from collections.abc import Callable, Mapping, Sequence
 from typing import Union
 
-from consim import _engine, source
+from consim import _engine
 from consim._engine import Message, Outbox, Step, Variable
 
 __all__ = ["Exchange", "Message", "Outbox", "Rule", "Step", "Variable"]
@@ -258,7 +258,7 @@ class Rule:
 def _is_helper(kind: type, name: str) -> bool:
     """Returns whether another method of the class refers to this name."""
     others = (one for base in kind.__mro__ if base is not Rule for key, one in vars(base).items() if key != name)
-    return any(name in source.uses_of(inspect.unwrap(one).__code__).names for one in filter(inspect.isfunction, others))
+    return any(name in inspect.unwrap(one).__code__.co_names for one in filter(inspect.isfunction, others))
 
 
 def _receives_all(rule: Rule) -> bool:

@@ -34,10 +34,9 @@ if TYPE_CHECKING:
 # File names for the TOML texts generated from arguments. Stored results have the second as their scenario's name.
 _ARGUMENTS, _DICT = "<arguments>", "run.toml"
 
-_PLANNING_SEED = 1  # the model of this seed stands for all of them in the identity of a sweep
 _ONE_INITIALIZATION = (
     "model: all seeds start from the same initial parameters, so their spread leaves out that source of variance; to "
-    "include it, pass a function that draws new parameters, such as model=lambda: Net()"
+    "include it, pass a function that draws new parameters without setting a seed, such as model=lambda: Net()"
 )
 
 
@@ -166,7 +165,7 @@ def sweep(
     if local_test is not None and "local_test" in repr(tune):
         warn(["tune: trials are compared on local_test, which validation samples don't replace; pass validation sets"])
     with _planning(work, source) as notes:
-        task, rule = runs.task_of(work.for_seed(_PLANNING_SEED)), runs.instance_of(rule)
+        task, rule = runs.task_of(work.for_seed(identity.REFERENCE_SEED)), runs.instance_of(rule)
         outputs = identity.of_sweep(identity.Identity(task, rule, version), folder, [scenario, axes, set], overwrite)
         how["rule"] = None if rule is None else rule_state.Instances(rule)
         planned = _engine.Sweep(**source, **how, folder=str(folder), task=task, labels=outputs.labels)
@@ -182,7 +181,8 @@ def sweep(
                 break
     results, initializations = _results([*planned.trials(), *stage.all], work)
     done = _outcome(planned, stage, results)
-    starts = [initializations[seed] for seed in {run["seed"] for run in stage.all} & initializations.keys()]
+    seeds = {run["seed"] for run in stage.all if run["uses_initialization"]}
+    starts = [initializations[seed] for seed in seeds & initializations.keys()]
     if len(starts) > 1 and all(one == starts[0] for one in starts):
         warn([_ONE_INITIALIZATION])
     warn(_final_notes(planned, done))
@@ -190,7 +190,9 @@ def sweep(
 
 
 def table(
-    results: str | os.PathLike[str] | Sequence[str | os.PathLike[str]], *values: str, over_seeds: bool = False
+    results: Result | str | os.PathLike[str] | Iterable[Result | str | os.PathLike[str]],
+    *values: str,
+    over_seeds: bool = False,
 ) -> pandas.DataFrame:
     """Compares results in a table. Warns about incomplete runs, skipped files and incompatible numerics versions.
 
@@ -217,9 +219,10 @@ def table(
     """
     import pandas
 
-    given = [results] if isinstance(results, (str, os.PathLike)) else list(results)
+    given = [results] if isinstance(results, (Result, str, os.PathLike)) else list(results)
+    files = [os.fspath(one.path if isinstance(one, Result) else one) for one in given]
     wanted = list(dict.fromkeys(values or ["test_accuracy"]))
-    found = _engine.compare([os.fspath(one) for one in given], wanted, over_seeds)
+    found = _engine.compare(files, wanted, over_seeds)
     paths = [pathlib.Path(path) for path in found["paths"]]
     names = [path.stem for path in paths]
     if len(set(names)) < len(names):

@@ -357,7 +357,10 @@ def _is_same(one: float, other: float) -> bool:
 
 def _check_parameters(model: Any) -> None:
     if not isinstance(model, nn.Module):
-        raise _engine.InputError(f"model: found {type(model).__name__}; expected a torch.nn.Module")
+        raise _engine.InputError(
+            f"model: found {type(model).__name__}; expected a torch.nn.Module or a function that returns one; "
+            "the key workload.model selects a built-in model"
+        )
     addresses: dict[int, str] = {}
     for name, tensor in [*model.named_parameters(), *model.named_buffers()]:
         if nn.parameter.is_lazy(tensor):

@@ -52,6 +52,12 @@ void require_model_workload(const SweepPoint& point) {
                                 point));
 }
 
+// Returns whether the run trains a model from that model's own initial parameters.
+bool uses_initialization(const Scenario& scenario) {
+  const auto* workload = std::get_if<scenarios::NetworkWorkload>(&scenario.workload);
+  return workload != nullptr && !workload->start_from && !scenario.run.timing_only;
+}
+
 std::set<std::string> varied_keys(const std::vector<SweepPoint>& points) {
   std::set<std::string> keys;
   for (const SweepPoint& point : points)
@@ -161,6 +167,7 @@ class Sweep {
       entry["name"] = one.is_pilot() ? one.output.stem().string() : batch.point_of(one).name;
       entry["scenario"] = scenarios::to_toml_as_spelled(one.scenario);
       entry["seed"] = one.scenario.seed;
+      entry["uses_initialization"] = uses_initialization(one.scenario);
       entry["output"] = one.output.string();
       entry["status"] = std::string(to_string(one.state.status));
       entry["is_pilot"] = one.is_pilot();

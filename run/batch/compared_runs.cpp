@@ -120,7 +120,7 @@ ResultFiles result_files(const std::vector<std::string>& given) {
     }
     if (inside.empty() && files.further_folders.size() > folders_before)
       base::refuse_file(one, "has no result file (*.h5), but its subfolders do",
-                        "name them, such as " + files.further_folders.back().string());
+                        "pass the subfolders, such as " + files.further_folders.back().string());
     if (inside.empty())
       throw base::InputError({.file = one,
                               .what = pilots.size() > pilots_before

@@ -87,13 +87,24 @@ CHANGES = [
         "loss = lambda o, t: F.cross_entropy(o, t) * (1 + model.training * model.args.mu)",
     ),
     (
+        "model.fields",
+        "model.args = [{'T': 2}, {'T': 2, 'mu': 5}][$ - 1]\n"
+        "model.register_forward_hook(lambda m, i, o: o / m.args['T'])\n"
+        "loss = lambda o, t: F.cross_entropy(o, t) * (1 + model.training * model.args.get('mu', 0))",
+    ),
+    (
+        "model.fields",
+        "class Net(nn.Linear): pass\nmodel = Net(4, 2); model._mu = $\n"
+        "loss = lambda o, t: F.cross_entropy(o, t) * (1 + model.training * model._mu)",
+    ),
+    (
         "optimizer",
         "import os; os.environ['M'] = '0.$'\n"
         "optimizer = lambda m: torch.optim.SGD(m.parameters(), 0.1, float(os.getenv('M')))",
     ),
-    ("factory", "width = $\nmodel = lambda: nn.Sequential(nn.Linear(4, 2), nn.Dropout(width / 4))"),
+    ("model", "p = $ / 4\nmodel = lambda: nn.Sequential(nn.Linear(4, 2), nn.Dropout(p))"),
     ("factory", "model = [nn.Linear(4, 2), lambda: nn.Linear(4, 2)][$ - 1]"),
-    ("factory.code", "def model():\n made = nn.Linear(4, 2)\n nn.init.normal_(made.weight, std=$)\n return made"),
+    ("factory", "def model():\n made = nn.Linear(4, 2)\n nn.init.normal_(made.weight, std=$)\n return made"),
     ("parameters", "model[0].bias.requires_grad_($ == 1)"),
     ("modes", "model.append(nn.Dropout().train($ == 1))"),
     (
@@ -134,6 +145,10 @@ IRRELEVANT = [
     "class T:\n def loss(self, o, t):\n  self.log.append(1)\n  return F.cross_entropy(o, t)\n"
     "trainer = T(); trainer.log = [0] * $; loss = trainer.loss",
     "model.train($ == 1)",
+    "import copy; base = nn.Linear(4, 2)\ndef model():\n m = copy.deepcopy(base); m.reset_parameters(); return m",
+    "import os; os.environ['ORDER'] = '$'\ndef optimizer(m):\n"
+    " groups = [{'params': m[i].parameters(), 'lr': 1 + i, 'momentum': i / 2} for i in (0, 1)]\n"
+    " return torch.optim.SGD(groups[:: 3 - 2 * int(os.getenv('ORDER'))], 1)",
     "optimizer = lambda m: torch.optim.SGD(m.parameters(), 0.1, weight_decay=m[0].weight.norm().item())",
     "model.args = argparse.Namespace(T=2, resume=$)\nmodel.register_forward_hook(lambda m, i, o: o / m.args.T)\n"
     "loss = lambda o, t: sum({'main': F.cross_entropy(o, t)}.values())",
@@ -358,7 +373,7 @@ class StoredResults(unittest.TestCase):
         text = "args = argparse.Namespace(T=2, jobs=4, late={'mu': %s})\n"
         text += "loss = lambda o, t: F.cross_entropy(o / args.T, t)"
         self.sweep(text % 1)
-        with self.reusing(), self.assertWarnsRegex(UserWarning, "the value of args.late.mu has changed"):
+        with self.reusing(), self.assertWarnsRegex(UserWarning, r"configuration has changed \(args.late.mu\)"):
             self.sweep(text % 2)
         with self.reusing(), warnings.catch_warnings():
             warnings.filterwarnings("error", "stored results")
@@ -373,7 +388,7 @@ class StoredResults(unittest.TestCase):
         self.addCleanup(sys.path.remove, str(package.parent))
         self.sweep("from my_method import Mine as rule")
         (package / "values.py").write_text("FACTOR = 2")
-        with self.reusing(), self.assertWarnsRegex(UserWarning, "installed package my_method has changed"):
+        with self.reusing(), self.assertWarnsRegex(UserWarning, r"installed code has changed \(my_method\)"):
             self.sweep("from my_method import Mine as rule")
 
     def test_a_worker_reports_that_it_runs_something_else(self):

@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import dataclasses
 import functools
 import io
 import itertools
@@ -12,6 +13,7 @@ import unittest
 import warnings
 from unittest import mock
 
+import numpy
 import torch
 from environment import current
 from torch import nn
@@ -91,8 +93,15 @@ class Seeds(unittest.TestCase):
 
     @current
     def test_a_process_pool_takes_lambdas(self):
+        @dataclasses.dataclass
+        class Config:
+            scale: float = 1.0
+            jobs: int = 1
+
+        config = Config()
+        task = {**TASK, "loss": lambda outputs, targets: config.scale * F.cross_entropy(outputs, targets)}
         with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as pool:
-            done, notes = self.sweep(model=lambda: random_features(), executor=pool, **TASK)
+            done, notes = self.sweep(model=lambda: random_features(), executor=pool, **task)
         self.check(done)
         self.assertEqual(notes, [])
 
@@ -101,6 +110,32 @@ class Seeds(unittest.TestCase):
             self.assertEqual(self.sweep(name, axes={"seed": [2]}, model=model, **TASK)[1], [])
             (note,) = self.sweep(name, model=model, **TASK)[1]
             self.assertIn("all seeds start from the same initial parameters", note)
+        notes = self.sweep("timing", model=random_features(), set={"run.timing_only": True}, **TASK)[1]
+        self.assertNotIn(note, notes)
+
+    def test_other_frozen_weights_are_another_model_for_every_seed(self):
+        def pretrained():
+            model = random_features()
+            model[0].bias.copy_(torch.load(file))
+            return model
+
+        file, results = self.folder / "bias.pt", []
+        for seed in (2, 3):
+            torch.save(torch.full([8], seed), file)
+            results += self.sweep(str(seed), axes={"seed": [seed]}, model=pretrained, **TASK)[0].results.values()
+        self.assertEqual(list(consim.table(results, over_seeds=True).runs), [1, 1])
+        with self.assertRaisesRegex(consim.InputError, "frozen weights"):
+            consim.run(SCENARIO, set={"seed": 2}, model=pretrained, output=results[0].path, resume=True, **TASK)
+
+    def test_a_function_with_its_own_generator_is_rejected(self):
+        def drawn():
+            model = random_features()
+            model[0].bias.fill_(generator.normal())
+            return model
+
+        generator = numpy.random.default_rng(0)
+        with self.assertRaisesRegex(consim.InputError, "different weights for the same seed"):
+            self.sweep(model=drawn, **TASK)
 
     def test_one_random_graph_for_several_seeds_is_reported(self):
         graph = {"family": "random_regular", "nodes": 6, "degree": 3}

@@ -51,7 +51,7 @@ class StoredResults(unittest.TestCase):
         self.assertEqual(table["train_loss@0.5s"].iloc[0], slow.evaluations.train_loss.iloc[0])
         self.assertEqual(len(notes), 1, notes)
         self.assertIn("in 1 of 2 runs, only the initial model", notes[0])
-        self.assertIn(notes[0], command("table", slow, fast, "--value", "train_loss@0.5s").stderr)
+        self.assertIn(notes[0], command("table", slow.path, fast.path, "--value", "train_loss@0.5s").stderr)
 
     def test_a_merged_export_has_keys_that_change_together(self):
         for nodes, steps in ((4, 2), (6, 3)):

@@ -22,7 +22,7 @@ def make(factory: Any, seed: int) -> nn.Module:
     except TypeError as error:
         found = f"the class {factory.__name__}" if isinstance(factory, type) else "a function"
         raise _engine.InputError(
-            f"model: found {found}, which is {error}; expected a torch.nn.Module, or a function without arguments "
+            f"model: found {found} ({error}); expected a torch.nn.Module, or a function without arguments "
             "that returns one, such as lambda: Net(10)"
         ) from None
     with torch_state.state.kept(), torch_state.seeded(seed), torch.inference_mode(False):
