@@ -39,7 +39,7 @@ std::string missing_classes(const char* key, std::int64_t used,
 std::string ordered_tests_note(const scenarios::RunConfig& run,
                                std::span<const std::int32_t> labels) {
   if (run.timing_only) return "";
-  const std::string note =
+  std::string note =
       missing_classes("run.test_samples_evaluated", run.test_samples_evaluated.value_or(0), labels);
   if (!note.empty() || run.evaluate_local_models == sim::LocalModels::kNever) return note;
   return missing_classes("run.local_samples", run.local_samples, labels);

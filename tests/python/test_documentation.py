@@ -80,6 +80,7 @@ class Documentation(unittest.TestCase):
 
         guide = run_examples(DOCS / "python.md", dict(tutorial))
         self.assertEqual((guide["built_in"].status, guide["own_loss"].status), ("complete", "complete"))
+        self.assertEqual(guide["seeds"].table("test_loss:first")["test_loss:first"].nunique(), 2)
 
         self.assertEqual(guide["annealed"].steps.learning_rate[0], 3e-3)
         self.assertEqual(guide["tunable"].steps.learning_rate.max(), 0.01)
