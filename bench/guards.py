@@ -19,7 +19,9 @@ from unittest import mock
 import torch.nn.functional as F
 
 import consim
-from consim import replica, replicas, snapshot, torch_state, worker
+from consim._gradients import worker
+from consim._state import replica, replicas, snapshot
+from consim._torch import torch_state
 
 CHECKS = [
     (replicas.Replicas, "check_leaves"),

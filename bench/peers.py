@@ -31,7 +31,8 @@ import torch.nn.functional as F
 from torch import Tensor
 
 import consim
-from consim import networks, torch_state
+from consim import networks
+from consim._torch import torch_state
 
 BATCH, CONTEXT, RATE, MOMENTUM = 32, 64, 0.01, 0.9
 SAMPLES = 2048

@@ -32,7 +32,7 @@ bool belongs_to(const std::string& name, const std::string& layer) {
 }
 
 // Whether a tensor may exist in only one of the two runs: batch norm's counter, and a custom
-// model's plain attributes and loss (python/consim/state_dicts.py).
+// model's plain attributes and loss (python/consim/_output/state_dicts.py).
 bool is_optional(const std::string& name) {
   return name.ends_with("num_batches_tracked") || name.starts_with("(loss)") ||
          name.find('@') != std::string::npos;

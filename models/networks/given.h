@@ -18,7 +18,7 @@ struct Model;
 
 struct GivenNetwork {
   std::string type = {};      ///< the model's class and version
-  std::string identity = {};  ///< written and compared by python/consim/identity.py
+  std::string identity = {};  ///< written and compared by python/consim/_resume/identity.py
   bool operator==(const GivenNetwork& other) const { return type == other.type; }
 
   static description::Part<GivenNetwork> part() {

@@ -12,11 +12,13 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional as F
 
-from consim import _engine, batches, networks, torch_state
-from consim.built_in_loss import Loss
-from consim.given_data import samples_of
-from consim.samples import NO_TARGET, Inputs, Place, Samples
-from consim.training import Task
+from consim import _engine, networks
+from consim._data import batches
+from consim._data.given_data import samples_of
+from consim._data.samples import NO_TARGET, Inputs, Place, Samples
+from consim._loss.built_in_loss import Loss
+from consim._task.training import Task
+from consim._torch import torch_state
 
 if TYPE_CHECKING:
     from numpy.typing import ArrayLike

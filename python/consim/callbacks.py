@@ -9,7 +9,8 @@ import pathlib
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Optional, Union
 
-from consim import _engine, metric_names
+from consim import _engine
+from consim._output import metric_names
 
 Row = Mapping[str, float]
 

@@ -15,8 +15,9 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional as F
 
-from consim import _engine, networks, runs, torch_state
-from consim.backend import choice
+from consim import _engine, networks, runs
+from consim._backend import choice
+from consim._torch import torch_state
 from consim.callbacks import Callback
 from consim.results import Result
 

@@ -64,7 +64,8 @@ def torch_version() -> str:
 
 def make_task(data: _engine.Data, model: Mapping[str, Any], *, device: str, **settings: Any) -> Any:
     import_torch()
-    from consim import built_in, torch_state
+    from consim import built_in
+    from consim._torch import torch_state
 
     chosen = torch_state.device_named(device)
     _until_exit.enter_context(torch_state.state.kept())

@@ -17,9 +17,10 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import h5py
 import numpy
 
-from consim import _engine, display, metric_names, state_dicts
-from consim._result_file import opened as _open
-from consim._result_file import source as _source
+from consim import _engine
+from consim._output import display, metric_names, state_dicts
+from consim._output._result_file import opened as _open
+from consim._output._result_file import source as _source
 
 if TYPE_CHECKING:
     import pandas

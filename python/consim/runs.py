@@ -14,8 +14,12 @@ import warnings
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Union
 
-from consim import _engine, _notes, identity, region_tables, rule_state, topologies, torch_state
-from consim import progress as progress_bar
+from consim import _engine, topologies
+from consim._data import region_tables
+from consim._output import _notes
+from consim._output import progress as progress_bar
+from consim._resume import identity, rule_state
+from consim._torch import torch_state
 from consim.callbacks import Callback, Dispatcher, check_callbacks
 from consim.launcher import LaunchError
 from consim.results import Result
@@ -25,8 +29,8 @@ if TYPE_CHECKING:
     from torch import Tensor, nn
     from torch.optim import Optimizer
 
+    from consim._task.training import Task
     from consim.built_in import Data
-    from consim.training import Task
 
 Scenario = Union[str, os.PathLike[str], Mapping[str, Any]]
 NodeData = Union[Sequence["Data"], Callable[[int], "Data"]]
@@ -330,7 +334,7 @@ def execute(
             if task is None:
                 summary = engine(**arguments)
             else:
-                from consim import restarts
+                from consim._resume import restarts
 
                 summary = restarts.run(task, engine, arguments)
             hooks.status = summary.get("status", "")
@@ -369,7 +373,7 @@ def task_of(work: Work) -> Task | None:
         if given := [name for name in _OF_MODEL if getattr(work, name) is not None]:
             raise _engine.InputError(f"model: missing; {given[0]} requires a custom model")
         return None
-    from consim import given_task  # imports PyTorch, which other runs don't need
+    from consim._task import given_task  # imports PyTorch, which other runs don't need
 
     return given_task.make(work, torch_state.device_named(str(work.device)), _in_processes(work))
 

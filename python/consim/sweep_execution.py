@@ -16,8 +16,8 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from consim import _engine, runs
+from consim._output.progress import Bar
 from consim.callbacks import STOPPED_BY
-from consim.progress import Bar
 from consim.results import Result
 
 POLLING_INTERVAL = 0.05  # seconds

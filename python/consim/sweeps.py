@@ -16,7 +16,11 @@ import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from consim import _engine, evidence, identity, metric_names, rule_state, runs, torch_state
+from consim import _engine, runs
+from consim._fingerprint import evidence
+from consim._output import metric_names
+from consim._resume import identity, rule_state
+from consim._torch import torch_state
 from consim.results import Result
 from consim.sweep_execution import Execution
 

@@ -127,7 +127,7 @@ def _of_graph(nodes: int, edges: list[tuple[int, int, float | None]], directed: 
 
 def _of_frame(frame: Any) -> Any:
     """Returns the values of a DataFrame. Columns that are named like its rows are put in their order."""
-    from consim import data_frames
+    from consim._data import data_frames
 
     if gaps := data_frames.gaps_in(frame):
         raise _engine.InputError(f"topology: the weights {gaps}")

@@ -1,4 +1,5 @@
-// Converts the operator calls that python/consim/operators.py has traced into FLOPs and bytes.
+// Converts the operator calls that python/consim/_cost/operators.py has traced into FLOPs and
+// bytes.
 #pragma once
 
 #include <nanobind/nanobind.h>

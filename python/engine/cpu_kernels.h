@@ -1,4 +1,4 @@
-// The kernels of models/kernels, for python/consim/kernels.py.
+// The kernels of models/kernels, for python/consim/_gradients/kernels.py.
 #pragma once
 
 #include <nanobind/nanobind.h>

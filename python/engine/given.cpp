@@ -29,7 +29,9 @@ using scenarios::Scenario;
 
 constexpr const char* kDictFile = "scenario";  // the file name of a dict scenario in messages
 
-void warn(const std::string& text) { nb::module_::import_("consim._notes").attr("warn")(text); }
+void warn(const std::string& text) {
+  nb::module_::import_("consim._output._notes").attr("warn")(text);
+}
 
 // Returns the keys as the caller wrote them, without defaults.
 description::Value document_of(const RunRequest& request,

@@ -17,7 +17,7 @@ namespace {
 
 using sim::RowId;
 
-// Returns the name and the arguments of a formula of python/consim/backend/updates.py.
+// Returns the name and the arguments of a formula of python/consim/_backend/updates.py.
 nb::object formula_of(const sim::Sgd& sgd) {
   return nb::make_tuple("sgd", sgd.weight_decay, sgd.momentum, sgd.dampening, sgd.nesterov);
 }

@@ -1,4 +1,4 @@
-// A backend whose operations run in PyTorch. The Python side is python/consim/backend/.
+// A backend whose operations run in PyTorch. The Python side is python/consim/_backend/.
 //
 //   const auto backend = make_python_backend(learner, training, store, options);
 //

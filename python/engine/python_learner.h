@@ -1,4 +1,5 @@
-// A learner whose gradients are computed in Python. The Python side is python/consim/training.py.
+// A learner whose gradients are computed in Python. The Python side is
+// python/consim/_task/training.py.
 //
 // `Task` is a Python object that defines the model, the loss and the data. Its start() applies the
 // scenario's keys and returns a `Training`, whose make_worker() creates a worker for the calling

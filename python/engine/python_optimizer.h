@@ -1,4 +1,4 @@
-// A torch.optim optimizer for the engine. The Python side is python/consim/optimizers.py.
+// A torch.optim optimizer for the engine. The Python side is python/consim/_updates/optimizers.py.
 //
 //   put_optimizer(task.attr("optimizer"), scenario, false);  // optimizer.kind = "given"
 //   const PythonOptimizer optimizer(training.attr("optimizer"), layout, scenario.seed);

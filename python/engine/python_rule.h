@@ -1,6 +1,6 @@
 // Adapts a Python subclass of consim.Rule (python/consim/rule.py) to the engine's Rule interface.
 //
-//   auto rule = std::make_shared<PythonRule>(instances);    // python/consim/rule_state.py
+//   auto rule = std::make_shared<PythonRule>(instances);    // python/consim/_resume/rule_state.py
 //   scenario.algorithm.rule = sim::GivenRule::Config{rule->name(), rule};
 #pragma once
 

@@ -67,7 +67,7 @@ void combine(Outbox& outbox, Variable out, const nb::args& terms, const nb::kwar
   outbox.combine(out.id, all, slice_of(nb::cast<std::optional<std::pair<int, int>>>(fragment)));
 }
 
-// The Python side is python/consim/tensor_calls.py.
+// The Python side is python/consim/_updates/tensor_calls.py.
 class PythonFunction final : public sim::TensorFunction {
  public:
   explicit PythonFunction(nb::object call) : call_(std::move(call)) {}
@@ -120,7 +120,7 @@ void queue_call(Outbox& outbox, const nb::object& function, const nb::object& re
   if (call.writes.empty()) throw nb::value_error("writes is empty, so the call has no effect");
   RunningHook& hook = running_hook();
   hook.use.reads_rate = true;  // the function may, but later
-  const nb::object make = nb::module_::import_("consim.tensor_calls").attr("Call");
+  const nb::object make = nb::module_::import_("consim._updates.tensor_calls").attr("Call");
   call.function = std::make_shared<PythonFunction>(
       make(function, RuleStep(hook.step), next_seed(hook), by_name));
   outbox.call(std::move(call), terms);

@@ -37,7 +37,7 @@ nb::dict Watcher::to_dict(const results::EvaluationRow& row,
                           const results::MetricRow& metrics) const {
   nb::dict values = columns_of(row);
   if (!metrics.test.empty())
-    values.update(nb::module_::import_("consim.metric_names")
+    values.update(nb::module_::import_("consim._output.metric_names")
                       .attr("columns")(metric_names_, columns_of(metrics)));
   return values;
 }

@@ -1,4 +1,5 @@
-// The names under which the user's metrics are shown. python/consim/metric_names.py has the same.
+// The names under which the user's metrics are shown. python/consim/_output/metric_names.py has the
+// same.
 //
 //   column of /metrics     metrics={"f1": …}       consim.log(**{"val/loss": …})
 //   test                   test_f1                 val/loss

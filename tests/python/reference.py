@@ -16,7 +16,7 @@ import torch
 from torch import nn
 
 import consim
-from consim import worker
+from consim._gradients import worker
 
 OPTIMIZERS = {
     "sgd": ({"learning_rate": 0.05}, lambda parameters: torch.optim.SGD(parameters, 0.05)),

@@ -24,7 +24,7 @@ from torch.nn import functional as F
 
 import consim
 from consim import networks, program
-from consim.backend import choice, device, rows
+from consim._backend import choice, device, rows
 
 if IS_CURRENT:
     from simulated_device import NAME as DEVICE
@@ -323,7 +323,7 @@ class Benchmark(unittest.TestCase):
         self.assertRegex(text, r"ResNet-20 +[\d,]+ +[\d,]+ +\d+\.\d\d")
 
     def test_it_finds_a_device_that_computes_wrongly(self):
-        with mock.patch("consim.backend.updates.decayed", lambda gradient, *_: 1.01 * gradient):
+        with mock.patch("consim._backend.updates.decayed", lambda gradient, *_: 1.01 * gradient):
             code, text = self.command()
         self.assertEqual(code, 1)
         self.assertRegex(text, "D-SGD .* FAILED")

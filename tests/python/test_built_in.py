@@ -15,7 +15,7 @@ from torch import nn
 from torch.utils.data import DataLoader, Subset
 
 import consim
-from consim import torch_state
+from consim._torch import torch_state
 
 PICTURES = {
     "dataset": "synthetic_images",

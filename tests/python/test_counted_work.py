@@ -20,7 +20,7 @@ from torch.utils.checkpoint import checkpoint
 
 import consim
 from consim import _engine
-from consim.operators import Counter
+from consim._cost.operators import Counter
 
 Work = collections.namedtuple("Work", "flops bytes kernels products calls notes")
 torch.set_num_threads(1)

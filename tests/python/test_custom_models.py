@@ -20,7 +20,8 @@ from torch import nn
 from torch.nn import functional as F
 
 import consim
-from consim import snapshot, worker
+from consim._gradients import worker
+from consim._state import snapshot
 
 TOLERANCE = 2e-5  # as in test_reference.py
 

@@ -11,8 +11,8 @@ import tomllib
 import unittest
 
 import consim
-from consim import description
 from consim import rule as rule_module
+from consim._fingerprint import description
 
 SCENARIO = {
     "topology": {"family": "ring", "nodes": 4},

@@ -20,7 +20,10 @@ import torch
 from environment import current
 
 import consim
-from consim import description, evidence, identity, runs, source, torch_state
+from consim import runs
+from consim._fingerprint import description, evidence, source
+from consim._resume import identity
+from consim._torch import torch_state
 
 SCENARIO = {"topology": {"family": "ring", "nodes": 2}, "workload": {"batch_size": 10}, "run": {"epochs": 1}}
 

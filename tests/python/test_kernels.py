@@ -13,7 +13,8 @@ from torch.nn import functional as F
 from torch.utils.checkpoint import checkpoint
 
 import consim
-from consim import _engine, kernels, networks, plain_mlp
+from consim import _engine, networks
+from consim._gradients import kernels, plain_mlp
 
 HAS_AVX2 = _engine.MlpKernel.find([1, 1], 0.0) is not None
 SCENARIO = {"topology": {"family": "ring", "nodes": 3}, "workload": {"batch_size": 8}, "run": {"steps": 4}}

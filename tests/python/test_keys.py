@@ -526,7 +526,7 @@ class Arguments(unittest.TestCase):
 
     def test_progress_selects_the_bar(self):
         for progress in (True, False):
-            with mock.patch("consim.progress.Bar", wraps=consim.progress.Bar) as bar:
+            with mock.patch("consim._output.progress.Bar", wraps=consim._output.progress.Bar) as bar:
                 Outcome(QUADRATIC, progress=progress)
             bar.assert_called_once_with(progress)
 

@@ -14,8 +14,9 @@ import torch.nn.functional as F
 from torch import nn
 
 import consim
-from consim import frozen, worker
-from consim.frozen import FrozenWeights
+from consim._gradients import worker
+from consim._state import frozen
+from consim._state.frozen import FrozenWeights
 
 SCENARIO = {"topology": {"family": "ring", "nodes": 4}, "workload": {"batch_size": 8}, "run": {"steps": 4}}
 

@@ -20,7 +20,7 @@ from environment import launches
 from matplotlib.figure import Figure
 
 import consim
-from consim import metric_names
+from consim._output import metric_names
 from consim.launcher.table import Table
 
 NAMES = ["val/loss", "acc", "acc@1", "mAP@[.5:.95]", "norm/transformer.h.0.attn.c_attn.weight.grad", "mean"]

@@ -15,7 +15,7 @@ from torch.nn import functional as F
 from torch.utils import data
 
 import consim
-from consim import node_data
+from consim._data import node_data
 
 SIZES = [3, 20, 9, 32]  # the first is smaller than a batch
 torch.manual_seed(0)

@@ -17,7 +17,7 @@ from torch import nn
 from torch.nn import functional as F
 
 import consim
-from consim import optimizer_state
+from consim._updates import optimizer_state
 
 NODES, STEPS, PERIOD = 4, 6, 3
 torch.manual_seed(0)

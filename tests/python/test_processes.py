@@ -14,7 +14,7 @@ from torch import nn
 from torch.nn import functional as F
 
 import consim
-from consim import processes
+from consim._gradients import processes
 
 SCENARIO = {
     "topology": {"family": "ring", "nodes": 4},

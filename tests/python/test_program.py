@@ -39,7 +39,7 @@ class Program(unittest.TestCase):
         self.assertIn("device: found xpu:7, where PyTorch can't compute", done.stderr)
 
     def test_a_fallback_of_the_chosen_backend_is_reported_once(self):
-        from consim.backend import choice
+        from consim._backend import choice
 
         (self.folder / "sweep.toml").write_text('base = "quickstart"\n[axes]\nseed = [1, 2]\n')
         options = [*QUICK, "--set", "workload.model=mlp", "--set", "workload.micro_batch_size=8"]

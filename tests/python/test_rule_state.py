@@ -7,7 +7,7 @@ import unittest
 import warnings
 
 import consim
-from consim import rule_state
+from consim._resume import rule_state
 
 SCENARIO = {
     "topology": {"family": "ring", "nodes": 4},

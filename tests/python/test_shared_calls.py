@@ -8,8 +8,8 @@ import reference
 import torch
 from torch import nn
 
-from consim.backend import choice
-from consim.backend.vectorized import Vectorized
+from consim._backend import choice
+from consim._backend.vectorized import Vectorized
 
 SETUP = reference.Setup(nodes=16, optimizer="momentum")
 

@@ -17,7 +17,7 @@ from torch.nn import functional as F
 from torch.utils import data
 
 import consim
-from consim import given_data
+from consim._data import given_data
 
 TOLERANCE = {"rtol": 2e-5, "atol": 2e-5}  # as in test_reference.py
 SETUP = reference.Setup(optimizer="adamw")

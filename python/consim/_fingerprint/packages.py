@@ -11,8 +11,8 @@ import sys
 import zlib
 from collections.abc import Iterable
 
-from consim.evidence import Signal
-from consim.source import short_hash
+from consim._fingerprint.evidence import Signal
+from consim._fingerprint.source import short_hash
 
 PREFIX = "package."
 

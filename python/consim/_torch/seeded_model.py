@@ -8,7 +8,8 @@ from typing import Any
 import torch
 from torch import nn
 
-from consim import _engine, torch_state
+from consim import _engine
+from consim._torch import torch_state
 
 
 def is_factory(model: Any) -> bool:

@@ -10,7 +10,7 @@ from typing import Any
 import torch
 from torch import Tensor
 
-from consim import operators
+from consim._cost import operators
 from consim.launcher import torch_internals
 
 CACHED_CALLS = 1 << 16

@@ -15,7 +15,8 @@ import torch
 from torch import Tensor, nn
 from torch.optim.optimizer import register_optimizer_step_post_hook, register_optimizer_step_pre_hook  # type: ignore[attr-defined]
 
-from consim import _engine, metric_names
+from consim import _engine
+from consim._output import metric_names
 from consim.launcher import sketch, torch_internals
 from consim.launcher.rank import Rank
 from consim.launcher.table import StepReport

@@ -13,7 +13,8 @@ from typing import Any, NamedTuple
 
 import torch
 
-from consim import _engine, metric_names
+from consim import _engine
+from consim._output import metric_names
 from consim.launcher import sketch
 from consim.launcher.wire import Block, Failure
 

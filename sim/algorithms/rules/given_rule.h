@@ -20,7 +20,7 @@ struct GivenRule {
   struct Config {
     std::string name = {};
     std::shared_ptr<const AnyRule> code = {};  ///< null if the caller has passed none
-    std::string identity = {};                 ///< python/consim/identity.py writes and compares it
+    std::string identity = {};  ///< python/consim/_resume/identity.py writes and compares it
 
     bool operator==(const Config& other) const { return name == other.name; }
     static description::Part<Config> part();

@@ -1,0 +1,62 @@
+"""Computes for many nodes at once, with PyTorch on any device. It implements sim/learning/backend.h.
+
+    choice       whether a run uses this backend, and how many nodes share a call
+    device       the device's memory, and transfers that don't wait for it
+    rows         the nodes' variables as tensors, with those that don't fit on the host
+    gradients    the gradients of a batch of nodes; vectorized.py computes them in one call
+    updates      optimizer steps
+    mixing       weighted sums, averages and the functions of custom rules
+    measures     consensus distances and norms
+
+A checkpoint can split a batch of jobs, so no result may depend on the other jobs of its batch. Element-wise code
+therefore uses only operators that round once, and a node always has the same position in a call of the same size.
+"""
+
+from __future__ import annotations
+
+import operator
+from typing import Any
+
+from consim import _engine
+from consim._backend.device import OutOfMemory, Results
+from consim._backend.gradients import Gradients
+from consim._backend.measures import Measures
+from consim._backend.mixing import Mixing
+from consim._backend.rows import DeviceRows, Host, HostRows
+from consim._backend.updates import Updates
+from consim._backend.vectorized import Vectorized
+from consim._gradients.worker import Worker
+
+
+class Backend:
+    """The parts that python/engine/python_backend.cpp calls."""
+
+    def __init__(
+        self, worker: Worker, host: Host, holds_rows: bool, vectorized: Vectorized | None, reserved: int
+    ) -> None:
+        """`reserved` is the number of bytes that custom optimizers will allocate on the device."""
+        self.holds_rows, self.nodes_per_call = holds_rows, vectorized.nodes if vectorized else 1
+        self._modes = worker.precision.step
+        self.rows = DeviceRows(host, worker.replica, reserved) if holds_rows else HostRows(host, worker.replica)
+        self.results = Results()
+        self.gradients = Gradients(self.rows, self.results, worker, vectorized)
+        if isinstance(self.rows, DeviceRows):
+            self.updates, self.mixing = Updates(self.rows), Mixing(self.rows, worker.replica.findings.note)
+            self.measures = Measures(self.rows, self.results)
+
+    def run(self, discarded: list[int], operation: str, *arguments: Any) -> Any:
+        """Drops the copies of the `discarded` rows, and calls an operation such as "mixing.sum"."""
+        self.rows.discard(discarded)
+        try:
+            with self._modes():
+                return operator.attrgetter(operation)(self)(*arguments)
+        except OutOfMemory as error:
+            raise _engine.InputError(
+                "device: out of memory; run fewer jobs on it, or try kernels=False, workload.micro_batch_size or "
+                'backend="host" (docs/gpu.md)'
+            ) from error
+
+    def close(self) -> None:
+        """Frees the device's memory and the references to the engine's, even if a traceback keeps this object."""
+        for part in (self.rows, self.results, self):
+            vars(part).clear()

@@ -1,0 +1,134 @@
+"""Computes the gradients of several nodes in one call of the model, with `torch.vmap`.
+
+vmap rejects random numbers and branches on tensor values. If the model's only state is in buffers and all batches have
+the same shape, every step therefore runs the same operators, and one trial step (choice.py) can check them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
+
+import numpy
+import torch
+from torch import Tensor
+
+from consim._backend.device import upload
+from consim._backend.vmap_rules import AsOneNode, Unsupported, without_fallback_warning
+from consim._gradients.worker import Worker
+from consim._state.snapshot import Containers
+from consim._torch.nested import each, tensors_in
+
+_COUNTER = "num_batches_tracked"
+
+
+class Step(NamedTuple):
+    """The results of a call, with one row per node."""
+
+    losses: Tensor
+    gradients: Tensor
+    states: Tensor | None
+    idle: list[int]  # the parameters without a gradient
+
+
+class Vectorized:
+    """Calls a worker's model for `nodes` nodes, whose batches have the form of `example`."""
+
+    def __init__(self, worker: Worker, example: Any, nodes: int) -> None:
+        self._worker, self._example, self.nodes = worker, example, nodes
+        self._form = _form(example)
+        replica = worker.replica
+        buffers, self._parameters = dict(replica.model.named_buffers()), list(replica.trained.values())
+        kept = [name for name, _ in replica.state.blocks]
+        for name in [*kept, *sorted(replica.findings.scratch)]:
+            if name not in buffers or not (
+                name.endswith(_COUNTER) or (name in kept and buffers[name].dtype == torch.float32)
+            ):
+                raise Unsupported(f"a step changes {name}")
+        self._buffers = [buffers[name] for name in kept]
+        unkept = [buffers[name] for name in replica.findings.scratch if name not in kept]
+        self._counters = [one.clone() for one in unkept]
+        self._originals = [*self._parameters, *self._buffers, *unkept]
+        slots: dict[int, list[tuple[Any, str]]] = {}
+        for module in replica.inside.modules.values():
+            for registry in (module._parameters, module._buffers):
+                for key, tensor in registry.items():
+                    slots.setdefault(id(tensor), []).append((registry, key))
+        self._slots = [slots[id(one)] for one in self._originals]
+        self._containers = Containers(replica.inside.containers)
+
+    def tensors_of(self, batch: Any) -> list[Tensor]:
+        """Returns the tensors of a batch, or none if its form isn't the example's."""
+        return list(tensors_in(batch)) if _form(batch) == self._form else []
+
+    def __call__(self, x: Tensor, states: numpy.ndarray, batches: Sequence[list[Tensor]]) -> Step:
+        """Each argument has one entry per node."""
+        sizes = [one.numel() for one in self._parameters]
+        parts: Any = torch.split_with_sizes_copy(x, sizes, 1)  # type: ignore[func-returns-value]
+        versions = [part._version for part in parts]
+        leaves = [
+            _shaped(part, (self.nodes, *one.shape)).requires_grad_() for part, one in zip(parts, self._parameters)
+        ]
+        data = [upload(torch.stack(same), x.device) for same in zip(*batches)]
+        with without_fallback_warning():
+            losses, buffers = torch.vmap(self._forward)(leaves, self._uploaded(states, x.device), data)  # type: ignore[attr-defined]
+        if [part._version for part in parts] != versions:
+            raise Unsupported("the forward pass changes parameters")
+        found = torch.autograd.grad(losses.sum(), leaves, allow_unused=True)
+        gradients = [torch.zeros_like(part) if one is None else one for one, part in zip(found, parts)]
+        idle = [index for index, one in enumerate(found) if one is None]
+        return Step(losses.detach(), self._joined(gradients), self._joined(buffers) if states.size else None, idle)
+
+    def _joined(self, tensors: Sequence[Tensor]) -> Tensor:
+        return torch.cat([_shaped(one, (self.nodes, one.numel() // self.nodes)) for one in tensors], 1).detach()
+
+    def _uploaded(self, states: numpy.ndarray, device: torch.device) -> list[Tensor]:
+        """Returns contiguous buffers with their own version counters, so that batch norm can update them in place."""
+        if not self._buffers:
+            return []
+        sizes = [one.numel() for one in self._buffers]
+        flat = numpy.concatenate(numpy.split(states, numpy.cumsum(sizes), 1), axis=None)
+        parts = upload(torch.from_numpy(flat), device).unsafe_split_with_sizes([self.nodes * size for size in sizes])
+        return [_shaped(part, (self.nodes, *one.shape)) for part, one in zip(parts, self._buffers)]
+
+    def _forward(
+        self, parameters: list[Tensor], buffers: list[Tensor], data: list[Tensor]
+    ) -> tuple[Tensor, list[Tensor]]:
+        objective, tensors = self._worker.objective, iter(data)
+        inputs, targets = objective.pair(each(self._example, lambda _: next(tensors)))
+        for parameter, original in zip(parameters, self._parameters):
+            vars(parameter).update(vars(original), _is_param=True)  # for isinstance(…, nn.Parameter)
+        try:
+            self._install([*parameters, *buffers, *self._counters])
+            with AsOneNode() as mode, self._worker.precision.forward():
+                loss = objective.loss(objective.outputs(inputs), targets)
+            if mode.error is not None:
+                raise mode.error
+            final = [slots[0][0][slots[0][1]] for slots in self._slots[len(parameters) :][: len(buffers)]]
+            self._install(self._originals)
+            for change in self._containers.changes():
+                raise Unsupported(f"a step changes {change.name}")
+        except BaseException:
+            self._containers.restore()
+            raise
+        return loss.reshape(()), final
+
+    def _install(self, tensors: list[Tensor]) -> None:
+        for slots, tensor in zip(self._slots, tensors):
+            for registry, key in slots:
+                registry[key] = tensor
+
+
+def _form(batch: Any) -> Any:
+    """Returns a value that is equal for batches that differ only in the contents of their dense tensors."""
+    if type(batch) is Tensor and batch.layout == torch.strided and not (batch.is_nested or batch.requires_grad):
+        return batch.shape, batch.dtype, batch.device
+    if isinstance(batch, (tuple, list)):
+        return [_form(part) for part in batch]
+    if isinstance(batch, Mapping):
+        return [(key, _form(part)) for key, part in batch.items()]
+    return None if batch is None else object()
+
+
+def _shaped(tensor: Tensor, shape: tuple[int, ...]) -> Tensor:
+    return tensor if tensor.shape == shape else tensor.reshape(shape)

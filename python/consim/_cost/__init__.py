@@ -1,0 +1,1 @@
+"""Counts the work of PyTorch operators, from which device profiles estimate times."""

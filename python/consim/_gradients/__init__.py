@@ -1,0 +1,1 @@
+"""Computes gradients and evaluations, in threads or processes."""

@@ -1,0 +1,79 @@
+"""Computes the gradients of a plain MLP classifier without autograd, by models/kernels/mlp_gradient.h.
+
+A model qualifies only if all its code is known: linear layers and ReLUs in `nn.Sequential`, or the built-in MLP,
+without hooks, and with the cross-entropy as its loss. It then has no state, so its steps need no checks.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Any
+
+import torch
+from torch import Tensor, nn
+from torch.nn import functional as F
+
+from consim import _engine, networks
+from consim._gradients.kernels import is_unchanged
+from consim._loss.built_in_loss import Loss
+from consim._state.replica import Replica, Rows
+
+
+class PlainMlp:
+    """Not thread-safe: each worker has its own."""
+
+    def __init__(self, kernel: _engine.MlpKernel, flattens: bool) -> None:
+        self.kernel, self._flattens = kernel, flattens
+
+    @staticmethod
+    def of(replica: Replica) -> PlainMlp | None:
+        layers, smoothing = list(_layers(replica.model)), _label_smoothing(replica.loss)
+        kinds = "".join(kind for kind, _ in layers)
+        if smoothing is None or replica.findings.needs_original or not re.fullmatch("F*(LR)*L", kinds):
+            return None
+        linears = [layer for kind, layer in layers if kind == "L"]
+        parameters = [one for layer in linears for one in (layer.weight, layer.bias)]
+        if list(map(id, parameters)) != list(map(id, replica.trained.values())):  # tied, frozen or absent
+            return None
+        widths = [linears[0].weight.shape[-1], *(layer.bias.numel() for layer in linears)]
+        if [layer.weight.shape for layer in linears] != list(zip(widths[1:], widths)):
+            return None
+        kernel = _engine.MlpKernel.find(widths, smoothing)
+        return None if kernel is None else PlainMlp(kernel, kinds[0] == "F")
+
+    def gradient(self, rows: Rows, x: Any, y: Any) -> float | None:
+        """Writes the gradient and returns the loss, or returns None if PyTorch has to handle this batch."""
+        if type(x) is not Tensor or type(y) is not Tensor or x.layout != torch.strided or x.requires_grad:
+            return None
+        if (x.dtype, y.dtype, y.shape) != (torch.float32, torch.int64, x.shape[:1]) or not (x.is_cpu and y.is_cpu):  # type: ignore[attr-defined]
+            return None
+        return self.kernel(x.numpy(), y.numpy(), rows.parameters, rows.out) if self._flattens or x.dim() == 2 else None
+
+
+def _layers(module: Any) -> Iterator[tuple[str, Any]]:
+    """Yields the layers in the order of execution, as F (flatten), L (linear), R (ReLU) or ? (anything else)."""
+    kind: Any = type(module)
+    if kind not in (nn.Sequential, networks.Mlp, nn.Flatten, nn.Linear, nn.ReLU) or not is_unchanged(module):
+        yield "?", module
+    elif kind is nn.Sequential:
+        for child in module:
+            yield from _layers(child)
+    elif kind is networks.Mlp:
+        yield "F", None
+        for child in module.hidden:
+            yield from (*_layers(child), ("R", None))
+        yield from _layers(module.fc)
+    elif kind is nn.Flatten:
+        yield "F" if (module.start_dim, module.end_dim) == (1, -1) else "?", module
+    else:
+        yield "L" if kind is nn.Linear else "R", module
+
+
+def _label_smoothing(loss: Any) -> float | None:
+    """Returns None unless the loss is an unweighted mean cross-entropy."""
+    if type(loss) is nn.CrossEntropyLoss and is_unchanged(loss):
+        return loss.label_smoothing if loss.weight is None and loss.ignore_index < 0 else None
+    if type(loss) is Loss:
+        return loss.label_smoothing
+    return 0.0 if loss is F.cross_entropy else None

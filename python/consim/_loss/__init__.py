@@ -1,0 +1,1 @@
+"""Computes losses and metrics."""

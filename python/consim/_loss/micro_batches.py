@@ -1,0 +1,128 @@
+"""Gradient accumulation: weights the losses of the micro-batches of a mini-batch.
+
+If the loss L_k of micro-batch k is a mean over d_k terms, the mini-batch's loss is Σ d_k L_k / Σ d_k. Usually d_k is
+the number of samples. If the loss consists of one cross_entropy or nll_loss, it is their own denominator, which leaves
+out `ignore_index` and sums class weights. Evaluations combine their batches in the same way (scoring.py)."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+import torch
+from torch import Tensor
+
+from consim._loss.criteria import Criterion, of_targets
+
+INEXACT = (
+    "workload.micro_batch_size: the weighted losses of the micro-batches don't add up to the loss of the whole batch, "
+    "so the key changes the gradient; this happens if the loss is a sum, compares samples, weights its terms, or "
+    "adds other terms to a cross-entropy with `ignore_index` or class weights"
+)
+
+
+class Terms(NamedTuple):
+    """The number of terms of a micro-batch's loss."""
+
+    samples: int
+    weight: float  # d_k
+    exact: float = math.nan  # the d_k that its cross-entropy alone would need
+    divisor: str = ""  # what divides a summed cross-entropy: "targets", "size", or "unknown" without targets
+
+
+def terms_of(loss: Tensor, criteria: Sequence[Criterion], targets: Any, samples: int) -> Terms:
+    """Returns d_k, given the criteria that were called for the loss."""
+    heads = criteria if len(criteria) == 1 else of_targets(criteria, loss, targets)
+    if not heads or not heads[0].has_labels:
+        return Terms(samples, samples)
+    head, counted = heads[0], int(heads[0].counted.sum())
+    terms = head.denominator(loss, samples, counted)
+    has_other_terms = _has_other_terms(loss, head)
+    if counted == 0 and math.isnan(float(loss.detach())):  # 0/0
+        return Terms(samples, 0, 0, "unknown" if has_other_terms else "")
+    if has_other_terms:
+        return Terms(samples, samples, terms if counted > 0 else 0)
+    if counted == 0:
+        return Terms(samples, 0, 0, "unknown")
+    if masked := _masked_terms(loss, head, samples):
+        return masked
+    if terms != counted:
+        return Terms(samples, terms, terms, "size")
+    return Terms(samples, terms, terms, "" if counted in (samples, head.targets.numel()) else "targets")
+
+
+def _masked_terms(loss: Tensor, head: Criterion, samples: int) -> Terms | None:
+    """Finds a mask on an unreduced cross-entropy, from the derivative of the loss."""
+    if head.result.dim() == 0 or not (loss.requires_grad and head.result.requires_grad):
+        return None
+    (weights,) = torch.autograd.grad(loss, head.result, retain_graph=True, allow_unused=True)
+    if weights is None:
+        return None
+    if weights.isnan().all():  # 0/0
+        return Terms(samples, 0, 0)
+    used = weights[head.counted & (weights != 0)].float()
+    if len(used) == 0:
+        return Terms(samples, 0, 0, "unknown")
+    for terms, divisor in ((len(used), "targets"), (weights.numel(), "size"), (samples, "size")):
+        if len(used) < head.counted.sum() and ((used * terms - 1).abs() < 1e-5).all():  # float32 rounding
+            return Terms(samples, terms, terms, divisor)
+    return None
+
+
+def _has_other_terms(loss: Tensor, head: Criterion) -> bool:
+    """Whether the gradient reaches a parameter on a path that bypasses the criterion."""
+    pending, seen = [loss.grad_fn], {loss.grad_fn, head.result.grad_fn, None}
+    for node in pending if loss.grad_fn not in (None, head.result.grad_fn) else ():
+        if hasattr(node, "variable"):
+            return True
+        following = {one for one, _ in node.next_functions} - seen  # type: ignore[union-attr]
+        seen |= following
+        pending += following
+    return False
+
+
+class Mean:
+    """The weighted mean of the losses of a mini-batch with `samples` samples.
+
+    Each backward pass needs its weight before Σ d_k is known. So the first micro-batch with any terms predicts the sum,
+    and `correction` is applied at the end. It is exactly 1 if all samples have the same number of terms."""
+
+    def __init__(self, samples: int) -> None:
+        self._samples = samples
+        self._parts: list[Terms] = []
+        self._predicted = self._sum = 0.0
+        self._last = math.nan
+
+    def add(self, loss: float, terms: Terms) -> float:
+        """Adds a micro-batch, and returns the weight for its backward pass."""
+        self._last = loss
+        self._parts.append(terms)
+        if terms.weight == 0:
+            return 0.0
+        self._predicted = self._predicted or terms.weight * self._samples / terms.samples
+        self._sum += terms.weight * loss
+        return terms.weight / self._predicted
+
+    @property
+    def _terms(self) -> float:
+        """Σ d_k. A sum without targets counts if the other micro-batches divide theirs by the size."""
+        per_sample = next((one.weight / one.samples for one in self._parts if one.divisor == "size"), 0)
+        return sum(per_sample * one.samples if one.divisor == "unknown" else one.weight for one in self._parts)
+
+    @property
+    def is_exact(self) -> bool:
+        """False if the weights are known not to fit the cross-entropy, or had to be guessed."""
+        if {one.divisor for one in self._parts} == {"", "unknown"}:
+            return False
+        ratios = [one.exact / one.weight for one in self._parts if one.weight > 0]
+        return all(map(math.isnan, ratios)) or all(math.isclose(one, ratios[0], rel_tol=1e-6) for one in ratios)
+
+    @property
+    def loss(self) -> float:
+        return self._sum / self._terms if self._terms else self._last
+
+    @property
+    def correction(self) -> float:
+        """The factor that turns the accumulated gradient into that of `loss`."""
+        return self._predicted / self._terms if self._terms else 1.0

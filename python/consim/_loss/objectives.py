@@ -1,0 +1,149 @@
+"""The two ways to compute the loss of a batch: `loss(model(inputs), targets)`, or `step(model, batch)`."""
+
+from __future__ import annotations
+
+import contextlib
+import inspect
+import types
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from torch import Tensor, nn
+
+from consim import _engine
+from consim._data import collation
+from consim._state import reach
+from consim._torch.nested import as_containers, tensors_in
+
+
+class Objective:
+    """Computes the loss of a pair (inputs, targets) with `loss=`."""
+
+    argument = "loss"
+
+    def __init__(self, model: nn.Module, function: Any) -> None:
+        self._model, self._function = model, function
+
+    def pair(self, batch: Any) -> tuple[Any, Any]:
+        """Returns the argument of `outputs`, and the targets."""
+        inputs, targets = batch
+        return inputs, targets
+
+    def outputs(self, inputs: Any) -> Any:
+        return self._model(inputs)
+
+    def loss(self, outputs: Any, targets: Any) -> Any:
+        return self._function(outputs, targets)
+
+    def prediction(self, outputs: Any, targets: Any) -> tuple[Any, Any]:
+        """Returns the arguments of a custom metric."""
+        return outputs, targets
+
+    @contextlib.contextmanager
+    def evaluating(self) -> Iterator[None]:
+        """Switches to evaluation mode. The replica undoes that."""
+        with contextlib.suppress(NotImplementedError):  # torch.export fixes the mode
+            self._model.eval()
+        yield
+
+    def checked(self, loss: Any) -> Tensor:
+        if isinstance(loss, Tensor) and loss.numel() == 1:
+            return loss
+        raise _engine.InputError(f"loss: it returned {_kind(loss)}; expected the batch's mean loss as a scalar tensor")
+
+
+class StepObjective(Objective):
+    """Computes the loss of any batch with `step=`. It acts like a model whose outputs include the loss.
+
+    Any tensor of the batch may be a target. The criteria that the step calls show which ones are (criteria.py)."""
+
+    argument = "step"
+
+    def pair(self, batch: Any) -> tuple[Any, Any]:
+        return batch, as_containers(batch)  # the step may pop its labels
+
+    def outputs(self, inputs: Any) -> dict[str, Any]:
+        found = self._function(self._model, inputs)
+        loss = _part(found, "loss", found)
+        if not isinstance(loss, Tensor) or loss.numel() != 1:
+            subject = _kind(loss) if loss is found else f"a loss of {_kind(loss)}"
+            raise _engine.InputError(
+                f"step: it returned {subject}; expected the batch's mean loss as a scalar tensor, or a dict that "
+                'has it under "loss"'
+            )
+        return {"loss": loss.reshape(()), **{name: _part(found, name, None) for name in ("logits", "targets")}}
+
+    def loss(self, outputs: Any, targets: Any) -> Any:
+        return outputs["loss"]
+
+    def prediction(self, outputs: Any, targets: Any) -> tuple[Any, Any]:
+        targets = collation.targets_of(targets) if outputs["targets"] is None else outputs["targets"]
+        if outputs["logits"] is None or targets is None:
+            raise _engine.InputError(
+                'metrics: step must return a dict with "loss" and "logits", and with "targets" unless the batch is a '
+                'pair or has a key such as "labels"'
+            )
+        return outputs["logits"], targets
+
+    @contextlib.contextmanager
+    def evaluating(self) -> Iterator[None]:
+        if (module := reach.loss_module(self._function)) is not None:
+            module.eval()
+        with super().evaluating():
+            was_training = self._model.training
+            yield
+        if self._model.training and not was_training:
+            raise _engine.InputError(
+                "step: it calls model.train(), so evaluations would run in training mode; remove the call, or restore "
+                "the mode that model.training had before"
+            )
+
+
+def check_step(step: Any, model: Any) -> None:
+    """Raises InputError unless `step` can be called with a model and a batch."""
+    expected = "expected a function of (model, batch)"
+    if not callable(step):
+        raise _engine.InputError(f"step: found {step!r}; {expected}")
+    if isinstance(step, types.MethodType) and step.__self__ is model:
+        example = f"lambda model, batch: model.{step.__name__}(batch)"
+        raise _engine.InputError(f"step: found a method of the model; {expected}, such as {example}")
+    try:
+        signature = inspect.signature(step.forward if isinstance(step, nn.Module) else step)
+    except (TypeError, ValueError):  # it is compiled
+        return
+    try:
+        signature.bind(model, None)
+    except TypeError:
+        raise _engine.InputError(f"step: found a function of ({', '.join(signature.parameters)}); {expected}") from None
+
+
+def output_bytes(outputs: Any) -> int:
+    """Returns the size of the outputs, or of the logits that their loss has saved for the backward pass."""
+    tensors = list(tensors_in(outputs))
+    pending = [one.grad_fn for one in tensors if one.dim() == 0 and one.grad_fn is not None]
+    seen: set[Any] = {None, *pending}
+    saved = 0
+    for node in pending:
+        if type(node).__name__.startswith("LogSoftmaxBackward"):
+            saved += _bytes(node._saved_result)  # type: ignore[attr-defined]
+        else:
+            following = {one for one, _ in node.next_functions} - seen
+            seen |= following
+            pending += following
+    return max(saved, sum(map(_bytes, tensors)))
+
+
+def _bytes(tensor: Tensor) -> int:
+    return tensor.numel() * tensor.element_size()
+
+
+def _part(value: Any, name: str, default: Any) -> Any:
+    if isinstance(value, Mapping):
+        return value.get(name, default)
+    return default if isinstance(value, Tensor) else getattr(value, name, default)
+
+
+def _kind(value: Any) -> str:
+    if isinstance(value, Mapping):
+        return f"a dict with the keys {', '.join(map(str, value))}"
+    return f"a tensor of shape {list(value.shape)}" if isinstance(value, Tensor) else type(value).__name__

@@ -1,0 +1,1 @@
+"""Reads and presents results."""

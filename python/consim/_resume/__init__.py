@@ -1,0 +1,1 @@
+"""Decides whether a stored run can be reused or resumed."""

@@ -1,0 +1,382 @@
+"""Decides whether a stored result comes from the same model, loss, data and rule as the current call.
+
+A scenario labels a custom model and a custom rule each with a name, which the engine compares like any key, and with an
+identity, which only this file compares, since its numbers have a tolerance. If the identities agree, the run adopts the
+stored name.
+
+    probes.py            the evidence of a model, its loss and its data
+    description.py       code, and the values that it reads (source.py)
+    _fingerprint/        the source files of installed packages
+    evidence.py          fingerprints that survive rounding
+    legacy_identity.py   the names of results without an identity
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import glob
+import os
+import pathlib
+import re
+import warnings
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, NamedTuple
+
+from consim import _engine, results
+from consim._fingerprint import evidence, packages
+from consim._fingerprint.description import Description, describe
+from consim._fingerprint.evidence import Signal
+from consim._fingerprint.source import short_hash
+from consim._task import legacy_identity
+
+_SUBJECTS = {
+    "parameters": "the model's trainable parameters (names, shapes or requires_grad)",
+    "modes": "the model's training and evaluation modes",
+    "model": "the values that the model uses (attributes, buffers, frozen weights, hooks or global variables)",
+    "model.fields": "the values that the step or the optimizer reads from the model",
+    "factory": "the initial parameters that the function for model= makes",
+    "model.code": "the model's code",
+    "outputs": "the model's outputs",
+    "loss": "the values that the loss uses",
+    "loss.code": "the loss's code",
+    "loss.value": "the value of the loss",
+    "train": "the training data",
+    "train.code": "the training dataset's code",
+    "train.samples": "the training data",
+    "test": "the test data",
+    "test.code": "the test dataset's code",
+    "test.samples": "the test data",
+    "collate_fn": "the values that collate_fn uses",
+    "collate_fn.code": "the code of collate_fn",
+    "local_test": "local_test",
+    "local_test.code": "the code of local_test",
+    "local_test.samples": "local_test",
+    "train.nodes": "the training data",
+    "test.nodes": "the test data",
+    "local_test.nodes": "local_test",
+    "partition": "the partition",
+    "optimizer": "the optimizer or the scheduler",
+    "optimizer.code": "the code of the optimizer or the scheduler",
+    "metrics": "the metrics",
+    "metrics.code": "the code of the metrics",
+    "autocast": "the torch.autocast around the run",
+    "rule": "the rule's attributes or the global variables that it reads",
+    "rule.code": "the rule's code",
+}
+# Signals that exist only if their argument is given.
+OPTIONAL = ("optimizer", "metrics", "local_test", "partition", "factory")
+REFERENCE_SEED = 1  # if a function makes the models, that of this seed stands for all of them
+_FIELD = "field."
+_MAX_FIELDS = 300  # further fields share one signal
+# Signals that may or may not affect training, by the prefix of their keys. A warning names those that differ.
+_UNCERTAIN = {_FIELD: "the configuration", packages.PREFIX: "installed code"}
+_WARNINGS = {
+    "initial": "the initial parameters differ from those of the stored results, which are reused anyway, since an "
+    "unseeded model differs on every start; to train from the new weights, choose another output or output_dir, or "
+    "pass a new version= with overwrite=True; to avoid this warning in new runs, call torch.manual_seed before you "
+    "build the model",
+    "paths": "file paths differ from those of the stored results, which are reused anyway; if the files have other "
+    "contents, choose another output or output_dir, or pass a new version= with overwrite=True",
+    "environment": "environment variables that the code reads differ from those of the stored results, which are "
+    "reused anyway; if they affect training, choose another output or output_dir, or pass a new version= with "
+    "overwrite=True",
+}
+
+
+class Labels(NamedTuple):
+    """The names and identities that a scenario stores; empty where there is no custom model or rule."""
+
+    model: str = ""
+    model_identity: str = ""
+    rule: str = ""
+    rule_identity: str = ""
+
+    def has_parts_of(self, other: Labels) -> bool:
+        """Whether both have the same kinds of custom parts. If not, the engine reports the keys that differ."""
+        return (bool(self.model), bool(self.rule)) == (bool(other.model), bool(other.rule))
+
+
+Labeler = Callable[[str], Labels]  # the engine calls it with a scenario's output
+
+
+class _Part:
+    """The identity of the model with its loss and data, or that of the rule."""
+
+    def __init__(
+        self,
+        title: str,
+        signals: dict[str, Signal],
+        described: list[Description],
+        legacy: Callable[[], str],
+        version: str | None,
+    ) -> None:
+        self.signals, self._described, self._legacy = signals, described, legacy
+        decisive = {key: one for key, one in signals.items() if _is_decisive(key) and one != evidence.NOTHING}
+        self.name = f"{title} {version or short_hash([evidence.to_text(decisive)])}"
+
+    def add_uncertain_signals(self) -> None:
+        fields: dict[str, list[str]] = {_FIELD: []}  # the prefix alone marks an identity that lists its fields
+        for name, value in (one for part in self._described for one in part.unread):
+            key = _FIELD + re.sub(r"[^\w.-]", "_", name)[-60:]
+            has_room = key in fields or len(fields) < _MAX_FIELDS
+            fields.setdefault(key if has_room else _FIELD + "…", []).append(repr(value))
+        self.signals.update({key: Signal(short_hash(values)) for key, values in fields.items()})
+        self.signals.update(packages.signals(one for part in self._described for one in part.libraries))
+
+    @functools.cached_property
+    def legacy_name(self) -> str:
+        with contextlib.suppress(Exception):  # then that release couldn't run it either
+            return self._legacy()
+        return ""
+
+    def differences(self, name: str, identity: str) -> list[str]:
+        """Returns the keys of the signals that differ, up to a colon. Signals that one side lacks are skipped."""
+        if not identity:
+            return [] if name == self.legacy_name else ["legacy"]
+        stored = evidence.from_text(identity)
+        added = [key for key in OPTIONAL if (key in stored) != (key in self.signals)]
+        if _FIELD in stored:
+            added += sorted(key for key in stored.keys() ^ self.signals.keys() if key.startswith(_FIELD))
+        changed = [key for key, one in self.signals.items() if key in stored and not one.matches(stored[key])]
+        return list(dict.fromkeys(key.partition(":")[0] for key in added + changed))
+
+
+class Identity:
+    """The identity of a call. Requires `torch_state.state.kept()` if there is a task.
+
+    Args:
+        task: A training.Task, or None.
+        rule: An instance of Rule, or None.
+        version: The caller's `version=`.
+    """
+
+    def __init__(self, task: Any, rule: Any, version: str | int | None) -> None:
+        self._task = task
+        self._of_nodes: dict[str, Signal] = {}
+        self.version = None if version is None else str(version)
+        if self.version is not None and not re.fullmatch(r"[\w.+-]+", self.version):
+            raise _engine.InputError(f'version: found {version!r}; expected letters, digits and "._+-", such as "v2"')
+        if version is not None and task is None and rule is None:
+            warnings.warn("version has no effect, since neither model= nor rule= is given", stacklevel=4)
+        self.model = self.rule = None
+        if task is not None:
+            from consim._resume import probes  # it imports PyTorch
+
+            legacy = functools.partial(legacy_identity.model_name, task)
+            if task.origin and task.origin[1] != REFERENCE_SEED:
+                task = probes.with_seed(task, REFERENCE_SEED)
+            self._weights = task.origin and probes.weights(task)
+            signals, described = probes.structure(task)
+            self.model = _Part(type(task.model).__name__, signals, described, legacy, self.version)
+        if rule is not None:
+            found = describe(rule)
+            signals = {"rule": found.values, "rule.code": found.code, "paths": found.paths}
+            signals["environment"] = Signal(short_hash(map(repr, sorted(found.environment.items()))))
+            legacy = functools.partial(legacy_identity.rule_name, rule)
+            self.rule = _Part(rule._name(), signals, [found], legacy, self.version)
+
+    def probe(self, stored: Iterable[Labels] = ()) -> None:
+        """Adds the evidence that a temporary result doesn't need, before a comparison with `stored`."""
+        for part in filter(None, (self.model, self.rule)):
+            part.add_uncertain_signals()
+        if self.model is None:
+            return
+        from consim._resume import probes
+
+        if any(one.model and not one.model_identity for one in stored) and self.model.legacy_name:
+            self._task.fingerprint = legacy_identity.fingerprint(self._task)  # a read sample would change them
+        task = probes.with_seed(self._task, REFERENCE_SEED) if self._task.origin else self._task
+        if self._weights and not self._weights.matches(probes.weights(task)):
+            raise _engine.InputError(
+                "model: the function returns different weights for the same seed, so its runs couldn't be resumed; "
+                "draw them from the global generators of PyTorch, NumPy or Python, which consim seeds"
+            )
+        self.model.signals.update(probes.behavior(task))
+
+    def probe_nodes(self) -> None:
+        """Adds the evidence of data that is loaded on demand, once the engine has set the number of nodes."""
+        if self.model is None:
+            return
+        from consim._resume import probes
+
+        sets = probes.on_demand(self._task)
+        self._of_nodes.update({key: probes.of_all_nodes(one) for key, one in sets.items() if key not in self._of_nodes})
+        others = {key: one for key, one in self.model.signals.items() if key not in self._of_nodes}
+        self.model.signals = {**others, **{key: self._of_nodes[key] for key in sets}}
+
+    @property
+    def labels(self) -> Labels:
+        parts = [
+            ("", "") if one is None else (one.name, evidence.to_text(one.signals)) for one in (self.model, self.rule)
+        ]
+        return Labels(*parts[0], *parts[1])
+
+    def differences(self, stored: Labels) -> list[str]:
+        """The keys of all signals that differ, regardless of the version."""
+        pairs = ((self.model, stored[:2]), (self.rule, stored[2:]))
+        return [key for part, label in pairs if part and label[0] for key in part.differences(*label)]
+
+    def conflicts(self, stored: Labels) -> list[str]:
+        """Returns the differences that rule out reusing a result. `version=` can't excuse other parameter shapes."""
+        found = [key for key in self.differences(stored) if _is_decisive(key)]
+        if self.version is None or not _versions(stored):
+            return found
+        if self.version in _versions(stored):
+            return [key for key in found if key == "parameters"]
+        return ["version", *(key for key in found if key != "legacy")]
+
+
+class Outputs:
+    """Labels the outputs of a call, given the results that are there.
+
+    Args:
+        identity: The identity of the call.
+        nearby: Results whose names the outputs adopt if they match, so that tables and references find them equal.
+        reuses: Whether an existing output is kept or resumed, and so has to match.
+        advice: How to continue if it doesn't.
+
+    Attributes:
+        default: The labels of a new result.
+        notes: Warnings about the results that are reused.
+    """
+
+    def __init__(self, identity: Identity, nearby: Iterable[pathlib.Path], reuses: bool, advice: str) -> None:
+        self.notes: list[str] = []
+        self._identity, self._reuses, self._advice = identity, reuses, advice
+        stored = list(dict.fromkeys(filter(None, map(_labels_of, nearby)))) if any(identity.labels) else []
+        identity.probe(stored)
+        self.default = identity.labels
+        self.default = self.default._replace(model=self._name("model", stored), rule=self._name("rule", stored))
+
+    def _name(self, field: str, stored: list[Labels]) -> str:
+        own: str = getattr(self.default, field)
+        fitting: list[str] = []
+        taken: list[str] = []
+        for labels in stored if own else []:
+            if name := getattr(labels, field):
+                other = "rule" if field == "model" else "model"
+                is_accepted = self._identity.version in _versions(labels)
+                conflicts = self._identity.conflicts(labels if is_accepted else labels._replace(**{other: ""}))
+                (taken if conflicts else fitting).append(name)
+        # The engine must see a difference to results that don't match, also if only their behavior differs.
+        return next((name for name in [*fitting, own] if name not in taken), f"{own}#{short_hash(self.default)}")
+
+    def labels(self, output: str) -> Labels:
+        """Returns the labels for `output`. Raises InputError if it is to be reused but has other code or data."""
+        path = pathlib.Path(output)
+        new, stored = self.new_labels(), _labels_of(path) if any(self.default) else None
+        if stored is not None and self._identity.conflicts(stored):
+            if self._reuses:
+                raise _engine.InputError(self._message(path, stored))
+            if (new.model, new.rule) == (stored.model, stored.rule):  # only the data of later nodes differs
+                new = new._replace(model=f"{new.model}#{short_hash(new)}")
+            stored = None
+        if stored is None or not stored.has_parts_of(new):
+            return self._continued(path) or new
+        self._note(self._identity.differences(stored))
+        return self._continued(path) or new._replace(model=stored.model, rule=stored.rule)
+
+    def new_labels(self) -> Labels:
+        """Returns the labels of a new result, for the number of nodes that the engine has set."""
+        self._identity.probe_nodes()
+        return self.default._replace(model_identity=self._identity.labels.model_identity)
+
+    def _continued(self, output: pathlib.Path) -> Labels | None:
+        """Returns the labels of the checkpoint that a run resumes from, its own or a pilot's, since it keeps them."""
+        for path in [output, *pilots_of(output)] if any(self.default) else []:
+            stored = _labels_of(path) if os.path.exists(f"{path}.checkpoint") else None
+            if stored is not None and stored.has_parts_of(self.default) and not self._identity.conflicts(stored):
+                return stored
+        return None
+
+    def _note(self, differences: list[str]) -> None:
+        notes = [_WARNINGS[key] for key in differences if key in _WARNINGS]
+        for prefix, subject in _UNCERTAIN.items():
+            if names := sorted({key.removeprefix(prefix) for key in differences if key.startswith(prefix)}):
+                notes.append(
+                    f"stored results are reused although {subject} has changed ({', '.join(names)}); if that affects "
+                    "training, choose another output or output_dir, or pass a new version= with overwrite=True"
+                )
+        if overruled := _subjects(differences):
+            notes.append(
+                f'stored results are used since they have version "{self._identity.version}", despite {overruled}'
+            )
+        self.notes += [note for note in notes if note not in self.notes]
+
+    def _message(self, path: pathlib.Path, stored: Labels) -> str:
+        conflicts, version = self._identity.conflicts(stored), _versions(stored)[0]
+        found = _subjects(conflicts)
+        if "version" in conflicts:
+            found = f'version "{version}" instead of "{self._identity.version}"' + (f", and {found}" if found else "")
+        elif "legacy" in conflicts:
+            found = "another model, loss, dataset or rule, or another version of Python"
+        overruling = "" if "parameters" in conflicts else f'; if the run is the same, pass version="{version}"'
+        return f"{path}: comes from a run with {found}; {self._advice}{overruling}"
+
+
+def _is_decisive(key: str) -> bool:
+    return key not in _WARNINGS and not key.startswith(tuple(_UNCERTAIN))
+
+
+def _subjects(keys: list[str]) -> str:
+    """Names the differences for a message. Outputs and loss follow from the rest, so they are named only alone."""
+    keys = [key for key in keys if key in _SUBJECTS]
+    causes = [key for key in keys if key not in ("outputs", "loss.value")] or keys[:1]
+    return "differences in " + " and ".join(dict.fromkeys(_SUBJECTS[key] for key in causes)) if causes else ""
+
+
+def pilots_of(output: pathlib.Path) -> list[pathlib.Path]:
+    return sorted(output.parent.glob(f"{glob.escape(output.name.removesuffix('.h5'))}.pilot-*.h5"))
+
+
+def of_run(identity: Identity, arguments: Mapping[str, Any], is_temporary: bool) -> tuple[Labeler, list[str]]:
+    """Returns the labeler for the engine's `arguments`, and the list of its notes.
+
+    Nobody resumes a temporary result, so it needs no probes."""
+    output = pathlib.Path(arguments["output"])
+    references = _mentioned([arguments["scenario"], arguments["set"]], pathlib.Path(arguments["file"]).parent)
+    if is_temporary and not references:
+        return lambda _: identity.labels, []
+    nearby = [*([output] if arguments["resume"] else []), *pilots_of(output), *references]
+    outputs = Outputs(identity, nearby, True, "overwrite=True without resume=True starts over")
+    return lambda _: outputs.labels(str(output)) if arguments["resume"] else outputs.new_labels(), outputs.notes
+
+
+def of_sweep(identity: Identity, folder: pathlib.Path, keys: Any, overwrite: bool) -> Outputs:
+    """The outputs of a sweep. `keys` are the arguments that make up its scenarios."""
+    nearby = [*sorted(folder.glob("*.h5")), *sorted(folder.glob("trials/*.h5")), *_mentioned(keys, pathlib.Path())]
+    return Outputs(identity, nearby, not overwrite, "overwrite=True reruns them, or choose another output_dir")
+
+
+def of_planned(task: Any, rule: Any, scenario: str, is_remote: bool) -> tuple[Labeler, list[str]]:
+    """The labels that a sweep has planned, and a note if an executor's worker has other code or data."""
+    labels = Labels(*_engine.labels_in(scenario))
+    if not is_remote or not (labels.model_identity or labels.rule_identity):
+        return lambda _: labels, []
+    identity = Identity(task, rule, None)
+    identity.probe()
+    found = _subjects(identity.differences(labels))
+    note = (
+        f"results may not be those of this call, since a worker of the executor finds {found}; workers have their own "
+        "global variables, so bind such values with functools.partial, and choose another output_dir"
+    )
+    return lambda _: labels, [note] if found else []
+
+
+def _mentioned(keys: Any, folder: pathlib.Path) -> list[pathlib.Path]:
+    """The results that a scenario names, such as the references of consensus control."""
+    names = re.findall(r"""["']([^"'\n]+\.h5)\\?["']""", repr(keys))
+    return [base / name for name in names for base in (folder, pathlib.Path())]
+
+
+def _versions(stored: Labels) -> list[str]:
+    """Returns the last word of each name, which is the caller's version or a hash."""
+    return [name.rpartition(" ")[2].partition("#")[0] for name in (stored.model, stored.rule) if name]
+
+
+def _labels_of(path: pathlib.Path) -> Labels | None:
+    with contextlib.suppress(Exception):  # the engine reports what is wrong with the file
+        if path.is_file():
+            return Labels(*_engine.labels_in(results.Result(path).scenario_text()))
+    return None

@@ -1,0 +1,1 @@
+"""Prepares a model, its loss and its data for the engine."""

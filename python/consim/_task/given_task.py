@@ -1,0 +1,77 @@
+"""Validates the arguments that come with a custom model, and builds its Task."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from consim import _engine
+from consim._data import given_data, node_data
+from consim._data.batches import Data
+from consim._data.samples import Samples
+from consim._loss import custom_metrics, objectives
+from consim._task.training import Task
+from consim._updates.optimizers import Recipe
+
+
+def make(work: Any, device: str, in_processes: bool | None) -> Task:
+    """`work` is a runs.Work with a model."""
+    function, data = _loss_or_step(work), _data(work)
+    task = Task(work.model, function, data, device, in_processes)
+    task.objective = objectives.Objective if work.step is None else objectives.StepObjective
+    task.origin = work.origin
+    task.loader_batch_size = given_data.batch_size_of(work.train)
+    task.metrics = custom_metrics.checked(work.metrics)
+    if work.optimizer is not None or work.scheduler is not None:
+        task.optimizer = Recipe(work.model, work.optimizer, work.scheduler)
+    collating = [name for name, samples in data.sets.items() if samples.collate]
+    for name in data.sets if collating else ():
+        if name not in collating:
+            task.findings.note(
+                f"{name}: the collate_fn of {collating[0]} isn't applied to it; collate_fn= applies to both"
+            )
+    return task
+
+
+def _loss_or_step(work: Any) -> Any:
+    for name, value in {"loss": work.loss, "step": work.step}.items():
+        if isinstance(value, type):
+            raise _engine.InputError(
+                f"{name}: found the class {value.__name__}; expected an object: {value.__name__}(…)"
+            )
+    if work.loss is not None and work.step is not None:
+        raise _engine.InputError("step: found loss too; expected only one of them, since a step computes its loss")
+    function = work.loss if work.step is None else work.step
+    test = work.local_test if work.test is None else work.test
+    for name, value in {"loss": function, "train": work.train, "test": test}.items():
+        if value is None:
+            raise _engine.InputError(f"{name}: missing; a model needs loss or step, train and test")
+    if work.step is not None:
+        objectives.check_step(work.step, work.model)
+    elif not callable(work.loss):
+        raise _engine.InputError(f"loss: found {work.loss!r}; expected a function of (outputs, targets)")
+    if getattr(work.loss, "reduction", "mean") != "mean":
+        raise _engine.InputError(f'loss: found reduction = "{work.loss.reduction}"; expected the mean of the samples')
+    return function
+
+
+def _data(work: Any) -> Data:
+    if work.collate_fn is not None and not callable(work.collate_fn):
+        raise _engine.InputError(f"collate_fn: found {work.collate_fn!r}; expected a function of a list of samples")
+    first: list[Any] = []  # the first training set, in whose order the columns of all DataFrames are used
+
+    def wrap(given: Any, argument: str) -> Samples:
+        first.extend([] if first else [given])
+        aligned = given_data.with_columns_of(first[0], given)
+        return given_data.samples_of(aligned, argument, work.collate_fn, needs_pairs=work.step is None)
+
+    is_per_node = given_data.is_per_node(work.train)
+    train = node_data.PerNode(work.train, "train", wrap) if is_per_node else wrap(work.train, "train")
+    if work.local_test is not None and not given_data.is_per_node(work.local_test):
+        raise _engine.InputError("local_test: expected a list with a Dataset for each node, or a function of its index")
+    local_test = None if work.local_test is None else node_data.PerNode(work.local_test, "local_test", wrap)
+    if is_per_node and work.partition is not None:
+        raise _engine.InputError("partition: train has a dataset for each node already; expected one dataset")
+    partition = None if work.partition is None else node_data.indices_of(work.partition, len(train))
+    return Data(
+        train, local_test if local_test and work.test is None else wrap(work.test, "test"), local_test, partition
+    )

@@ -1,0 +1,1 @@
+"""Updates parameters with the user's optimizers and functions."""
