@@ -3,7 +3,7 @@
     PYTHONPATH=build/release/python python3 bench/guards.py [--steps 20]
 
 One thread trains each model on four nodes. Timers surround every call of a check and every step, so both parts of the
-ratio come from the same steps. The checks include storing the node's state and undoing the step's changes.
+ratio come from the same steps. The checks include storing the node's buffers and seeding the step.
 """
 
 from __future__ import annotations
@@ -20,15 +20,16 @@ import torch.nn.functional as F
 
 import consim
 from consim._gradients import worker
-from consim._state import replica, replicas, snapshot
+from consim._state import guards, node_state, parameters
 from consim._torch import torch_state
 
 CHECKS = [
-    (replicas.Replicas, "check_leaves"),
-    (replicas.Replicas, "shared_changes"),
-    (replica.Replica, "outcome"),
-    (snapshot.Snapshot, "restore"),
-    (torch_state, "generator_states"),
+    (guards.Guards, "check_leaves"),
+    (guards.Guards, "shared_changes"),
+    (parameters.Parameters, "values"),
+    (worker, "same_bits"),
+    (node_state.NodeState, "current"),
+    (torch_state, "seed_all"),
 ]
 
 

@@ -40,6 +40,11 @@ class ClientWorker final : public sim::LearnerWorker {
   void end_early_if(sim::IsStopped is_stopped) override {
     worker_->end_early_if(std::move(is_stopped));
   }
+  void choose_model(const sim::ModelChoice& choice) override {
+    sim::ModelChoice own = choice;
+    if (own.node >= 0 && own.steps > 0) own.client = sampler_.client({own.node, own.steps - 1});
+    worker_->choose_model(own);
+  }
   double loss_and_gradient(BatchPlace place, ConstRow parameters, Row buffers,
                            Row gradient) override {
     return worker_->loss_and_gradient(of_client(place), parameters, buffers, gradient);
@@ -105,6 +110,10 @@ class ClientLearner final : public sim::Learner, public EarlierReleases {
   const sim::CustomOptimizer* custom_optimizer() const override {
     return learner_->custom_optimizer();
   }
+  std::shared_ptr<sim::NodeModels> start_models(int nodes) const override {
+    return learner_->start_models(nodes);
+  }
+  std::int64_t model_bytes(int nodes) const override { return learner_->model_bytes(nodes); }
   std::int64_t gradient_parts() const override { return learner_->gradient_parts(); }
   std::int64_t statistics_parts() const override { return learner_->statistics_parts(); }
   bool predicts_text() const override { return learner_->predicts_text(); }

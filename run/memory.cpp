@@ -139,7 +139,7 @@ MemoryNeed need_with(const scenarios::Scenario& scenario, const Assembly& parts,
                n * layout.buffers * static_cast<std::int64_t>(sim::size_of(layout.scalar));
   if (const sim::CustomOptimizer* custom = learner.custom_optimizer())
     need.nodes += n * custom->state_bytes() + busy * row;  // with a copy of each gradient
-  need.nodes += client_state_bytes(scenario, parts);
+  need.nodes += client_state_bytes(scenario, parts) + learner.model_bytes(learner.nodes());
   need.workers = learner.worker_rows(static_cast<int>(workers)) * row +
                  busy * activation_bytes(scenario, parts.machine.work, row);
   const std::int64_t gradient_sample = learner.gradient_parts() > 0 ? (workers + 1) * row : 0;

@@ -46,7 +46,14 @@ constexpr std::array kChanges = {
            "omniscient attacks, FedAvg's traffic, Shatter's consensus distance and the columns of "
            "fabric files are corrected"},
     Change{7, "with a quorum, offline nodes receive averages in order"},
+    Change{8, "each node keeps all state of a custom model, and its optimizer gets that model"},
 };
+
+bool trains_custom_model(const Scenario& scenario) {
+  const auto* workload = std::get_if<NetworkWorkload>(&scenario.workload);
+  return workload != nullptr && !scenario.run.timing_only &&
+         std::holds_alternative<models::GivenNetwork>(workload->model);
+}
 
 // Whether version 7 may have changed the run.
 bool has_quorum_and_outages(const Scenario& scenario, const Assembly& parts) {
@@ -162,6 +169,7 @@ std::set<std::int64_t> versions_of(const results::RootAttributes& attributes) {
 }  // namespace
 
 std::int64_t calculations(const Scenario& scenario, const Assembly& parts, std::int64_t program) {
+  if (program >= 8 && trains_custom_model(scenario)) return 8;
   if (program >= 7 && has_quorum_and_outages(scenario, parts)) return 7;
   if (program >= 6 && is_corrected(scenario, parts)) return 6;
   if (program >= 5 && follows_pytorch(scenario, parts)) return 5;

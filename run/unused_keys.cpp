@@ -24,6 +24,7 @@ class UnusedKeys {
     add("run.",
         {{"measure", !scenario.run.measures_all_steps && scenario.run.record_every_steps <= 2}},
         "every step is recorded, or precedes a recorded one");
+    check_params();
     check_passes();
     check_optimizer();
     check_schedule("optimizer.learning_rate.", scenario.optimizer.learning_rate);
@@ -50,6 +51,14 @@ class UnusedKeys {
   template <class Table, class Value>
   static bool is_set(const Table& table, Value Table::* key) {
     return table.*key != Table{}.*key;
+  }
+
+  void check_params() {
+    const auto* workload = std::get_if<NetworkWorkload>(&scenario_.workload);
+    if (workload != nullptr && std::holds_alternative<models::GivenNetwork>(workload->model))
+      return;
+    if (!std::holds_alternative<sim::GivenRule::Config>(scenario_.algorithm.rule))
+      add("", {{"params", !scenario_.params.empty()}}, "the run has no custom model or rule");
   }
 
   // Returns the keys of [run] that control which samples are evaluated, and how.

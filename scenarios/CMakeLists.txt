@@ -8,7 +8,7 @@ consim_add_module(scenarios
   SOURCES control_references.cpp examples.cpp "${examples}" former_values.cpp halving.cpp load.cpp key_docs.cpp lock_step_obstacle.cpp sweep.cpp scenario.cpp stored.cpp
            schema/contradictions.cpp
           schema/cluster_contradictions.cpp 
-          schema/scenario_schema.cpp schema/script_schema.cpp schema/sweep_schema.cpp
+          schema/params_schema.cpp schema/scenario_schema.cpp schema/script_schema.cpp schema/sweep_schema.cpp
           schema/training_schema.cpp
   PUBLIC consim::algorithms consim::base consim::cluster consim::description consim::models consim::topologies)
 consim_optimise_less(consim_scenarios)

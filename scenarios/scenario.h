@@ -320,6 +320,7 @@ struct Scenario {
   OutputConfig output;
   FormerValues former_values = {};  ///< not a key: the former spellings that it was read with
   std::optional<ScriptConfig> script = {};
+  std::map<std::string, std::string> params = {};  ///< the hyperparameters of custom code, as TOML
   bool operator==(const Scenario&) const = default;
 };
 

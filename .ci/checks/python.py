@@ -1,4 +1,4 @@
-"""Python files pass ruff, and all except tests pass mypy.
+"""Python files pass ruff, and all except tests pass mypy. The package imports only from lower layers.
 
 pyproject.toml lists older files, which are exempt.
 """
@@ -21,6 +21,7 @@ PLACE = re.compile(r"^(?P<file>[^:\n]+):(?P<line>\d+):(?:\d+:)? (?P<what>.*)$", 
 
 def check(root: pathlib.Path) -> Iterator[tree.Finding]:
     yield from check_fast(root)
+    yield from _layers(root)
     # Run mypy per folder, since scripts in different folders may have the same name.
     folders = collections.defaultdict(list)
     for name in _checked(root):
@@ -34,6 +35,17 @@ def check(root: pathlib.Path) -> Iterator[tree.Finding]:
 def check_fast(root: pathlib.Path) -> Iterator[tree.Finding]:
     if names := _checked(root):
         yield from _run(root, [kept.tool("ruff"), "check", "--quiet", "--no-cache", "--output-format=concise", *names])
+
+
+def _layers(root: pathlib.Path) -> Iterator[tree.Finding]:
+    if "[tool.importlinter]" not in (root / "pyproject.toml").read_text():
+        return
+    path = os.pathsep.join([str(root / "python"), str(kept.installed_tools())])
+    result = subprocess.run([sys.executable, "-B", kept.tool("lint-imports"), "--no-cache"], cwd=root, text=True,
+                            capture_output=True, env={**os.environ, "PYTHONPATH": path})
+    if result.returncode != 0:
+        report = (result.stdout + result.stderr).rpartition("Broken contracts")[2]
+        yield tree.Finding("pyproject.toml", 0, RULE, " ".join(report.replace("--", "").split()))
 
 
 def _checked(root: pathlib.Path) -> list[str]:

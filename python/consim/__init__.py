@@ -16,6 +16,7 @@ from consim._engine import InputError, __version__
 if TYPE_CHECKING:
     from consim.built_in import dataset, network
     from consim.callbacks import Callback, EarlyStopping
+    from consim.context import Context
     from consim.estimates import Estimate, estimate
     from consim.launcher import LaunchError, log
     from consim.launches import launch
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "Callback",
+    "Context",
     "EarlyStopping",
     "Estimate",
     "Exchange",
@@ -58,6 +60,7 @@ __all__ = [
 _MODULES = {
     "built_in": ("dataset", "network"),
     "callbacks": ("Callback", "EarlyStopping"),
+    "context": ("Context",),
     "estimates": ("Estimate", "estimate"),
     "launcher": ("LaunchError", "log"),
     "launches": ("launch",),

@@ -17,7 +17,8 @@ from consim._data import batches
 from consim._data.given_data import samples_of
 from consim._data.samples import NO_TARGET, Inputs, Place, Samples
 from consim._loss.built_in_loss import Loss
-from consim._task.training import Task
+from consim._task.task import Options, Task
+from consim._task.training import Runner
 from consim._torch import torch_state
 
 if TYPE_CHECKING:
@@ -138,8 +139,8 @@ def _make(shape: Sequence[int], outputs: int, keys: Mapping[str, Any]) -> nn.Mod
         raise _engine.InputError(f"model: {error}") from None
 
 
-class BuiltInTask(Task):
-    """A built-in model as a task. Its rows match those of the native build, so that each can resume the other's runs.
+class BuiltInRunner(Runner):
+    """Runs a built-in model. Its rows match those of the native build, so that each can resume the other's runs.
 
     They leave out batch norm's counters, on which no result depends.
 
@@ -148,25 +149,22 @@ class BuiltInTask(Task):
         counting_fingerprint: The fingerprint of release 5e45d5a9, whose rows held the counters.
     """
 
-    checks_kernels = False  # the native build always uses them
+    is_built_in = True
     uncounted = ("aten::masked_fill_", "aten::index_put_")  # of label smoothing; the native build leaves them out too
 
-    def __init__(self, model: nn.Module, loss: Loss, train: Split, test: Split, *options: Any) -> None:
-        super().__init__(model, loss, batches.Data(train, test), *options)
-        self.trial_size = 2  # enough for batch norm
-        inputs = train.model_inputs()
+    def __init__(self, task: Task, options: Options) -> None:
+        super().__init__(task, options)
+        model, inputs = task.model, task.train.model_inputs()
         self.translates = inputs.text and len(inputs.shape) == 2 and hasattr(model, "translate")
         self.counting_fingerprint = self.fingerprint
         for name, module in model.named_modules():
             if hasattr(module, "num_batches_tracked") and getattr(module, "momentum", None) is not None:
-                self.findings.scratch.add(f"{name}.num_batches_tracked")
-        self.findings.unchecked.update(self.findings.scratch)
+                self.findings.ignored.add(f"{name}.num_batches_tracked")
 
     def keep_counters(self) -> None:
         """Makes the next run's rows hold the counters."""
         self.close()
-        self.findings.scratch.clear()
-        self.findings.unchecked.clear()
+        self.findings.ignored.clear()
 
 
 def task(
@@ -177,8 +175,8 @@ def task(
     label_smoothing: float | None,
     augment: bool,
     device: str,
-    in_processes: bool | None,
-) -> Task:
+    options: Options,
+) -> Runner:
     """Creates the task for a scenario's built-in model, with initial parameters drawn from `initial_seed`."""
     train, test = Split(data, True, augment), Split(data, False, False)
     try:
@@ -189,7 +187,7 @@ def task(
     except _engine.InputError as error:
         raise _engine.InputError(f"workload.{error}") from None
     train.vectors = test.vectors = label_smoothing is None
-    return BuiltInTask(made, Loss(label_smoothing), train, test, device, in_processes)
+    return BuiltInRunner(Task(made, Loss(label_smoothing), batches.Data(train, test), device), options)
 
 
 def _problem_of_script(model: nn.Module, data: Split) -> str:

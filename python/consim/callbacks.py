@@ -11,6 +11,7 @@ from typing import Any, Optional, Union
 
 from consim import _engine
 from consim._output import metric_names
+from consim.context import keyword
 
 Row = Mapping[str, float]
 
@@ -58,6 +59,9 @@ class Callback:
 
     def on_evaluation(self, row: Row) -> bool | None:
         """Runs for each evaluation, including that of the initial model.
+
+        Add a parameter `model` to get a copy of the averaged model, in evaluation mode. It is valid during the call;
+        to keep it, save or deep-copy its `state_dict()`.
 
         Args:
             row: The evaluation's row, with the custom metrics.
@@ -136,10 +140,7 @@ Given = Union[Callback, Callable[[Row], Optional[bool]]]
 
 class _Function(Callback):
     def __init__(self, function: Callable[[Row], bool | None]) -> None:
-        self._function = function
-
-    def on_evaluation(self, row: Row) -> bool | None:
-        return self._function(row)
+        self.on_evaluation = function  # type: ignore[assignment, method-assign]
 
 
 def check_callbacks(callbacks: Any) -> None:
@@ -163,15 +164,17 @@ class Dispatcher:
     Leaving its `with` block reports `status` to the callbacks."""
 
     def __init__(
-        self, given: Sequence[Given], path: str, alone: Callable[[int], contextlib.AbstractContextManager[Any]]
+        self, given: Sequence[Given], path: str, alone: Callable[[int, bool], contextlib.AbstractContextManager[Any]]
     ) -> None:
-        """`alone` keeps the random numbers that a callback draws apart from those of training."""
+        """`alone` keeps a callback's random numbers apart from those of training, and may yield the model."""
         self._path, self._alone = pathlib.Path(path), alone
         self._names = [getattr(one, "__name__", type(one).__name__) for one in given]
         # Concurrent runs of a sweep may get the same object.
         own = [copy.copy(one) if type(one) is EarlyStopping else one for one in given]
         self._callbacks = [one if isinstance(one, Callback) else _Function(one) for one in own]
         self.wants_steps = any(type(one).on_step is not Callback.on_step for one in self._callbacks)
+        self._options = [keyword(one.on_evaluation, 1, "model") for one in self._callbacks]
+        self.wants_model = any(self._options)
         self.status, self._has_started, self._reason = "failed", False, ""
         self.stop_step = math.inf  # the step in which a callback has asked to stop
 
@@ -182,9 +185,8 @@ class Dispatcher:
         self._end("interrupted" if kind is KeyboardInterrupt else self.status)
 
     def on_start(self, evaluations: list[Row]) -> None:
-        self._end("interrupted")  # if the run starts over
         self._has_started, self._reason = True, ""
-        with self._alone(0):
+        with self._alone(0, False):
             for callback in self._callbacks:
                 callback.on_start(self._path, [dict(row) for row in evaluations])
 
@@ -199,9 +201,12 @@ class Dispatcher:
             callback.on_end(status)
 
     def _pass_on(self, hook: str, row: Row) -> str:
-        with self._alone(int(row["step"])):
-            for name, callback in zip(self._names, self._callbacks):
-                answer = getattr(callback, hook)(dict(row))
+        with_model = self.wants_model and hook == "on_evaluation"
+        with self._alone(int(row["step"]), with_model) as model:
+            if with_model and model is None:
+                raise _engine.InputError("callbacks: one has a parameter model, but the run tests no PyTorch model")
+            for name, callback, options in zip(self._names, self._callbacks, self._options):
+                answer = getattr(callback, hook)(dict(row), **dict.fromkeys(options if with_model else (), model))
                 is_flag = isinstance(answer, bool) or str(getattr(answer, "dtype", "")).endswith("bool")
                 if is_flag and answer and not self._reason:
                     self._reason, self.stop_step = f"{STOPPED_BY} {name}", row["step"]

@@ -45,18 +45,19 @@ class Estimate:
 def estimate(
     scenario: runs.Scenario,
     *,
-    model: nn.Module | Callable[[], nn.Module] | None = None,
+    model: nn.Module | Callable[..., nn.Module] | None = None,
     loss: Callable[..., Tensor] | None = None,
-    step: Callable[[nn.Module, Any], Any] | None = None,
+    step: Callable[..., Any] | None = None,
     train: Data | runs.NodeData | None = None,
     test: Data | None = None,
     collate_fn: Callable[[list[Any]], Any] | None = None,
     local_test: runs.NodeData | None = None,
     partition: runs.Partition | None = None,
     optimizer: Callable[..., Optimizer | Sequence[Optimizer]] | None = None,
-    scheduler: Callable[[Optimizer], Any] | None = None,
+    scheduler: Callable[..., Any] | None = None,
     metrics: Mapping[str, Any] | None = None,
-    rule: type[Rule] | Rule | None = None,
+    rule: Callable[..., Rule] | Rule | None = None,
+    params: Mapping[str, Any] | None = None,
     set: Mapping[str, Any] | None = None,
     threads: int | None = None,
     processes: int | None = None,
@@ -84,6 +85,7 @@ def estimate(
         scheduler: A function of the optimizer that returns a learning rate scheduler.
         metrics: Custom metrics by name.
         rule: A custom algorithm.
+        params: Your own hyperparameters.
         set: Scenario keys to override.
         threads: The number of threads that compute gradients; by default one per available core.
         processes: The number of worker processes.
@@ -104,7 +106,7 @@ def estimate(
     """
     work = runs.Work.of(locals())
     given, file = runs.read(scenario)
-    what = {"scenario": given, "file": file, "set": runs.with_graphs(set or {}), "output": "unused.h5", "resume": False}
+    what = {"scenario": given, "file": file, "set": runs.settings(set, params), "output": "unused.h5", "resume": False}
     found = runs.execute(work.for_scenario(what), what, True, _engine.estimate)
     for note in found["notes"]:
         warnings.warn(note, stacklevel=2)

@@ -72,9 +72,9 @@ def make_task(data: _engine.Data, model: Mapping[str, Any], *, device: str, **se
     if chosen != "cpu":
         torch_state.state.make_deterministic()
     in_processes = False if torch_state.obstacle_to_processes(chosen) else None
-    task = built_in.task(data, model, **settings, device=chosen, in_processes=in_processes)
-    task.backend = os.environ.get("CONSIM_BACKEND") or "auto"
-    torch_state.check_backend("CONSIM_BACKEND", task.backend)
+    options = built_in.Options(in_processes, backend=os.environ.get("CONSIM_BACKEND") or "auto")
+    torch_state.check_backend("CONSIM_BACKEND", options.backend)
+    task = built_in.task(data, model, **settings, device=chosen, options=options)
     task.findings.on_note = functools.partial(_print_note, os.getpid())
     return task
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
-import functools
 import operator
 import os
 import shutil
@@ -21,6 +20,7 @@ from consim._output import progress as progress_bar
 from consim._resume import identity, rule_state
 from consim._torch import torch_state
 from consim.callbacks import Callback, Dispatcher, check_callbacks
+from consim.context import Context, Params, keyword
 from consim.launcher import LaunchError
 from consim.results import Result
 from consim.rule import Rule
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from torch import Tensor, nn
     from torch.optim import Optimizer
 
-    from consim._task.training import Task
+    from consim._task.task import Options
     from consim.built_in import Data
 
 Scenario = Union[str, os.PathLike[str], Mapping[str, Any]]
@@ -56,19 +56,20 @@ _OF_MODEL = (
 def run(
     scenario: Scenario,
     *,
-    model: nn.Module | Callable[[], nn.Module] | None = None,
+    model: nn.Module | Callable[..., nn.Module] | None = None,
     loss: Callable[..., Tensor] | None = None,
-    step: Callable[[nn.Module, Any], Any] | None = None,
+    step: Callable[..., Any] | None = None,
     train: Data | NodeData | None = None,
     test: Data | None = None,
     collate_fn: Callable[[list[Any]], Any] | None = None,
     local_test: NodeData | None = None,
     partition: Partition | None = None,
     optimizer: Callable[..., Optimizer | Sequence[Optimizer]] | None = None,
-    scheduler: Callable[[Optimizer], Any] | None = None,
+    scheduler: Callable[..., Any] | None = None,
     metrics: Mapping[str, Any] | None = None,
-    callbacks: Sequence[Callback | Callable[[Mapping[str, float]], bool | None]] | None = None,
-    rule: type[Rule] | Rule | None = None,
+    callbacks: Sequence[Callback | Callable[..., bool | None]] | None = None,
+    rule: Callable[..., Rule] | Rule | None = None,
+    params: Mapping[str, Any] | None = None,
     set: Mapping[str, Any] | None = None,
     output: str | os.PathLike[str] | None = None,
     threads: int | None = None,
@@ -97,11 +98,11 @@ def run(
             optionally "logits" and "targets". It gets a node's model, in evaluation mode for evaluations.
         train: The samples to partition among the nodes: a pair (inputs, targets) of tensors, arrays or DataFrames, a
             Dataset of (input, target) pairs, or a DataLoader. With `step`, samples can have any form, and an array, a
-            DataFrame, or a dict or tuple of arrays works too. For a dataset per node or client, pass a list of
-            Datasets, or a function of the index that loads one on demand.
+            DataFrame, or a dict or tuple of arrays works too. For a dataset per node or client, pass a list with
+            one of these for each, or a function of the index that loads one on demand.
         test: The samples on which the averaged model is evaluated. Columns of DataFrames are matched by name.
         collate_fn: A function that turns a list of samples into a batch, as for a DataLoader.
-        local_test: A test set for each node's local model: a list of Datasets, or a function of the index. Without
+        local_test: A test set for each node's local model: a list, or a function of the index. Without
             `test`, the averaged model is evaluated on all of them.
         partition: The indices into `train` of each node's samples, as a list or a dict. It replaces
             `workload.partition`.
@@ -112,8 +113,10 @@ def run(
         metrics: Custom metrics by name: functions of (outputs, targets) of a whole test set, or objects as in
             torchmetrics. The metric "f1" adds the columns `test_f1` and `local_test_f1_mean` to the evaluations.
         callbacks: Functions that get the row of each evaluation, or instances of `consim.Callback`. A callback stops
-            the run by returning True.
-        rule: A custom algorithm: a subclass of consim.Rule, or an instance of one.
+            the run by returning True. One with a parameter `model` also gets the evaluated model.
+        rule: A custom algorithm: a subclass of consim.Rule, an instance of one, or a function that returns one.
+        params: Your own hyperparameters, such as `{"mu": 0.1}`. They become the scenario keys `params.mu` and so on,
+            and your functions read them from a `consim.Context`.
         set: Scenario keys to override, such as `{"topology.nodes": 32}`.
         output: Path of the result file. By default, a temporary file that is deleted with the returned object.
         threads: The number of threads that compute gradients; by default one per available core. Results don't depend
@@ -151,7 +154,7 @@ def run(
     given, file = read(scenario)
     folder = None if output is not None else tempfile.mkdtemp(prefix="consim-")
     output = output or os.path.join(str(folder), "result.h5")
-    what = {"scenario": given, "file": file, "set": with_graphs(set or {}), "output": os.fspath(output)}
+    what = {"scenario": given, "file": file, "set": settings(set, params), "output": os.fspath(output)}
     try:
         work = work.for_scenario(what)
         with progress_bar.Bar(progress) as bar:
@@ -207,7 +210,7 @@ class Work:
     loss: Any
     train: Any
     test: Any
-    rule: type[Rule] | Rule | None
+    rule: Any
     threads: int | None
     processes: int | None
     device: str
@@ -223,6 +226,8 @@ class Work:
     kernels: bool = True
     backend: str = "auto"
     origin: tuple[Any, int] | None = None  # the function and the seed that have made `model`
+    params: Params | None = None  # those of one run, from its scenario
+    clients: int = 0  # the number of its clients or nodes, if `train` is a list
 
     @staticmethod
     def of(arguments: Mapping[str, Any]) -> Work:
@@ -232,7 +237,7 @@ class Work:
         given: dict[str, Any] = {field.name: arguments.get(field.name) for field in dataclasses.fields(Work)}
         for name in ("threads", "processes"):
             given[name] = _checked_count(name, given[name])
-        return Work(**given)
+        return Work(**{**given, "params": None, "clients": 0})
 
     def for_seed(self, seed: int) -> Work:
         """Returns the work of one run. If `model` is a function, it is replaced by the model of this seed."""
@@ -242,17 +247,25 @@ class Work:
 
         if not seeded_model.is_factory(self.model):
             return self
-        return dataclasses.replace(self, model=seeded_model.make(self.model, seed), origin=(self.model, seed))
+        model = seeded_model.make(self.model, seed, self.params or Params({}))
+        return dataclasses.replace(self, model=model, origin=(self.model, seed))
+
+    def for_params(self, values: Mapping[str, Any], clients: int = 0) -> Work:
+        return dataclasses.replace(self, params=Params(values), clients=clients * isinstance(self.train, list))
 
     def for_scenario(self, what: Mapping[str, Any]) -> Work:
-        """Like `for_seed`, given the arguments of `execute`."""
-        if self.model is None:
+        """Applies the params and the seed of a run, given the arguments of `execute`."""
+        if self.model is None and self.rule is None:
             return self
-        return self.for_seed(_engine.seed_of(what["scenario"], what["file"], what["set"]))
+        keys = what["scenario"], what["file"], what["set"]
+        clients = _engine.clients_of(*keys) if self.model is not None and isinstance(self.train, list) else 0
+        return self.for_params(_engine.params_of(*keys), clients).for_seed(_engine.seed_of(*keys))
 
-    def configure(self, task: Task) -> None:
-        task.threads, task.allows_kernels, task.backend = self.workers, bool(self.kernels), self.backend
-        task.requested_threads = self.threads or 0
+    @property
+    def options(self) -> Options:
+        from consim._task.task import Options
+
+        return Options(_in_processes(self), self.backend, bool(self.kernels), self.workers, self.threads or 0)
 
     @property
     def workers(self) -> int:
@@ -282,7 +295,8 @@ def execute(
         task_of(work)
     arguments = {"keep_phases": [], "begin_from": [], "progress": None, **what, **more}
     with contextlib.ExitStack() as kept, _notes.collected() as warned:
-        tasks: list[Any] = []
+        runners: list[Any] = []
+        evaluated: list[Any] = []
 
         def prepare_pytorch() -> str:
             kept.enter_context(torch_state.state.kept())
@@ -291,27 +305,32 @@ def execute(
                 torch_state.state.make_deterministic()
             return device
 
+        def added(runner: Any) -> Any:
+            runners.append(kept.enter_context(contextlib.closing(runner)))
+            runner.evaluated = evaluated if hooks.wants_model else None
+            return runner
+
         def make_task(data: _engine.Data, model: Mapping[str, Any], **settings: Any) -> Any:
             from consim import built_in
 
             settings["device"] = prepare_pytorch()
-            tasks.append(built_in.task(data, model, **settings, in_processes=_in_processes(work)))
-            work.configure(tasks[-1])
-            kept.callback(tasks[-1].close)
-            return tasks[-1]
+            return added(built_in.task(data, model, **settings, options=work.options))
 
-        def alone(seed: int) -> contextlib.AbstractContextManager[None]:
+        def alone(seed: int, with_model: bool) -> contextlib.AbstractContextManager[Any]:
+            if runners:
+                return runners[-1].callback(seed, with_model)
             return torch_state.seeded(seed) if torch_state.state.runs > 0 else contextlib.nullcontext()
 
-        rule, device = instance_of(work.rule), str(work.device)
+        hooks = Dispatcher(work.callbacks or [], arguments["output"], alone)
+        rule, device, task, runner = instance_of(work.rule, work.params), str(work.device), None, None
         if work.model is not None:
+            from consim._task.training import Runner
+
             prepare_pytorch()
-            tasks.append(task_of(work))
-            work.configure(tasks[0])
-            kept.callback(tasks[0].close)
+            task = task_of(work)
+            runner = added(Runner(task, work.options))
         elif rule is not None and "torch" in sys.modules:  # for `Outbox.call`
             kept.enter_context(torch_state.state.kept())
-        task = tasks[0] if tasks else None
         if "marker" in arguments:  # a run of a sweep
             labeler, notes = identity.of_planned(task, rule, what["scenario"], bool(arguments["marker"]))
         else:
@@ -322,29 +341,31 @@ def execute(
 
         def labels(output: str) -> identity.Labels:
             found = labeler(output)
-            if task is not None and found.model_identity:
-                task.fingerprint = 0
+            if runner is not None:
+                runner.has_identity = bool(found.model_identity)
             return found
 
-        given: dict[str, Any] = {"task": task, "rule": instances, "make_task": make_task, "labels": labels}
+        for shapes in identity.stored_layouts(arguments) if runner else ():
+            runners[0].keep_state(shapes)
+            runners[0].findings.is_layout_stored = True
+            break
+        given: dict[str, Any] = {"task": runner, "rule": instances, "make_task": make_task, "labels": labels}
         given.update(threads=work.workers, counts_workers=bool(work.processes))
-        hooks = Dispatcher(work.callbacks or [], arguments["output"], alone)
-        engine = functools.partial(call, **given, device=device, callbacks=hooks if work.callbacks else None)
         with hooks:
-            if task is None:
-                summary = engine(**arguments)
-            else:
-                from consim._resume import restarts
-
-                summary = restarts.run(task, engine, arguments)
+            summary = call(**given, **arguments, device=device, callbacks=hooks if work.callbacks else None)
             hooks.status = summary.get("status", "")
     notes += _unused_arguments(work, summary)
+    if work.params and summary.get("status") == "complete" and not summary["was_reused"]:
+        notes += [
+            f"params.{name} has no effect, since no function has read it from its context"
+            for name in sorted(work.params.unread)
+        ]
     if hooks.stop_step < summary["steps"] and summary["status"] == "complete" and not summary["reason"]:
         notes.append(
             f"callbacks: the request to stop in step {hooks.stop_step} had no effect, since no evaluation came before "
             "the end; set run.evaluate_every_steps"
         )
-    notes = [*notes, *summary.pop("late_notes", []), *(note for task in tasks for note in task.findings.notes)]
+    notes = [*notes, *summary.pop("late_notes", []), *(note for one in runners for note in one.findings.notes)]
     notes += instances.notes() if instances else []
     if work.threads and work.processes:
         notes.append("threads has no effect, since processes is given")
@@ -367,7 +388,7 @@ def _unused_arguments(work: Work, summary: Mapping[str, Any]) -> list[str]:
     return [f"{name} has no effect, since {cause}" for name, cause in causes.items() if cause and getattr(work, name)]
 
 
-def task_of(work: Work) -> Task | None:
+def task_of(work: Work) -> Any:
     """Validates a custom model and what goes with it, and wraps them for the engine. Returns None without one."""
     if work.model is None:
         if given := [name for name in _OF_MODEL if getattr(work, name) is not None]:
@@ -375,7 +396,7 @@ def task_of(work: Work) -> Task | None:
         return None
     from consim._task import given_task  # imports PyTorch, which other runs don't need
 
-    return given_task.make(work, torch_state.device_named(str(work.device)), _in_processes(work))
+    return given_task.make(work, torch_state.device_named(str(work.device)))
 
 
 def _in_processes(work: Work) -> bool | None:
@@ -395,6 +416,16 @@ def read(scenario: Scenario) -> tuple[Any, str]:
     return _engine.named_text(os.fspath(scenario))
 
 
+def settings(keys: Mapping[str, Any] | None, params: Mapping[str, Any] | None) -> dict[str, Any]:
+    """Returns the overrides for the arguments `set` and `params`."""
+    if not isinstance(params or {}, Mapping):
+        raise _engine.InputError(f'params: found {type(params).__name__}; expected a dict, such as {{"mu": 0.1}}')
+    for name in params or ():
+        if not (isinstance(name, str) and name.replace("-", "_").isidentifier()):
+            raise _engine.InputError(f"params: found the name {name!r}; expected letters, digits and underscores")
+    return {**{f"params.{name}": value for name, value in (params or {}).items()}, **with_graphs(keys or {})}
+
+
 def with_graphs(keys: Mapping[str, Any]) -> dict[str, Any]:
     """Replaces in-memory graphs and matrices among the values by what a scenario file would have."""
     return {key: _with_graph(key, value) for key, value in keys.items()}
@@ -407,8 +438,9 @@ def _with_graph(key: str, value: Any) -> Any:
     return topologies.described(value) if is_topology else region_tables.described(key, value)
 
 
-def instance_of(rule: type[Rule] | Rule | None) -> Rule | None:
-    made = rule() if isinstance(rule, type) else rule
-    if made is None or isinstance(made, Rule):
+def instance_of(rule: Any, params: Params | None = None) -> Rule | None:
+    is_function = callable(rule) and not isinstance(rule, Rule)
+    made = rule(**keyword(rule, 0, value=Context(params or Params({})))) if is_function else rule
+    if rule is None or isinstance(made, Rule):
         return made
     raise _engine.InputError(f"rule: {type(made).__name__} isn't a subclass of consim.Rule")

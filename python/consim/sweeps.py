@@ -82,19 +82,20 @@ def sweep(
     executor: Executor | None = None,
     retry_failed: bool = False,
     overwrite: bool = False,
-    model: nn.Module | Callable[[], nn.Module] | None = None,
+    model: nn.Module | Callable[..., nn.Module] | None = None,
     loss: Callable[..., Tensor] | None = None,
-    step: Callable[[nn.Module, Any], Any] | None = None,
+    step: Callable[..., Any] | None = None,
     train: runs.Data | runs.NodeData | None = None,
     test: runs.Data | None = None,
     collate_fn: Callable[[list[Any]], Any] | None = None,
     local_test: runs.NodeData | None = None,
     partition: runs.Partition | None = None,
     optimizer: Callable[..., Optimizer | Sequence[Optimizer]] | None = None,
-    scheduler: Callable[[Optimizer], Any] | None = None,
+    scheduler: Callable[..., Any] | None = None,
     metrics: Mapping[str, Any] | None = None,
-    callbacks: Sequence[Callback | Callable[[Mapping[str, float]], bool | None]] | None = None,
-    rule: type[Rule] | Rule | None = None,
+    callbacks: Sequence[Callback | Callable[..., bool | None]] | None = None,
+    rule: Callable[..., Rule] | Rule | None = None,
+    params: Mapping[str, Any] | None = None,
     threads: int | None = None,
     processes: int | None = None,
     device: str = "cpu",
@@ -132,6 +133,7 @@ def sweep(
         metrics: Custom metrics by name. `tune` can select by them, as in `{"highest": "test_f1"}`.
         callbacks: Callbacks for each run, including trials. They don't decide whether a result is reused.
         rule: A custom algorithm, as for `consim.run`.
+        params: Your own hyperparameters, as for `consim.run`. `axes` and `tune` vary them as `"params.NAME"`.
         threads: The number of workers per run.
         processes: The number of worker processes per run.
         backend: Where the nodes' state is kept, as for `consim.run`.
@@ -168,14 +170,28 @@ def sweep(
 
     if local_test is not None and "local_test" in repr(tune):
         warn(["tune: trials are compared on local_test, which validation samples don't replace; pass validation sets"])
+    reuse_notes: list[str] = []
+    latest: dict[str, tuple[Any, ...]] = {}
+
+    def parts_of(values: dict[str, Any], clients: int = 0) -> tuple[Any, ...]:
+        """Returns the task, the rule and the labels of the points with these params. It keeps only one model."""
+        own = work.for_params(values, clients)
+        if (key := repr((values, own.clients))) not in latest:
+            task, made = runs.task_of(own.for_seed(identity.REFERENCE_SEED)), runs.instance_of(rule, own.params)
+            found = identity.of_sweep(identity.Identity(task, made, version), folder, [scenario, axes, set], overwrite)
+            latest.clear()
+            latest[key] = task, made and rule_state.Instances(made), found.labels
+            found.notes = reuse_notes
+        return latest[key]
+
     with _planning(work, source) as notes:
-        task, rule = runs.task_of(work.for_seed(identity.REFERENCE_SEED)), runs.instance_of(rule)
-        outputs = identity.of_sweep(identity.Identity(task, rule, version), folder, [scenario, axes, set], overwrite)
-        how["rule"] = None if rule is None else rule_state.Instances(rule)
-        planned = _engine.Sweep(**source, **how, folder=str(folder), task=task, labels=outputs.labels)
+        if not (is_custom := model is not None or rule is not None):
+            parts_of({})  # reports the arguments that need custom code
+        how.update(parts_of=parts_of if is_custom else None, has_model=model is not None)
+        planned = _engine.Sweep(**source, **how, params=runs.settings(None, params), folder=str(folder))
     folder.mkdir(parents=True, exist_ok=True)
     while True:
-        warn([*notes, *planned.notes(), *outputs.notes])
+        warn([*notes, *planned.notes(), *reuse_notes])
         with Execution(planned, folder, executor, work, progress) as stage:
             warn(stage.run())
         if not planned.is_tuning:
@@ -300,13 +316,14 @@ def _results(planned: list[dict[str, Any]], work: runs.Work) -> tuple[dict[str, 
     """Returns the results by path, and a fingerprint of each seed's initial custom model.
 
     A result needs the model of its own seed for `state_dict`, since frozen weights may be random too."""
-    outputs: dict[int, list[str]] = {}
+    outputs: dict[tuple[str, int], tuple[runs.Work, list[str]]] = {}
     for run in planned:
         if not run["is_pilot"] and os.path.exists(run["output"]):
-            outputs.setdefault(run["seed"], []).append(run["output"])
+            own = work.for_params(_engine.params_of(run["scenario"], "", {}))
+            outputs.setdefault((repr(own.params), run["seed"]), (own, []))[1].append(run["output"])
     results, initializations = {}, {}
-    for seed, paths in outputs.items():
-        model = work.for_seed(seed).model
+    for (_, seed), (own, paths) in sorted(outputs.items()):
+        model = own.for_seed(seed).model
         results.update({path: Result(path, model=model) for path in paths})
         if model is not None and len(outputs) > 1:
             initializations[seed] = evidence.of_arrays((one for one in model.parameters() if one.requires_grad), 0)

@@ -17,6 +17,7 @@
 #include "python/engine/python_learner.h"
 #include "python/engine/python_optimizer.h"
 #include "python/engine/python_rule.h"
+#include "python/engine/values.h"
 #include "run/run_notes.h"
 #include "run/unused_keys.h"
 #include "scenarios/load.h"
@@ -131,6 +132,13 @@ std::vector<std::string> settings_with_workload(const RunRequest& request) {
   return settings;
 }
 
+Scenario parsed(const RunRequest& request, const std::vector<std::string>& settings) {
+  const std::string file = request.file.empty() ? kDictFile : request.file;
+  return scenarios::parse_scenario(
+      request.text, {.file = file, .directory = std::filesystem::path(file).parent_path()},
+      settings);
+}
+
 // `data` is a batches.Data. With `local_test`, local models aren't evaluated on its test set.
 std::string note_on_tests(scenarios::RunConfig config, const nb::object& data) {
   if (!data.attr("local_test").is_none()) config.local_samples = 0;
@@ -163,14 +171,24 @@ std::uint64_t seed_of(const RunRequest& request) {
   return seed == nullptr || *seed < 0 ? Scenario().seed : static_cast<std::uint64_t>(*seed);
 }
 
+int clients_of(const RunRequest& request) try {
+  return clients(parsed(request, settings_with_workload(request)));
+} catch (const base::InputError& error) {
+  throw for_python(error);
+}
+
+nb::object params_of(const RunRequest& request) {
+  const description::Value root = document_of(request, request.settings);
+  const description::Value* found = description::find_value(root, "params");
+  const bool is_table = found != nullptr && found->get<description::Table>() != nullptr;
+  return is_table ? to_python(*found) : nb::dict();
+}
+
 Scenario scenario_of(const RunRequest& request) {
   const bool has_model = !request.given.task.is_none();
   const std::vector<std::string> settings =
       has_model ? settings_with_workload(request) : request.settings;
-  const std::string file = request.file.empty() ? kDictFile : request.file;
-  Scenario scenario = scenarios::parse_scenario(
-      request.text, {.file = file, .directory = std::filesystem::path(file).parent_path()},
-      settings);
+  Scenario scenario = parsed(request, settings);
   const description::Value written = document_of(request, settings);
   if (!request.given.rule.is_none()) reject_other_algorithm(written);
   if (has_model && !scenario.run.timing_only && string_at(written, "output.models") == "none")

@@ -45,6 +45,10 @@ struct RunRequest {
 std::vector<std::string> given_workload(const std::string& text, const std::string& file);
 /// Returns the seed of the run. For an invalid one, which scenario_of() rejects, it is the default.
 std::uint64_t seed_of(const RunRequest& request);
+/// Returns the number of clients, or else nodes, of a run with a custom model. Throws InputError.
+int clients_of(const RunRequest& request);
+/// Returns the table [params] as a dict. scenario_of() validates it.
+nb::object params_of(const RunRequest& request);
 /// Parses the scenario and inserts the caller's objects. Throws InputError. Requires the GIL.
 scenarios::Scenario scenario_of(const RunRequest& request);
 /// Replaces the scenario's model, data and rule by the caller's. Requires the GIL, and for a custom

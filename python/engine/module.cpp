@@ -143,15 +143,40 @@ nb::dict estimate(const RunRequest& request, int threads, const std::string& dev
   throw nb::python_error(error.error());
 }
 
-// Takes the arguments of `run`, and ignores those that concern its output.
-void bind_estimate(nb::module_& module) {
+// `given` has the arguments that python/consim/runs.py passes.
+RunRequest request_of(const nb::kwargs& given) {
+  Given parts{given["task"], given["rule"], given["make_task"], given["labels"]};
+  return {text_of(given["scenario"]), nb::cast<std::string>(given["file"]),
+          settings_of(nb::cast<nb::dict>(given["set"])), std::move(parts)};
+}
+
+run::RunOptions options_of(const nb::kwargs& given) {
+  run::RunOptions options;
+  const auto read = [&]<class T>(const char* name, T& value) {
+    if (given.contains(name)) value = nb::cast<T>(given[name]);
+  };
+  read("threads", options.threads);
+  read("device", options.device);
+  read("resume", options.resume);
+  read("overwrite", options.overwrite);
+  read("until", options.until);
+  read("keep_phases", options.keep_phases);
+  options.output = nb::cast<std::string>(given["output"]);
+  for (nb::handle path : given["begin_from"])
+    options.begin_from.emplace_back(nb::cast<std::string>(path));
+  return options;
+}
+
+void bind_runs(nb::module_& module) {
+  module.def("run", [](const nb::kwargs& given) {
+    return run_scenario(request_of(given), options_of(given),
+                        Watcher(given["progress"], given["callbacks"]),
+                        given.contains("marker") ? nb::cast<std::string>(given["marker"]) : "",
+                        nb::cast<bool>(given["counts_workers"]));
+  });
   module.def("estimate", [](const nb::kwargs& given) {
-    const RunRequest request{text_of(given["scenario"]),
-                             nb::cast<std::string>(given["file"]),
-                             settings_of(nb::cast<nb::dict>(given["set"])),
-                             {given["task"], given["rule"], given["make_task"], given["labels"]}};
-    return estimate(request, nb::cast<int>(given["threads"]),
-                    nb::cast<std::string>(given["device"]),
+    const run::RunOptions options = options_of(given);
+    return estimate(request_of(given), options.threads, options.device,
                     nb::cast<bool>(given["counts_workers"]));
   });
 }
@@ -176,12 +201,18 @@ NB_MODULE(_engine, module) {
   bind_program(module);
   bind_kernels(module);
   bind_script(module);
-  bind_estimate(module);
+  bind_runs(module);
   module.def("usable_cores", &base::usable_cores);
   module.def("supports_locks", [](const std::string& file) { return base::supports_locks(file); });
   module.def("labels_in", &labels_in, "scenario"_a);
   module.def("seed_of", [](const nb::object& scenario, std::string file, const nb::dict& set) {
     return seed_of({text_of(scenario), std::move(file), settings_of(set), {}});
+  });
+  module.def("params_of", [](const nb::object& scenario, std::string file, const nb::dict& set) {
+    return params_of({text_of(scenario), std::move(file), settings_of(set), {}});
+  });
+  module.def("clients_of", [](const nb::object& scenario, std::string file, const nb::dict& set) {
+    return clients_of({text_of(scenario), std::move(file), settings_of(set), {}});
   });
   module.def("toml", &text_of, "scenario"_a);
   module.def(
@@ -191,31 +222,4 @@ NB_MODULE(_engine, module) {
         return std::pair(std::move(text), file.string());
       },
       "name"_a);
-  module.def(
-      "run",
-      [](const nb::object& given, std::string file, const nb::dict& set, const std::string& output,
-         nb::object task, nb::object rule, nb::object make_task, nb::object labels, int threads,
-         const std::string& device, bool resume, bool overwrite, nb::object progress,
-         nb::object callbacks, std::vector<std::size_t> keep_phases,
-         std::vector<std::string> begin_from, double until, const std::string& marker,
-         bool counts_workers) {
-        return run_scenario(
-            {text_of(given),
-             std::move(file),
-             settings_of(set),
-             {std::move(task), std::move(rule), std::move(make_task), std::move(labels)}},
-            {.output = output,
-             .threads = threads,
-             .device = device,
-             .resume = resume,
-             .overwrite = overwrite,
-             .until = until,
-             .keep_phases = std::move(keep_phases),
-             .begin_from = {begin_from.begin(), begin_from.end()}},
-            Watcher(std::move(progress), std::move(callbacks)), marker, counts_workers);
-      },
-      "scenario"_a, "file"_a, "set"_a, "output"_a, "task"_a.none(), "rule"_a.none(), "make_task"_a,
-      "labels"_a, "threads"_a, "device"_a, "resume"_a, "overwrite"_a, "progress"_a.none(),
-      "callbacks"_a.none(), "keep_phases"_a, "begin_from"_a, "until"_a = 1.0, "marker"_a = "",
-      "counts_workers"_a = false);
 }

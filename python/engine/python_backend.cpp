@@ -147,8 +147,9 @@ class PythonBackend final : public sim::Backend {
   }
   void update(const Update& job, const sim::NodeOptimizers::Update& custom) override {
     const nb::gil_scoped_acquire lock;
-    run("updates.apply_custom", bound_update(*store_.optimizers, custom), job.step.x, job.direction,
-        job.step.out);
+    const nb::object buffers = view_of(custom.buffers, remains_);
+    run("updates.apply_custom", bound_update(*store_.optimizers, custom, buffers), job.step.x,
+        job.direction, job.step.out);
   }
   std::vector<std::int32_t> zero_blocks(RowId row,
                                         const std::vector<std::int32_t>& blocks) override {

@@ -18,6 +18,7 @@
 #include "python/engine/counted_work.h"
 #include "python/engine/cpu_kernels.h"
 #include "python/engine/python_backend.h"
+#include "python/engine/python_models.h"
 #include "python/engine/values.h"
 
 namespace consim::python {
@@ -110,6 +111,7 @@ class PythonWorker final : public sim::LearnerWorker {
   PythonWorker(const PythonWorker&) = delete;
   PythonWorker& operator=(const PythonWorker&) = delete;
 
+  void choose_model(const sim::ModelChoice& choice) override { choice_ = choice; }
   double loss_and_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
                            sim::Row gradient) override {
     const std::int64_t size = learner_.samples().batch_size(place.node);
@@ -182,12 +184,15 @@ class PythonWorker final : public sim::LearnerWorker {
   };
 
   template <class... Arguments>
-  static nb::object invoke_method(const nb::object& method, const Rows& rows,
-                                  const Arguments&... arguments) {
+  nb::object invoke_method(const nb::object& method, const Rows& rows,
+                           const Arguments&... arguments) const {
     const OutputArray out(rows.out), updated(rows.updated_buffers);
     const nb::object buffers = rows.buffers.size() > 0 ? array_of(rows.buffers) : updated.array();
+    const nb::object choice = nb::make_tuple(choice_.node, choice_.client, choice_.steps,
+                                             choice_.is_own, bytes_of(choice_.attributes));
     nb::object result =
-        call(method, nb::make_tuple(array_of(rows.parameters), buffers, out.array()), arguments...);
+        call(method, nb::make_tuple(array_of(rows.parameters), buffers, out.array(), choice),
+             arguments...);
     out.commit();
     updated.commit();
     return result;
@@ -214,6 +219,7 @@ class PythonWorker final : public sim::LearnerWorker {
   nb::object gradient_, evaluate_, translate_, metrics_, statistics_, sample_gradient_,
       hessian_product_;
   sim::StepEffects effects_;
+  sim::ModelChoice choice_;
 };
 
 }  // namespace
@@ -251,8 +257,8 @@ PythonLearner::PythonLearner(nb::object task, models::NetworkLearnerConfig confi
     split_local_tests(numbers<std::int64_t>(training_.attr("local_samples")));
   }
   start_at(initial_model());
-  if (const nb::object optimizer = training_.attr("optimizer"); !optimizer.is_none())
-    optimizer_.emplace(optimizer, layout(), this->config().seed);
+  if (!training_.attr("optimizer").is_none())
+    optimizer_.emplace(training_, layout(), this->config().seed);
 }
 
 // Each node's test set is split into parts of its own.
@@ -350,15 +356,13 @@ void PythonLearner::use_layout_of(std::uint64_t fingerprint) {
 }
 
 // A worker has the parameters, and the gradient of one of them at a time unless the model is
-// borrowed. A process also has parameters and gradients in shared memory. The parameters of the
-// first thread exist already. The outputs count too, since a language model's logits can exceed
-// the model: three tensors of their size for a step and four for an evaluation, as fitted to the
-// peak of one such model.
+// borrowed. A process also has parameters and gradients in shared memory. The outputs count too,
+// since a language model's logits can exceed the model: three tensors of their size for a step and
+// four for an evaluation, as fitted to the peak of one such model.
 std::int64_t PythonLearner::worker_rows(int workers) const {
   const nb::gil_scoped_acquire lock;
   if (device_ != "cpu") return 0;
-  const bool holds_gradients =
-      !nb::cast<bool>(training_.attr("replicas").attr("first").attr("moves_gradients"));
+  const bool holds_gradients = !nb::cast<bool>(training_.attr("replicas").attr("moves_gradients"));
   const int each = holds_gradients ? 2 : 1;
   const auto trained = std::min(config().micro_batch_size.value_or(batch_size()), batch_size());
   const auto evaluated = evaluation_parts(sim::Split::kTest) > 0
@@ -368,7 +372,19 @@ std::int64_t PythonLearner::worker_rows(int workers) const {
   const std::int64_t outputs =
       workers * output * (3 * trained + 4 * evaluated) / (4 * layout().dimension);
   return outputs +
-         (nb::cast<bool>(task_.attr("in_processes")) ? (each + 2) * workers : each * workers - 1);
+         (nb::cast<bool>(task_.attr("in_processes")) ? (each + 2) * workers : each * workers);
+}
+
+std::shared_ptr<sim::NodeModels> PythonLearner::start_models(int nodes) const {
+  if (!is_custom(config())) return {};
+  const nb::gil_scoped_acquire lock;
+  call(training_.attr("nodes").attr("start"), nodes);
+  return std::make_shared<PythonModels>(training_.attr("nodes"));
+}
+
+std::int64_t PythonLearner::model_bytes(int nodes) const {
+  const nb::gil_scoped_acquire lock;
+  return nb::cast<std::int64_t>(call(training_.attr("model_bytes"), nodes));
 }
 
 std::vector<std::string> PythonLearner::notes() const {

@@ -56,6 +56,8 @@ class PythonLearner final : public models::ModelLearner {
   sim::PartRange local_parts(sim::BatchPlace place) const override;
   std::vector<std::string> metric_names() const override { return metric_names_; }
   std::vector<std::string> notes() const override;
+  std::shared_ptr<sim::NodeModels> start_models(int nodes) const override;
+  std::int64_t model_bytes(int nodes) const override;
   const sim::CustomOptimizer* custom_optimizer() const override {
     return optimizer_ ? &*optimizer_ : nullptr;
   }

@@ -11,6 +11,7 @@
 #include "base/random.h"
 #include "python/engine/arrays.h"
 #include "python/engine/counted_work.h"
+#include "python/engine/python_models.h"
 #include "run/unused_keys.h"
 #include "scenarios/load.h"
 
@@ -24,28 +25,29 @@ class PythonNodeOptimizers final : public sim::NodeOptimizers {
 
   void update(const Update& update, sim::Row x, sim::Row gradient) override {
     const nb::gil_scoped_acquire lock;
-    const OutputArray out(x), direction(gradient);
-    call(bound(update), nb::make_tuple(out.array(), direction.array()));
+    const OutputArray out(x), direction(gradient), buffers(update.buffers);
+    call(bound(update, buffers.array()), out.array(), direction.array());
     out.commit();
+    buffers.commit();
   }
-  nb::object bound(const Update& update) const {
+  nb::object bound(const Update& update, const nb::object& buffers) const {
     // A fresh optimizer restarts the count in each round, but must not repeat its noise.
     const std::int64_t number = std::max(update.count, update.step + 1);
     const base::DrawPlace at{static_cast<std::uint64_t>(update.node),
                              static_cast<std::uint64_t>(number)};
     const std::uint64_t seed = base::RandomStream(seed_, base::Purpose::kOptimizer, at).bits64();
     return call(nb::module_::import_("functools").attr("partial"), nodes_->attr("update"),
-                nb::make_tuple(update.node, update.step), seed >> 1, update.learning_rate,
-                update.idle);
+                nb::make_tuple(update.host, update.node, update.step, update.count, seed >> 1,
+                               update.learning_rate, update.idle),
+                buffers);
   }
   std::string save(sim::NodeId node) override {
     const nb::gil_scoped_acquire lock;
-    const auto state = nb::cast<nb::bytes>(call(nodes_->attr("save"), node));
-    return {state.c_str(), state.size()};
+    return string_of(call(nodes_->attr("save_optimizer"), node));
   }
   void load(sim::NodeId node, const std::string& state) override {
     const nb::gil_scoped_acquire lock;
-    call(nodes_->attr("load"), node, nb::bytes(state.data(), state.size()));
+    call(nodes_->attr("load_optimizer"), node, bytes_of(state));
   }
 
  private:
@@ -87,12 +89,12 @@ std::vector<double> PythonOptimizer::learning_rates(std::int64_t steps) const {
 
 std::unique_ptr<sim::NodeOptimizers> PythonOptimizer::start() const {
   const nb::gil_scoped_acquire lock;
-  return std::make_unique<PythonNodeOptimizers>(call(optimizer_->attr("start")), seed_);
+  return std::make_unique<PythonNodeOptimizers>(*nodes_, seed_);
 }
 
 nb::object bound_update(const sim::NodeOptimizers& optimizers,
-                        const sim::NodeOptimizers::Update& update) {
-  return dynamic_cast<const PythonNodeOptimizers&>(optimizers).bound(update);
+                        const sim::NodeOptimizers::Update& update, const nb::object& buffers) {
+  return dynamic_cast<const PythonNodeOptimizers&>(optimizers).bound(update, buffers);
 }
 
 // A sweep plans its scenarios with this function, and each run applies it again, without notes.

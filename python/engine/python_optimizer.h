@@ -1,7 +1,7 @@
 // A torch.optim optimizer for the engine. The Python side is python/consim/_updates/optimizers.py.
 //
 //   put_optimizer(task.attr("optimizer"), scenario, false);  // optimizer.kind = "given"
-//   const PythonOptimizer optimizer(training.attr("optimizer"), layout, scenario.seed);
+//   const PythonOptimizer optimizer(training, layout, scenario.seed);
 //
 // The methods may be called without the GIL, and throw CallbackError for a Python exception.
 #pragma once
@@ -22,8 +22,12 @@ namespace consim::python {
 class PythonOptimizer final : public sim::CustomOptimizer {
  public:
   /// `layout` must outlive it. Requires the GIL.
-  PythonOptimizer(nb::object optimizer, const sim::ParameterLayout& layout, std::uint64_t seed)
-      : optimizer_(std::move(optimizer)), layout_(layout), seed_(seed) {}
+  PythonOptimizer(const nb::object& training, const sim::ParameterLayout& layout,
+                  std::uint64_t seed)
+      : optimizer_(training.attr("optimizer")),
+        nodes_(training.attr("nodes")),
+        layout_(layout),
+        seed_(seed) {}
 
   std::vector<sim::OperatorWork> work(bool foreach) const override;
   std::int64_t state_bytes() const override;
@@ -31,7 +35,7 @@ class PythonOptimizer final : public sim::CustomOptimizer {
   std::unique_ptr<sim::NodeOptimizers> start() const override;
 
  private:
-  HeldObject optimizer_;
+  HeldObject optimizer_, nodes_;
   const sim::ParameterLayout& layout_;
   std::uint64_t seed_;
 };
@@ -43,9 +47,9 @@ class PythonOptimizer final : public sim::CustomOptimizer {
 std::vector<std::string> put_optimizer(const nb::object& recipe, scenarios::Scenario& scenario,
                                        bool has_rate_key);
 
-/// Returns a Python function that carries out the update on a pair (x, gradient). Requires the GIL,
+/// Returns a Python function that carries out the update on x and a gradient. Requires the GIL,
 /// and optimizers from PythonOptimizer::start.
 nb::object bound_update(const sim::NodeOptimizers& optimizers,
-                        const sim::NodeOptimizers::Update& update);
+                        const sim::NodeOptimizers::Update& update, const nb::object& buffers);
 
 }  // namespace consim::python

@@ -76,12 +76,10 @@ std::vector<std::string> notes_on_points(const run::Batch& batch) {
 /// A sweep in stages: the trial runs, if it tunes hyperparameters, and then its points.
 class Sweep {
  public:
-  Sweep(scenarios::SweepRequest sweep, Given given, const run::Existing& existing) try
-      : given_(std::move(given)) {
-    if (!given_.task.is_none())
-      sweep.complete_base = [](const scenarios::NamedText& base) {
-        return given_workload(base.text, base.file.string());
-      };
+  /// `parts_of` returns the task, the rule and the labels for a dict of params and a number of
+  /// clients. It is None if the sweep has no custom code.
+  Sweep(scenarios::SweepRequest sweep, nb::object parts_of, const run::Existing& existing) try
+      : parts_of_(std::move(parts_of)) {
     std::vector<SweepPoint> points = scenarios::load_sweep(sweep, &notes_);
     run::BatchRequest request{.sweep = std::move(sweep)};
     request.existing = existing;
@@ -139,7 +137,7 @@ class Sweep {
   run::Batch& stage() { return is_tuning() ? plan_.tried : plan_.batch; }
 
   run::Batch plan(std::vector<SweepPoint> points, const run::Existing& existing) {
-    if (!given_.task.is_none() || !given_.rule.is_none()) put_given(points);
+    if (!parts_of_.is_none()) put_given(points);
     run::Batch batch = run::unchecked_batch(std::move(points), existing);
     require_fit(batch);
     return batch;
@@ -148,8 +146,13 @@ class Sweep {
   void put_given(std::vector<SweepPoint>& points) {
     std::set<std::string> lost = varied_keys(points);
     for (SweepPoint& point : points) {
-      if (!given_.task.is_none()) require_model_workload(point);
-      put(given_, point.scenario);
+      nb::dict params;
+      for (const auto& [name, text] : point.scenario.params)
+        params[name.c_str()] = to_python(description::parse_value(text, {}).value());
+      const nb::object parts = parts_of_(params, clients(point.scenario));
+      const Given given{parts[0], parts[1], nb::none(), parts[2]};
+      if (!given.task.is_none()) require_model_workload(point);
+      put(given, point.scenario);
     }
     for (const std::string& key : varied_keys(points)) lost.erase(key);
     for (const std::string& key : lost)
@@ -183,7 +186,7 @@ class Sweep {
     return all;
   }
 
-  Given given_;
+  nb::object parts_of_;
   std::vector<std::string> notes_;
   run::TunedBatch plan_;
 };
@@ -196,18 +199,23 @@ void bind_sweep(nb::module_& module) {
           "__init__",
           [](Sweep* place, const std::string& file, std::optional<std::string> text,
              std::optional<std::string> base_text, const std::string& folder, const nb::dict& set,
-             nb::object task, nb::object rule, nb::object labels, bool retry_failed,
+             const nb::dict& params, nb::object parts_of, bool has_model, bool retry_failed,
              bool overwrite) {
             scenarios::SweepRequest sweep{.file = file, .directory = folder};
             sweep.overrides = settings_of(set);
+            sweep.complete_base = [has_model, own = settings_of(params)](const auto& base) {
+              auto changes = has_model ? given_workload(base.text, base.file.string())
+                                       : std::vector<std::string>();
+              changes.insert(changes.end(), own.begin(), own.end());
+              return changes;
+            };
             sweep.text = std::move(text);
             sweep.base_text = std::move(base_text);
-            new (place)
-                Sweep(std::move(sweep), {std::move(task), std::move(rule), {}, std::move(labels)},
-                      {.retry_failed = retry_failed, .replace_others = overwrite});
+            new (place) Sweep(std::move(sweep), std::move(parts_of),
+                              {.retry_failed = retry_failed, .replace_others = overwrite});
           },
-          "file"_a, "text"_a.none(), "base_text"_a.none(), "folder"_a, "set"_a, "task"_a.none(),
-          "rule"_a.none(), "labels"_a, "retry_failed"_a, "overwrite"_a)
+          "file"_a, "text"_a.none(), "base_text"_a.none(), "folder"_a, "set"_a, "params"_a,
+          "parts_of"_a.none(), "has_model"_a, "retry_failed"_a, "overwrite"_a)
       .def_prop_ro("is_tuning", &Sweep::is_tuning)
       .def("notes", &Sweep::notes)
       .def("begin_stage", &Sweep::begin_stage)

@@ -102,7 +102,7 @@ Format<Scenario> describe() {
 
 // Cached, because building the format takes as long as parsing a scenario with it.
 Format<Scenario> scenario_format() {
-  static const Format<Scenario> kFormat = with_scripts(describe());
+  static const Format<Scenario> kFormat = with_scripts(with_params(describe()));
   return kFormat;
 }
 

@@ -20,6 +20,8 @@ description::Format<OptimizerConfig> optimizer_format();
 description::Format<AlgorithmConfig> algorithm_format();
 description::Format<std::vector<Phase>> phases_format();
 description::Format<RunConfig> run_format();
+/// Adds the table [params], which is written only if it has entries.
+description::Format<Scenario> with_params(const description::Format<Scenario>& others);
 /// Extends the format of scenarios to those with [script], which have only some of the other keys.
 description::Format<Scenario> with_scripts(const description::Format<Scenario>& training);
 description::Format<Scenario> scenario_format();

@@ -27,6 +27,7 @@ const char* why_not_for_scripts(std::string_view key) {
        {"optimizer", "has its own optimizer"},
        {"algorithm", "does its own communication"},
        {"phase", "has its own training loop"},
+       {"params", "takes script.options"},
        {"cluster.message_size", "sends tensors of its own sizes"},
        {"cluster.members", "has a fixed set of ranks"},
        {"cluster.attackers", "decides what its ranks send"},

@@ -1,7 +1,7 @@
 consim_listed_parts(optimizers optimizer.h sim/learning/optimizers)
 consim_add_module(learning
   HEADERS adversary.h aggregation.h attacks.h backend.h backlog.h batched_tasks.h client_states.h column_kernels.h common_rows.h compression.h cosine_blocks.h custom_optimizer.h evaluation.h gram.h
-          layer_names.h learner.h lock_step.h low_rank.h measurement.h measures.h members.h metric_tasks.h moments.h node_effects.h node_variables.h
+          layer_names.h learner.h lock_step.h low_rank.h measurement.h measures.h members.h metric_tasks.h moments.h node_effects.h node_models.h node_variables.h
           operation.h optimizer.h optimizer_part.h plan.h learning_rate.h stop_when.h
           radial_mean.h random_fragments.h remote_worker.h row_memory.h row_pool.h sender_mean.h store.h swarm.h task_executor.h
           tensor_function.h tensor_task.h tensor_work.h variable.h vector_clones.h versions.h ${optimizers_headers}

@@ -27,6 +27,8 @@ class NodeOptimizers {
     std::int64_t count = 1;  ///< the number of the node's updates, including this one
     double learning_rate = 0;
     std::vector<std::int32_t> idle = {};  ///< blocks without a gradient, which it skips
+    NodeId host = node;                   ///< the node whose model it updates
+    Row buffers = {};                     ///< that node's, which it may change
   };
 
   virtual ~NodeOptimizers() = default;

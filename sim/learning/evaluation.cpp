@@ -246,6 +246,7 @@ std::optional<Evaluation> evaluate(TensorWork& work, TensorWork::Lock& lock,
   CONSIM_ASSERT(std::ssize(buffers) == work.store.buffer_size, buffers.size(),
                 work.store.buffer_size);
   EvaluationState state{.parameters = {}, .buffers = narrow(work.store.scalar, buffers)};
+  state.choice = model.choice;
   RowMemory extra(work.store.pool.row_bytes());
   const std::deque<TemporaryRow> rows = allocate(work, state, extra);
   narrow(work.store.scalar, model.parameters, state.model());
@@ -277,6 +278,7 @@ std::optional<Evaluation> evaluate(TensorWork& work, TensorWork::Lock& lock,
 }
 
 void Evaluate::run(Store& store, Workspace& workspace) const {
+  workspace.worker->choose_model(evaluation->choice);
   for (std::int64_t p = part; p < part + count && !workspace.is_stopped(); ++p)
     evaluation->scores(split)[static_cast<std::size_t>(p)] = workspace.worker->evaluate_weighted(
         split, p, Row(store.scalar, evaluation->model(), store.dimension),
@@ -285,6 +287,7 @@ void Evaluate::run(Store& store, Workspace& workspace) const {
 
 void Statistics::run(Store& store, Workspace& workspace) const {
   if (workspace.is_stopped()) return;
+  workspace.worker->choose_model(evaluation->choice);
   workspace.worker->statistics(
       part, Row(store.scalar, evaluation->model(), store.dimension),
       store.buffers_in(evaluation->statistics[static_cast<std::size_t>(part)]));
@@ -292,6 +295,7 @@ void Statistics::run(Store& store, Workspace& workspace) const {
 
 void SampleGradient::run(Store& store, Workspace& workspace) const {
   if (workspace.is_stopped()) return;
+  workspace.worker->choose_model(evaluation->choice);
   LearnerWorker& worker = *workspace.worker;
   const Row x = Row(store.scalar, evaluation->model(), store.dimension);
   const Row buffers = store.buffers_in(evaluation->buffers);
@@ -303,6 +307,9 @@ void SampleGradient::run(Store& store, Workspace& workspace) const {
 }
 
 void EvaluateNode::run(Store& store, Workspace& workspace) const {
+  if (!attributes) attributes = std::make_shared<std::string>(store.attributes(model.node));
+  workspace.worker->choose_model(
+      {.node = model.node, .steps = std::int64_t{model.step} + 1, .attributes = *attributes});
   std::vector<Score> scores;
   for (std::int64_t p = first_part; p < first_part + parts && !workspace.is_stopped(); ++p)
     scores.push_back(
@@ -317,7 +324,8 @@ void EvaluateNode::finish(RowPool& pool) const {
   const auto* begin = static_cast<const std::byte*>(buffers.data());
   unscored->push_back(
       {model,
-       {begin, begin + static_cast<std::size_t>(buffers.size()) * size_of(buffers.scalar())}});
+       {begin, begin + static_cast<std::size_t>(buffers.size()) * size_of(buffers.scalar())},
+       attributes ? *attributes : ""});
 }
 
 }  // namespace consim::sim

@@ -52,6 +52,7 @@ struct AveragedModel {
   const std::vector<Score>& local_test_before_mixing;  ///< their scores before mixing
   bool measure_sharpness = false;
   results::MetricRow* metrics = nullptr;  ///< receives the custom metrics, except for the step
+  ModelChoice choice = {};
 };
 
 /// Evaluates the averaged model. `buffers` holds the mean of the nodes' buffers, and is overwritten

@@ -9,7 +9,7 @@
 // A parameter row has layout().dimension elements and a buffer row has layout().buffers, both of
 // type layout().scalar. Steps are local steps, counted from 0. A worker's result depends only on
 // its arguments, not on the thread or the order of calls. All nodes start from the same parameters
-// unless the learner documents otherwise.
+// unless the learner documents otherwise. A learner with further state implements node_models.h.
 //
 // Errors: files are read when the learner is constructed, which may throw InputError. Later calls
 // fail only through CONSIM_ASSERT. A non-finite loss or gradient is a valid result and is passed
@@ -23,6 +23,7 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/bleu.h"
@@ -210,6 +211,15 @@ struct BatchPlace {
   std::int64_t step = 0;
 };
 
+/// Selects the model with which a worker computes (node_models.h).
+struct ModelChoice {
+  NodeId node = -1;                  ///< −1: the averaged model
+  NodeId client = node;              ///< whose data an evaluated local model has just trained on
+  std::int64_t steps = 0;            ///< the number of steps before an evaluation
+  bool is_own = false;               ///< the node's model itself, instead of a copy
+  std::string_view attributes = {};  ///< of the copy; must outlive the calls
+};
+
 /// Consecutive parts of a split.
 struct PartRange {
   std::int64_t first = 0, count = 0;
@@ -226,6 +236,8 @@ class LearnerWorker {
   /// request, an evaluation returns immediately with an arbitrary score.
   // NOLINTNEXTLINE(performance-unnecessary-value-param): workers keep it
   virtual void end_early_if(IsStopped) {}
+  /// Selects the model for the following calls. The default is a copy of the initial model.
+  virtual void choose_model(const ModelChoice&) {}
   /// Writes the gradient of the mini-batch's mean loss, updates `buffers`, and returns the loss. It
   /// does not modify the parameters, and leaves weight decay to the optimizer.
   virtual double loss_and_gradient(BatchPlace place, ConstRow parameters, Row buffers,
@@ -272,6 +284,7 @@ struct Library {
 
 class Backend;
 class CustomOptimizer;
+class NodeModels;
 class Store;
 struct BackendOptions;
 
@@ -301,6 +314,10 @@ class Learner {
   virtual std::vector<std::string> notes() const { return {}; }
   /// Returns the optimizer that the caller supplies (custom_optimizer.h), or null.
   virtual const CustomOptimizer* custom_optimizer() const { return nullptr; }
+  /// Returns new models for a run's nodes, or null if the rows hold all of their state.
+  virtual std::shared_ptr<NodeModels> start_models(int /*nodes*/) const { return {}; }
+  /// Returns the memory that the models of this many nodes take besides their rows, in bytes.
+  virtual std::int64_t model_bytes(int /*nodes*/) const { return 0; }
   /// Returns the number of parts of the gradient sample: a fixed subset of the training data whose
   /// mean loss approximates f when measuring its gradient norm or Hessian. 0 disables both
   /// measurements.

@@ -161,6 +161,7 @@ struct EvaluationState {
   std::vector<std::int64_t> gradient_samples = {};  ///< sample count for each of `gradients`
   /// If not empty, these rows of the pool hold the parameters and then the gradients instead.
   std::vector<std::byte*> pooled = {};
+  ModelChoice choice = {};
 
   std::byte* model() { return pooled.empty() ? parameters.data() : pooled.front(); }
   std::byte* gradient(std::size_t slot) {

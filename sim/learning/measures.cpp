@@ -163,10 +163,11 @@ TaskRef Measures::fold(StepMoments& step, StageMoments& stage, RowId row, NodeId
 // The node's next gradient waits for this task, since it changes the buffers.
 void Measures::fold_buffers(StepMoments& step, StageMoments& stage, NodeId node) {
   Store& store = work_.store;
-  if (store.buffer_size == 0) return;
+  if (store.buffer_size == 0 && !store.models) return;
   stage.buffers.resize(static_cast<std::size_t>(store.buffer_size));
-  const auto add = [values = store.buffers(node), &mean = stage.buffers, k = stage.folded] {
-    add_to_mean(values, mean, k);
+  const auto add = [&store, &step, &stage, node, k = stage.folded] {
+    add_to_mean(store.buffers(node), stage.buffers, k);
+    if (store.models) store.models->add_to_mean(node, step.attributes, k);
   };
   ++step.pending;
   step.last_buffers = work_.submit(CallFunction{.work = add, .moments = &step},
@@ -260,13 +261,14 @@ void Measures::score_rest(TensorWork::Lock& lock) {
                                 : local_test_)[static_cast<std::size_t>(model.node)];
   };
   StepMoments scored;
-  for (auto& [model, buffers] : left) {
+  for (auto& [model, buffers, attributes] : left) {
     EvaluateNode task = evaluation_of(model, scored, score_of(model));
     task.buffers = work_.store.buffers_in(buffers);
+    task.attributes = std::make_shared<std::string>(std::move(attributes));
     work_.submit(task, {});
   }
   work_.help_until(lock, [&] { return scored.pending == 0; });
-  for (const auto& [model, buffers] : left)
+  for (const auto& [model, buffers, attributes] : left)
     (model.before_mixing ? spread_.local_test_accuracy_before_mixing
                          : spread_.local_test_accuracy)[static_cast<std::size_t>(model.node)] =
         score_of(model).accuracy();
@@ -391,7 +393,7 @@ void Measures::require_sizes() const {
   for (const auto* values : {&spread_.theta, &spread_.distance, &spread_.local_test_accuracy,
                              &spread_.local_test_accuracy_before_mixing})
     require(*values, n, !spread_.distance.empty());
-  for (const auto& [model, bytes] : unscored_) {
+  for (const auto& [model, bytes, attributes] : unscored_) {
     const auto open = open_steps_.find(model.step);
     const bool is_open = open != open_steps_.end();
     const std::vector<Score>& scores =
@@ -445,6 +447,8 @@ StepMeasurement Measures::measure(TensorWork::Lock& lock, std::uint32_t step) {
   spread_ = config_.plan.evaluated(step) ? measure_spread(moments, segments_) : Spread{};
   mask_absent(step, spread_);
   mean_buffers_ = std::move(moments.after.buffers);
+  mean_attributes_ = std::move(moments.attributes);
+  steps_done_ = std::int64_t{step} + 1;
   local_test_ = std::move(moments.local_test);
   local_test_before_mixing_ = std::move(moments.local_test_before_mixing);
   open_steps_.erase(found);

@@ -107,6 +107,7 @@ class Measures {
   /// Results of the last measured step, or initially of the initial models: the averaged model's
   /// buffers, the scores of local models and, in evaluation steps, per-node and per-layer metrics.
   std::vector<double>& mean_buffers() { return mean_buffers_; }
+  ModelChoice mean_model() const { return {.steps = steps_done_, .attributes = mean_attributes_}; }
   const std::vector<Score>& local_test() const { return local_test_; }
   const std::vector<Score>& local_test_before_mixing() const { return local_test_before_mixing_; }
   const Spread& spread() const { return spread_; }
@@ -133,6 +134,7 @@ class Measures {
     if constexpr (Archive::kLoading) open_steps_.clear();
     for (const std::uint32_t step : steps) archive(at(step));
     archive.since(5, spread_, local_test_, local_test_before_mixing_, unscored_);
+    archive.since(13, mean_attributes_, steps_done_);
     if constexpr (Archive::kLoading) require_sizes();
   }
 
@@ -159,6 +161,8 @@ class Measures {
   mutable std::vector<double> mean_;
   mutable bool is_mean_stale_ = false;  ///< the device has a newer averaged model
   std::vector<double> mean_buffers_;
+  std::string mean_attributes_;
+  std::int64_t steps_done_ = 0;
   std::vector<Score> local_test_, local_test_before_mixing_;
   Spread spread_;
   std::vector<UnscoredModel> unscored_;  ///< in any order

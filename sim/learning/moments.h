@@ -17,6 +17,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "sim/learning/compression.h"
@@ -71,12 +72,14 @@ struct StepMoments {
   double square_of_update = 0;   ///< ‖mean − the previous step's mean‖², once the step is settled
   bool is_settled = false;       ///< all sums are final, and no task writes to these moments
   TaskRef last_buffers = {};     ///< the last task that adds to `after.buffers`
+  std::string attributes = {};   ///< of the averaged model, in evaluation steps (node_models.h)
 
   template <class Archive>
   void persist(Archive& archive) {
     archive.in_place(loss, gradient_square, displacement, local_test, local_test_before_mixing);
     archive(before_mixing, after_mixing, after, gradient, probe, gradients, deviation, kept);
     archive.since(10, square_of_update, is_settled);
+    archive.since(13, attributes);
   }
 };
 

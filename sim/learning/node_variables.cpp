@@ -321,7 +321,9 @@ void NodeVariables::apply(Lock& lock, NodeId id, Variable direction) {
     after_.push_back(store.writer(v));
     const StepAlong step{update, v};
     const bool has_effects = !store.effects.empty();
-    if (has_effects) after_.push_back(store.buffer_tasks(id).writer);
+    const Store::BufferTasks& buffers = store.buffer_tasks(id);  // an optimizer may change them
+    if (has_effects)
+      after_.insert(after_.end(), {buffers.writer, buffers.fold, buffers.evaluation});
     ref = has_effects || updates_matrices(*update.optimizer)
               ? work_.submit(StepAlongMatrices{step, id}, after_)
               : work_.submit(step, after_);

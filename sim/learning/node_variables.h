@@ -75,6 +75,11 @@ class NodeVariables {
     archive(measures_);
     for (NodeEffects& effects : work_.store.effects) archive.since(9, effects);
     if (has_client_states()) archive(clients_);
+    for (NodeId node = 0; work_.store.models && node < work_.store.nodes; ++node) {
+      std::string state = Archive::kLoading ? std::string() : work_.store.models->save(node);
+      archive.since(13, state);
+      if (Archive::kLoading) work_.store.models->load(node, state);
+    }
     NodeOptimizers* optimizers = work_.store.optimizers.get();
     if (optimizers == nullptr) return;
     const auto persist_optimizer = [&](NodeId owner) {

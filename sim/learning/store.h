@@ -19,6 +19,7 @@
 #include "sim/learning/custom_optimizer.h"
 #include "sim/learning/learner.h"
 #include "sim/learning/node_effects.h"
+#include "sim/learning/node_models.h"
 #include "sim/learning/tensor_task.h"
 #include "sim/learning/versions.h"
 
@@ -73,6 +74,7 @@ class Store {
         pool(static_cast<std::size_t>(dimension) * size_of(scalar), storage.scratch),
         all_buffers(static_cast<std::size_t>(nodes) * bytes_of_buffers()),
         effects(learner.layout().has_effects ? static_cast<std::size_t>(nodes) : 0),
+        models(learner.start_models(nodes)),
         optimizers(learner.custom_optimizer() ? learner.custom_optimizer()->start() : nullptr),
         buffer_tasks_(static_cast<std::size_t>(nodes)) {}
 
@@ -86,6 +88,7 @@ class Store {
     return {scalar, all_buffers.data() + static_cast<std::size_t>(node) * bytes_of_buffers(),
             buffer_size};
   }
+  std::string attributes(NodeId node) const { return models ? models->attributes(node) : ""; }
   /// Returns a fresh row that has no writer yet.
   RowId take() {
     const RowId id = pool.take();
@@ -128,7 +131,8 @@ class Store {
   const int threads_per_update;  ///< threads that share one optimizer step
   RowPool pool;
   std::vector<std::byte> all_buffers;
-  std::vector<NodeEffects> effects;  ///< by node, or empty; accessed in task order, like buffers
+  std::vector<NodeEffects> effects;    ///< by node, or empty; accessed in task order, like buffers
+  std::shared_ptr<NodeModels> models;  ///< null if the rows hold all state
   std::unique_ptr<NodeOptimizers> optimizers;  ///< null unless the optimizer is custom
   std::vector<DecayRange> decay = {{{0, dimension}, true}};
   double clip_norm = 0;  ///< if > 0, gradients are clipped to this norm before use

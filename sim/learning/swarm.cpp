@@ -278,8 +278,12 @@ StepMeasurement Swarm::measure(std::uint32_t step) {
 std::optional<Evaluation> Swarm::evaluate() {
   Lock lock = work_.lock();
   measures_.score_rest(lock);
-  const AveragedModel model{measures_.mean(), measures_.local_test(),
-                            measures_.local_test_before_mixing(), plan_.sharpness, &metrics_};
+  const AveragedModel model{measures_.mean(),
+                            measures_.local_test(),
+                            measures_.local_test_before_mixing(),
+                            plan_.sharpness,
+                            &metrics_,
+                            measures_.mean_model()};
   return sim::evaluate(work_, lock, model, measures_.mean_buffers());
 }
 
@@ -311,6 +315,12 @@ std::vector<std::vector<double>> Swarm::received(VersionId version) {
 std::vector<double> Swarm::buffers(NodeId node) {
   drain();
   return values_of(work_.store.buffers(node));
+}
+
+std::vector<base::NamedArray> Swarm::late_tensors(int nodes) {
+  if (!work_.store.models) return {};
+  drain();
+  return work_.store.models->late_tensors(std::string(measures_.mean_model().attributes), nodes);
 }
 
 base::Hash64 Swarm::hash() {

@@ -158,6 +158,8 @@ class Swarm {
   const std::vector<double>& averaged_model() const { return measures_.mean(); }
   /// Returns the averaged model's buffers, as used by the last evaluation.
   const std::vector<double>& averaged_buffers() { return measures_.mean_buffers(); }
+  /// See NodeModels::late_tensors.
+  std::vector<base::NamedArray> late_tensors(int nodes);
   /// Ends measuring, so that carrying out the backlog takes no memory for metrics.
   void stop_measuring() { measures_.stop(); }
   /// Discards the backlog of a run that won't continue in this process.

@@ -186,9 +186,11 @@ struct NodeModel {
 struct UnscoredModel {
   NodeModel model;
   std::vector<std::byte> buffers;
+  std::string attributes = {};
   template <class Archive>
   void persist(Archive& archive) {
     archive(model.step, model.node, model.row, model.before_mixing, buffers);
+    archive.since(13, attributes);
   }
 };
 
@@ -201,6 +203,7 @@ struct EvaluateNode {
   StepMoments* moments = nullptr;  ///< counts this task as pending
   std::vector<UnscoredModel>* unscored = nullptr;  ///< receives the model if the run is stopped
   std::int64_t first_part = 0;
+  mutable std::shared_ptr<std::string> attributes = {};  ///< null: the task reads the node's
   void run(Store& store, Workspace& workspace) const;
   void finish(RowPool& pool) const;
 };

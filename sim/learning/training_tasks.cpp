@@ -227,6 +227,7 @@ void clip(Row gradient, double max_norm) {
 template <class T>
 void take_gradient(const NodeGradient& task, Store& store, Workspace& workspace, Row out) {
   const auto place = static_cast<std::size_t>(task.node);
+  workspace.worker->choose_model({.node = task.node, .is_own = true});
   task.moments->loss[place] += workspace.worker->loss_and_gradient(
       {task.node, task.batch}, store.row(task.point), store.buffers(task.node), out);
   if (!store.effects.empty()) store.keep_effects(task.node, workspace.worker->effects());
@@ -241,8 +242,8 @@ struct ProbedGradient {
   ConstRow other_point;  ///< parameters after the local step
 };
 
-// Computes a probe's two extra gradients on the step's mini-batch. Their buffer updates are
-// discarded.
+// Computes a probe's two extra gradients on the step's mini-batch. They use copies of the node's
+// buffers and model.
 template <class T>
 void take_probe(const NodeGradient& task, Store& store, Workspace& workspace,
                 const ProbedGradient& gradient) {
@@ -259,6 +260,8 @@ void take_probe(const NodeGradient& task, Store& store, Workspace& workspace,
   const ConstRow point = store.row(task.point);
   Probe& result = task.moments->probe;
   result = {};
+  const std::string attributes = store.attributes(task.node);
+  workspace.worker->choose_model({.node = task.node, .attributes = attributes});
   workspace.worker->loss_and_gradient(place, gradient.other_point, scratch_buffers(), other);
   result.secant = std::sqrt(squared_distance<T>(ConstRow(other).as<T>(), g) /
                             squared_distance<T>(gradient.other_point.as<T>(), point.as<T>()));
@@ -298,7 +301,8 @@ NodeOptimizers::Update Store::begin_custom_update(const OptimizerStep& step, Nod
                                                   std::vector<std::int32_t> idle) {
   const NodeId owner = step.client < 0 ? node : nodes + step.client;
   if (step.size.count == 1) optimizers->load(owner, {});
-  return {owner, step.number, step.size.count, step.size.learning_rate, std::move(idle)};
+  return {owner,           step.number, step.size.count, step.size.learning_rate,
+          std::move(idle), node,        buffers(node)};
 }
 
 void OptimizerStep::run(Store& store, NodeId node, ConstRow point, ConstRow direction) const {

@@ -247,6 +247,21 @@ void write_model_parts(Hdf5Id file, const results::ModelRecord& models, std::int
   }
 }
 
+void write_late_tensor(Hdf5Id file, results::ModelRecord models, const base::NamedArray& tensor) {
+  models.tensors = {{tensor.name, tensor.shape}};
+  CONSIM_ASSERT(std::ssize(tensor.values) == (1 + models.nodes) * models.size(), models.size());
+  const Handle group = open_group(file, "model");
+  create_tensors(group.id(), models, 0);
+  const Handle dataset =
+      own(H5Dopen2(group.id(), tensor.name.c_str(), H5P_DEFAULT), H5Dclose, "open a tensor");
+  results::create_attribute(dataset.id(), {"late", std::int64_t{1}});
+  if (models.nodes > 0) create_tensors(open_group(file, "node_models").id(), models, models.nodes);
+  const auto size = static_cast<std::size_t>(models.size());
+  std::span<const double> rest = tensor.values;
+  for (std::int64_t node = -1; node < models.nodes; ++node, rest = rest.subspan(size))
+    write_model_parts(file, models, node, {rest.first(size)});
+}
+
 void renew_step_of_models(Hdf5Id file, std::int64_t step) {
   results::renew_integer(open_group(file, "model").id(), "step", step);
 }

@@ -46,6 +46,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/npy_reader.h"
 #include "sim/results/file_access.h"
 #include "sim/results/hdf5_handle.h"
 #include "sim/results/header.h"
@@ -164,6 +165,8 @@ class ResultWriter {
   }
   /// Takes the concatenation in parts, each of which holds whole tensors.
   bool store_model_parts(std::int64_t node, const std::vector<std::span<const double>>& parts);
+  /// Adds tensors that header.models lacks (write_late_tensor). Call it before storing the models.
+  void store_late_tensors(const std::vector<base::NamedArray>& tensors);
 
   /// Writes the last rows and closes the file. After a failure, kComplete is stored as kFailed with
   /// that reason. Returns false if even that couldn't be written, or if the file is unreadable.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import collections
 import copy
 import functools
 import random
@@ -392,6 +393,132 @@ def frozen_batch_norm(case):
     norm = nn.BatchNorm1d(WIDTH).requires_grad_(False).eval()
     norm.running_mean.fill_(0.3)
     case.model[0].append(norm)
+
+
+# State of any shape, which first matters late
+
+
+class Late(Linear):
+    """Calls `remember` from the third training step on, and adds `recall` from the fifth."""
+
+    steps, old = 0, None
+
+    def forward(self, x):
+        y = super().forward(x) + (self.recall(x) if self.steps >= 4 else 0)
+        if self.training:
+            self.steps += 1
+            if self.steps >= 3:
+                self.remember(x.detach())
+        return y
+
+
+@layer
+class Anchor(Late):
+    def remember(self, x):
+        self.old = self.old or {name: one.detach().clone() for name, one in self.named_parameters()}
+
+    def recall(self, x):
+        return 10 * F.linear(x, self.weight - self.old["weight"])
+
+
+@layer
+class LiveView(Late):
+    """A state dict without clone() follows the parameters."""
+
+    def remember(self, x):
+        self.old = self.old or self.state_dict()
+
+    def recall(self, x):
+        return F.linear(x, self.old["weight"])
+
+
+@layer
+class CopiedTeacher(Late):
+    def __init__(self):
+        super().__init__()
+        self.student = nn.Sequential(Linear(), nn.ReLU())
+
+    def remember(self, x):
+        self.old = self.old or [copy.deepcopy(self.student).requires_grad_(False)]
+
+    def recall(self, x):
+        return 2 * self.student(x) - self.old[0](x)
+
+
+@layer
+class Replay(Late):
+    def __init__(self):
+        super().__init__()
+        self.memory, self.seen = collections.deque(maxlen=3), set()
+
+    def remember(self, x):
+        self.memory.append((x[x[:, 0] > 0], "label"))
+        self.seen.add(int(x[0].argmax()))
+
+    def recall(self, x):
+        return self.memory[0][0].sum(0) / (4 + len(self.seen))
+
+
+@layer
+class Prototypes(Late):
+    def __init__(self):
+        super().__init__()
+        self.centers = {}
+
+    def remember(self, x):
+        self.centers[int(x[0].argmax())] = x.mean(0)
+
+    def recall(self, x):
+        return sum(self.centers.values())
+
+
+@layer
+class ParameterAttribute(Late):
+    def remember(self, x):
+        self.bias.importance = getattr(self.bias, "importance", 0) + x.mean(0)
+
+    def recall(self, x):
+        return self.bias.importance
+
+
+@layer
+class LateHooks(Late):
+    def remember(self, x):
+        if self.steps == 3:
+            mask = x.mean(0) > 0
+            self.weight.register_hook(lambda gradient: gradient * mask)
+            self.register_forward_hook(lambda module, inputs, outputs: outputs + mask * self.bias)
+
+    def recall(self, x):
+        return 0
+
+
+@layer
+class Iterated(Late):
+    def __init__(self):
+        super().__init__()
+        self.scales = iter([k / 8 % 1 for k in range(100)])
+
+    def remember(self, x):
+        self.old = next(self.scales)
+
+    def recall(self, x):
+        return self.old * x
+
+
+@layer
+class InnerOptimizer(Late):
+    def remember(self, x):
+        self.old = self.old or torch.optim.Adam([self.bias], 0.05, eps=1e-3)
+        self.bias.grad = x.mean(0)
+        self.old.step()
+        self.bias.grad = None
+
+    def forward(self, x):
+        self.steps += self.training
+        if self.training and self.steps >= 3:
+            self.remember(x.detach())
+        return Linear.forward(self, x)
 
 
 # Caches and constants

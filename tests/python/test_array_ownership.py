@@ -67,7 +67,7 @@ class Ownership(unittest.TestCase):
 
     def test_every_array_that_the_engine_passes_can_be_kept(self):
         def keep(frame, event, _):
-            if event == "call" and frame.f_back.f_globals.get("__name__") == "consim._resume.restarts":
+            if event == "call" and frame.f_back.f_globals.get("__name__") == "consim.runs":
                 kept.extend(arrays_in(list(frame.f_locals.values())))
 
         for backend in ("host", "device"):

@@ -15,7 +15,7 @@ from torch import nn
 
 import consim
 from consim._gradients import worker
-from consim._state import frozen
+from consim._state import node_state
 from consim._state.frozen import FrozenWeights
 
 SCENARIO = {"topology": {"family": "ring", "nodes": 4}, "workload": {"batch_size": 8}, "run": {"steps": 4}}
@@ -100,7 +100,7 @@ class ConstantBuffers(unittest.TestCase):
         arguments["set"] = {"run.steps": 100}
         with tempfile.TemporaryDirectory() as folder:
             output = pathlib.Path(folder, "run.h5")
-            with mock.patch.object(frozen, "_MIN_BUFFER_BYTES", 1 << 30):  # as in version 0.1.0
+            with mock.patch.object(node_state, "_MAX_BUFFER_BYTES", 1 << 30):  # as in version 0.1.0
                 whole = consim.run(SCENARIO, **arguments)
                 with mock.patch.object(worker.Worker, "gradient", interrupting):
                     self.assertRaises(KeyboardInterrupt, consim.run, SCENARIO, **arguments, output=output)
@@ -112,11 +112,14 @@ class ConstantBuffers(unittest.TestCase):
 class Frozen(unittest.TestCase):
     def test_copies_share_their_memory_until_one_is_changed(self):
         weight = nn.Parameter(torch.ones(1 << 23), requires_grad=False)
-        shared, before = FrozenWeights([("w", weight)]), proportional_bytes()
-        copies = [shared.copies()["w"] for _ in range(6)]
-        self.assertTrue(all(torch.equal(one, weight) for one in copies))
+        shared, before = FrozenWeights({"w": weight}, [], weight.device), proportional_bytes()
+        copies = [torch.empty(0) for _ in range(6)]
+        for one in copies:
+            with shared.leased({"w": one}):
+                self.assertTrue(torch.equal(one, weight))
         self.assertLess(proportional_bytes() - before, 2 * 4 * weight.numel())
-        copies[0][5] = 7
+        with shared.leased({"w": copies[0]}):
+            copies[0].data[5] = 7
         self.assertEqual([float(one[5]) for one in (weight, *copies)], [1, 7, 1, 1, 1, 1, 1])
 
     def test_eight_workers_and_the_estimate_count_a_frozen_weight_once(self):

@@ -219,17 +219,12 @@ class Guarantees(unittest.TestCase):
 
 class Mistakes(unittest.TestCase):
     def test_wrong_arguments_are_rejected_with_the_cause(self):
-        class Alias(torch.optim.SGD):
-            def step(self):
-                self.first = self.param_groups[0]["params"][0].detach()
-
         adam, schedulers = torch.optim.Adam, torch.optim.lr_scheduler
         for text, arguments in {
             "makes one for each node": {"optimizer": adam(MODEL.parameters())},
-            "another model": {"optimizer": lambda model: adam(MODEL.parameters())},
+            "another model": {"optimizer": lambda model: adam(nn.Linear(1, 1).parameters())},
             "returned NoneType": {"optimizer": lambda model: None},
             "needs a closure": {"optimizer": torch.optim.LBFGS},
-            "keeps a view": {"optimizer": functools.partial(Alias, lr=0.1)},
             "needs optimizer=": {"scheduler": lambda one: schedulers.StepLR(one, 1)},
             "takes no arguments": {"optimizer": adam, "scheduler": schedulers.ReduceLROnPlateau},
             "a custom optimizer": {"optimizer": adam, "set": {"algorithm.kind": "qg_dsgdm"}},

@@ -43,7 +43,7 @@ class Reference(unittest.TestCase):
             with self.subTest(name):
                 setup = Setup(steps=7, batch_size=8, optimizer="adamw")
                 result, _ = reference.compare(functools.partial(idioms.build, name), setup, TOLERANCE)
-                self.assertEqual([note for note in result.notes if "started over" not in note], [])
+                self.assertEqual(result.notes, [])
 
     def test_the_comparison_fails_if_a_result_lacks_the_state_of_the_loss(self):
         make = functools.partial(idioms.build, "loss_with_parameters")
@@ -56,7 +56,7 @@ class Reference(unittest.TestCase):
         make = functools.partial(idioms.build, "slotted_counter", "running_maximum", "penalty_in_loss")
         reference.compare(make, Setup(steps=8, batch_size=8), TOLERANCE)
 
-    def test_a_growing_cache_stays_scratch_beside_state_that_is_kept(self):
+    def test_a_growing_cache_stays_consistent_beside_state_that_is_averaged(self):
         make = functools.partial(idioms.build, "annealed", "growing_cache", "lazy_cache", "resizing_observer")
         reference.compare(make, Setup(nodes=3, steps=6, batch_size=8), TOLERANCE)
 

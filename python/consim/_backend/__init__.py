@@ -18,7 +18,7 @@ import operator
 from typing import Any
 
 from consim import _engine
-from consim._backend.device import OutOfMemory, Results
+from consim._backend.device import Results
 from consim._backend.gradients import Gradients
 from consim._backend.measures import Measures
 from consim._backend.mixing import Mixing
@@ -26,6 +26,7 @@ from consim._backend.rows import DeviceRows, Host, HostRows
 from consim._backend.updates import Updates
 from consim._backend.vectorized import Vectorized
 from consim._gradients.worker import Worker
+from consim._torch.compat import OutOfMemory
 
 
 class Backend:
@@ -36,12 +37,12 @@ class Backend:
     ) -> None:
         """`reserved` is the number of bytes that custom optimizers will allocate on the device."""
         self.holds_rows, self.nodes_per_call = holds_rows, vectorized.nodes if vectorized else 1
-        self._modes = worker.precision.step
-        self.rows = DeviceRows(host, worker.replica, reserved) if holds_rows else HostRows(host, worker.replica)
+        self._modes, first = worker.precision.step, worker.replicas.first
+        self.rows = DeviceRows(host, first, reserved) if holds_rows else HostRows(host, first)
         self.results = Results()
         self.gradients = Gradients(self.rows, self.results, worker, vectorized)
         if isinstance(self.rows, DeviceRows):
-            self.updates, self.mixing = Updates(self.rows), Mixing(self.rows, worker.replica.findings.note)
+            self.updates, self.mixing = Updates(self.rows), Mixing(self.rows, first.findings.note)
             self.measures = Measures(self.rows, self.results)
 
     def run(self, discarded: list[int], operation: str, *arguments: Any) -> Any:

@@ -5,7 +5,6 @@ Both affect rounding, so they depend on the model, the data and the type of devi
 
 from __future__ import annotations
 
-import contextlib
 import dataclasses
 import math
 from typing import Any
@@ -21,11 +20,12 @@ from consim._backend.vectorized import Vectorized
 from consim._backend.vmap_rules import Unsupported
 from consim._gradients import kernels
 from consim._gradients.worker import Setup, Worker
-from consim._state.replica import Discovery, Replica, Rows
-from consim._torch import torch_state
+from consim._state.findings import RepeatTrial
+from consim._state.replica import Replica
+from consim._torch import compat, torch_state
 from consim._updates.optimizers import Optimizer
 
-IS_AVAILABLE = tuple(map(int, torch.__version__.split(".")[:2])) >= (2, 6)
+IS_AVAILABLE = compat.VERSION >= (2, 6)
 
 _MAX_NODES = 256
 # On a CPU, a shared call saves only Python's overhead, and runs on one thread.
@@ -49,29 +49,22 @@ def _obstacle_to_rows(replica: Replica) -> str:
         return "PyTorch is older than 2.6"
     try:
         torch.ones(1, dtype=torch.float64, device=replica.device)
-    except device.OutOfMemory:
+    except compat.OutOfMemory:
         raise
     except (TypeError, RuntimeError):
         return "the device has no float64"
-    is_large = WORKING_ROWS * 4 * len(replica.row) > device.memory_of(replica.device).total // 2
+    is_large = WORKING_ROWS * 4 * replica.size > device.memory_of(replica.device).total // 2
     return "the model is too large for optimizer steps on the device" if is_large else ""
 
 
 def place_optimizer(optimizer: Optimizer, replica: Replica, nodes: int) -> int:
-    """Moves the nodes' custom optimizers to the device if they fit and work there. Returns the bytes that they take."""
+    """Moves the nodes' custom optimizers to the CPU unless they fit the device. Returns their bytes there."""
     needed = nodes * optimizer.state_bytes
-    if replica.device.type == "cpu":
+    if replica.device.type == "cpu" or replica.findings.has_cpu_optimizer:
         return 0
-    obstacle = "its state is too large for the device"
     if needed <= device.memory_of(replica.device).total // 3:
-        try:
-            optimizer.move_to(replica.row)
-            return needed
-        except device.OutOfMemory:
-            raise
-        except (RuntimeError, TypeError) as error:
-            obstacle = "it fails on the device: " + str(error).partition("\n")[0]
-    replica.findings.note(f"optimizer: it runs on the CPU, since {obstacle}")
+        return needed
+    optimizer.move_to_cpu("its state is too large for the device")
     return 0
 
 
@@ -93,10 +86,10 @@ def find_batching(training: Setup, batch_size: int, nodes: int, is_on_device: bo
     """Tries a call for two nodes. Returns None if it wouldn't pay off, or if it differs from two separate steps."""
     replica = training.replicas.first
     least, budget = (2, device.memory_of(replica.device).total // 4) if is_on_device else (_MIN_CPU_NODES, _CPU_BYTES)
-    row_bytes = 8 * 4 * len(replica.row)  # parameters, gradients and their temporaries
+    row_bytes = 8 * 4 * replica.size  # parameters, gradients and their temporaries
     if not IS_AVAILABLE or nodes < least or row_bytes * least > budget:
         return None
-    worker = Worker(training, replica)
+    worker = Worker(training)
     if not is_on_device and (replica.findings.draws or training.uses_kernels):
         return None
     try:
@@ -106,7 +99,7 @@ def find_batching(training: Setup, batch_size: int, nodes: int, is_on_device: bo
         if most < least:
             return None
         _compare(worker, trials)
-    except (Discovery, device.OutOfMemory):
+    except (RepeatTrial, compat.OutOfMemory):
         raise
     except Exception as error:
         if is_on_device:
@@ -121,12 +114,13 @@ def _require_plain_steps(training: Setup) -> None:
     replicas = training.replicas
     obstacles = {
         "the model has parameter hooks, or can't be copied": replicas.is_borrowed,
+        "a step changes more than parameters and buffers": replicas.findings.attribute_bytes,
         "the model is compiled": any(
             isinstance(one, torch.jit.ScriptModule) or kernels.is_compiled(one)
             for one in replicas.first.inside.modules.values()
         ),
         "the model has a random generator": replicas.first.inside.generators or replicas.outside.generators,
-        "a step changes variables outside the model": any(replicas.shared_changes()),
+        "a step changes variables outside the model": any(replicas.guards.shared_changes()),
         "workload.micro_batch_size is set": training.micro_batch_size,
         "float16 needs a loss scale for each node": training.precision.loss_scales != [1],
     }
@@ -139,35 +133,33 @@ class _Trial:
     """One node's step near the initial parameters."""
 
     def __init__(self, training: Setup, worker: Worker, batch_size: int, number: int) -> None:
-        x = numpy.empty(len(worker.replica.row), numpy.float32)
-        training.replicas.write_initial(x)
+        self.rows = training.replicas.initial_rows()
+        x = self.rows.parameters
         x += 1e-3 * numpy.random.default_rng(number).standard_normal(len(x), numpy.float32)
-        self.rows = Rows(x, worker.replica.state.initial, numpy.empty_like(x))
         saved: dict[int, int] = {}
 
         def count(tensor: Tensor) -> Tensor:
             saved[tensor.data_ptr()] = tensor.numel() * tensor.element_size()
             return tensor.detach()
 
-        with worker.exclusive(number):
+        with worker.copy(self.rows) as replica, worker.exclusive(number, replica):
             batch = training.batches.plain(training.batches.trial(batch_size, number))
             self.batch = batch.copy().collated()
             with torch.autograd.graph.saved_tensors_hooks(count, lambda tensor: tensor):
-                self.loss, self.outcome = worker.train_step(self.rows, batch, batch.size, thorough=False)
+                self.outcome = worker.train_step(replica, self.rows, batch, batch.size)
+            if replica.parameters.sparse:
+                raise Unsupported("a gradient is sparse")
         self.saved_bytes = sum(saved.values())
 
 
 def _compare(worker: Worker, trials: list[_Trial]) -> None:
-    replica, tolerance = worker.replica, worker.precision.tolerance
+    replica, tolerance = worker.replicas.first, worker.precision.tolerance
     call = Vectorized(worker, trials[0].batch, len(trials))
     batches = [call.tensors_of(one.batch) for one in trials]
     if not all(batches):
         raise Unsupported("batches differ in shape, or hold more than tensors")
-    x, states, exact = (numpy.stack(same) for same in zip(*(one.rows for one in trials)))
-    unusable = Rows(numpy.full_like(x[0], math.nan), states[0], exact[0])  # exposes other references to parameters
-    with worker.exclusive(0), contextlib.ExitStack() as restoring:
-        restoring.callback(replica.row.copy_, replica.row.clone())
-        restoring.enter_context(replica.loaded(unusable))
+    x, states, exact = (numpy.stack(same) for same in zip(*(one.rows[:3] for one in trials)))
+    with worker.exclusive(0):
         before = torch_state.generator_states()
         step = call(torch.from_numpy(x).to(replica.device), states, batches)
         if torch_state.generator_states() != before:
@@ -177,8 +169,10 @@ def _compare(worker: Worker, trials: list[_Trial]) -> None:
         # Rounding can flip a ReLU, which changes a gradient by about the square root of the rounding error.
         share, noise = 2 * math.sqrt(tolerance), tolerance * gradients[1].norm()
         if not (
-            math.isclose(float(step.losses[i]), trial.loss, rel_tol=tolerance)
-            and all((a - b).norm() <= share * b.norm() + noise for a, b in zip(*map(replica.split, gradients)))
+            math.isclose(float(step.losses[i]), trial.outcome.loss, rel_tol=tolerance)
+            and all(
+                (a - b).norm() <= share * b.norm() + noise for a, b in zip(*map(replica.parameters.split, gradients))
+            )
             and (step.idle == trial.outcome.idle and trial.outcome.change is None)
             and (
                 step.states is None

@@ -11,9 +11,6 @@ from torch import Tensor
 
 _ASSUMED_BYTES = 16 << 30  # of a device that doesn't report its memory
 
-# No fallback may catch this, or results would depend on the free memory.
-OutOfMemory: type[Exception] = getattr(torch, "OutOfMemoryError", MemoryError)
-
 
 class Memory(NamedTuple):
     """The bytes that this process may use."""

@@ -10,15 +10,17 @@ import numpy
 import torch
 from torch import Tensor
 
-from consim._backend.device import OutOfMemory, Results, upload
+from consim._backend.device import Results, upload
 from consim._backend.mixing import clipped, norms_of
 from consim._backend.rows import NO_ROW, HostRows
 from consim._backend.updates import decayed
 from consim._backend.vectorized import Vectorized
 from consim._data.samples import Place
 from consim._gradients.worker import Worker
+from consim._state.replica import Choice, Rows
+from consim._torch.compat import OutOfMemory
 
-Effects = tuple[list[int], Optional[numpy.ndarray]]  # the fields `idle` and `change` of replica.Outcome
+Effects = tuple[list[int], Optional[numpy.ndarray]]  # the fields `idle` and `change` of worker.Outcome
 
 
 class _Job(NamedTuple):
@@ -54,6 +56,7 @@ class Gradients:
         """Computes the jobs whose batches have the usual shape. One of them stands in for the call's other nodes."""
         if (call := self._vectorized) is None:
             return {}
+        jobs = [job for job in jobs if self._has_only_rows(job)]
         batches = {job.node: call.tensors_of(self._worker.read(job.seed, job.samples, job.place)) for job in jobs}
         present = {job.node % call.nodes: job for job in jobs if batches[job.node]}
         if not present:
@@ -68,7 +71,7 @@ class Gradients:
         except Exception as error:  # if the cause is in the model or the data, `_alone` raises it again
             reason = str(error).partition("\n")[0]
             if len(present) == 1:
-                self._worker.replica.findings.note(
+                self._worker.replicas.findings.note(
                     f"model: some nodes were computed one by one, which is slower: {reason}"
                 )
                 return {}
@@ -80,6 +83,13 @@ class Gradients:
         scalars = self._finish(jobs, x, step.losses, step.gradients, step.idle, max_norm).unbind()
         return {job.node: (scalars[position], (step.idle, None)) for position, job in present.items()}
 
+    def _has_only_rows(self, job: _Job) -> bool:
+        nodes = self._worker.nodes
+        if nodes is None or not nodes.needs_replica(job.node):
+            return True
+        x = None if job.node in nodes.made else self._rows[job.point]
+        return nodes.is_unchanged(Rows(x, job.state, job.state[:0], Choice(job.node, *job.place, True)), job.seed)
+
     def _store_states(self, jobs: dict[int, _Job], states: numpy.ndarray) -> None:
         for position, job in jobs.items():
             job.state[:] = states.reshape(-1, len(job.state))[position]
@@ -89,7 +99,8 @@ class Gradients:
         x = self._rows[job.point]
         g = torch.empty_like(x)
         arrays = (x.numpy(), job.state, g.numpy()) if x.device.type == "cpu" else (x, job.state, g)
-        loss, idle, change = self._worker.gradient(arrays, job.seed, job.samples, job.place, len(job.samples))
+        rows = *arrays, Choice(job.node, is_own=True)
+        loss, idle, change = self._worker.gradient(rows, job.seed, job.samples, job.place, len(job.samples))
         if change is not None and job.decay != 0:
             x = x + torch.from_numpy(change).to(x.device)
         losses = upload(torch.from_numpy(numpy.array([loss])), x.device)

@@ -9,8 +9,9 @@ import numpy
 import torch
 from torch import Tensor
 
-from consim._backend.device import OutOfMemory, upload
+from consim._backend.device import upload
 from consim._backend.rows import DeviceRows
+from consim._torch.compat import OutOfMemory
 from consim._updates.tensor_calls import Call
 
 

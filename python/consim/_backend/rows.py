@@ -34,7 +34,7 @@ class HostRows:
     """Reads and writes rows that stay in the engine's memory. Callers must not change the tensors that it returns."""
 
     def __init__(self, host: Host, replica: Replica) -> None:
-        self._host, self.device, self.size = host, replica.device, len(replica.row)
+        self._host, self.device, self.size = host, replica.device, replica.size
         self.shapes = [(name, one.shape) for name, one in replica.trained.items()]
         ends = list(itertools.accumulate(shape.numel() for _, shape in self.shapes))
         self.blocks = [slice(begin, end) for begin, end in zip([0, *ends], ends)]

@@ -99,10 +99,10 @@ class Updates:
             parts.append(formula(part, *options) if number > 0 else variables)
         return [torch.cat(one, 1) for one in zip(*parts)]
 
-    def apply_custom(self, update: Callable[[Any], None], x: int, direction: int, out: int) -> None:
-        """`update` changes a pair (x, gradient) in place."""
+    def apply_custom(self, update: Callable[[Any, Any], None], x: int, direction: int, out: int) -> None:
+        """`update` changes x and the gradient in place."""
         values = self._rows[x].clone()
-        update((values, self._rows[direction].clone()))
+        update(values, self._rows[direction].clone())
         self._rows.write([out], values[None])
 
     def zero_blocks(self, row: int, blocks: list[int]) -> list[int]:

@@ -1,7 +1,8 @@
 """Computes the gradients of several nodes in one call of the model, with `torch.vmap`.
 
 vmap rejects random numbers and branches on tensor values. If the model's only state is in buffers and all batches have
-the same shape, every step therefore runs the same operators, and one trial step (choice.py) can check them.
+the same shape, every step therefore runs the same operators, and one trial step (choice.py) can check them. Each call
+checks that it has changed nothing else in the model.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from consim._backend.device import upload
 from consim._backend.vmap_rules import AsOneNode, Unsupported, without_fallback_warning
 from consim._gradients.worker import Worker
 from consim._state.snapshot import Containers
+from consim._torch.compat import version_of
 from consim._torch.nested import each, tensors_in
 
 _COUNTER = "num_batches_tracked"
@@ -37,16 +39,20 @@ class Vectorized:
     def __init__(self, worker: Worker, example: Any, nodes: int) -> None:
         self._worker, self._example, self.nodes = worker, example, nodes
         self._form = _form(example)
-        replica = worker.replica
-        buffers, self._parameters = dict(replica.model.named_buffers()), list(replica.trained.values())
+        self._start()
+
+    def _start(self) -> None:
+        """Takes a new replica, whose own parameters are NaN, so that other references to them show."""
+        with self._worker.precision.step():
+            replica = self._replica = self._worker.replicas.make()
+            replica.parameters.unbind()
+        buffers, self._parameters = dict(replica.model.named_buffers()), replica.parameters.tensors
         kept = [name for name, _ in replica.state.blocks]
-        for name in [*kept, *sorted(replica.findings.scratch)]:
-            if name not in buffers or not (
-                name.endswith(_COUNTER) or (name in kept and buffers[name].dtype == torch.float32)
-            ):
+        for name in kept:
+            if name not in buffers or not (name.endswith(_COUNTER) or buffers[name].dtype == torch.float32):
                 raise Unsupported(f"a step changes {name}")
         self._buffers = [buffers[name] for name in kept]
-        unkept = [buffers[name] for name in replica.findings.scratch if name not in kept]
+        unkept = [buffers[name] for name in replica.findings.ignored if name not in kept]
         self._counters = [one.clone() for one in unkept]
         self._originals = [*self._parameters, *self._buffers, *unkept]
         slots: dict[int, list[tuple[Any, str]]] = {}
@@ -56,6 +62,7 @@ class Vectorized:
                     slots.setdefault(id(tensor), []).append((registry, key))
         self._slots = [slots[id(one)] for one in self._originals]
         self._containers = Containers(replica.inside.containers)
+        self._versions = [(slot, one, version_of(one)) for slot, one in replica.inside.tensors]
 
     def tensors_of(self, batch: Any) -> list[Tensor]:
         """Returns the tensors of a batch, or none if its form isn't the example's."""
@@ -63,6 +70,20 @@ class Vectorized:
 
     def __call__(self, x: Tensor, states: numpy.ndarray, batches: Sequence[list[Tensor]]) -> Step:
         """Each argument has one entry per node."""
+        try:
+            with self._replica.active():
+                step = self._compute(x, states, batches)
+                changed = [slot.name for slot, one, version in self._versions if version_of(one) != version]
+                # Comparing contents would wait for a GPU. vmap_rules.py rejects `.data`, which the versions miss.
+                others = self._replica.changes(thorough=False) if x.device.type == "cpu" else self._containers.changes()
+                for name in [*changed, *(one.name for one in others)]:
+                    raise Unsupported(f"a step changes {name}")
+            return step
+        except Exception:
+            self._start()
+            raise
+
+    def _compute(self, x: Tensor, states: numpy.ndarray, batches: Sequence[list[Tensor]]) -> Step:
         sizes = [one.numel() for one in self._parameters]
         parts: Any = torch.split_with_sizes_copy(x, sizes, 1)  # type: ignore[func-returns-value]
         versions = [part._version for part in parts]
@@ -94,23 +115,17 @@ class Vectorized:
     def _forward(
         self, parameters: list[Tensor], buffers: list[Tensor], data: list[Tensor]
     ) -> tuple[Tensor, list[Tensor]]:
-        objective, tensors = self._worker.objective, iter(data)
+        objective, tensors = self._worker.objective(self._replica), iter(data)
         inputs, targets = objective.pair(each(self._example, lambda _: next(tensors)))
         for parameter, original in zip(parameters, self._parameters):
             vars(parameter).update(vars(original), _is_param=True)  # for isinstance(…, nn.Parameter)
-        try:
-            self._install([*parameters, *buffers, *self._counters])
-            with AsOneNode() as mode, self._worker.precision.forward():
-                loss = objective.loss(objective.outputs(inputs), targets)
-            if mode.error is not None:
-                raise mode.error
-            final = [slots[0][0][slots[0][1]] for slots in self._slots[len(parameters) :][: len(buffers)]]
-            self._install(self._originals)
-            for change in self._containers.changes():
-                raise Unsupported(f"a step changes {change.name}")
-        except BaseException:
-            self._containers.restore()
-            raise
+        self._install([*parameters, *buffers, *self._counters])
+        with AsOneNode() as mode, self._worker.precision.forward():
+            loss = objective.loss(objective.outputs(inputs), targets)
+        if mode.error is not None:
+            raise mode.error
+        final = [slots[0][0][slots[0][1]] for slots in self._slots[len(parameters) :][: len(buffers)]]
+        self._install(self._originals)
         return loss.reshape(()), final
 
     def _install(self, tensors: list[Tensor]) -> None:

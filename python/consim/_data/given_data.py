@@ -52,11 +52,24 @@ def samples_of(data: Any, argument: str, collate_fn: Any = None, needs_pairs: bo
     return samples
 
 
-def is_per_node(data: Any) -> bool:
-    """Whether it is a list of datasets, or a function of the node's index."""
+def is_per_node(data: Any, nodes: int = 0) -> bool:
+    """Whether it is a list of datasets, or a function of the node's index.
+
+    Pairs, dicts and lists may also be single samples. They are datasets if there is one for each of the `nodes`."""
+    if isinstance(data, list) and 0 < len(data) == nodes and all(map(_has_samples, data)):
+        return True
     if isinstance(data, (tuple, list)):
         return len(data) > 0 and all(_is_dataset(one) or isinstance(one, torch_data.DataLoader) for one in data)
     return callable(data) and not isinstance(data, type) and not hasattr(data, "__len__")
+
+
+def _has_samples(data: Any) -> bool:
+    """Whether it has a length, which its parts share."""
+    parts = data.values() if isinstance(data, Mapping) else data if isinstance(data, tuple) else [data]
+    try:
+        return len({len(one) for one in parts}) == 1 and not isinstance(data, str)
+    except TypeError:
+        return False
 
 
 def _is_table(data: Any) -> bool:

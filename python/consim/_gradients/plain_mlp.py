@@ -30,7 +30,12 @@ class PlainMlp:
     def of(replica: Replica) -> PlainMlp | None:
         layers, smoothing = list(_layers(replica.model)), _label_smoothing(replica.loss)
         kinds = "".join(kind for kind, _ in layers)
-        if smoothing is None or replica.findings.needs_original or not re.fullmatch("F*(LR)*L", kinds):
+        if (
+            smoothing is None
+            or replica.findings.needs_original
+            or replica.findings.attribute_bytes
+            or not re.fullmatch("F*(LR)*L", kinds)
+        ):
             return None
         linears = [layer for kind, layer in layers if kind == "L"]
         parameters = [one for layer in linears for one in (layer.weight, layer.bias)]

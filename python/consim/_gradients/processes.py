@@ -2,7 +2,7 @@
 
 Python runs one thread at a time, and PyTorch has one random generator for all threads. So models that spend their time
 in Python, draw random numbers or can't be copied are faster in processes. A process is forked with the model and the
-data in its memory; parameters and gradients travel through shared memory."""
+data in its memory; parameters and gradients travel through shared memory. A node stays in one process."""
 
 from __future__ import annotations
 
@@ -10,8 +10,10 @@ import atexit
 import contextlib
 import fcntl
 import functools
+import itertools
 import mmap
 import multiprocessing
+import operator
 import os
 import pickle
 import signal
@@ -19,6 +21,7 @@ import stat
 import threading
 import traceback
 import warnings
+import weakref
 from collections.abc import Callable
 from multiprocessing.connection import Connection
 from multiprocessing.process import BaseProcess
@@ -27,7 +30,7 @@ from typing import Any, Protocol
 import numpy
 import torch
 
-from consim._gradients.worker import Worker
+from consim._gradients.worker import Worker, keep_averaged
 from consim._state.replica import Rows
 from consim._state.replicas import Replicas
 from consim._torch import torch_state
@@ -131,77 +134,112 @@ def _shared(size: int) -> numpy.ndarray:
 class Training(Protocol):
     """The parts of a training.Training that a worker process needs."""
 
-    initial_buffers: numpy.ndarray
+    evaluated: list[Rows] | None
     replicas: Replicas
     threads_per_gradient: int
 
     def make_local_worker(self) -> Worker: ...
 
 
-class ProcessWorker:
-    """A worker.Worker in another process, with the same methods."""
+class Pool:
+    """The processes of a run, which start when they are first needed. Nodes are spread over `hosts` of them."""
 
     def __init__(self, training: Training) -> None:
-        parameters, state = len(training.replicas.first.row), training.initial_buffers.size
-        self._rows = Rows(_shared(parameters), _shared(state), _shared(parameters))
-        self._findings = training.replicas.findings
-        self._process, self._connection = _start(_serve, training, self._rows)
+        self.training, self.hosts = weakref.proxy(training), 0
+        self._processes: dict[int, Process] = {}
+        self._workers: weakref.WeakValueDictionary[int, ProcessWorker] = weakref.WeakValueDictionary()
+        self._lock = threading.Lock()
+
+    def process(self, index: int) -> Process:
+        with self._lock:
+            if index not in self._processes:
+                self._processes[index] = Process(self.training)
+            return self._processes[index]
+
+    def make_worker(self) -> ProcessWorker:
+        with self._lock:
+            index = next(i for i in itertools.count() if i not in self._workers)
+            return self._workers.setdefault(index, ProcessWorker(self, index))
 
     def close(self) -> None:
-        _stop(self._process, self._connection)
+        while self._processes:
+            self._processes.popitem()[1].close()
 
-    def __del__(self) -> None:
-        if hasattr(self, "_process"):
-            self.close()
 
-    def gradient(self, arrays: Any, *arguments: Any) -> Any:
-        return self._call("gradient", Rows(*arrays), arguments)
+class ProcessWorker:
+    """Has the methods of a worker.Worker. Work on a copy goes to its own process, and a node's step to the node's."""
 
-    def evaluate(self, arrays: Any, *arguments: Any) -> Any:
-        return self._call("evaluate", Rows(*arrays), arguments)
+    mlp = None
+
+    def __init__(self, pool: Pool, index: int) -> None:
+        self._pool, self._index = pool, index
 
     def metrics(self, seed: int) -> Any:
-        return self._call("metrics", None, (seed,))
+        return self._pool.process(self._index).call("metrics", seed)
 
-    def translate(self, arrays: Any, *arguments: Any) -> Any:
-        return self._call("translate", Rows(*arrays), arguments)
+    def __getattr__(self, method: str) -> Callable[..., Any]:
+        def call(arrays: Any, *arguments: Any) -> Any:
+            rows, pool = Rows.of(arrays), self._pool
+            if method == "evaluate":
+                keep_averaged(pool.training.evaluated, rows, *arguments[2:])
+            index = rows.choice.node % pool.hosts if rows.choice.is_own and pool.hosts else self._index
+            return pool.process(index).call(method, rows, *arguments)
 
-    def statistics(self, arrays: Any, *arguments: Any) -> Any:
-        return self._call("statistics", Rows(*arrays), arguments)
+        return call
 
-    def sample_gradient(self, arrays: Any, *arguments: Any) -> Any:
-        return self._call("sample_gradient", Rows(*arrays), arguments)
 
-    def hessian_product(self, arrays: Any, *arguments: Any) -> Any:
-        self._rows.out[:] = Rows(*arrays).out
-        return self._call("hessian_product", Rows(*arrays), arguments)
+class Process:
+    """A worker in another process. It has the methods of that worker's nodes.LocalNodes."""
 
-    def verify(self) -> None:
-        if not self._connection.closed:
-            self._call("verify", None, ())
+    def __init__(self, training: Training) -> None:
+        first = training.replicas.first
+        self._rows = Rows(_shared(first.size), _shared(first.state.size), _shared(first.size))
+        self._common, self._lock = training.replicas.common, threading.Lock()
+        with self._common.turn:  # no replica may be active in the fork
+            self._process, self._connection = _start(_serve, training, self._rows)
+        self.close = weakref.finalize(self, _stop_own, os.getpid(), self._process, self._connection)
 
-    def _call(self, method: str, rows: Rows | None, arguments: tuple[Any, ...]) -> Any:
-        if rows is not None:
-            self._rows.parameters[:] = rows.parameters
-            self._rows.state[:] = rows.state
-        with contextlib.suppress(OSError):  # _receive reports why the process is gone
-            self._connection.send((method, rows is not None, arguments))
-        answer, error, notes = _receive(self._process, self._connection)
+    def __getattr__(self, method: str) -> Callable[..., Any]:
+        return functools.partial(self.call, f"nodes.{method}")
+
+    def call(self, method: str, first: Any, *others: Any) -> Any:
+        """If `first` is Rows, it travels through shared memory."""
+        has_rows = isinstance(first, Rows)
+        with self._lock:
+            for i in range(3 if method in ("hessian_product", "nodes.update") else 2) if has_rows else ():
+                self._rows[i][:] = first[i]
+            with contextlib.suppress(OSError):  # _receive reports why the process is gone
+                self._connection.send((method, has_rows, first.choice if has_rows else first, others))
+            answer, error, notes, unread = _receive(self._process, self._connection)
+            for i in _WRITTEN.get(method, ()) if error is None else ():
+                first[i][:] = self._rows[i]
+        self._common.params.unread &= unread
         for note in notes:
-            self._findings.note(note)
+            self._common.findings.note(note)
         if error is not None:
-            self.close()  # the error keeps this object alive
             raise error
-        if rows is not None and rows.out.size > 0:
-            rows.out[:] = self._rows.out
-        if rows is not None and method in ("gradient", "statistics"):
-            rows.state[:] = self._rows.state
         return answer
+
+
+# The fields of Rows that each method changes.
+_WRITTEN = {
+    "gradient": (1, 2),
+    "statistics": (1,),
+    "sample_gradient": (2,),
+    "hessian_product": (2,),
+    "nodes.update": (0, 1),
+}
+
+
+def _stop_own(parent: int, process: BaseProcess, connection: Connection) -> None:
+    if os.getpid() == parent:
+        _stop(process, connection)
 
 
 def _serve(connection: Connection, training: Training, rows: Rows) -> None:
     """Serves calls until the pipe is closed, which also happens if the parent dies."""
     _detach_files()
+    training.replicas.common.turn = contextlib.nullcontext()
     if training.threads_per_gradient == 1:
         _answer_calls(training, connection, rows)
         return
@@ -215,16 +253,16 @@ def _answer_calls(training: Training, connection: Connection, rows: Rows) -> Non
     worker, notes = training.make_local_worker(), training.replicas.findings.notes
     while True:
         try:
-            method, has_rows, arguments = connection.recv()
+            method, has_rows, first, others = connection.recv()
         except (EOFError, OSError):
             return
-        known, arguments = len(notes), (rows, *arguments) if has_rows else arguments
+        known, first = len(notes), rows._replace(choice=first) if has_rows else first
         try:
-            reply: tuple[Any, Exception | None] = (getattr(worker, method)(*arguments), None)
+            reply: tuple[Any, Exception | None] = (operator.attrgetter(method)(worker)(first, *others), None)
         except Exception as error:
             reply = (None, _as_sent(error))
         with contextlib.suppress(OSError):  # the parent has exited
-            connection.send((*reply, notes[known:]))
+            connection.send((*reply, notes[known:], training.replicas.common.params.unread))
 
 
 def _detach_files() -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import inspect
 import types
 from collections.abc import Iterator, Mapping
@@ -13,7 +14,9 @@ from torch import Tensor, nn
 from consim import _engine
 from consim._data import collation
 from consim._state import reach
+from consim._state.replica import Replica
 from consim._torch.nested import as_containers, tensors_in
+from consim.context import keyword
 
 
 class Objective:
@@ -21,8 +24,11 @@ class Objective:
 
     argument = "loss"
 
-    def __init__(self, model: nn.Module, function: Any) -> None:
-        self._model, self._function = model, function
+    def __init__(self, replica: Replica) -> None:
+        self._model, self._module = replica.model, reach.loss_module(replica.loss)
+        self._function = replica.loss
+        if replica.passes_context:
+            self._function = functools.partial(replica.loss, context=replica.context)
 
     def pair(self, batch: Any) -> tuple[Any, Any]:
         """Returns the argument of `outputs`, and the targets."""
@@ -41,7 +47,7 @@ class Objective:
 
     @contextlib.contextmanager
     def evaluating(self) -> Iterator[None]:
-        """Switches to evaluation mode. The replica undoes that."""
+        """Switches to evaluation mode. Only a temporary replica may be evaluated."""
         with contextlib.suppress(NotImplementedError):  # torch.export fixes the mode
             self._model.eval()
         yield
@@ -87,8 +93,8 @@ class StepObjective(Objective):
 
     @contextlib.contextmanager
     def evaluating(self) -> Iterator[None]:
-        if (module := reach.loss_module(self._function)) is not None:
-            module.eval()
+        if self._module is not None:
+            self._module.eval()
         with super().evaluating():
             was_training = self._model.training
             yield
@@ -112,7 +118,7 @@ def check_step(step: Any, model: Any) -> None:
     except (TypeError, ValueError):  # it is compiled
         return
     try:
-        signature.bind(model, None)
+        signature.bind(model, None, **keyword(step, 2))
     except TypeError:
         raise _engine.InputError(f"step: found a function of ({', '.join(signature.parameters)}); {expected}") from None
 

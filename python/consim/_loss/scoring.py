@@ -69,13 +69,13 @@ class _Answers(NamedTuple):
 class Scorer:
     """Evaluates batches with one model and its loss."""
 
-    def __init__(self, objective: Objective) -> None:
+    def __init__(self, objective: Objective, observes_model: bool = False) -> None:
         self._objective, self._loss = objective, objective.loss
         self._is_step = objective.argument == "step"
-        self._observes_model = self._is_step  # it computes its own loss, as Hugging Face models do
+        self._observes_model = self._is_step or observes_model  # it computes its loss, as Hugging Face models do
 
     def forward(self, batch: Any) -> Forward | None:
-        """The outputs, the loss and its criteria. None: the call must be repeated, now observing the model too."""
+        """The outputs, the loss and its criteria. None: the call must be repeated with `observes_model`."""
         inputs, targets = self._objective.pair(batch)
         in_model, in_loss, own = Observer(), Observer(), cloned(inputs)
         with in_model if self._observes_model else contextlib.nullcontext():
@@ -86,7 +86,6 @@ class Scorer:
             return Forward(inputs, targets, outputs, loss, in_loss.criteria)
         if self._observes_model:
             return Forward(inputs, targets, outputs, loss, in_model.criteria)
-        self._observes_model = True
         return None
 
     def _again(self, found: Forward) -> Callable[[], Tensor]:

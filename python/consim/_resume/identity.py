@@ -20,7 +20,7 @@ import os
 import pathlib
 import re
 import warnings
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from consim import _engine, results
@@ -146,7 +146,7 @@ class Identity:
     """The identity of a call. Requires `torch_state.state.kept()` if there is a task.
 
     Args:
-        task: A training.Task, or None.
+        task: A task.Task, or None.
         rule: An instance of Rule, or None.
         version: The caller's `version=`.
     """
@@ -185,7 +185,7 @@ class Identity:
         from consim._resume import probes
 
         if any(one.model and not one.model_identity for one in stored) and self.model.legacy_name:
-            self._task.fingerprint = legacy_identity.fingerprint(self._task)  # a read sample would change them
+            _ = self._task.legacy_fingerprint  # now, since reading a sample would change it
         task = probes.with_seed(self._task, REFERENCE_SEED) if self._task.origin else self._task
         if self._weights and not self._weights.matches(probes.weights(task)):
             raise _engine.InputError(
@@ -328,6 +328,17 @@ def _subjects(keys: list[str]) -> str:
 
 def pilots_of(output: pathlib.Path) -> list[pathlib.Path]:
     return sorted(output.parent.glob(f"{glob.escape(output.name.removesuffix('.h5'))}.pilot-*.h5"))
+
+
+def stored_layouts(arguments: Mapping[str, Any]) -> Iterator[dict[str, tuple[int, ...]]]:
+    """Yields the arrays in the rows of each run that the engine's `arguments` may continue, the nearest first."""
+    output = pathlib.Path(arguments["output"])
+    resumed = [output, *pilots_of(output)] if arguments["resume"] else []
+    for path in filter(os.path.exists, [*resumed, *arguments["begin_from"]]):
+        with contextlib.suppress(Exception):  # the engine reports what is wrong with the file
+            result = results.Result(path)
+            late = result._read(lambda file: [name for name, one in file["model"].items() if "late" in one.attrs])
+            yield {name: shape for name, shape in result.model_shapes().items() if name not in late}
 
 
 def of_run(identity: Identity, arguments: Mapping[str, Any], is_temporary: bool) -> tuple[Labeler, list[str]]:

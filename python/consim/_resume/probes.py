@@ -5,7 +5,6 @@ Nothing here runs a backward pass, after which PyTorch couldn't train in forked 
 from __future__ import annotations
 
 import contextlib
-import copy
 import dataclasses
 import math
 import sys
@@ -22,16 +21,16 @@ from consim._fingerprint.description import TOLERANCE, Description, describe, is
 from consim._fingerprint.evidence import NOTHING, Signal, Sketch, of_arrays
 from consim._fingerprint.source import short_hash
 from consim._loss.objectives import Objective
-from consim._output.state_dicts import LOSS
 from consim._state import reach
-from consim._state.replica import Findings, Replica, Rows
-from consim._state.replicas import Replicas, lock_of
-from consim._state.snapshot import Containers, Contents, Snapshot
-from consim._task.training import Task
+from consim._state.findings import Findings
+from consim._state.replica import Choice, Replica, Rows
+from consim._state.replicas import Replicas, lock_of, trained_parameters
+from consim._state.snapshot import Containers, are_same, is_dense, write
+from consim._task.task import Task
 from consim._torch import seeded_model, torch_state
 from consim._torch.nested import as_containers, cloned, tensors_in, to_device
 from consim._torch.precision import autocast_type
-from consim._updates.optimizers import Recipe
+from consim._updates.recipe import Recipe
 
 _MAX_SAMPLES, _MAX_ELEMENTS = 256, 1 << 21  # limits on what is read from a Dataset
 _SAMPLE_TOLERANCE = 1e-3  # resizing an 8-bit image rounds a few pixels differently on another CPU
@@ -46,7 +45,7 @@ def structure(task: Task) -> tuple[dict[str, Signal], list[Description]]:
     """Returns the evidence that doesn't require calling the user's code, and the descriptions of the task's parts."""
     model = task.model
     with lock_of(model):
-        trained = _trained(task)
+        trained = trained_parameters(model, task.loss)  # many programs draw their values anew in each run
         known = {id(one): name for name, one in trained.items()}
         parts = {"model": describe(model, known)}
         known.update({id(one): f"model.{name}" for name, one in model.named_modules()})
@@ -91,9 +90,7 @@ def _read_through_model(parts: dict[str, Description]) -> Signal:
 def with_seed(task: Task, seed: int) -> Task:
     """Returns a copy of a task whose model comes from a function, with a new model. It is only for probes."""
     assert task.origin is not None
-    other = copy.copy(task)
-    other.model = seeded_model.make(task.origin[0], seed)
-    return other
+    return dataclasses.replace(task, model=seeded_model.make(task.origin[0], seed, task.params))
 
 
 def weights(task: Task) -> Signal:
@@ -117,15 +114,14 @@ def behavior(task: Task) -> dict[str, Signal]:
         with contextlib.suppress(Exception):
             if task.optimizer:
                 signals["optimizer:groups"] = _hyperparameters(task.optimizer)
-    return signals
+    suffix = f":{short_hash([repr(task.params)])}" if task.params else ""  # the scenario compares the params
+    return {key if key.endswith(".samples") else key + suffix: one for key, one in signals.items()}
 
 
 def _hyperparameters(recipe: Recipe) -> Signal:
     """Makes the optimizers for fixed parameters, and returns the values in their groups that aren't defaults."""
-    ones = {name: one.new_ones(()).expand(one.shape) for name, one in recipe.model.named_parameters()}
-    with lock_of(recipe.model), torch_state.seeded(0):
-        model, optimizers = recipe.make(ones, 0.01)
-    names = {id(one): name for name, one in model.named_parameters()}
+    with recipe.example(0.01, fill=1.0) as (replica, optimizers):
+        names = {id(one): name for name, one in [*replica.trained.items(), *replica.model.named_parameters()]}
     groups = [(type(one), dict(group)) for one in optimizers for group in one.param_groups]
     peak = 1 if recipe.takes_rate else max(float(group.get("lr") or 0) for _, group in groups)  # the scenario has it
     found = []
@@ -161,17 +157,6 @@ def of_all_nodes(samples: PerNode) -> Signal:
 def _loss_modules(task: Task) -> list[torch.nn.Module]:
     module = reach.loss_module(task.loss)
     return [] if module is None else list(module.modules())
-
-
-def _trained(task: Task) -> dict[str, Tensor]:
-    """Returns the trained parameters, whose initial values many programs draw anew in each run."""
-    trained: dict[str, Tensor] = {name: one for name, one in task.model.named_parameters() if one.requires_grad}
-    if (loss := reach.loss_module(task.loss)) is not None:
-        own = set(map(id, trained.values()))
-        for prefix, module in loss.named_modules(prefix=LOSS):
-            found = module.named_parameters(prefix, recurse=False)
-            trained.update({name: p for name, p in found if module.training and p.requires_grad and id(p) not in own})
-    return trained
 
 
 def _parameter_flags(model: torch.nn.Module) -> list[Any]:
@@ -210,7 +195,7 @@ def _reading(samples: Samples) -> Iterator[None]:
         try:
             yield
         finally:
-            before.restore()
+            before.take()
 
 
 def _spread(samples: Samples, count: int) -> Tensor:
@@ -239,12 +224,10 @@ def _at_fixed_point(task: Task) -> dict[str, Signal]:
     """Evaluates a replica on the CPU. A second, nearby point shows how much this model amplifies rounding errors."""
     batch = _batch(task.train)
     with lock_of(task.model):
-        findings = Findings(kept={name: None for name in _trained(task) if name.startswith(LOSS)})
-        replicas = Replicas(task.model, task.loss, _CPU, findings)
+        replicas = Replicas(task.model, task.loss, _CPU, Findings(), task.params)
         with contextlib.closing(replicas):
-            objective = task.objective(replicas.first.model, replicas.first.loss)
             points = (_fixed_point(replicas.first, shift) for shift in (0, 1e-4))
-            first, nearby = (_evaluate(replicas, objective, batch, point) for point in points)
+            first, nearby = (_evaluate(replicas, task.objective, batch, point) for point in points)
     is_coarse = any(one.dtype in (torch.float16, torch.bfloat16) for _, one in replicas.first.inside.tensors)
     tolerances = {key: max(0.1 if is_coarse else 1e-3, 10 * one.distance(nearby[key])) for key, one in first.items()}
     return {key: dataclasses.replace(first[key], tolerance=one) for key, one in tolerances.items() if one < 1}
@@ -253,8 +236,8 @@ def _at_fixed_point(task: Task) -> dict[str, Signal]:
 def _fixed_point(replica: Replica, shift: float) -> numpy.ndarray:
     """Matrices that keep the scale of their inputs, and positive vectors. `shift` is a relative perturbation."""
     noise, perturbation = numpy.random.RandomState(0).uniform(-1, 1, (2, 65521))  # a prime, so that rows differ
-    row = numpy.resize((noise * (1 + shift * perturbation)).astype(numpy.float32), len(replica.row))
-    for part in replica.split(torch.from_numpy(row)):
+    row = numpy.resize((noise * (1 + shift * perturbation)).astype(numpy.float32), replica.size)
+    for part in replica.parameters.split(torch.from_numpy(row)):
         if part.dim() > 1:
             part.mul_(math.sqrt(3 / max(math.prod(part.shape[1:]), 1)))
         else:
@@ -262,25 +245,33 @@ def _fixed_point(replica: Replica, shift: float) -> numpy.ndarray:
     return row
 
 
-def _evaluate(replicas: Replicas, objective: Objective, batch: Any, parameters: numpy.ndarray) -> dict[str, Signal]:
+def _evaluate(replicas: Replicas, kind: type[Objective], batch: Any, parameters: numpy.ndarray) -> dict[str, Signal]:
     """Runs in evaluation mode, since the masks of dropout differ between CPUs."""
-    replica, outside = replicas.first, replicas.outside
+    rows = Rows(parameters, replicas.initial_state, parameters, Choice())
+    replica, outside = replicas.copy(rows), replicas.outside
+    objective = kind(replica)
     shared = [outside, *(reach.inside(one, None) for one in outside.modules.values())]
     own = {id(one) for _, one in replica.inside.tensors}
-    tensors = [one for part in shared for one in part.tensors if id(one[1]) not in own]
+    tensors = [
+        one for part in shared for _, one in part.tensors if id(one) not in own and one.is_leaf and is_dense(one)
+    ]
     generators = [one for part in [replica.inside, *shared] for one in part.generators]
     with torch_state.generators_kept(generators), torch_state.seeded(0, generators=generators), _eager():
-        snapshot = Snapshot([one for part in shared for one in part.containers], tensors, (), Contents())
+        containers = Containers(one for part in shared for one in part.containers)
+        contents = [(one, one.detach().clone()) for one in tensors if not one.is_meta]
         before = torch_state.generator_states()
         try:
-            with replica.loaded(Rows(parameters, replica.state.initial, parameters)), torch.no_grad():
+            with replica.loaded(rows), torch.no_grad():
                 inputs, targets = objective.pair(cloned(batch))
                 with objective.evaluating():
                     outputs = objective.outputs(inputs)
                 found = {"outputs": of_arrays((one for one in tensors_in(outputs) if one.is_floating_point()), 0)}
                 loss = float(objective.loss(outputs, targets))
         finally:
-            snapshot.restore(snapshot.changes(thorough=True))
+            containers.take()
+            for tensor, content in contents:
+                if not are_same(tensor, content):
+                    write(tensor, content)
         if torch_state.generator_states() != before:
             return {}
     # The tolerance is absolute for small losses, whose relative rounding errors can be large.

@@ -1,92 +1,146 @@
-"""Keeps the frozen weights and constant buffers of a model in memory once, however many replicas there are.
+"""Keeps the large constant tensors of a model in memory once, however many nodes there are: copy on write.
 
-Each replica maps the same in-memory file privately. The operating system shares a page until a replica writes to it, so
-the replicas still behave like deep copies."""
+A replica leases them for each call. If the call writes to one, the replica gets its own copy, and the lease is reset.
+On Linux, a lease is a private mapping of one in-memory file, and the page table shows what was written. On a GPU, it is
+a copy, and checksums show that."""
 
 from __future__ import annotations
 
 import contextlib
 import ctypes
+import functools
 import mmap
 import os
 import weakref
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 
+import numpy
 import torch
 from torch import Tensor, nn
 
 from consim._state.snapshot import is_dense
 
 _MIN_BYTES = 1 << 16  # smaller tensors are copied
-_MIN_BUFFER_BYTES = 1 << 20  # a smaller buffer costs little per node, and may then change without a restart
-
-
-def constant_buffers(model: nn.Module, kept: Collection[str]) -> Iterator[tuple[str, Tensor]]:
-    """Yields the large buffers that nodes don't keep, until a step changes them.
-
-    Nodes do keep the float32 buffers of the state dict, since a result file stores those."""
-    for name, buffer in model.named_buffers():
-        if name in kept or buffer.numel() * buffer.element_size() <= _MIN_BUFFER_BYTES:
-            continue
-        owner, _, key = name.rpartition(".")
-        if buffer.dtype != torch.float32 or key in dict(model.named_modules())[owner]._non_persistent_buffers_set:
-            yield name, buffer
 
 
 class FrozenWeights:
-    """The large tensors on the CPU that don't require a gradient. It is empty if the system can't share them.
+    """Shares those of `tensors` that are large, and whose memory overlaps with none of `others`.
 
     Attributes:
-        given: The caller's tensors, by name.
+        given: The caller's tensors that are shared, by name.
     """
 
-    def __init__(self, tensors: Iterable[tuple[str, Tensor]], others: Iterable[Tensor] = ()) -> None:
-        """A tensor whose memory overlaps with one of `others` is left out, since its copy wouldn't."""
-        self.given: dict[str, Tensor] = {}
-        self._offsets: dict[str, int] = {}
-        frozen = _apart_from({name: one for name, one in tensors if _can_be_shared(one)}, others)
-        if frozen and hasattr(os, "memfd_create"):
-            with contextlib.suppress(OSError):
-                self._file = os.memfd_create("consim-frozen-weights")
-                weakref.finalize(self, os.close, self._file)
-                self._write(frozen)
-                self.given = dict(frozen)
+    def __init__(self, tensors: Mapping[str, Tensor], others: Iterable[Tensor], device: torch.device) -> None:
+        large = _apart_from({name: one for name, one in tensors.items() if _can_be_shared(one)}, others)
+        self.given = {name: one.detach() for name, one in large.items()}
+        self._device, self._file = device, -1
+        self._free: list[_Copied | _Mapped] = []
+        if self.given and device.type == "cpu" and _can_see_writes():
+            self._file = os.memfd_create("consim-frozen-weights")
+            weakref.finalize(self, os.close, self._file)
+            with open(self._file, "wb", closefd=False) as file:
+                for weight in map(Tensor.cpu, self.given.values()):  # .numpy() would forbid resizing it
+                    file.write((ctypes.c_char * size_of(weight)).from_address(weight.data_ptr()))
+                    file.write(bytes(-file.tell() % mmap.PAGESIZE))
 
-    def _write(self, frozen: dict[str, Tensor]) -> None:
-        with open(self._file, "wb", closefd=False) as file:
-            for name, weight in frozen.items():
-                self._offsets[name] = file.tell()
-                size = weight.numel() * weight.element_size()
-                file.write((ctypes.c_char * size).from_address(weight.data_ptr()))  # .numpy() would forbid resizing it
-                file.write(bytes(-file.tell() % mmap.PAGESIZE))
+    @contextlib.contextmanager
+    def leased(self, users: dict[str, Tensor]) -> Iterator[dict[str, Tensor]]:
+        """Points `users` at the weights, and yields those. A user that changes gets its own memory, and is removed."""
+        try:
+            lease = self._free.pop()
+        except IndexError:
+            lease = _Copied(self.given, self._device) if self._file < 0 else _Mapped(self.given, self._file)
+        for name, user in users.items():
+            user.data = lease.tensors[name]
+        yield lease.tensors
+        written = lease.written()
+        for name, user in list(users.items()):
+            weight = lease.tensors[name]
+            if name in written or (user.data_ptr(), user.shape, user.stride()) != _place(weight):
+                users.pop(name).data = user.data.clone()
+        for name in written:
+            lease.reset(name)
+        self._free.append(lease)
 
-    def copies(self) -> dict[str, Tensor]:
-        """Returns a new copy of each weight, which takes memory only where it is changed."""
-        if not self.given:
-            return {}
-        pages = mmap.mmap(self._file, 0, mmap.MAP_PRIVATE)
-        return {
-            name: torch.frombuffer(pages, dtype=one.dtype, count=one.numel(), offset=self._offsets[name]).view(
-                one.shape
-            )
-            for name, one in self.given.items()
-        }
+
+class _Mapped:
+    def __init__(self, given: Mapping[str, Tensor], file: int) -> None:
+        self._pages = mmap.mmap(file, 0, mmap.MAP_PRIVATE)
+        self.tensors: dict[str, Tensor] = {}
+        self._ranges: dict[str, slice] = {}
+        page = 0
+        for name, one in given.items():
+            flat = torch.frombuffer(self._pages, dtype=one.dtype, count=one.numel(), offset=page * mmap.PAGESIZE)
+            self.tensors[name] = flat.view(one.shape)
+            self._ranges[name] = slice(page, page := page - (-size_of(one) // mmap.PAGESIZE))
+
+    def written(self) -> list[str]:
+        pages = _written_pages(self._pages)
+        return [name for name, own in self._ranges.items() if pages[own].any()] if pages.any() else []
+
+    def reset(self, name: str) -> None:
+        self._pages.madvise(mmap.MADV_DONTNEED, self._ranges[name].start * mmap.PAGESIZE, size_of(self.tensors[name]))
+
+
+class _Copied:
+    def __init__(self, given: Mapping[str, Tensor], device: torch.device) -> None:
+        self._given = given
+        self.tensors = {name: one.to(device, copy=True) for name, one in given.items()}
+        self._initial = self._checksums()
+
+    def written(self) -> list[str]:
+        return [name for name, old, new in zip(self.tensors, self._initial, self._checksums()) if old != new]
+
+    def reset(self, name: str) -> None:
+        self.tensors[name].copy_(self._given[name])
+
+    def _checksums(self) -> list[list[int]]:
+        """Sums the bits in each of 61 segments and in the rest, so that moved values count too."""
+        sums = []
+        for words in (one.view(-1).view(torch.int32) for one in self.tensors.values()):
+            whole = len(words) // 61 * 61
+            sums += [words[:whole].view(61, -1).sum(1, dtype=torch.int32), words[-61:]]
+        return torch.cat(sums).view(len(self.tensors), -1).cpu().tolist() if sums else []
+
+
+def _written_pages(pages: mmap.mmap) -> numpy.ndarray:
+    """A written page is present or swapped (bits 63 and 62), and no longer the file's (bit 61): proc_pid_pagemap(5)."""
+    first = ctypes.addressof(ctypes.c_char.from_buffer(pages)) // mmap.PAGESIZE
+    with open("/proc/self/pagemap", "rb", buffering=0) as table:
+        entries = os.pread(table.fileno(), 8 * (len(pages) // mmap.PAGESIZE), 8 * first)
+    bits = numpy.frombuffer(entries, numpy.uint64) >> numpy.uint64(61)
+    return numpy.asarray((bits == 0b100) | (bits == 0b010))
+
+
+@functools.cache
+def _can_see_writes() -> bool:
+    with contextlib.suppress(OSError, AttributeError), open(os.memfd_create("consim"), "r+b") as file:
+        file.truncate(2 * mmap.PAGESIZE)
+        pages = mmap.mmap(file.fileno(), 0, mmap.MAP_PRIVATE)
+        pages[0] = pages[-1] + 1
+        return list(_written_pages(pages)) == [True, False]
+    return False
+
+
+def size_of(tensor: Tensor) -> int:
+    return tensor.numel() * tensor.element_size()
+
+
+def _place(tensor: Tensor) -> tuple[object, ...]:
+    return tensor.data_ptr(), tensor.shape, tensor.stride()
 
 
 def _can_be_shared(one: Tensor) -> bool:
     is_plain = type(one) in (nn.Parameter, Tensor) and is_dense(one) and not (one.is_conj() or one.is_neg())
-    is_large = one.numel() * one.element_size() >= _MIN_BYTES
-    return is_plain and is_large and not one.requires_grad and one.device.type == "cpu" and one.is_contiguous()
+    is_large = size_of(one) >= _MIN_BYTES and size_of(one) % 4 == 0
+    return is_plain and is_large and one.is_leaf and not one.is_meta and one.is_contiguous()
 
 
 def _apart_from(tensors: dict[str, Tensor], others: Iterable[Tensor]) -> dict[str, Tensor]:
-    def span(one: Tensor) -> tuple[int, int]:
-        return one.data_ptr(), one.data_ptr() + one.numel() * one.element_size()
-
-    spans = {id(one): span(one) for one in others if tensors and is_dense(one) and one.device.type == "cpu"}
+    spans = {id(one): (one.data_ptr(), one.data_ptr() + size_of(one)) for one in others if tensors and is_dense(one)}
 
     def is_apart(one: Tensor) -> bool:
-        begin, end = span(one)
+        begin, end = one.data_ptr(), one.data_ptr() + size_of(one)
         return all(key == id(one) or last <= begin or end <= first for key, (first, last) in spans.items())
 
     return {name: one for name, one in tensors.items() if is_apart(one)}

@@ -1,26 +1,27 @@
-"""The state that a node keeps besides its trained parameters, as one row of float32 numbers.
+"""A node's row of buffers: float32 numbers that the engine averages, sends where an algorithm asks for it, and stores.
 
-It holds the model's float32 buffers and whatever else training changes: counters, an EMA teacher, a recurrent state.
-The engine stores a row for each node, checkpoints it, and averages the rows for the evaluated model."""
+It has the model's buffers, and other numbers and tensors that the first steps change, so that `workload.start_from`
+can continue them. The node's module has the exact values, and takes a buffer from the row where that differs."""
 
 from __future__ import annotations
 
 import dataclasses
+import itertools
 import math
 import numbers
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 import numpy
 import torch
-from torch import Tensor
+from torch import Tensor, nn
 
-from consim import _engine
 from consim._output.state_dicts import ATTRIBUTE, WIDE
-from consim._state.reach import Slot
-from consim._state.snapshot import Change, is_dense
+from consim._state.reach import WHOLE, Reach, Slot
+from consim._state.snapshot import Change, is_dense, write
 
 _EXACT = 2**24  # float32 holds all integers up to here
+_MAX_BUFFER_BYTES = 1 << 20  # nodes share a larger buffer until it changes, unless a result file must have it
 _NUMBERS = ("bool", "int", "float")
 
 
@@ -67,18 +68,16 @@ class Leaf:
             return _NUMBERS.index(other.kind) <= _NUMBERS.index(self.kind)
         return other is not None and self in (other, other.widened())
 
-    def encode(self, value: Any, out: numpy.ndarray) -> bool:
-        """Writes a value to `out`. Returns whether its integers are stored exactly."""
+    def encode(self, value: Any, out: numpy.ndarray) -> None:
         if isinstance(value, Tensor):
             value = value.item() if value.dim() == 0 else value.detach().to("cpu", torch.float64, copy=True).numpy()
         if not self.is_wide:
             out[:] = numpy.ravel(value)
-            return True
+            return
         exact = numpy.asarray(value, numpy.float64).reshape(-1)
         with numpy.errstate(all="ignore"):  # infinities
             out[0::2] = exact
             out[1::2] = numpy.where(numpy.isfinite(out[0::2]), exact - out[0::2], 0)
-        return "float" in self.kind or _largest(exact) <= _EXACT**2
 
     def decode(self, row: numpy.ndarray, device: torch.device) -> Any:
         """Reads a value from a row. Integers are rounded, since the row may be an average over nodes."""
@@ -144,120 +143,144 @@ def forms_in(shapes: Mapping[str, Sequence[int]]) -> dict[str, Form | None]:
     return forms
 
 
+def row_slots(
+    model: nn.Module, inside: Reach, more: Mapping[str, Form | None], trained: Collection[str]
+) -> Iterator[tuple[Slot, Form]]:
+    """Yields the entries of the row: the model's float32 buffers, and `more`."""
+    known = {slot.name: slot for slot, _ in reversed(inside.tensors) if slot.container.is_registry}
+
+    def is_in_row(name: str, one: Tensor) -> bool:
+        is_small = 4 * one.numel() <= _MAX_BUFFER_BYTES
+        return name in more or (one.dtype == torch.float32 and (is_small or is_saved(known[name], inside)))
+
+    buffers = [name for name, one in model.named_buffers() if is_in_row(name, one)]
+    for name in [*buffers, *sorted(more.keys() - {*buffers, *trained})]:
+        slot = known.get(name) or inside.slot(name)
+        form = slot and (more.get(name) or Form.of(slot.get()))
+        if slot and form:
+            yield slot, form
+
+
+def is_saved(slot: Slot, inside: Reach) -> bool:
+    """Whether the state dict has the slot."""
+    owner = slot.container
+    return owner.is_registry and slot.key not in inside.modules[owner.module]._non_persistent_buffers_set
+
+
+def forms_for_row(changes: Sequence[Change], inside: Reach) -> dict[str, Form | None]:
+    """Selects what a row can hold. A module's attributes may depend on each other, so it takes all of them or none."""
+    forms: dict[str, Form | None] = {}
+    for change in changes:
+        if (form := Form.of(change.value)) and not form.fits(change.initial):
+            other = Form.of(change.initial)
+            is_resized = isinstance(change.initial, Tensor) and is_saved(change.slot, inside)
+            form = other if other and other.fits(change.value) else form if is_resized else None
+        if form and change.slot.key is not WHOLE and not any(map(_has_graph, form.items(change.value))):
+            forms[change.name] = form
+    partial = {one.slot.container.module for one in changes if not forms.get(one.name)} | {"requires_grad"}
+    taken = (one for one in changes if one.slot.container.is_registry or one.slot.container.module not in partial)
+    return {one.name: forms[one.name] for one in taken if forms.get(one.name)}
+
+
+def _has_graph(value: Any) -> bool:
+    return getattr(value, "grad_fn", None) is not None
+
+
 class _Entry:
     """One slot's part of the row. NaN stands for an initial value of another form, such as None."""
 
     def __init__(self, slot: Slot, form: Form, begin: int) -> None:
         self.slot, self.form, self.initial = slot, form, slot.get()
-        ends = numpy.cumsum([begin, *(leaf.size for leaf in form.leaves)]).tolist()
+        ends = list(itertools.accumulate((leaf.size for leaf in form.leaves), initial=begin))
         self.parts = [slice(a, b) for a, b in zip(ends, ends[1:])]
         self.whole = slice(begin, ends[-1])
         self.starts_unset = not form.fits(self.initial)
-        is_tensor = isinstance(self.initial, Tensor) and self.initial.grad_fn is None
-        self.is_in_place = is_tensor and not self.starts_unset
-        self.is_float32 = self.is_in_place and self.initial.dtype == torch.float32 and self.initial.numel() > 0
+        self.is_buffer = slot.container.is_registry and not (self.starts_unset or form.leaves[0].is_wide)
+        self._type = self.is_buffer and (self.initial.shape, self.initial.dtype, self.initial.device)
 
-    def write(self, row: numpy.ndarray) -> None:
+    def buffer(self) -> Any:
+        """Returns the slot's tensor if it is the original one, in its original shape."""
+        one = self.slot.get()
+        return (
+            one if self.is_buffer and one is self.initial and (one.shape, one.dtype, one.device) == self._type else None
+        )
+
+    def store(self, row: numpy.ndarray) -> None:
         value = self.slot.get()
-        if not self.form.fits(value):
-            if value is self.initial:
-                row[self.whole] = math.nan
-            return
-        for leaf, item, part in zip(self.form.leaves, self.form.items(value), self.parts):
-            if not leaf.encode(item, row[part]):
-                raise _engine.InputError(
-                    f"model: {self.slot.name} has grown too large for a node's state, which holds integers up to "
-                    "2**48; count in larger units"
-                )
+        if self.buffer() is not None or self.form.fits(value):
+            for leaf, item, part in zip(self.form.leaves, self.form.items(value), self.parts):
+                leaf.encode(item, row[part])
 
-    def read(self, row: numpy.ndarray, device: torch.device) -> None:
-        if self.is_in_place and self.form.leaves[0].shape == () and not self.initial.is_floating_point():
-            self.initial.data.fill_(round(float(row[self.whole.start])))  # batch norm's counter, quickly
-        elif self.is_in_place:
-            self.initial.data.copy_(self.form.leaves[0].decode(row[self.whole], device))
-        elif not (self.starts_unset and numpy.isnan(row[self.whole]).all()):
-            items = [leaf.decode(row[part], device) for leaf, part in zip(self.form.leaves, self.parts)]
-            self.slot.set(self.form.joined(items))
+    def load(self, row: numpy.ndarray, device: torch.device) -> None:
+        if self.starts_unset and numpy.isnan(row[self.whole]).all():
+            return
+        value = self.form.joined([leaf.decode(row[part], device) for leaf, part in zip(self.form.leaves, self.parts)])
+        if isinstance(value, Tensor) and self.slot.get() is self.initial and isinstance(self.initial, Tensor):
+            write(self.initial, value)
+        else:
+            self.slot.set(nn.Parameter(value, False) if isinstance(self.slot.get(), nn.Parameter) else value)
 
 
 class NodeState:
-    """Moves a node's state between its row and a model.
-
-    float32 tensors travel together, in one transfer. They aren't views of the row, since `resize_`, which the observers
-    of quantization call, would then write over their neighbors."""
+    """Moves values between a row and a model. float32 buffers travel together, in one transfer."""
 
     def __init__(self, slots: Iterable[tuple[Slot, Form]], device: torch.device) -> None:
         self._device = device
-        self._entries: dict[str, _Entry] = {}
-        size = 0
+        self.entries: dict[str, _Entry] = {}
+        self.size = 0
         for slot, form in slots:
-            self._entries[slot.name] = _Entry(slot, form, size)
-            size = self._entries[slot.name].whole.stop
-        self.initial = numpy.zeros(size, numpy.float32)
-        for entry in self._entries.values():
-            entry.write(self.initial)
-        self._flat = torch.from_numpy(self.initial).to(device, copy=True)
-        for entry in self._entries.values():
-            if entry.is_in_place:
-                entry.initial.data = entry.initial.data.clone()  # the caller's memory stays as it is
-        together = [one for one in self._entries.values() if one.is_float32 and one.initial.device == self._flat.device]
-        self._tensors = [entry.initial.data for entry in together]
-        self._views = [self._flat[entry.whole].view(entry.initial.shape) for entry in together]
-        self._others = [entry for entry in self._entries.values() if entry not in frozenset(together)]
-        narrow = (one for one in self._others if one.is_in_place and not one.form.leaves[0].is_wide)
-        self._integers = [one for one in narrow if not one.initial.is_floating_point()]
-
-    @property
-    def tensors(self) -> list[Tensor]:
-        """The tensors that `load` writes to."""
-        return [entry.initial for entry in self._entries.values() if entry.is_in_place]
+            self.entries[slot.name] = _Entry(slot, form, self.size)
+            self.size = self.entries[slot.name].whole.stop
+        self.has_only_buffers = all(one.is_buffer for one in self.entries.values())
 
     @property
     def blocks(self) -> list[tuple[str, list[int]]]:
         """The names and shapes of the row's parts."""
         blocks = []
-        for name, entry in self._entries.items():
-            is_registered = entry.is_in_place and entry.slot.container.is_registry and not entry.form.leaves[0].is_wide
-            names = [name] if is_registered else entry.form.block_names(name)
+        for name, entry in self.entries.items():
+            names = [name] if entry.is_buffer else entry.form.block_names(name)
             blocks += [(one, list(leaf.shape)) for one, leaf in zip(names, entry.form.leaves)]
         return blocks
 
-    def holds(self, change: Change) -> bool:
-        """Whether the row can store the changed value."""
-        entry = self._entries.get(change.name)
-        return entry is not None and entry.form.fits(change.value)
-
-    def outgrown(self, row: numpy.ndarray) -> dict[str, Form | None]:
-        """The wide forms of the integer tensors that have grown in place beyond what `current` could store."""
-        large = [one for one in self._integers if _largest(row[one.whole]) >= _EXACT]
-        return {one.slot.name: Form((one.form.leaves[0].widened(),)) for one in large}
+    def exact_names(self) -> set[str]:
+        """The buffers whose values the row holds without rounding."""
+        buffers = ((name, one) for name, entry in self.entries.items() if (one := entry.buffer()) is not None)
+        return {name for name, one in buffers if one.dtype not in (torch.int32, torch.int64) or _largest(one) < _EXACT}
 
     def columns(self, prefixes: Iterable[str]) -> list[slice]:
         """The parts of the row that hold the buffers of the named modules."""
         modules = set(prefixes)
-        containers = ((entry, entry.slot.container) for entry in self._entries.values())
+        containers = ((entry, entry.slot.container) for entry in self.entries.values())
         return [entry.whole for entry, one in containers if one.is_registry and one.name in modules]
 
-    def load(self, row: numpy.ndarray) -> None:
-        if row.size > 0:
-            self._flat.copy_(torch.from_numpy(row))
-        _copy(self._tensors, self._views)
-        for entry in self._others:
-            entry.read(row, self._device)
+    def load(self, row: numpy.ndarray, is_first: bool) -> None:
+        """Loads the registered tensors that still have their form, or at first all entries."""
+        if not self.entries:
+            return
+        flat, own = torch.from_numpy(row).to(self._device), row.copy()
+        for entry in self.entries.values():
+            if (one := entry.buffer()) is not None and one.dtype == torch.float32:
+                write(one, flat[entry.whole].view(one.shape))
+            elif (
+                one is not None and one.dim() == 0 and one.dtype == torch.int64 and abs(row[entry.whole.start]) < _EXACT
+            ):
+                one.data.fill_(round(float(row[entry.whole.start])))  # batch norm's counter, quickly
+            elif is_first or entry.slot.container.is_registry:
+                entry.store(own)
+                if (is_first and entry.starts_unset) or own[entry.whole].tobytes() != row[entry.whole].tobytes():
+                    entry.load(row, self._device)
 
-    def current(self, changes: Iterable[Change]) -> numpy.ndarray:
-        """A new row with the model's current state. A value that doesn't fit keeps the loaded one."""
-        _copy(self._views, self._tensors)
-        row = self._flat.to("cpu", copy=True).numpy()
-        replaced = [self._entries[change.name] for change in changes if change.name in self._entries]
-        for entry in dict.fromkeys([*self._others, *replaced]):
-            if entry.is_in_place and entry not in replaced:
-                entry.form.leaves[0].encode(entry.initial, row[entry.whole])
-            elif not entry.is_in_place or entry.form.fits(entry.slot.get()):
-                entry.write(row)
+    def current(self, before: numpy.ndarray) -> numpy.ndarray:
+        """Returns a new row with the model's values. One that has lost its form remains as `before`."""
+        row, together = before.copy(), {}
+        for entry in self.entries.values():
+            if (one := entry.buffer()) is not None and one.device.type == self._device.type:
+                together[entry] = one.detach().reshape(-1).float()
+            else:
+                entry.store(row)
+        values = torch.cat(list(together.values())).cpu().numpy() if together else row
+        if len(values) == len(row):
+            return numpy.asarray(values)
+        for entry, part in together.items():
+            row[entry.whole], values = values[: len(part)], values[len(part) :]
         return row
-
-
-def _copy(targets: list[Tensor], sources: list[Tensor]) -> None:
-    for target, source in zip(targets, sources):
-        target.copy_(source)

@@ -11,12 +11,13 @@ import collections
 import contextlib
 import dataclasses
 import dis
+import enum
 import functools
 import os
 import random
 import sys
 import types
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
 import numpy
@@ -25,6 +26,7 @@ from torch import Tensor, nn
 
 from consim._fingerprint.source import is_library, is_library_file
 from consim._output.state_dicts import LOSS
+from consim._torch import compat
 
 MISSING: Any = type("Missing", (), {})()  # the value of a key that a container doesn't have
 WHOLE: Any = type("Whole", (), {})()  # the key of a container whose length changes
@@ -33,7 +35,7 @@ MAX_ITEMS = 10_000  # larger containers hold data and aren't searched
 _GENERATORS = (torch.Generator, numpy.random.Generator, numpy.random.RandomState, random.Random)
 _NAMESPACES = (types.SimpleNamespace, argparse.Namespace)
 _REGISTRIES = ("_parameters", "_buffers", "_modules")
-_PLAIN = (type(None), bool, int, float, complex, str, bytes)
+_PLAIN = (type(None), bool, int, float, complex, str, bytes, numpy.generic, torch.dtype, torch.device, enum.Enum)
 
 
 class Places:
@@ -43,13 +45,16 @@ class Places:
         self._getters: dict[str, Callable[[], Any]] = {}
         self._setters: dict[str, Callable[[Any], None]] = {}
 
+    def add(self, key: str, get: Callable[..., Any], assign: Callable[..., None], *arguments: Any) -> None:
+        self._getters[key] = functools.partial(get, *arguments)
+        self._setters[key] = functools.partial(assign, *arguments)
+
     def attribute(self, key: str, owner: Any, name: str) -> None:
         self._getters[key] = functools.partial(getattr, owner, name, MISSING)
         self._setters[key] = functools.partial(_assign, owner, name)
 
     def item(self, key: str, owner: Any) -> None:
-        self._getters[key] = functools.partial(owner.get, key, MISSING)
-        self._setters[key] = functools.partial(owner.__setitem__, key)
+        self.add(key, lambda key: owner.get(key, MISSING), owner.__setitem__, key)
 
     def items(self) -> Iterator[tuple[str, Any]]:
         return zip(self._getters, self)
@@ -85,20 +90,17 @@ class Container:
         return self.holder.items() if self.is_mapping else enumerate(self.holder)
 
 
-@dataclasses.dataclass(frozen=True)
 class Slot:
     """One entry of a container, such as an attribute of a module."""
 
-    container: Container
-    key: Any
+    __slots__ = ("container", "key", "name")
 
-    @functools.cached_property
-    def name(self) -> str:
-        key = self.key
-        if isinstance(key, Tensor):  # as in an optimizer's state
-            key = [one is key for one in self.container.holder].index(True)
-        parts = [self.container.name, "" if key is WHOLE else str(key).replace("/", "|")]
-        return ".".join(filter(None, parts))
+    def __init__(self, container: Container, key: Any) -> None:
+        self.container, self.key = container, key
+        if isinstance(key, (Tensor, nn.Module)) or (type(key) is int and container.name.endswith("_hooks")):
+            key = [hash(one) for one, _ in container.items()].index(hash(key))  # the same in every process
+        own = "" if key is WHOLE else str(key).replace("/", "|")
+        self.name: str = f"{container.name}.{own}" if container.name and own else container.name or own
 
     def get(self) -> Any:
         holder = self.container.holder
@@ -121,14 +123,26 @@ class Reach:
     def __init__(self, inside: Reach | None = None) -> None:
         self.containers: list[Container] = []
         self.tensors: list[tuple[Slot, Tensor]] = []  # NumPy arrays too, as tensors that share their memory
+        self.arrays: set[int] = set()  # the `id` of each tensor that stands for a NumPy array
+        self.objects: dict[str, Any] = {}  # modules, tensors, containers and instances
+        self.opaque: list[tuple[Slot, Any]] = []  # the objects that aren't searched
         self.generators: list[Any] = []
         self.iterators: list[tuple[Slot, Any]] = []
         self.modules: dict[str, nn.Module] = {}
-        self.code: list[Any] = []  # functions and classes that an inside search leaves to the outside one
+        self.code: list[Any] = []  # functions and classes; an inside search leaves them to the outside one
+        self.names: set[Any] = set()  # the names and constants in the code that an outside search has read
         self.refers_to_inside = False
         self._inside = inside
         self._seen: dict[int, Any] = {}
         self._in_library = False
+
+    @functools.cached_property
+    def named_tensors(self) -> dict[str, tuple[Slot, Tensor]]:
+        return _by_name((one[0].name, one) for one in self.tensors)
+
+    @functools.cached_property
+    def named_containers(self) -> dict[str, Container]:
+        return _by_name((one.name, one) for one in self.containers)
 
     def slot(self, name: str) -> Slot | None:
         """The slot of that name, or a new attribute if its owner has none yet."""
@@ -146,6 +160,7 @@ class Reach:
         modules = {name: one for name, one in root.named_modules(prefix=prefix) if self._is_new(one)}
         self.modules.update(modules)
         for name, module in modules.items():
+            self.objects[unique_name(name, self.objects)] = module
             for registry in _REGISTRIES:
                 self._add_container(Container(name, _registry(module, registry), name, is_registry=True))
         for name, module in modules.items():
@@ -162,7 +177,7 @@ class Reach:
             self.add((value.__self__, value.__func__), slot)
         elif isinstance(value, functools.partial):
             self.add((value.func, value.args, tuple(value.keywords.values())), slot)
-        elif isinstance(value, (types.FunctionType, type)):
+        elif isinstance(value, (types.FunctionType, types.BuiltinFunctionType, type)):
             self._add_code(value)
         elif isinstance(value, nn.Module) and self._inside is None:
             if id(value) not in self._seen:
@@ -184,22 +199,26 @@ class Reach:
         return isinstance(value, (nn.Module, Tensor, dict, list, set)) or not is_library(type(value))
 
     def _add_object(self, value: Any, slot: Slot) -> None:
-        if isinstance(value, Tensor):
+        self.objects[unique_name(slot.name, self.objects)] = value
+        if isinstance(value, (dict, list, collections.deque, set)):
+            self._add_container(Container(slot.name, value, slot.container.module))
+            self.opaque += [(slot, value)] if len(value) > MAX_ITEMS else []
+        elif isinstance(value, Tensor):
             self.tensors.append((slot, value))
         elif isinstance(value, numpy.ndarray):
             with contextlib.suppress(TypeError, ValueError):  # strings, objects and negative strides
                 if value.flags.writeable and not isinstance(value, numpy.memmap):
                     self.tensors.append((slot, torch.from_numpy(value)))
+                    self.arrays.add(id(self.tensors[-1][1]))
         elif isinstance(value, _GENERATORS):
             self.generators.append(value)
         elif isinstance(value, nn.Module):
             self.modules[slot.name] = value
             self.refers_to_inside |= any(id(one) in self._inside._seen for one in value.modules())  # type: ignore[union-attr]
-        elif isinstance(value, (dict, list, collections.deque, set)):
-            self._add_container(Container(slot.name, value, slot.container.module))
         elif isinstance(value, Iterator) and is_library(type(value)):
             if not hasattr(value, "write"):  # a log file
                 self.iterators.append((slot, value))
+                self.opaque.append((slot, value))
         elif not isinstance(value, types.ModuleType):
             self._add_instance(value, slot)
 
@@ -208,6 +227,7 @@ class Reach:
         kind = type(value)
         is_own = isinstance(value, _NAMESPACES) or not is_library(kind)
         if not is_own and (self._inside is not None or self._in_library or not _is_third_party(kind)):
+            self.opaque.append((slot, value))
             return
         was_in_library, self._in_library = self._in_library, not is_own
         for holder in _fields(value):
@@ -221,14 +241,15 @@ class Reach:
         if len(container.holder) > MAX_ITEMS:
             return
         for key, value in list(container.items()):
-            if not (container.is_registry and isinstance(value, nn.Module)):
+            if not (isinstance(value, _PLAIN) or (container.is_registry and isinstance(value, nn.Module))):
                 self.add(value, Slot(container, key))
 
     def _add_code(self, code: Any) -> None:
         if self._inside is None:
             self.code.append(code)
-        elif id(code) not in self._seen:
+        elif id(code) not in self._seen and not isinstance(code, types.BuiltinFunctionType):
             self._seen[id(code)] = code
+            self.code.append(code)
             self._add_class(code) if isinstance(code, type) else self._add_function(code)
 
     def _add_class(self, kind: type) -> None:
@@ -254,6 +275,7 @@ class Reach:
             return
         self.add((function.__defaults__, tuple((function.__kwdefaults__ or {}).values())), _unnamed("a default"))
         used, attributes = _names(function.__code__)
+        self.names.update(attributes, function.__code__.co_freevars, function.__code__.co_consts)
         for key in sorted(used & function.__globals__.keys()):
             places.item(key, function.__globals__)
             self._add_python_module(function.__globals__[key], attributes)
@@ -281,8 +303,11 @@ def inside(model: nn.Module, loss: Any) -> Reach:
         found.add_modules(module, LOSS)
     flags = Places()
     for slot, tensor in found.tensors:
-        if isinstance(tensor, nn.Parameter):
-            flags.attribute(f"{slot.name}:requires_grad".replace(".", ":"), tensor, "requires_grad")
+        if isinstance(tensor, nn.Parameter) or (tensor.is_leaf and tensor.requires_grad):
+            name = slot.name.replace(".", ":")
+            flags.attribute(f"{name}:requires_grad", tensor, "requires_grad")
+            flags.add(f"{name}:grad_and_hooks", compat.autograd_state, compat.set_autograd_state, tensor)
+            found._add_container(Container(slot.name, vars(tensor), slot.container.module))
     found.containers.append(Container("", flags, "requires_grad"))
     return found
 
@@ -294,6 +319,25 @@ def outside(state: Reach, loss: Any) -> Reach:
     if loss_module(loss) is None:
         found.add(loss, _unnamed("loss"))
     return found
+
+
+def of_function(function: Any, state: Reach) -> Reach:
+    found = Reach(state)
+    found.add(function, _unnamed("function"))
+    return found
+
+
+def unique_name(name: str, taken: Mapping[str, Any]) -> str:
+    if name not in taken:
+        return name
+    return next(one for k in range(2, len(taken) + 2) if (one := f"{name}#{k}") not in taken)
+
+
+def _by_name(pairs: Iterable[tuple[str, Any]]) -> dict[str, Any]:
+    named: dict[str, Any] = {}
+    for name, value in pairs:
+        named[unique_name(name, named)] = value
+    return named
 
 
 def of_dataset(dataset: Any, collate_fn: Any = None) -> Reach:
@@ -364,5 +408,6 @@ def _attributes(module: nn.Module) -> Any:
     if isinstance(module._parameters, dict):
         return vars(module)
     places = Places()
-    places.attribute("training", module, "training")
+    for name in compat.script_numbers(module):
+        places.attribute(name, module, name)
     return places

@@ -1,14 +1,10 @@
-"""Provides the replicas of a run: deep copies of the caller's model where they behave like it, else the model itself.
-
-A deep copy doesn't follow closures or globals, and drops the hooks of parameters. If the loss adds a penalty on
-`net.parameters()`, only `net` itself computes the right gradient. It is then borrowed for the run and restored
-afterwards. Worker processes each have their own fork of it; threads take turns."""
+"""Makes the replicas of a run: deep copies of the caller's model where they behave like it, and else loans of it."""
 
 from __future__ import annotations
 
 import contextlib
 import copy
-import numbers
+import math
 import threading
 import weakref
 from collections.abc import Iterator
@@ -18,12 +14,20 @@ import numpy
 import torch
 from torch import Tensor, nn
 
-from consim import _engine
+from consim._fingerprint.source import is_library_file
 from consim._output.state_dicts import LOSS
-from consim._state import reach
-from consim._state.frozen import FrozenWeights, constant_buffers
-from consim._state.replica import Discovery, Findings, Replica, replacement_error
-from consim._state.snapshot import Containers, Contents, are_same, position
+from consim._state import loan, reach
+from consim._state.archive import Vocabulary
+from consim._state.attributes import Attributes
+from consim._state.findings import Findings
+from consim._state.frozen import FrozenWeights
+from consim._state.guards import Guards
+from consim._state.node_state import row_slots
+from consim._state.parameters import LARGE_ROW
+from consim._state.replica import Choice, Common, Replica, Rows
+from consim._state.snapshot import Containers, are_same
+from consim._torch import compat
+from consim.context import Params, keyword
 
 _locks: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
 _locks_guard = threading.Lock()
@@ -35,186 +39,182 @@ def lock_of(model: nn.Module) -> Any:
         return _locks.setdefault(id(model), threading.RLock())
 
 
-class Replicas:
-    """Builds replicas for what `findings` says, and watches what all of them share. Call `close` at the end."""
+def trained_parameters(model: nn.Module, loss: Any) -> dict[str, Tensor]:
+    """Those of the model, and those of the parts of a loss module that are in training mode."""
+    trained: dict[str, Tensor] = {name: one for name, one in model.named_parameters() if one.requires_grad}
+    if (owner := reach.loss_module(loss)) is not None:
+        own = set(map(id, trained.values()))
+        for prefix, module in owner.named_modules(prefix=LOSS):
+            found = module.named_parameters(prefix, recurse=False)
+            trained.update({name: p for name, p in found if module.training and p.requires_grad and id(p) not in own})
+    return trained
 
-    def __init__(self, model: nn.Module, loss: Any, device: torch.device, findings: Findings) -> None:
-        self.findings = findings
-        self._model, self._loss, self._device = model, loss, device
-        self._borrowing = contextlib.ExitStack()
-        self._turn = threading.Lock()
-        with lock_of(model):
-            self._inside = reach.inside(model, loss)
-            self.outside = reach.outside(self._inside, loss)
-            self._shared = Containers(self.outside.containers)
-            self._versions = [(slot, one, one._version) for slot, one in self.outside.tensors if not one.is_inference()]
-            self._iterators = [(slot, one, position(one)) for slot, one in self.outside.iterators]
-            findings.needs_original |= self._is_entangled()
-            given = {slot.name: one for slot, one in self._inside.tensors} | dict(model.named_parameters())
-            given = {name: one.detach() for name, one in given.items() if one.requires_grad}
-            is_shared = device.type == "cpu" and not findings.needs_original
-            constants = [*model.named_parameters(), *constant_buffers(model, findings.kept)] if is_shared else []
-            self._frozen = FrozenWeights(constants, (one for _, one in self._inside.tensors))
-            self._contents = Contents(self._frozen.copies())
-            self.first = self._first()
-            self._initial = [_initial_value(given.get(name), one) for name, one in self.first.trained.items()]
-        self._spare = [self.first]
-        _note_modes(self.first.model, findings)
+
+class Replicas:
+    """Call `close` at the end.
+
+    Attributes:
+        first: A replica that describes all of them, and never computes.
+        initial_attributes: What the function for `optimizer=` changes in a new replica.
+    """
+
+    def __init__(
+        self,
+        model: nn.Module,
+        loss: Any,
+        device: torch.device,
+        findings: Findings,
+        params: Params,
+        optimizer: Any = None,
+    ) -> None:
+        self.findings, self.initial_attributes = findings, b""
+        self._spare: list[Replica] = []
+        with lock_of(model), contextlib.ExitStack() as borrowing:
+            inside = reach.inside(model, loss)
+            self.outside, of_optimizer = reach.outside(inside, loss), reach.of_function(optimizer, inside)
+            self.guards = Guards(inside, self.outside, of_optimizer, findings)
+            findings.needs_original |= _is_entangled(inside, self.outside) or of_optimizer.refers_to_inside
+            given = _trained(model, loss, inside, findings)
+            frozen = _frozen(model, inside, given, findings, device)
+            self.common = Common(
+                device, findings, params, list(given), frozen, contextlib.nullcontext(), bool(keyword(loss, 2))
+            )
+            self._base, self._inside = (model, loss), inside
+            try:
+                self._base = self._base if findings.needs_original else self._copies()
+            except Exception:  # such as for a lock
+                findings.needs_original = True
+            self.is_borrowed = findings.needs_original
+            if self.is_borrowed:
+                borrowing.enter_context(lock_of(model))
+                borrowing.enter_context(loan.restored(inside))
+            self._prepare_base()
+            self.first = self.make()
+            with self.first.active(runs_code=False):
+                self._initial = [_initial_value(given[name], one) for name, one in self.first.trained.items()]
+                self.initial_state = self.first.state.current(numpy.full(self.first.state.size, math.nan, "float32"))
+                _note_modes(self.first.model, findings)
+            self._borrowing = borrowing.pop_all()
+        shared = [self.outside, of_optimizer]
+        code = [one for part in shared for one in part.code if not _is_library_function(one)]
+        objects = {f"{k}/{name}": one for k, part in enumerate(shared) for name, one in part.objects.items()}
+        self.attributes = Attributes(Vocabulary([*inside.code, *code]), objects)
 
     @property
-    def is_borrowed(self) -> bool:
-        return self.first.model is self._model
+    def moves_gradients(self) -> bool:
+        """Whether steps use `Parameters.gradient_in`. The caller's own model gets no hooks."""
+        is_large = self.first.device.type == "cpu" and self.first.size >= LARGE_ROW
+        return is_large and compat.HAS_GRADIENT_HOOKS and not self.is_borrowed
 
     def make(self) -> Replica:
-        """A replica for one more worker, who must hold `turn()` while using it."""
-        if self.is_borrowed:
-            return self.first
-        return self._spare.pop() if self._spare else self._replica(*self._copies())
+        with self.common.turn:
+            if not self.is_borrowed:
+                return Replica(*self._copies(), self.common)
+            uncopied = {*self.common.trained, *self.common.frozen.given}
+            return Replica(*self._base, self.common, loan.Loan(self._inside, self._contents, uncopied))
+
+    def copy(self, rows: Rows, replica: Replica | None = None) -> Replica:
+        """Returns a replica with the attributes of `rows.choice`."""
+        replica = replica or self.make()
+        replica.context._place = rows.choice[:3]
+        if attributes := rows.choice.attributes or self.initial_attributes:
+            with replica.active():
+                replica.load_state(rows.state)
+            self.attributes.load(replica, attributes)
+        return replica
+
+    @contextlib.contextmanager
+    def temporary(self, rows: Rows) -> Iterator[Replica]:
+        """Yields a `copy`. It is used again if it then equals a new replica."""
+        try:
+            spare = self._spare.pop()
+        except IndexError:
+            spare = self.make()
+        spare.keeps_row = spare.size < LARGE_ROW
+        yield self.copy(rows, spare)
+        if not rows.choice.attributes and spare.state.has_only_buffers and spare.is_unchanged():
+            self._spare.append(spare)
 
     def write_initial(self, row: numpy.ndarray) -> None:
         """Writes the initial values of the trained parameters to a row."""
         numpy.concatenate([one.numpy().reshape(-1) for one in self._initial], out=row)
 
-    def turn(self) -> contextlib.AbstractContextManager[Any]:
-        return self._turn if self.is_borrowed else contextlib.nullcontext()
+    def initial_rows(self) -> Rows:
+        """Returns new rows for a trial step of node 0."""
+        parameters, out = (numpy.empty(self.first.size, numpy.float32) for _ in range(2))
+        self.write_initial(parameters)
+        return Rows(parameters, self.initial_state.copy(), out, Choice(0, 0))
 
     def close(self) -> None:
+        self._spare.clear()
         self._borrowing.close()
 
-    def _is_entangled(self) -> bool:
-        """Whether copies would differ from the model, or could pass values to each other."""
-        hooks = ("_backward_hooks", "_post_accumulate_grad_hooks")
-        has_hooks = any(getattr(one, name, None) for _, one in self._inside.tensors for name in hooks)
-        mailboxes = any(len(one.holder) == 0 for one in self.outside.containers if type(one.holder) is not reach.Places)
-        return has_hooks or mailboxes or self.outside.refers_to_inside or bool(self.outside.modules)
-
-    def _first(self) -> Replica:
-        if not self.findings.needs_original:
-            try:
-                copies = self._copies()
-            except Exception:  # such as for weight_norm, whose `weight` is no leaf
-                self.findings.needs_original = True
-            else:
-                return self._replica(*copies)
-        with contextlib.ExitStack() as borrowing:
-            borrowing.enter_context(lock_of(self._model))
-            borrowing.enter_context(_restored(self._inside))
-            replica = self._replica(self._model, self._loss)
-            borrowing.callback(lambda: replica.snapshot.restore(replica.snapshot.changes(thorough=True)))
-            self._borrowing = borrowing.pop_all()
-        return replica
-
-    def _copies(self) -> tuple[nn.Module, Any, Tensor | None]:
-        """Returns copies of the model and the loss, and the row that holds the trained parameters if there is one."""
-        is_module = reach.loss_module(self._loss) is not None
-        # deepcopy clones a tensor's storage, which backends outside PyTorch may be unable to allocate.
-        plain = (one for _, one in self._inside.tensors if type(one) is Tensor and not one.requires_grad)
-        cloned = {id(one): one.clone() for one in plain if one.device.type not in ("cpu", "cuda")}
-        for name, weight in self._frozen.copies().items():
-            shared = self._frozen.given[name]
-            cloned[id(shared)] = nn.Parameter(weight, False) if isinstance(shared, nn.Parameter) else weight
-            if not isinstance(shared, nn.Parameter):  # as in a deep copy
-                vars(weight).update(copy.deepcopy(vars(shared)))
-        row = _copy_into_row(self._model, cloned) if self._device.type == "cpu" else None
-        model, loss = copy.deepcopy((self._model, self._loss if is_module else None), cloned)
-        for own, given in zip(model.parameters(), self._model.parameters()):
-            own.detach_().requires_grad_(given.requires_grad)  # in TorchScript, copies are results of an operation
-        return model, loss if is_module else self._loss, row
-
-    def _replica(self, model: nn.Module, loss: Any, row: Tensor | None = None) -> Replica:
+    def _prepare_base(self) -> None:
+        """Replicas are made from the base, which no step and no callback changes."""
+        (model, loss), device = self._base, self.common.device
         for module in (model, reach.loss_module(loss)):
             if module is not None:
-                _move(module, self._device)
-        if not model.training:  # as from_pretrained returns it
-            with contextlib.suppress(NotImplementedError):  # torch.export fixes the mode
-                model.train()
-        return Replica((model, loss), self._device, self.findings, self._contents, row)
+                _move(module, device)
+        self._inside = reach.inside(model, loss)
+        self._contents = Containers(self._inside.containers)
+        if self.is_borrowed or device.type != "cpu":
+            self.common.turn = threading.RLock()
 
-    def shared_changes(self) -> tuple[list[str], list[str]]:
-        """The names of changed variables outside the model: numbers and tensors first, then containers that grew."""
-        changes = list(self._shared.changes())
-        values = [one.name for one in changes if all(isinstance(v, numbers.Number) for v in (one.initial, one.value))]
-        values += [slot.name for slot, tensor, version in self._versions if tensor._version != version]
-        values += [slot.name for slot, iterator, before in self._iterators if position(iterator) != before]
-        if changes and not self.is_borrowed and not values:
-            raise Discovery({}, needs_original=True)
-        return values, [one.name for one in changes if one.slot.key is reach.WHOLE]
-
-    def check_leaves(self, replica: Replica, loss: Tensor) -> None:
-        """Makes sure that no gradient goes to a parameter that the user expects to be trained, but isn't.
-
-        Raises:
-            Discovery: If it reaches parameters of the loss module, or the original of a copied model.
-            InputError: If it reaches parameters that belong to neither the model nor the loss.
-        """
-        leaves = {id(leaf): leaf for leaf in replica.foreign_leaves(loss)}
-        if not leaves:
-            return
-        if not self.is_borrowed and any(id(tensor) in leaves for _, tensor in self._inside.tensors):
-            raise Discovery({}, needs_original=True)
-        trained: dict[str, Any] = {}
-        for slot, tensor in replica.inside.tensors:
-            if leaves.pop(id(tensor), None) is not None:
-                trained.update(self._check_inside(replica, slot))
-        if trained:
-            raise Discovery(trained)
-        for name, module in self.outside.modules.items():
-            if not module.training and [leaves.pop(id(one)) for one in module.parameters() if id(one) in leaves]:
-                self.findings.note(_FROZEN.format(name))
-        names = {id(tensor): slot.name for slot, tensor in self.outside.tensors}
-        for name, module in self.outside.modules.items():
-            names.update({id(one): own for own, one in module.named_parameters(prefix=name)})
-        for name, parameter in replica.model.named_parameters():
-            if id(parameter) in leaves:
-                raise replacement_error(name)
-        for key, leaf in leaves.items():
-            if key in names or isinstance(leaf, nn.Parameter):  # the others are inputs, as for a gradient penalty
-                raise _engine.InputError(_FOREIGN.format(names.get(key, f"a parameter of shape {list(leaf.shape)}")))
-
-    def _check_inside(self, replica: Replica, slot: reach.Slot) -> dict[str, None]:
-        """A tensor of the model or the loss got a gradient. Returns its name if it is to be trained."""
-        is_parameter = slot.container.is_registry and isinstance(slot.get(), nn.Parameter)
-        if is_parameter and slot.name.startswith(LOSS):
-            if replica.inside.modules[slot.container.module].training and slot.name not in self.findings.kept:
-                return {slot.name: None}
-            self.findings.note(_FROZEN.format(".".join(slot.container.module.split(".")[:2])))
-        elif is_parameter and slot.name in dict(replica.model.named_parameters()):
-            raise _engine.InputError(
-                f"model: its forward pass unfreezes {slot.name}; let it require a gradient from the start, and "
-                "detach() it in the steps in which it is frozen"
-            )
-        else:
-            self.findings.note(
-                f"model: {slot.name} gets a gradient but isn't trained, since model.parameters() doesn't list it; "
-                "register it, with nn.Parameter, nn.ModuleList or nn.ParameterList"
-            )
-        return {}
+    def _copies(self) -> tuple[nn.Module, Any]:
+        """Copies the base, except for the memory of trained and frozen weights, which replicas replace."""
+        (model, loss), tensors = self._base, self._inside.named_tensors
+        is_module = reach.loss_module(loss) is not None
+        with self.common.frozen.leased({}) as weights:
+            data = {**weights, **{name: tensors[name][1].data for name in self.common.trained}}
+        memo: dict[int, Any] = loan.clones(one for name, (_, one) in tensors.items() if name not in data)
+        for name, (_, one) in tensors.items():
+            if name in data and type(one) in (nn.Parameter, Tensor):
+                wrap: Any = nn.Parameter if isinstance(one, nn.Parameter) else Tensor.requires_grad_
+                memo[id(one)] = wrap(data[name].data, one.requires_grad)
+        flagged = [(one, vars(one)) for _, one in tensors.values() if vars(one)]  # such as `p.no_decay`
+        own_model, own_loss, flagged = copy.deepcopy((model, loss if is_module else None, flagged), memo)
+        for tensor, flags in flagged:
+            vars(tensor).update(flags)
+        for own, given in zip(own_model.parameters(), model.parameters()):
+            if not own.is_leaf:  # in TorchScript, copies are results of an operation
+                own.detach_().requires_grad_(given.requires_grad)
+        return own_model, own_loss if is_module else loss
 
 
-_FROZEN = "{} is in evaluation mode, so its parameters aren't trained; requires_grad_(False) saves their gradients"
-_FOREIGN = (
-    "loss: the gradient reaches {}, which belongs to neither the model nor the loss module; to train it, make it an "
-    "attribute of one of them, and otherwise call requires_grad_(False) on it"
-)
+def _is_entangled(inside: reach.Reach, outside: reach.Reach) -> bool:
+    """Whether copies would differ from the model, or could pass values to each other."""
+    has_hooks = any(compat.has_hooks(one) for _, one in inside.tensors)
+    mailboxes = any(len(one.holder) == 0 for one in outside.containers if type(one.holder) is not reach.Places)
+    return has_hooks or mailboxes or outside.refers_to_inside or bool(outside.modules)
 
 
-def _copy_into_row(model: nn.Module, memo: dict[int, Any]) -> Tensor | None:
-    """Copies the trained parameters for `deepcopy` into one row, which saves a replica from copying them again."""
-    trained = [one for one in model.parameters() if one.requires_grad]
-    if any(type(one) is not nn.Parameter or one.device.type != "cpu" for one in trained):
-        return None
-    row = torch.cat([one.detach().reshape(-1) for one in trained])
-    for one, part in zip(trained, row.split([one.numel() for one in trained])):
-        memo[id(one)] = nn.Parameter(row.new_empty(0))  # a view would share the row's version counter
-        memo[id(one)].data = part.view(one.shape)
-    return row
+def _trained(model: nn.Module, loss: Any, inside: reach.Reach, findings: Findings) -> dict[str, Tensor]:
+    names = {id(one): name for name, (_, one) in inside.named_tensors.items()}
+    found = {names[id(one)]: one.detach() for one in trained_parameters(model, loss).values() if one.numel() > 0}
+    absent = {name for name in found if findings.is_layout_stored and name.startswith(LOSS)} - findings.in_row.keys()
+    return {name: one for name, one in found.items() if name not in absent}
 
 
-def _initial_value(given: Tensor | None, parameter: Tensor) -> Tensor:
+def _frozen(model: nn.Module, inside: reach.Reach, trained: Any, findings: Findings, device: Any) -> FrozenWeights:
+    own = {*trained, *(slot.name for slot, _ in row_slots(model, inside, findings.in_row, trained))}
+    moved = {id(one) for name in ("", LOSS) if name in inside.modules for one in inside.modules[name].modules()}
+    constants = {
+        name: one
+        for name, (slot, one) in inside.named_tensors.items()
+        if findings.shares_frozen and name not in own and id(one) not in inside.arrays and not one.is_inference()
+        if one.device == device or (slot.container.is_registry and id(inside.modules[slot.container.module]) in moved)
+    }
+    return FrozenWeights(constants, (one for _, one in inside.tensors), device)
+
+
+def _is_library_function(code: Any) -> bool:
+    return not isinstance(code, type) and is_library_file(code.__code__.co_filename)
+
+
+def _initial_value(given: Tensor, parameter: Tensor) -> Tensor:
     """The caller's own tensor costs no memory, but `train()` may have changed the replica's."""
-    if given is not None and given.device.type == "cpu" and are_same(given, parameter):
-        return given
-    return parameter.detach().to("cpu", copy=True)
+    is_same = given.device.type == "cpu" and are_same(given, parameter)
+    return given if is_same else parameter.detach().to("cpu", copy=True)
 
 
 def _move(module: nn.Module, device: torch.device) -> None:
@@ -230,24 +230,6 @@ def _move(module: nn.Module, device: torch.device) -> None:
             for hook in (old._backward_hooks or {}).values():
                 new.register_hook(hook)
         owner._parameters[key] = moved.setdefault(id(old), new)
-
-
-@contextlib.contextmanager
-def _restored(state: reach.Reach) -> Iterator[None]:
-    """Undoes how a replica rebinds a model. The replica itself undoes what steps change."""
-    containers = Containers(state.containers)
-    tensors = [(one, one.data, one.grad) for _, one in state.tensors if one.is_leaf]
-    for tensor, _, _ in tensors:
-        tensor.grad = None
-    try:
-        yield
-    finally:
-        for tensor, data, gradient in tensors:
-            tensor.grad = None
-            if tensor.layout == torch.strided or tensor.device != data.device:
-                tensor.data = data
-            tensor.grad = gradient
-        containers.restore()
 
 
 def _note_modes(model: nn.Module, findings: Findings) -> None:

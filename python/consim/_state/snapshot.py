@@ -1,27 +1,29 @@
-"""Detects and undoes what a step changes in the objects that reach.py has found.
+"""Compares the objects that reach.py has found with their earlier state.
 
-Containers are compared by the identity of their values, in one pass over all of them. Tensors are compared by address,
-shape and content, because writes through `.data` don't advance a tensor's version counter."""
+Containers are compared by the identity of their values, in one pass over all of them. Tensors are compared by content,
+because writes through `.data` don't advance their version counter. Opaque objects are compared by their pickles."""
 
 from __future__ import annotations
 
 import ctypes
 import dataclasses
 import gc
+import io
 import itertools
 import numbers
 import operator
+import pickle
+import types
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any
 
 import torch
 from torch import Tensor
 
-from consim._state.reach import MAX_ITEMS, MISSING, WHOLE, Container, Places, Slot
+from consim._state.reach import MAX_ITEMS, MISSING, WHOLE, Container, Places, Reach, Slot
+from consim._torch import compat
 
-# Bytes of a tensor that one step compares, so that a large frozen embedding costs little. Writes that advance the
-# version counter or touch all elements are seen at once, others when the window reaches them or when the run ends.
-_WINDOW = 1 << 20
+_QUICK_BYTES = 1 << 14  # only a thorough comparison pickles larger objects, such as a tokenizer
 
 _memcmp = ctypes.CDLL(None).memcmp
 _memcmp.argtypes = [ctypes.c_void_p, ctypes.c_void_p, ctypes.c_size_t]
@@ -29,11 +31,12 @@ _memcmp.argtypes = [ctypes.c_void_p, ctypes.c_void_p, ctypes.c_size_t]
 
 @dataclasses.dataclass
 class Change:
-    """A slot whose value is no longer the initial one. A tensor that changed in place is its own `initial`."""
+    """A slot whose value is no longer the initial one."""
 
     slot: Slot
     initial: Any
-    saved: SavedTensor | None = None
+    changed: Any = None  # the tensor or opaque object, if it has changed in place
+    tensor: str = ""  # that tensor's key in Reach.named_tensors
 
     @property
     def name(self) -> str:
@@ -42,14 +45,6 @@ class Change:
     @property
     def value(self) -> Any:
         return self.slot.get()
-
-    def undo(self) -> None:
-        if self.saved is not None:
-            self.saved.restore()
-        elif self.slot.key is WHOLE:
-            _refill(self.slot.container, self.initial)
-        else:
-            self.slot.set(self.initial)
 
 
 class Containers:
@@ -78,9 +73,13 @@ class Containers:
                 if not _is_same(before.get(key, MISSING), now.get(key, MISSING)):
                     yield Change(Slot(container, key), before.get(key, MISSING))
 
-    def restore(self) -> None:
-        for container, items in self._changed():
-            _refill(container, items)
+    def take(self) -> list[tuple[Container, list[tuple[Any, Any]]]]:
+        """Gives the containers their earlier contents. Returns those that they had, for `refill`."""
+        changed = self._changed()
+        taken = [(container, list(container.items())) for container, _ in changed]
+        for container, items in changed:
+            refill(container, items)
+        return taken
 
     def _changed(self) -> list[tuple[Container, list[tuple[Any, Any]]]]:
         if list(map(len, self._live)) == self._lengths:
@@ -91,115 +90,46 @@ class Containers:
         return [(self._containers[i], self._items[i]) for i in places]
 
 
-class SavedTensor:
-    """A tensor's memory and, unless its owner tracks that, its content."""
-
-    def __init__(self, slot: Slot, tensor: Tensor, content: Tensor | None) -> None:
-        self.slot, self.tensor, self.content = slot, tensor, content
-        self.data = tensor.data
-        self._version = _version(tensor)
-        self._is_dense = is_dense(tensor)
-        self._address, self._shape = tensor.data_ptr() if self._is_dense else 0, tensor.shape
-        self._bytes, self._offset = tensor.numel() * tensor.element_size(), 0
-        self.is_large = self._is_dense and content is not None and self._bytes > _WINDOW
-
-    def move_window(self) -> None:
-        self._offset = self._offset + _WINDOW if self._offset + _WINDOW < self._bytes else 0
-
-    def has_changed(self, thorough: bool) -> bool:
-        tensor = self.tensor
-        if not self._is_dense:
-            return _version(tensor) != self._version
-        if tensor.data_ptr() != self._address or tensor.shape != self._shape:
-            return True
-        if self.content is None:
-            return False
-        if thorough or _version(tensor) != self._version:
-            self._version = _version(tensor)
-            return not same_bits(self.data, self.content)
-        return not same_bits(self.data, self.content, slice(self._offset, self._offset + _WINDOW))
-
-    def restore(self) -> None:
-        if self._is_dense:
-            self.tensor.data = self.data
-            self.data = self.tensor.data
-            self._address = self.data.data_ptr()  # `resize_` moves the storage
-        if self.content is not None and not (self._is_dense and same_bits(self.data, self.content)):
-            with torch.no_grad():
-                (self.data if self._is_dense else self.tensor).copy_(self.content)
-        self._version = _version(self.tensor)
-
-
-class Contents:
-    """Copies of the tensors that steps shouldn't change, which the snapshots of equal models share.
-
-    Args:
-        known: Copies that exist already, by the name of their slot. One is used if it equals its tensor.
-    """
-
-    def __init__(self, known: Mapping[str, Tensor] | None = None) -> None:
-        self._known = known or {}
-        self._copies: dict[tuple[str, int], Tensor] = {}
-
-    def of(self, name: str, place: int, tensor: Tensor) -> Tensor:
-        if (name, place) not in self._copies:
-            known = self._known.get(name)
-            self._copies[name, place] = (
-                known if known is not None and are_same(known, tensor) else tensor.detach().clone()
-            )
-        return self._copies[name, place]
-
-
 class Snapshot:
-    """Containers and tensors at one moment.
-
-    Args:
-        containers: The containers to watch.
-        tensors: The tensors to watch, with their slots.
-        tracked: The `id` of each tensor whose content the caller takes care of.
-        contents: Provides copies of the other tensors.
-    """
+    """A new replica's state. `initial` has the values of its `tensors`, which all replicas share."""
 
     def __init__(
-        self,
-        containers: Iterable[Container],
-        tensors: Iterable[tuple[Slot, Tensor]],
-        tracked: Collection[int],
-        contents: Contents,
+        self, inside: Reach, tensors: Mapping[str, tuple[Slot, Tensor]], initial: Mapping[str, Tensor]
     ) -> None:
-        self._containers = Containers(containers)
-        self._tensors = []
-        for place, (slot, tensor) in enumerate(tensors):
-            if tensor.grad_fn is not None or tensor.is_meta:
-                continue  # the result of an earlier step, such as weight_norm's `weight`
-            content = None if id(tensor) in tracked else contents.of(slot.name, place, tensor)
-            self._tensors.append(SavedTensor(slot, tensor, content))
+        self._containers = Containers(inside.containers)
+        self._tensors = [(name, *one, initial[name], compat.version_of(one[1])) for name, one in tensors.items()]
+        self._known = set(map(id, inside.objects.values())) if inside.opaque else set()
+        self._opaque = [(slot, one, self._digest(one)) for slot, one in inside.opaque]
 
-    @property
-    def has_large_tensors(self) -> bool:
-        return any(one.is_large for one in self._tensors)
+    def changes(self, skipped: Collection[str], thorough: bool) -> Iterator[Change]:
+        """`skipped` names tensors whose contents aren't compared."""
+        yield from self._containers.changes()
+        for name, slot, one, initial, version in self._tensors:
+            if name not in skipped and not one.is_meta:
+                if not (are_same(one, initial) if is_dense(one) else compat.version_of(one) == version):
+                    yield Change(slot, initial, one, name)
+        for slot, value, digest in self._opaque:
+            if (thorough or digest[0] <= _QUICK_BYTES) and self._digest(value) != digest:
+                yield Change(slot, None, value)
 
-    def move_windows(self) -> None:
-        """Makes `changes` compare the next part of each large tensor."""
-        for one in self._tensors:
-            if one.is_large:
-                one.move_window()
+    def _digest(self, value: Any) -> tuple[int, Any]:
+        stream = io.BytesIO()
+        pickler = _Digester(stream)
+        pickler.root, pickler.known = value, self._known
+        try:
+            pickler.dump(value)
+        except Exception:
+            return 0, isinstance(value, Iterator) and position(value)
+        return stream.tell(), hash(stream.getvalue())
 
-    def changes(self, thorough: bool = False) -> list[Change]:
-        """Returns the changes since the snapshot. `thorough` compares large tensors in full."""
-        in_place = [Change(one.slot, one.slot.get(), one) for one in self._tensors if one.has_changed(thorough)]
-        return [*self._containers.changes(), *in_place]
 
-    def restore(self, changes: list[Change] | None = None) -> None:
-        """Returns to the moment of the snapshot. The current `changes()` save a comparison."""
-        if changes is None:
-            changed = [one for one in self._tensors if one.has_changed(thorough=False)]
-        else:
-            changed = [change.saved for change in changes if change.saved is not None]
-        for tensor in changed:
-            tensor.restore()
-        if changes is None or changes:
-            self._containers.restore()
+class _Digester(pickle.Pickler):
+    root: Any
+    known: set[int]
+
+    def persistent_id(self, value: Any) -> int | None:
+        is_known = id(value) in self.known or isinstance(value, (type, types.FunctionType))
+        return id(value) if is_known and value is not self.root else None
 
 
 def position(iterator: Any) -> Any:
@@ -221,27 +151,30 @@ def is_dense(tensor: Tensor) -> bool:
     return tensor.layout == torch.strided and not (tensor.is_quantized or tensor.is_nested or is_wrapper)
 
 
-def same_bits(one: Tensor, other: Tensor, window: slice = slice(None)) -> bool:
-    """Compares a range of the bytes of two tensors of the same shape and type."""
-    if one.device.type == other.device.type == "cpu" and one.is_contiguous() and other.is_contiguous():
-        begin, end, _ = window.indices(one.numel() * one.element_size())
-        return _memcmp(one.data_ptr() + begin, other.data_ptr() + begin, end - begin) == 0
+def same_bits(one: Tensor, other: Tensor) -> bool:
+    """Compares two tensors of the same shape and type."""
+    if one.is_cpu and other.is_cpu and one.is_contiguous() and other.is_contiguous():  # type: ignore[attr-defined]
+        return _memcmp(one.data_ptr(), other.data_ptr(), one.numel() * one.element_size()) == 0
     if one.numel() == 0:
         return True
-    first, second = (tensor.resolve_conj().contiguous().view(-1).view(torch.uint8)[window] for tensor in (one, other))
+    first, second = (tensor.resolve_conj().contiguous().view(-1).view(torch.uint8) for tensor in (one, other))
     return torch.equal(first, second.to(first.device))
 
 
 def are_same(one: Tensor, other: Tensor) -> bool:
-    """Whether two tensors are dense, and have the same device, shape, type and bits."""
-    if not (is_dense(one) and is_dense(other)) or one.is_meta:
-        return False
-    is_alike = (one.device, one.shape, one.dtype) == (other.device, other.shape, other.dtype)
-    return is_alike and same_bits(one.detach(), other.detach())
+    """Whether two dense tensors have the same shape, type and bits."""
+    return (one.shape, one.dtype) == (other.shape, other.dtype) and same_bits(one.detach(), other.detach())
 
 
-def _version(tensor: Tensor) -> int:
-    return 0 if tensor.is_inference() else tensor._version
+def write(tensor: Tensor, values: Tensor) -> None:
+    """Gives a tensor these values, in its own memory if possible, so that its views get them too."""
+    if not is_dense(tensor):
+        with torch.no_grad():
+            tensor.copy_(values)
+    elif (tensor.shape, tensor.dtype) == (values.shape, values.dtype) and 0 not in tensor.stride():
+        tensor.data.copy_(values)
+    else:
+        tensor.data = values.to(tensor.device, copy=True)
 
 
 def _differ(values: Any, saved: list[Any]) -> bool:
@@ -258,7 +191,7 @@ def _is_same(one: Any, other: Any) -> bool:
     return isinstance(one, (numbers.Number, str, torch.dtype, torch.device)) and bool(one == other)
 
 
-def _refill(container: Container, items: list[tuple[Any, Any]]) -> None:
+def refill(container: Container, items: list[tuple[Any, Any]]) -> None:
     holder = container.holder
     if isinstance(holder, Places):
         for (key, value), now in zip(items, holder):

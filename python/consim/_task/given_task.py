@@ -9,27 +9,33 @@ from consim._data import given_data, node_data
 from consim._data.batches import Data
 from consim._data.samples import Samples
 from consim._loss import custom_metrics, objectives
-from consim._task.training import Task
-from consim._updates.optimizers import Recipe
+from consim._task.task import Task
+from consim._updates.recipe import Recipe
+from consim.context import Params
 
 
-def make(work: Any, device: str, in_processes: bool | None) -> Task:
+def make(work: Any, device: str) -> Task:
     """`work` is a runs.Work with a model."""
-    function, data = _loss_or_step(work), _data(work)
-    task = Task(work.model, function, data, device, in_processes)
-    task.objective = objectives.Objective if work.step is None else objectives.StepObjective
-    task.origin = work.origin
-    task.loader_batch_size = given_data.batch_size_of(work.train)
-    task.metrics = custom_metrics.checked(work.metrics)
-    if work.optimizer is not None or work.scheduler is not None:
-        task.optimizer = Recipe(work.model, work.optimizer, work.scheduler)
+    function, data, params = _loss_or_step(work), _data(work), work.params or Params({})
+    has_optimizer = work.optimizer is not None or work.scheduler is not None
     collating = [name for name, samples in data.sets.items() if samples.collate]
-    for name in data.sets if collating else ():
-        if name not in collating:
-            task.findings.note(
-                f"{name}: the collate_fn of {collating[0]} isn't applied to it; collate_fn= applies to both"
-            )
-    return task
+    return Task(
+        work.model,
+        function,
+        data,
+        device,
+        objective=objectives.Objective if work.step is None else objectives.StepObjective,
+        optimizer=Recipe(work.model, function, work.optimizer, work.scheduler, params) if has_optimizer else None,
+        metrics=custom_metrics.checked(work.metrics),
+        params=params,
+        origin=work.origin,
+        loader_batch_size=given_data.batch_size_of(work.train),
+        notes=tuple(
+            f"{name}: the collate_fn of {collating[0]} isn't applied to it; collate_fn= applies to both"
+            for name in data.sets
+            if collating and name not in collating
+        ),
+    )
 
 
 def _loss_or_step(work: Any) -> Any:
@@ -64,9 +70,10 @@ def _data(work: Any) -> Data:
         aligned = given_data.with_columns_of(first[0], given)
         return given_data.samples_of(aligned, argument, work.collate_fn, needs_pairs=work.step is None)
 
-    is_per_node = given_data.is_per_node(work.train)
+    is_per_node = given_data.is_per_node(work.train, work.clients if work.partition is None else 0)
     train = node_data.PerNode(work.train, "train", wrap) if is_per_node else wrap(work.train, "train")
-    if work.local_test is not None and not given_data.is_per_node(work.local_test):
+    count = len(work.local_test) if isinstance(work.local_test, list) else 0
+    if work.local_test is not None and not given_data.is_per_node(work.local_test, count):
         raise _engine.InputError("local_test: expected a list with a Dataset for each node, or a function of its index")
     local_test = None if work.local_test is None else node_data.PerNode(work.local_test, "local_test", wrap)
     if is_per_node and work.partition is not None:

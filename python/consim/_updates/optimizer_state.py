@@ -1,4 +1,4 @@
-"""Saves the whole state of optimizers for a checkpoint, bit for bit.
+"""Saves the state of optimizers that _state/archive.py can't. Checkpoints before version 13 have this format too.
 
 `Optimizer.state_dict` omits custom attributes, and `load_state_dict` casts tensors to the parameters' type. So this
 pickles all attributes. Parameters, modules and functions are saved as references to those of a new optimizer. Loading
@@ -15,6 +15,7 @@ import torch
 from torch import Tensor
 
 from consim import _engine
+from consim._state.archive import packed, unpacked
 
 _PLAIN = {
     "builtins": {"dict", "list", "tuple", "set", "frozenset", "int", "float", "complex", "range", "slice", "object"},
@@ -42,7 +43,7 @@ class Archive:
         def reference(value: Any) -> Any:
             if id(value) in self._places:
                 return self._places[id(value)]
-            return _packed(value, seen, self._device) if isinstance(value, Tensor) else None
+            return packed(value, seen, self._device) if isinstance(value, Tensor) else None
 
         return self._pickle([vars(one) for one in self._optimizers], reference)
 
@@ -54,7 +55,7 @@ class Archive:
                 return (
                     archive._known[reference]
                     if isinstance(reference, int)
-                    else _unpacked(reference, storages, archive._device)
+                    else unpacked(reference, storages, archive._device)
                 )
 
             def find_class(self, module: str, name: str) -> Any:
@@ -94,30 +95,3 @@ class Archive:
         except (pickle.PicklingError, TypeError, AttributeError, NotImplementedError) as error:
             raise _engine.InputError(f"optimizer: a checkpoint can't store its state: {error}") from None
         return stream.getvalue()
-
-
-def memory_of(tensor: Tensor) -> Tensor:
-    """Returns the bytes of a tensor's whole storage, which its views share."""
-    storage = tensor.untyped_storage() if hasattr(tensor, "untyped_storage") else tensor.storage().untyped()  # type: ignore[attr-defined]
-    if tensor.device.type != "cpu":  # not all devices implement set_
-        return tensor.detach().as_strided([storage.nbytes() // tensor.element_size()], [1], 0).view(torch.uint8)
-    return torch.empty(0, dtype=torch.uint8).set_(storage)
-
-
-def _packed(tensor: Tensor, seen: dict[Any, int], device: torch.device) -> tuple[Any, ...]:
-    """If the parameters aren't on the CPU, a last entry says whether the tensor is on their device."""
-    memory = memory_of(tensor)
-    is_new = memory.data_ptr() not in seen
-    number = seen.setdefault(memory.data_ptr(), len(seen))
-    content = memory.to("cpu", copy=True).numpy().tobytes() if is_new else None  # .numpy() forbids resizing a storage
-    place = [] if device.type == "cpu" else [tensor.device.type != "cpu"]
-    return number, content, tensor.dtype, tuple(tensor.shape), tensor.stride(), tensor.storage_offset(), *place
-
-
-def _unpacked(packed: tuple[Any, ...], storages: dict[int, Tensor], device: torch.device) -> Tensor:
-    number, content, dtype, shape, stride, offset, *place = packed
-    if content is not None:  # a copy is aligned as the original was, which can decide how kernels round
-        is_on_device = place[0] if place else len(shape) > 0  # torch.optim keeps step counters on the CPU
-        memory = torch.frombuffer(bytearray(content or bytes(16)), dtype=torch.uint8)
-        storages[number] = memory.to(device if is_on_device else "cpu", copy=True)
-    return storages[number].view(dtype).as_strided(shape, stride, offset)

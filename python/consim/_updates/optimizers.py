@@ -1,374 +1,322 @@
-"""Gives each node its own `torch.optim` optimizer. The engine's side is python/engine/python_optimizer.h.
+"""Makes and runs each node's `torch.optim` optimizers. The engine's side is python/engine/python_optimizer.h.
 
-    Recipe           the arguments `optimizer` and `scheduler`
-    Optimizer        one run's schedule, and what trial updates reveal: the work, the size of the state, random draws
-    NodeOptimizers   the optimizers of all nodes
-
-A node's optimizer is made for a skeleton of the model, whose parameters have no memory of their own. During an update
-they are views of the node's row."""
+They are made for the node's own model. Only optimizers that run on the CPU for a model on a GPU get a skeleton of it,
+with parameters of its own."""
 
 from __future__ import annotations
 
 import contextlib
 import functools
-import gc
 import inspect
-import math
-import traceback
-import warnings
-import weakref
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any, NamedTuple
 
 import numpy
 import torch
-from torch import Tensor, nn
+from torch import nn
 
 from consim import _engine
 from consim._cost.operators import Counter
-from consim._torch import torch_state
+from consim._state import reach
+from consim._state.archive import memory_of
+from consim._state.findings import RepeatTrial
+from consim._state.parameters import Parameters
+from consim._state.replica import Replica, Rows
+from consim._state.replicas import Replicas
+from consim._state.snapshot import Containers, is_dense, same_bits
+from consim._torch import compat, torch_state
 from consim._torch.nested import tensor_of, tensors_in
-from consim._updates.optimizer_state import Archive, memory_of
+from consim._updates.optimizer_state import Archive
+from consim._updates.recipe import Recipe, groups_of, rate_of, scheduled
+from consim.context import Context, keyword
 
-Shapes = Sequence[tuple[str, Sequence[int]]]
-
-_EXAMPLE = "lambda model: torch.optim.AdamW(model.parameters(), lr=3e-4)"
-
-
-class Recipe:
-    """Makes optimizers for a model.
-
-    Attributes:
-        takes_rate: Whether the function gets the scenario's learning rate, as its parameter `lr`.
-    """
-
-    def __init__(self, model: nn.Module, optimizer: Any, scheduler: Any) -> None:
-        if optimizer is None:
-            raise _engine.InputError(
-                "scheduler: needs optimizer=; for built-in optimizers, set optimizer.learning_rate"
-            )
-        if not callable(optimizer):
-            raise _engine.InputError(
-                f"optimizer: found {type(optimizer).__name__}; expected a function that makes one for each node, such "
-                f"as {_EXAMPLE}"
-            )
-        if scheduler is not None and not callable(scheduler):
-            raise _engine.InputError(
-                f"scheduler: found {type(scheduler).__name__}; expected a function of the optimizer, such as "
-                "lambda optimizer: CosineAnnealingLR(optimizer, 1000)"
-            )
-        self.model, self.optimizer, self.scheduler = model, optimizer, scheduler
-        rate = inspect.signature(optimizer).parameters.get("lr")
-        self.takes_rate = rate is not None and rate.default is rate.empty
-
-    def describe(self, rate: float) -> tuple[str, float]:
-        """Returns the name of the optimizer and its learning rate, for the scenario."""
-        optimizers = self.make({name: one.detach() for name, one in self.model.named_parameters()}, rate)[1]
-        first = _rate_of(optimizers[0].param_groups[0])
-        return " + ".join(type(one).__name__ for one in optimizers), 0.0 if math.isnan(first) else first
-
-    def rates(self, rate: float) -> list[Any]:
-        """Returns the learning rates of all parameter groups, given the scenario's."""
-        optimizers = self.make({name: one.detach() for name, one in self.model.named_parameters()}, rate)[1]
-        return [group.get("lr") for group in _groups(optimizers)]
-
-    def make(self, values: Mapping[str, Tensor], rate: float) -> tuple[nn.Module, list[Any]]:
-        """Returns a skeleton whose parameters share the memory of `values`, and its optimizers."""
-        parameters = {
-            id(one): _parameter_like(one, values.get(name, one.detach())) for name, one in self.model.named_parameters()
-        }
-        model = _skeleton(self.model, dict(parameters))
-        kind = self.optimizer.func if isinstance(self.optimizer, functools.partial) else self.optimizer
-        argument = model.parameters() if isinstance(kind, type) else model
-        made = self.optimizer(argument, **({"lr": rate} if self.takes_rate else {}))
-        optimizers = list(made) if isinstance(made, (list, tuple)) else [made]
-        if not optimizers or not all(isinstance(one, torch.optim.Optimizer) for one in optimizers):
-            raise _engine.InputError(
-                f"optimizer: it returned {type(made).__name__}; expected a torch.optim.Optimizer, or a list of them"
-            )
-        own = set(map(id, parameters.values()))
-        if any(id(one) not in own for group in _groups(optimizers) for one in group["params"]):
-            raise _engine.InputError(
-                f"optimizer: it has parameters of another model; use those of the function's argument: {_EXAMPLE}"
-            )
-        return model, optimizers
+_UNUSED = -1  # the owner of a node's first optimizers, until their first update
+_WHOLE = b"W"  # starts the state of optimizers that are saved like attributes
+_CPU = torch.device("cpu")
 
 
-class _Node:
-    """One node's optimizers."""
+class Update(NamedTuple):
+    """As NodeOptimizers::Update in sim/learning/custom_optimizer.h."""
 
-    def __init__(self, recipe: Recipe, shapes: Shapes, row: Tensor, rate: float) -> None:
-        self._device = row.device
-        self._shapes, self._sizes = shapes, [math.prod(shape) for _, shape in shapes]
-        self._nothing = [row.new_zeros(()).expand(list(shape)) for _, shape in shapes]
-        values = dict(zip((name for name, _ in shapes), self._split(row.clone())))
-        self.model, self.optimizers = recipe.make(values, rate)
-        found = dict(self.model.named_parameters())
-        self.parameters = [found.get(name, nn.Parameter(value)) for name, value in values.items()]
-        self._unbind()
-        self.archive = Archive(self.optimizers, list(self.model.parameters()), row.device)
+    node: int
+    owner: int  # the node, or a client
+    step: int
+    number: int  # of the owner's updates, including this one
+    seed: int
+    rate: float
+    idle: Sequence[int]
 
-    def step(self, row: Any, gradient: Any, idle: Sequence[int] = ()) -> None:
-        """Updates `row` in place. Both are arrays, to which no tensor refers afterwards, or tensors on the device."""
-        if isinstance(row, Tensor) or self._device.type != "cpu":
-            x, g = (tensor_of(one).to(self._device) for one in (row, gradient))
-            self._step(self._split(x), self._split(g), frozenset(idle))
-            self._unbind()
-            tensor_of(row).copy_(x)
-            return
-        lent = [row[:], gradient[:]]
-        alive = [weakref.ref(one) for one in lent]
-        try:
-            self._step(self._split(lent[0]), self._split(lent[1]), frozenset(idle))
-        except BaseException as error:
-            traceback.clear_frames(error.__traceback__)  # their tensors are views of the engine's memory
-            raise
-        finally:
-            self._unbind()
-        lent.clear()
-        if any(one() is not None for one in alive):
-            self._release(gradient, alive)
 
-    def state(self) -> Iterator[Tensor]:
-        return tensors_in([list(one.state.values()) for one in self.optimizers])
+class Own(NamedTuple):
+    """The optimizers of one owner, or the `state` from which its next update makes them."""
 
-    def _step(self, values: list[Tensor], gradients: list[Tensor], idle: frozenset[int]) -> None:
-        for i, parameter in enumerate(self.parameters):
-            parameter.data, parameter.grad = values[i], None if i in idle else gradients[i]
-        for optimizer in self.optimizers:
-            optimizer.step()
-        for parameter, value in zip(self.parameters, values):
-            if parameter.data_ptr() != value.data_ptr():  # after `p.data = …`
-                value.copy_(parameter.data)
+    optimizers: list[Any]
+    skeleton: tuple[nn.Module, Parameters] | None = None
+    state: bytes = b""
 
-    def _unbind(self) -> None:
-        for parameter, nothing in zip(self.parameters, self._nothing):
-            parameter.grad, parameter.data = None, nothing
+    @staticmethod
+    def of(saved: list[Any] | bytes) -> Own:
+        return Own([], state=saved) if isinstance(saved, bytes) else Own(saved)
 
-    def _release(self, gradient: numpy.ndarray, alive: Sequence[Callable[[], Any]]) -> None:
-        """Copies the gradients that the state has kept, as for a difference with the next one."""
-        for tensor in self.state():
-            if 0 <= tensor.data_ptr() - gradient.ctypes.data < gradient.nbytes:
-                tensor.data = tensor.clone()
-        if any(one() is not None for one in alive):
-            gc.collect()
-        if any(one() is not None for one in alive):
-            raise _engine.InputError(
-                "optimizer: it keeps a view of a parameter or a gradient between steps, whose memory nodes take turns "
-                "in; keep a .clone() instead"
-            )
+    def as_saved(self) -> list[Any] | bytes:
+        if self.skeleton:
+            raise NotImplementedError("a skeleton is no part of the replica")
+        return self.state or self.optimizers
 
-    def _split(self, row: Any) -> list[Tensor]:
-        parts = tensor_of(row).split(self._sizes)
-        # A detached view lets go of the row when its data are replaced.
-        return [part.view(list(shape)).detach() for part, (_, shape) in zip(parts, self._shapes)]
+    @property
+    def is_plain(self) -> bool:
+        return all(map(compat.runs_only_pytorch, self.optimizers))
 
 
 class Optimizer:
-    """The optimizer of one run.
+    """The optimizer of one run: its schedule, and what trial updates reveal.
 
     Attributes:
         calls: The operators of one update, as a loop over the tensors.
         kernels: How a GPU would run them: "loop", "foreach" or "fused".
         state_bytes: The size of a node's state.
         unknown: Notes on operators whose work is unknown.
-        device: Where the nodes' optimizers run. Their work is counted on the CPU.
+        wait_for_buffers: Completes the rows of buffers that a device is still computing.
     """
 
-    device = torch.device("cpu")
-
-    def __init__(
-        self,
-        recipe: Recipe,
-        shapes: Shapes,
-        initial: numpy.ndarray,
-        rate: float,
-        threads: int,
-        note: Callable[..., None],
-    ) -> None:
-        """`rate` is the scenario's peak learning rate. Trial updates overwrite `initial`."""
-        self._recipe, self._shapes, self._rate, self._threads, self._note = recipe, shapes, rate, threads, note
+    def __init__(self, recipe: Recipe, replicas: Replicas, rate: float, threads: int) -> None:
+        """`rate` is the scenario's peak learning rate."""
+        self._recipe, self._replicas, self._rate, self._threads = recipe, replicas, rate, threads
+        self._findings = replicas.findings
         self._schedule: dict[tuple[int, str], list[Any]] = {}  # by group and hyperparameter: its value in each step
+        self._unscheduled: list[dict[str, Any]] = []
         self._rates: list[float] = []
-        with torch_state.plain_modes(threads), torch_state.seeded(0):
-            self._try(initial)
-            if recipe.takes_rate and recipe.rates(rate) == recipe.rates(rate / 2):
-                note("optimizer.learning_rate has no effect on the peak rate, since optimizer= doesn't use its lr")
+        self._draws = False
+        self.wait_for_buffers: Callable[[], None] = lambda: None
+        if recipe.takes_rate and self._rates_for(rate) == self._rates_for(rate / 2):
+            self._findings.note(
+                "optimizer.learning_rate has no effect on the peak rate, since optimizer= doesn't use its lr"
+            )
 
     def learning_rates(self, steps: int) -> list[float]:
         """Runs the scheduler. Returns the first group's rate in each step, or [] if the scenario's schedule applies."""
-        if self._recipe.takes_rate and self._recipe.scheduler is None:
+        recipe = self._recipe
+        if recipe.takes_rate and recipe.scheduler is None:
             return []
-        values = {name: one.detach() for name, one in self._recipe.model.named_parameters()}
-        optimizers = self._recipe.make(values, self._rate)[1]
-        self._schedule = _scheduled(optimizers, self._recipe.scheduler, steps) if self._recipe.scheduler else {}
-        constant = [_rate_of(optimizers[0].param_groups[0])] * steps
-        self._rates = self._schedule.get((0, "lr"), constant)
+        with recipe.example_of(self._replicas, self._rate) as (_, optimizers):
+            self._unscheduled = [{**group, "params": None} for group in groups_of(optimizers)]
+            if recipe.scheduler:
+                context = keyword(recipe.scheduler, 1, value=Context(recipe.params))
+                self._schedule = scheduled(optimizers, functools.partial(recipe.scheduler, **context), steps)
+        self._rates = self._schedule.get((0, "lr"), [rate_of(optimizers[0].param_groups[0])] * steps)
         if max(self._rates[steps // 2 :]) < 1e-4 * max(self._rates):
-            self._note(
+            self._findings.note(
                 "scheduler: the learning rate is almost 0 in the second half of the run; a scheduler advances in every "
                 "step, so convert its epochs to steps"
             )
         return self._rates
 
-    def move_to(self, row: Tensor) -> None:
-        """Makes the nodes' optimizers run on the device of these parameters, unless trial updates there raise."""
-        with torch_state.plain_modes(self._threads), torch_state.seeded(0, row.device):
-            node = _Node(self._recipe, self._shapes, row, self._rate)
-            for _ in range(2):
-                node.step(row.clone(), torch.randn_like(row))
-        self.device = row.device
+    def attach(self, replica: Replica, rows: Rows, seed: int) -> Own:
+        """Makes a new node's optimizers before its first step, since they may hook or freeze its layers."""
+        with replica.loaded(rows), torch_state.plain_modes(self._threads), torch_state.seeded(seed, replica.device):
+            own = replica.optimizers[_UNUSED] = self._make(replica, rows)
+        return own
 
-    def start(self) -> NodeOptimizers:
-        return NodeOptimizers(self)
-
-    def make_node(self, row: numpy.ndarray | None = None) -> _Node:
-        """Makes a node's optimizers, for the parameters in `row` or for zeros."""
-        size = sum(math.prod(shape) for _, shape in self._shapes)
-        values = tensor_of(numpy.zeros(size, numpy.float32) if row is None else row)
-        return _Node(self._recipe, self._shapes, values.to(self.device), self._rate)
-
-    def run(self, seed: int, work: Callable[[], None], is_random: bool = False) -> None:
-        """Runs `work`, with seeded random numbers if the optimizer draws any."""
+    def update(self, replica: Replica, rows: Rows, update: Update, state: bytes) -> None:
+        """Changes `rows.parameters` in place, along `rows.out`."""
         with torch_state.plain_modes(self._threads):
-            if self._draws or is_random or self.device.type != "cpu":  # draws on a device can't be detected
-                with torch_state.seeded(seed, self.device):
-                    work()
-            elif torch_state.unseeded(work)[1]:
-                self._note(
-                    "optimizer: random numbers were drawn during a later update, though not in the first ones; if the "
-                    "optimizer draws them, the run isn't reproducible unless it draws one in its first step too"
-                )
+            own = replica.optimizers.get(update.owner)
+            if state or own is None or own.state or update.number == 1:
+                own = replica.optimizers[update.owner] = self._renewed(replica, rows, update, state)
+            with self._hyperparameters(own, update):
+                if own.is_plain:
+                    return self._step(replica, own, rows, update.idle)
+                work = functools.partial(self._step, replica, own, rows, update.idle)
+                with self._replicas.common.turn:
+                    if self._draws or replica.device.type != "cpu":  # draws on a device can't be detected
+                        with torch_state.seeded(update.seed, replica.device):
+                            work()
+                    elif torch_state.unseeded(work)[1]:
+                        self._findings.note(_LATE_DRAW)
+
+    def saved(self, replica: Replica, own: Own) -> bytes:
+        """Returns the state of optimizers, apart from their model's."""
+        with contextlib.suppress(Exception):
+            return own.state or _WHOLE + self._replicas.attributes.save(replica, own.as_saved(), with_changes=False)
+        with replica.active(runs_code=False):
+            return _archive(replica, own).save()
+
+    def try_update(self, replica: Replica, rows: Rows, is_last: bool) -> None:
+        """Follows a trial step. The last update is counted, with a gradient for all parameters."""
+        own, groups = replica.optimizers[_UNUSED], groups_of(replica.optimizers[_UNUSED].optimizers)
+        if not is_last:
+            self._check(replica, own)
+            is_batched = all("foreach" in group and group["foreach"] is not False for group in groups)
+            self.kernels = "fused" if all(one.get("fused") for one in groups) else "foreach" if is_batched else "loop"
+            for group in groups:  # the count doesn't depend on the host's kernels
+                group.update({key: False for key in ("foreach", "fused") if key in group})
+        if not replica.parameters.sparse:
+            noise = numpy.random.default_rng(0).standard_normal(65521, numpy.float32)
+            rows.out[:] = numpy.resize(noise, len(rows.out))
+        counter = Counter(nn.Module()) if is_last else None
+        with self._replicas.common.turn, torch_state.plain_modes(self._threads), torch_state.seeded(0, replica.device):
+            before = torch_state.generator_states()
+            with self._explained(replica, own):
+                self._step(replica, own, rows, (), counter)
+            self._draws |= torch_state.generator_states() != before
+        if counter:  # step counters stay on the host
+            self.calls = [call for call in counter.calls if any(sizes for sizes, _, _ in call.inputs + call.outputs)]
+            self.unknown = counter.notes
+            state = filter(is_dense, tensors_in([list(one.state.values()) for one in own.optimizers]))
+            self.state_bytes = sum({one.data_ptr(): len(one) for one in map(memory_of, state)}.values())
+            if self.state_bytes < 1 << 26 or not own.is_plain:  # the vocabulary learns, and errors come early
+                if not (stored := self.saved(replica, own)).startswith(_WHOLE):
+                    _archive(replica, own).load(stored)
+
+    def move_to_cpu(self, cause: str) -> None:
+        self._findings.has_cpu_optimizer = True
+        self._findings.note(f"optimizer: it runs on the CPU, with a copy of the model's parameters, since {cause}")
+
+    def _rates_for(self, rate: float) -> list[Any]:
+        with self._recipe.example_of(self._replicas, rate) as (_, optimizers):
+            return [group.get("lr") for group in groups_of(optimizers)]
+
+    def _make(self, replica: Replica, rows: Rows) -> Own:
+        """Requires a loaded replica."""
+        if self._findings.has_cpu_optimizer:
+            model, parameters = _on_cpu(replica)
+            own = Own(self._recipe.make(replica, model, self._rate), (model, parameters))
+            parameters.unbind()
+        else:
+            own = Own(self._recipe.make(replica, replica.model, self._rate))
+            if not same_bits(replica.parameters.values(), tensor_of(rows.parameters)):
+                self._findings.note("optimizer: the function changes parameters, without effect; do that in model=")
+        rows.state[:] = replica.state.current(rows.state)
+        groups = groups_of(own.optimizers)
+        if (
+            self._schedule
+            and len(groups) != len(self._unscheduled)
+            or any(groups[i].get(key) != self._unscheduled[i][key] for i, key in self._schedule)
+        ):
+            raise _engine.InputError(
+                "scheduler: all nodes follow one schedule, but their optimizers differ; give optimizer= a parameter "
+                "lr, and set the schedule in optimizer.learning_rate"
+            )
+        return own
+
+    def _renewed(self, replica: Replica, rows: Rows, update: Update, state: bytes) -> Own:
+        """Returns the optimizers of a new owner, of a new round, or of a checkpoint."""
+        own = replica.optimizers.pop(_UNUSED, None)
+        state = b"" if update.number == 1 else state or replica.optimizers.get(update.owner, Own([])).state
+        if state.startswith(_WHOLE):
+            return Own(self._replicas.attributes.load(replica, state[1:]))
+        if own is None or own.state:
+            self.wait_for_buffers()
+            with replica.loaded(rows), torch_state.seeded(update.seed + 1, replica.device):
+                before = Containers(replica.inside.containers)
+                own = self._make(replica, rows)
+                for change in before.changes():
+                    if state or change.name.endswith("_hooks"):
+                        raise _engine.InputError(_NOT_RESTORED if state else _HOOKS_AGAIN)
+        if state:
+            with replica.active(runs_code=False):
+                _archive(replica, own).load(state)
+        return own
+
+    def _step(self, replica: Replica, own: Own, rows: Rows, idle: Sequence[int], counter: Any = None) -> None:
+        """Plain optimizers keep no views, so they can work in the engine's memory."""
+        parameters, device = (own.skeleton[1], _CPU) if own.skeleton else (replica.parameters, replica.device)
+        x, is_plain = tensor_of(rows.parameters), own.is_plain
+        with replica.active(runs_code=not is_plain):
+            if is_direct := is_plain and parameters.row is None and x.device == device and not replica.keeps_row:
+                parameters.bind(x)
+            else:
+                parameters.allocated().copy_(x)
+            if has_buffers := not is_plain and rows.state.size > 0:
+                self.wait_for_buffers()
+                replica.load_state(rows.state)
+            sparse = {} if self._findings.has_dense_optimizer else replica.parameters.sparse
+            parameters.give_gradient(tensor_of(rows.out).to(device, copy=not is_plain), idle, sparse)
+            with counter or contextlib.nullcontext():
+                for optimizer in own.optimizers:
+                    optimizer.step()
+            parameters.clear_gradients()
+            for optimizer in () if is_plain else own.optimizers:
+                optimizer.zero_grad()
+            parameters.unbind() if is_direct else x.copy_(parameters.allocated() if is_plain else parameters.values())
+            if has_buffers:
+                rows.state[:] = replica.state.current(rows.state)
+            if own.skeleton:
+                parameters.release()
 
     @contextlib.contextmanager
-    def hyperparameters(self, node: _Node, step: int, rate: float) -> Iterator[None]:
-        """Sets the scheduled values. The engine's `rate` may scale all groups, by a phase's factor or its schedule."""
-        groups = _groups(node.optimizers)
+    def _hyperparameters(self, own: Own, update: Update) -> Iterator[None]:
+        """Sets the scheduled values. The engine's rate may scale all groups, by a phase's factor or its schedule."""
+        groups, step, rate = groups_of(own.optimizers), update.step, update.rate
         for (index, key), values in self._schedule.items():
             groups[index][key] = values[min(step, len(values) - 1)]
-        own = self._rates[min(step, len(self._rates) - 1)] if self._rates else self._rate
-        scaled = [(group, group["lr"]) for group in groups if own > 0 and rate != own and group.get("lr") is not None]
+        base = self._rates[min(step, len(self._rates) - 1)] if self._rates else self._rate
+        scaled = [(group, group["lr"]) for group in groups if 0 < base != rate and group.get("lr") is not None]
         for group, value in scaled:
-            group["lr"] = value * (rate / own)
+            group["lr"] = value * (rate / base)
         yield
         for group, value in scaled:
             group["lr"] = value
 
-    def _try(self, row: numpy.ndarray) -> None:
-        node = self.make_node(row)
-        self._check(node)
-        groups = _groups(node.optimizers)
-        is_batched = all("foreach" in group and group["foreach"] is not False for group in groups)
-        self.kernels = "fused" if all(group.get("fused") for group in groups) else "foreach" if is_batched else "loop"
-        for group in groups:  # the count doesn't depend on the host's kernels
-            group.update({key: False for key in ("foreach", "fused") if key in group})
-        noise = numpy.random.default_rng(0).standard_normal(65521, numpy.float32)
-        before = torch_state.generator_states()
-        node.step(row, numpy.resize(noise, len(row)))
-        with Counter(node.model) as counter:
-            node.step(row, numpy.resize(noise, len(row)))
-        self._draws = torch_state.generator_states() != before
-        # Step counters stay on the host.
-        self.calls = [call for call in counter.calls if any(sizes for sizes, _, _ in call.inputs + call.outputs)]
-        self.unknown = counter.notes
-        self.state_bytes = sum({one.data_ptr(): len(one) for one in map(memory_of, node.state())}.values())
-        if self.state_bytes < 1 << 26:  # a checkpoint shouldn't be the first to find that it can't be loaded
-            node.archive.load(node.archive.save())
+    @contextlib.contextmanager
+    def _explained(self, replica: Replica, own: Own) -> Iterator[None]:
+        """Repeats a failed trial update with dense gradients, and then on the CPU."""
+        try:
+            yield
+        except compat.OutOfMemory:
+            raise
+        except (RuntimeError, TypeError, AssertionError) as error:
+            reason = str(error).partition("\n")[0]
+            if replica.parameters.sparse and not self._findings.has_dense_optimizer:
+                self._findings.has_dense_optimizer = True
+            elif replica.device.type != "cpu" and not own.skeleton:
+                self.move_to_cpu(f"it fails on the device: {reason}")
+            else:
+                raise _engine.InputError(
+                    f"optimizer: step() raises {type(error).__name__}: {reason}; it is called after one backward pass, "
+                    "without a closure"
+                ) from error
+            raise RepeatTrial from None
 
-    def _check(self, node: _Node) -> None:
-        for optimizer in node.optimizers:
+    def _check(self, replica: Replica, own: Own) -> None:
+        note = self._findings.note
+        for optimizer in own.optimizers:
             name, closure = type(optimizer).__name__, inspect.signature(optimizer.step).parameters.get("closure")
             if closure is not None and closure.default is closure.empty:
                 raise _engine.InputError(f"optimizer: {name} needs a closure, but a step computes only one gradient")
             if callable(getattr(optimizer, "eval", None)):
-                self._note(f"optimizer: {name}.eval() is never called, so evaluations use the training iterate")
-        listed = {id(one) for group in _groups(node.optimizers) for one in group["params"]}
-        if missing := [name for (name, _), one in zip(self._shapes, node.parameters) if id(one) not in listed]:
-            self._note(
-                f"optimizer: it lacks {len(missing)} trainable parameters, such as {missing[0]}; they aren't updated"
-            )
+                note(f"optimizer: {name}.eval() is never called, so evaluations use the training iterate")
+        listed = {id(one) for group in groups_of(own.optimizers) for one in group["params"]}
+        tensors = (own.skeleton[1] if own.skeleton else replica.parameters).tensors
+        if missing := [name for name, one in zip(replica.trained, tensors) if id(one) not in listed]:
+            note(f"optimizer: it lacks {len(missing)} trainable parameters, such as {missing[0]}, and skips them")
 
 
-class NodeOptimizers:
-    """Each node's optimizers, which are made at its first update."""
-
-    def __init__(self, optimizer: Optimizer) -> None:
-        self._optimizer = optimizer
-        self._nodes: dict[int, _Node] = {}
-
-    def update(self, place: tuple[int, int], seed: int, rate: float, idle: Sequence[int], rows: Any) -> None:
-        node, step = place
-
-        def work() -> None:
-            if node not in self._nodes:
-                self._nodes[node] = self._optimizer.make_node(rows[0])
-            with self._optimizer.hyperparameters(self._nodes[node], step, rate):
-                self._nodes[node].step(rows[0], rows[1], idle)
-
-        self._optimizer.run(seed, work, is_random=node not in self._nodes)  # its constructor may draw
-
-    def save(self, node: int) -> bytes:
-        return self._nodes[node].archive.save() if node in self._nodes else b""
-
-    def load(self, node: int, state: bytes) -> None:
-        def work() -> None:
-            self._nodes[node] = self._optimizer.make_node()
-            self._nodes[node].archive.load(state)
-
-        self._nodes.pop(node, None)
-        if state:
-            self._optimizer.run(0, work, is_random=True)
+_LATE_DRAW = (
+    "optimizer: random numbers were drawn during a later update, though not in the first ones; if the optimizer draws "
+    "them, the run isn't reproducible unless it draws one in its first step too"
+)
+_HOOKS_AGAIN = (
+    "optimizer: the function adds hooks to the model, which would pile up, since each round or client gets a new "
+    'optimizer; add them to the model itself, or set algorithm.optimizer_state = "node"'
+)
+_NOT_RESTORED = (
+    "optimizer: the function changes the model, but its optimizer can't be saved together with that; define its "
+    "classes outside the function, and change the model in model="
+)
 
 
-def _groups(optimizers: Sequence[Any]) -> list[dict[str, Any]]:
-    return [group for one in optimizers for group in one.param_groups]
+def _archive(replica: Replica, own: Own) -> Archive:
+    model, device = (own.skeleton[0], _CPU) if own.skeleton else (replica.model, replica.device)
+    return Archive(own.optimizers, list(model.parameters()), device)
 
 
-def _rate_of(group: Mapping[str, Any]) -> float:
-    return math.nan if group.get("lr") is None else float(group["lr"])
-
-
-def _scheduled(optimizers: Sequence[Any], make: Callable[[Any], Any], steps: int) -> dict[tuple[int, str], list[Any]]:
-    """Returns the values in each step of the hyperparameters that the schedulers change."""
-    groups = _groups(optimizers)
-
-    def value_of(group: int, key: str) -> Any:
-        value = groups[group][key]
-        return float(value) if isinstance(value, Tensor) and value.numel() == 1 else value
-
-    initial = {(i, key): value_of(i, key) for i, group in enumerate(groups) for key in group}
-    initial = {place: value for place, value in initial.items() if isinstance(value, (int, float, tuple))}
-    schedule: dict[tuple[int, str], list[Any]] = {}
-    with warnings.catch_warnings():
-        warnings.filterwarnings("ignore", "Detected call of `lr_scheduler.step")
-        schedulers = [_checked_scheduler(make(one), one) for one in optimizers]
-        for step in range(steps):
-            for scheduler in schedulers if step > 0 else ():
-                scheduler.step()
-            for place, first in initial.items():
-                if place not in schedule and value_of(*place) != first:
-                    schedule[place] = [first] * step
-            for place, values in schedule.items():
-                values.append(value_of(*place))
-    return schedule
-
-
-def _checked_scheduler(scheduler: Any, optimizer: Any) -> Any:
-    try:
-        inspect.signature(scheduler.step).bind()
-    except (AttributeError, TypeError):
-        raise _engine.InputError(
-            f"scheduler: it returned {type(scheduler).__name__}; expected a scheduler whose step() takes no arguments"
-        ) from None
-    if getattr(scheduler, "optimizer", optimizer) is not optimizer:
-        raise _engine.InputError("scheduler: it schedules another optimizer; use the function's argument")
-    return scheduler
-
-
-def _parameter_like(parameter: Tensor, value: Tensor) -> nn.Parameter:
-    own = nn.Parameter(value, parameter.requires_grad)
-    vars(own).update(vars(parameter))  # such as flags for weight decay
-    return own
+def _on_cpu(replica: Replica) -> tuple[nn.Module, Parameters]:
+    copies = {name: nn.Parameter(one.detach().cpu(), one.requires_grad) for name, one in replica.trained.items()}
+    for name, one in copies.items():
+        vars(one).update(vars(replica.trained[name]))  # such as flags for weight decay
+    model = _skeleton(replica.model, {id(replica.trained[name]): one for name, one in copies.items()})
+    return model, Parameters([reach.Slot(reach.Container("", copies, ""), name) for name in copies], _CPU)
 
 
 def _skeleton(module: nn.Module, copies: dict[int, Any]) -> nn.Module:
@@ -376,7 +324,7 @@ def _skeleton(module: nn.Module, copies: dict[int, Any]) -> nn.Module:
     if id(module) not in copies:
         own = copies[id(module)] = object.__new__(type(module))
         vars(own).update(vars(module))
-        vars(own)["_parameters"] = {name: copies.get(id(one)) for name, one in module._parameters.items()}
+        vars(own)["_parameters"] = {name: copies.get(id(one), one) for name, one in module._parameters.items()}
         vars(own)["_modules"] = {
             name: None if one is None else _skeleton(one, copies) for name, one in module._modules.items()
         }

@@ -1,0 +1,215 @@
+"""The nodes' own models and optimizers. The engine's side is python/engine/python_models.h and python_optimizer.h.
+
+LocalNodes   the nodes that live in this process
+Nodes        all nodes of a run: it passes the engine's calls to the process of each
+"""
+
+from __future__ import annotations
+
+import collections
+import contextlib
+import threading
+from collections.abc import Callable, Iterator
+from typing import Any, Protocol
+
+import numpy
+import torch
+from torch import Tensor
+
+from consim._state.attributes import Saved
+from consim._state.node_state import Form, is_saved
+from consim._state.replica import Choice, Replica, Rows
+from consim._state.replicas import Replicas
+from consim._torch.precision import Precision
+from consim._updates.optimizers import Optimizer, Own, Update
+
+_NO_ROW = numpy.zeros(0, numpy.float32)
+
+
+class LocalNodes:
+    """A node's replica is made when it is first needed, which the fast paths without `optimizer=` never do."""
+
+    def __init__(self, replicas: Replicas, precision: Precision, optimizer: Optimizer | None) -> None:
+        self._replicas, self._attributes = replicas, replicas.attributes
+        self._modes, self._optimizer = precision.step, optimizer
+        self.made: dict[int, Replica] = {}
+        self.locks: dict[int, Any] = collections.defaultdict(threading.Lock)
+
+    def replica(self, rows: Rows, seed: int) -> Replica:
+        """Returns the model of `rows.choice`. Requires the node's lock."""
+        node = rows.choice.node
+        if node not in self.made:
+            with self._modes():
+                self.made[node] = self._replicas.make()
+                self.made[node].context._place = rows.choice[:3]
+                if self._optimizer:
+                    self._optimizer.attach(self.made[node], rows, seed + 1)
+        self.made[node].context._place = rows.choice[:3]
+        return self.made[node]
+
+    def needs_replica(self, node: int) -> bool:
+        return self._optimizer is not None or node in self.made
+
+    def is_unchanged(self, rows: Rows, seed: int) -> bool:
+        """Whether the rows are all of a node's model, so that its step may be computed without its replica."""
+        if not self.needs_replica(rows.choice.node):
+            return True
+        with self.locks[rows.choice.node]:
+            return self.replica(rows, seed).is_unchanged()
+
+    def rewinder(self, node: int) -> Callable[[], Replica]:
+        """Returns a function that replaces the node's replica by one in its present state, to repeat a step."""
+        old = self.made[node]
+        is_apart = old.is_unchanged() or all(one.is_plain for one in old.optimizers.values())
+        state = b"" if old.is_unchanged() else self._attributes.save(old) if is_apart else self._saved(old)
+
+        def rewind() -> Replica:
+            new = self.made[node] = self._replicas.make()
+            new.context._place = old.context._place
+            for part in filter(None, [state, is_apart and self._saved(old, with_changes=False)]):
+                self._restore(new, part)
+            new.was_loaded = was_loaded
+            return new
+
+        was_loaded = old.was_loaded
+        return rewind
+
+    def update(self, rows: Rows, update: Update, state: bytes) -> None:
+        """`state` replaces that of the optimizer, unless it is empty."""
+        assert self._optimizer is not None
+        with self.locks[update.node]:
+            if (replica := self.made.get(update.node)) is None:
+                replica = self.replica(rows._replace(choice=Choice(update.node, update.node, update.step)), update.seed)
+            self._optimizer.update(replica, rows, update, state)
+
+    def take_optimizer(self, node: int, owner: int) -> bytes:
+        """Removes a client's optimizer from the node on which it has last run."""
+        assert self._optimizer is not None
+        with self._held(node):
+            return self._optimizer.saved(self.made[node], self.made[node].optimizers.pop(owner))
+
+    def attributes(self, node: int) -> bytes:
+        with self._held(node) as replica:
+            return self._attributes.save(replica) if replica else b""
+
+    def add_to_mean(self, node: int, mean: bytes, k: int) -> bytes:
+        if node not in self.made:
+            return self._attributes.add_to_mean(None, mean, k)
+        with self._held(node) as replica:
+            return self._attributes.add_to_mean(replica, mean, k)
+
+    def save(self, node: int) -> bytes:
+        with self._held(node) as replica:
+            return self._saved(replica) if replica else b""
+
+    def load(self, node: int, state: bytes) -> None:
+        with self._held(node):
+            self.made[node] = self._replicas.make()
+            self._restore(self.made[node], state)
+        for name in Saved.of(state).lost:
+            self._replicas.findings.note(
+                f"model: the checkpoint lacks {name}, which starts from its initial value again; if training depends "
+                "on it, the result differs from that of an uninterrupted run"
+            )
+
+    @contextlib.contextmanager
+    def _held(self, node: int) -> Iterator[Replica | None]:
+        with self.locks[node], self._modes():
+            yield self.made.get(node)
+
+    def _saved(self, replica: Replica, with_changes: bool = True) -> bytes:
+        """The optimizers are saved with the model if possible, since they may refer to each other."""
+        if self._optimizer is None:
+            return self._attributes.save(replica) if with_changes else b""
+        rest = replica.context._place, replica.parameters.sparse
+        with contextlib.suppress(Exception):
+            whole = {owner: one.as_saved() for owner, one in replica.optimizers.items()}
+            return self._attributes.save(replica, (whole, *rest), with_changes)
+        apart = {owner: self._optimizer.saved(replica, one) for owner, one in replica.optimizers.items()}
+        return self._attributes.save(replica, (apart, *rest), with_changes)
+
+    def _restore(self, replica: Replica, state: bytes) -> None:
+        replica.was_loaded = True
+        if extra := self._attributes.load(replica, state):
+            optimizers, replica.context._place, replica.parameters.sparse = extra
+            replica.optimizers = {owner: Own.of(one) for owner, one in optimizers.items()}
+
+
+class Hosts(Protocol):
+    def start_nodes(self, nodes: int) -> None: ...
+
+    def host_of(self, node: int) -> Any:
+        """Returns the node's LocalNodes, or an object that forwards their methods to another process."""
+
+
+class Nodes:
+    def __init__(self, replicas: Replicas, hosts: Hosts) -> None:
+        self._replicas, self._hosts = replicas, hosts
+        self._places: dict[int, int] = {}  # the node that has each owner's optimizer
+        self._waiting: dict[int, bytes] = {}  # optimizers of a checkpoint before version 13
+
+    def start(self, nodes: int) -> None:
+        self._places, self._waiting = {}, {}
+        self._hosts.start_nodes(nodes)
+
+    def attributes(self, node: int) -> bytes:
+        return bytes(self._hosts.host_of(node).attributes(node))
+
+    def add_to_mean(self, node: int, mean: bytes, k: int) -> bytes:
+        return bytes(self._hosts.host_of(node).add_to_mean(node, mean, k))
+
+    def save(self, node: int) -> bytes:
+        return bytes(self._hosts.host_of(node).save(node))
+
+    def load(self, node: int, state: bytes) -> None:
+        if state:
+            self._hosts.host_of(node).load(node, state)
+
+    def update(self, fields: tuple[Any, ...], buffers: Any, x: Any, direction: Any) -> None:
+        update = Update(*fields)
+        state, last = self._waiting.pop(update.owner, b""), self._places.get(update.owner, update.node)
+        if last != update.node:
+            state = self._hosts.host_of(last).take_optimizer(last, update.owner)
+        self._places[update.owner] = update.node
+        self._hosts.host_of(update.node).update(Rows(x, buffers, direction), update, state)
+
+    def save_optimizer(self, owner: int) -> bytes:
+        """Returns the number of the node with whose model it is saved."""
+        return self._waiting.get(owner) or str(self._places.get(owner, "")).encode()
+
+    def load_optimizer(self, owner: int, state: bytes) -> None:
+        if state.isdigit():
+            self._places[owner] = int(state)
+        else:
+            self._waiting[owner] = state
+
+    def late_tensors(self, mean: bytes, nodes: int) -> list[tuple[str, list[int], numpy.ndarray]]:
+        """Returns the changed entries of the state dict that the row lacks, such as a target network."""
+        found: dict[str, tuple[Form, numpy.ndarray]] = {}
+        for i, attributes in enumerate([mean, *map(self.attributes, range(nodes))] if mean else []):
+            rows = Rows(_NO_ROW, self._replicas.initial_state, _NO_ROW, Choice(attributes=attributes))
+            with torch.inference_mode(False), (replica := self._replicas.copy(rows)).active():
+                for name, form in _late_forms(replica) if i == 0 else ():
+                    found[name] = form, numpy.full((1 + nodes, form.leaves[0].size), numpy.nan, numpy.float32)
+                for name, (form, values) in found.items():
+                    if form.fits(value := replica.inside.named_tensors[name][0].get()):
+                        form.leaves[0].encode(value, values[i])
+                    else:
+                        replica.findings.note(f"model: nodes store {name} as NaN if it isn't shaped as on the first")
+        first = self._replicas.first
+        tensors = []
+        for name, (form, values) in found.items():
+            is_plain = form.fits(self._replicas.common.initial[name]) and not form.leaves[0].is_wide
+            block = name if is_plain else form.block_names(name)[0]
+            if block not in dict(first.state.blocks):
+                tensors.append((block, list(form.leaves[0].shape), values.astype(numpy.float64).ravel()))
+            elif first.state.entries[name].form != form:
+                first.findings.note(f"model: {name} has changed its shape again, so the stored model has an old value")
+        return tensors
+
+
+def _late_forms(replica: Replica) -> Iterator[tuple[str, Form]]:
+    for change in replica.changes():
+        is_entry = change.name in replica.inside.named_tensors and is_saved(change.slot, replica.inside)
+        if is_entry and isinstance(change.value, Tensor) and (form := Form.of(change.value)):
+            yield change.name, form

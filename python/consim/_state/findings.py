@@ -1,0 +1,37 @@
+"""What is known about a model before its nodes start."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Callable
+
+from consim._state.node_state import Form
+
+
+@dataclasses.dataclass
+class Findings:
+    """The results of trial steps. They decide how nodes are set up, never what a node keeps."""
+
+    in_row: dict[str, Form | None] = dataclasses.field(default_factory=dict)  # besides the float32 buffers
+    is_layout_stored: bool = False  # `in_row` comes from the run that this one continues
+    ignored: set[str] = dataclasses.field(default_factory=set)  # batch norm's counters in a built-in model
+    needs_original: bool = False  # a deep copy wouldn't behave like the caller's model
+    shares_frozen: bool = True
+    has_dense_optimizer: bool = False  # `optimizer=` rejects sparse gradients
+    has_cpu_optimizer: bool = False  # it runs on the CPU, although the model doesn't
+    draws: bool = False  # steps draw random numbers, so threads take turns
+    attribute_bytes: int = 0  # the size of what steps change besides the rows
+    computes_loss: bool = False  # the model's outputs include its loss, as those of Hugging Face models do
+    output_bytes: int = 0  # size of the model's outputs for one sample
+    notes: list[str] = dataclasses.field(default_factory=list)
+    on_note: Callable[[str], None] | None = None  # called once for each new note
+
+    def note(self, text: str) -> None:
+        if text not in self.notes:
+            self.notes.append(text)
+            if self.on_note:
+                self.on_note(text)
+
+
+class RepeatTrial(Exception):
+    """A trial step has changed findings that its replicas were built for."""

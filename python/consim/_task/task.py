@@ -1,0 +1,104 @@
+"""What a run trains, and where."""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+from typing import Any
+
+import torch
+from torch import nn
+
+from consim import _engine
+from consim._data.batches import Data
+from consim._data.samples import Samples
+from consim._loss.objectives import Objective
+from consim._state.replicas import lock_of
+from consim._task import legacy_identity
+from consim._updates.recipe import Recipe
+from consim.context import Params
+
+
+@dataclasses.dataclass(frozen=True, eq=False)
+class Task:
+    """A model, its loss and its samples."""
+
+    model: nn.Module
+    loss: Any
+    data: Data
+    device: str
+    objective: type[Objective] = Objective  # how `loss` is called; it may be a step function
+    optimizer: Recipe | None = None  # by default, the scenario's
+    metrics: dict[str, Any] = dataclasses.field(default_factory=dict)
+    params: Params = dataclasses.field(default_factory=lambda: Params({}))
+    origin: tuple[Any, int] | None = None  # the function and the seed that have made the model
+    loader_batch_size: int | None = None  # that of a DataLoader that was passed as `train`
+    notes: tuple[str, ...] = ()
+
+    def __post_init__(self) -> None:
+        with lock_of(self.model):
+            _check_parameters(self.model)
+
+    @property
+    def train(self) -> Samples:
+        return self.data.train
+
+    @property
+    def test(self) -> Samples:
+        return self.data.test
+
+    @property
+    def has_partition(self) -> bool:
+        return len(self.data.node_samples) > 0
+
+    @property
+    def use_nodes(self) -> Any:
+        return self.data.use_nodes
+
+    @functools.cached_property
+    def legacy_fingerprint(self) -> int:
+        """The hash in the checkpoints of a run without a full identity (identity.py)."""
+        return legacy_identity.fingerprint(self)
+
+
+@dataclasses.dataclass(frozen=True)
+class Options:
+    """The caller's wishes for the execution."""
+
+    in_processes: bool | None = None  # None: if threads would be serialized
+    backend: str = "auto"
+    allows_kernels: bool = True
+    threads: int | None = None  # the cores, if known; with `in_processes`, the number of processes
+    requested_threads: int = 0  # the argument `threads`, if it was given
+
+
+def _check_parameters(model: Any) -> None:
+    if not isinstance(model, nn.Module):
+        raise _engine.InputError(
+            f"model: found {type(model).__name__}; expected a torch.nn.Module or a function that returns one; "
+            "the key workload.model selects a built-in model"
+        )
+    addresses: dict[int, str] = {}
+    for name, tensor in [*model.named_parameters(), *model.named_buffers()]:
+        if nn.parameter.is_lazy(tensor):
+            raise _engine.InputError(f"model: {name} has no shape yet; call the model once with a batch before the run")
+        if not (isinstance(tensor, nn.Parameter) or tensor.is_leaf) or not tensor.requires_grad:
+            continue
+        if tensor.is_complex():
+            raise _engine.InputError(
+                f"model: {name} is complex; store it as torch.view_as_real(…), and use torch.view_as_complex in forward"
+            )
+        if tensor.dtype != torch.float32:
+            raise _engine.InputError(
+                f"model: {name} is {tensor.dtype}; expected float32, as model.float() makes it; for mixed precision, "
+                "set workload.precision"
+            )
+        if tensor.is_meta or tensor.layout != torch.strided:
+            raise _engine.InputError(f"model: {name} is sparse or on the meta device; expected a dense tensor")
+        if tensor.numel() > 0 and addresses.setdefault(tensor.data_ptr(), name) != name:
+            raise _engine.InputError(
+                f"model: {name} and {addresses[tensor.data_ptr()]} are different parameters in the same memory; to tie "
+                "them, assign the parameter itself: b.weight = a.weight"
+            )
+    if not addresses:
+        raise _engine.InputError("model: has no parameters to train")

@@ -1,0 +1,123 @@
+"""The trial steps before a run. They find errors early, lay out the row of buffers, and choose how steps run."""
+
+from __future__ import annotations
+
+import math
+
+import numpy
+import torch
+
+from consim import _engine
+from consim._data.batches import Batch
+from consim._data.samples import bytes_of
+from consim._gradients.worker import Setup, Worker
+from consim._output.state_dicts import LOSS
+from consim._state.findings import RepeatTrial
+from consim._state.loan import iterator_error
+from consim._state.node_state import forms_for_row
+from consim._state.replica import Replica, Rows
+from consim._torch import torch_state
+from consim._torch.nested import as_containers, tensors_in
+from consim._updates.optimizers import Optimizer
+
+_UNREPEATABLE = (
+    "{}, so the run isn't reproducible; draw random numbers from the global generators of PyTorch, NumPy or Python, "
+    "which consim seeds"
+)
+
+
+def read_batch(training: Setup, size: int) -> Batch:
+    """Returns a batch, after checking whether reading it draws random numbers, and is repeatable."""
+    contents, findings = [], training.replicas.findings
+    for _ in range(2):
+        with training.precision.step(), torch_state.seeded(1, generators=training.shared_generators):
+            before = torch_state.generator_states()
+            batch = training.batches.plain(training.batches.trial(size, 0))
+            contents.append([bytes(bytes_of(one)) for one in tensors_in(as_containers(batch.copy().collated()))])
+            findings.draws |= torch_state.generator_states() != before
+    if contents[0] != contents[1]:
+        findings.note(_UNREPEATABLE.format("train: the same index gives different samples"))
+    return batch
+
+
+def train_node(training: Setup, optimizer: Optimizer | None, batch: Batch, holds_rows: bool) -> None:
+    """Takes two steps as a node would, and records what they change."""
+    replicas, findings = training.replicas, training.replicas.findings
+    worker, rows = Worker(training), replicas.initial_rows()
+    replicas.initial_attributes = b""
+    node = replicas.copy(rows)
+    if optimizer:
+        is_plain = optimizer.attach(node, rows, 0).is_plain
+        replicas.initial_attributes = replicas.attributes.save(node)
+        if is_plain and node.device.type != "cpu" and not (holds_rows or replicas.initial_attributes):
+            findings.has_cpu_optimizer = True  # beside the rows
+            optimizer.attach(node, rows, 0)
+    if training.micro_batch_size is not None:
+        worker.trial_step(rows, 1, batch)  # finds where the loss is computed, on which the weights depend
+        worker.check_micro_batches(rows, batch.copy(), training.micro_batch_size)
+    outcomes, state = [], rows.state.copy()
+    for is_last in (False, True):
+        outcome, drew = worker.trial_step(rows, 1, batch, node)
+        outcomes.append(outcome)
+        findings.draws |= drew
+        if optimizer:
+            optimizer.try_update(node, rows, is_last)
+            replicas.write_initial(rows.parameters)
+        # An EMA teacher starts as a copy of the student, so it changes only once the parameters have moved.
+        numpy.add(numpy.multiply(rows.parameters, 1.01, out=rows.parameters), 1e-3, out=rows.parameters)
+        _extend_row(node)
+    findings.attribute_bytes = len(replicas.attributes.save(node))  # the vocabulary learns
+    idle = [name for i, name in enumerate(node.trained) if all(i in one.idle for one in outcomes)]
+    for name in [name for name in idle if name.startswith(LOSS)][:1]:
+        findings.note(
+            f"loss: {name} gets no gradient in the first steps, but is mixed like any parameter and counts as traffic; "
+            "if it is constant, call requires_grad_(False) on it"
+        )
+    del node
+    replicas.write_initial(rows.parameters)
+    _check_repeatable(training, rows._replace(state=state), batch, outcomes[0].loss)
+
+
+def _extend_row(node: Replica) -> None:
+    with node.active(runs_code=False):
+        forms = forms_for_row(node.changes(), node.inside)
+    findings = node.findings
+    if not findings.is_layout_stored and (new := forms.keys() - findings.in_row.keys()):
+        findings.in_row.update({name: forms[name] for name in new})
+        raise RepeatTrial
+
+
+def _check_repeatable(training: Setup, rows: Rows, batch: Batch, first_loss: float) -> None:
+    """Repeats the first step on a copy."""
+    replicas, findings = training.replicas, training.replicas.findings
+    worker = Worker(training)
+
+    def is_same(seed: int) -> bool:
+        loss = worker.trial_step(rows, seed, batch)[0].loss
+        return loss == first_loss or (math.isnan(loss) and math.isnan(first_loss))
+
+    inside, is_repeatable = replicas.first.inside, is_same(1)
+    findings.draws |= bool(inside.generators or training.shared_generators) or replicas.first.device.type != "cpu"
+    findings.draws = findings.draws or not is_same(2)  # within torch.random.fork_rng, draws leave no trace
+    values, grown = replicas.guards.shared_changes()
+    if not is_repeatable and values + grown:
+        raise _engine.InputError(
+            f"model: the loss depends on {(values + grown)[0]}, which each step changes but which is outside the "
+            "model, so all nodes would share it; make it an attribute of the model or of a loss module"
+        )
+    if not is_repeatable and (iterators := inside.iterators + replicas.outside.iterators):
+        raise iterator_error(iterators[0][0].name)
+    if not is_repeatable:
+        findings.note(_UNREPEATABLE.format("model: the same step gives different losses"))
+
+
+def kernels_agree(training: Setup, batch: Batch) -> bool:
+    """Compares a gradient with PyTorch's. The kernels round exact zeros, which matters to a ReLU or a sign."""
+    gradients = []
+    for flag in (True, False):
+        training.uses_kernels, rows = flag, training.replicas.initial_rows()
+        Worker(training).trial_step(rows, 1, batch)
+        gradients.append(torch.from_numpy(rows.out))
+    noise = 1e-4 * gradients[1].norm()  # such as the gradient of a bias before batch norm
+    pairs = zip(*map(training.replicas.first.parameters.split, gradients))
+    return all((fast - exact).norm() <= 0.03 * exact.norm() + noise for fast, exact in pairs)

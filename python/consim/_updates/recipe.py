@@ -1,0 +1,142 @@
+"""The arguments `optimizer` and `scheduler`."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import inspect
+import math
+import warnings
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any
+
+import torch
+from torch import Tensor, nn
+
+from consim import _engine
+from consim._state.findings import Findings
+from consim._state.replica import Replica
+from consim._state.replicas import Replicas
+from consim._torch import torch_state
+from consim.context import Params, keyword
+
+_EXAMPLE = "lambda model: torch.optim.AdamW(model.parameters(), lr=3e-4)"
+
+
+class Recipe:
+    """Makes optimizers for a model.
+
+    Attributes:
+        takes_rate: Whether the function gets the scenario's learning rate, as its parameter `lr`.
+    """
+
+    def __init__(self, model: nn.Module, loss: Any, optimizer: Any, scheduler: Any, params: Params) -> None:
+        if optimizer is None:
+            raise _engine.InputError(
+                "scheduler: needs optimizer=; for built-in optimizers, set optimizer.learning_rate"
+            )
+        if not callable(optimizer):
+            raise _engine.InputError(
+                f"optimizer: found {type(optimizer).__name__}; expected a function that makes one for each node, such "
+                f"as {_EXAMPLE}"
+            )
+        if scheduler is not None and not callable(scheduler):
+            raise _engine.InputError(
+                f"scheduler: found {type(scheduler).__name__}; expected a function of the optimizer, such as "
+                "lambda optimizer: CosineAnnealingLR(optimizer, 1000)"
+            )
+        self.model, self.optimizer, self.scheduler = model, optimizer, scheduler
+        self._loss, self.params, self._context = loss, params, keyword(optimizer, 1)
+        self._described: dict[float, tuple[str, float]] = {}
+        rate = inspect.signature(optimizer).parameters.get("lr")
+        self.takes_rate = rate is not None and rate.default is rate.empty
+
+    def describe(self, rate: float) -> tuple[str, float]:
+        """Returns the name of the optimizer and its learning rate, for the scenario."""
+        if rate not in self._described:
+            with self.example(rate) as (_, optimizers):
+                first = rate_of(optimizers[0].param_groups[0])
+            name = " + ".join(type(one).__name__ for one in optimizers)
+            self._described[rate] = name, 0.0 if math.isnan(first) else first
+        return self._described[rate]
+
+    @contextlib.contextmanager
+    def example(self, rate: float, fill: float | None = None) -> Iterator[tuple[Replica, list[Any]]]:
+        """Yields node 0's optimizers for a replica of their own. `fill` replaces the values of its parameters."""
+        with torch.inference_mode(False):
+            replicas = Replicas(self.model, self._loss, torch.device("cpu"), Findings(), self.params, self.optimizer)
+            with contextlib.closing(replicas), self.example_of(replicas, rate, fill) as found:
+                yield found
+
+    @contextlib.contextmanager
+    def example_of(
+        self, replicas: Replicas, rate: float, fill: float | None = None
+    ) -> Iterator[tuple[Replica, list[Any]]]:
+        with torch.inference_mode(False), (replica := replicas.make()).active(), torch_state.seeded(0):
+            row, replica.context._place = replica.parameters.values(), (0, 0, 0)
+            if fill is not None:
+                row.fill_(fill)
+            yield replica, self.make(replica, replica.model, rate)
+
+    def make(self, replica: Replica, model: nn.Module, rate: float) -> list[Any]:
+        """Calls the function with the model of an active replica, or with a skeleton of it."""
+        own = {*map(id, model.parameters()), *(id(one) for _, one in replica.inside.tensors)}
+        kind = self.optimizer.func if isinstance(self.optimizer, functools.partial) else self.optimizer
+        options = dict.fromkeys(self._context, replica.context) | ({"lr": rate} if self.takes_rate else {})
+        made = self.optimizer(model.parameters() if isinstance(kind, type) else model, **options)
+        optimizers = list(made) if isinstance(made, (list, tuple)) else [made]
+        if not optimizers or not all(isinstance(one, torch.optim.Optimizer) for one in optimizers):
+            raise _engine.InputError(
+                f"optimizer: it returned {type(made).__name__}; expected a torch.optim.Optimizer, or a list of them"
+            )
+        own.update(id(one) for one in model.parameters() if not one.requires_grad)  # a teacher that it has added
+        if any(id(one) not in own for group in groups_of(optimizers) for one in group["params"]):
+            raise _engine.InputError(
+                f"optimizer: it has parameters of another model; use those of the function's argument: {_EXAMPLE}"
+            )
+        return optimizers
+
+
+def groups_of(optimizers: Sequence[Any]) -> list[dict[str, Any]]:
+    return [group for one in optimizers for group in one.param_groups]
+
+
+def rate_of(group: Mapping[str, Any]) -> float:
+    return math.nan if group.get("lr") is None else float(group["lr"])
+
+
+def scheduled(optimizers: Sequence[Any], make: Callable[[Any], Any], steps: int) -> dict[tuple[int, str], list[Any]]:
+    """Returns the values in each step of the hyperparameters that the schedulers change."""
+    groups = groups_of(optimizers)
+
+    def value_of(group: int, key: str) -> Any:
+        value = groups[group][key]
+        return float(value) if isinstance(value, Tensor) and value.numel() == 1 else value
+
+    initial = {(i, key): value_of(i, key) for i, group in enumerate(groups) for key in group}
+    initial = {place: value for place, value in initial.items() if isinstance(value, (int, float, tuple))}
+    schedule: dict[tuple[int, str], list[Any]] = {}
+    with warnings.catch_warnings():
+        warnings.filterwarnings("ignore", "Detected call of `lr_scheduler.step")
+        schedulers = [_checked_scheduler(make(one), one) for one in optimizers]
+        for step in range(steps):
+            for scheduler in schedulers if step > 0 else ():
+                scheduler.step()
+            for place, first in initial.items():
+                if place not in schedule and value_of(*place) != first:
+                    schedule[place] = [first] * step
+            for place, values in schedule.items():
+                values.append(value_of(*place))
+    return schedule
+
+
+def _checked_scheduler(scheduler: Any, optimizer: Any) -> Any:
+    try:
+        inspect.signature(scheduler.step).bind()
+    except (AttributeError, TypeError):
+        raise _engine.InputError(
+            f"scheduler: it returned {type(scheduler).__name__}; expected a scheduler whose step() takes no arguments"
+        ) from None
+    if getattr(scheduler, "optimizer", optimizer) is not optimizer:
+        raise _engine.InputError("scheduler: it schedules another optimizer; use the function's argument")
+    return scheduler

@@ -1,0 +1,63 @@
+// The nodes' PyTorch modules. The Python side is python/consim/_gradients/nodes.py.
+//
+//   PythonModels models(training.attr("nodes"));
+//
+// The methods may be called without the GIL, and throw CallbackError for a Python exception.
+#pragma once
+
+#include <nanobind/nanobind.h>
+#include <nanobind/stl/string.h>
+#include <nanobind/stl/vector.h>
+
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "python/engine/arrays.h"
+#include "python/engine/callback.h"
+#include "sim/learning/node_models.h"
+
+namespace consim::python {
+
+inline nb::bytes bytes_of(std::string_view text) { return nb::bytes(text.data(), text.size()); }
+
+inline std::string string_of(const nb::object& bytes) {
+  const auto held = nb::cast<nb::bytes>(bytes);
+  return {held.c_str(), held.size()};
+}
+
+class PythonModels final : public sim::NodeModels {
+ public:
+  explicit PythonModels(nb::object nodes) : nodes_(std::move(nodes)) {}
+
+  std::string attributes(sim::NodeId node) override {
+    const nb::gil_scoped_acquire lock;
+    return string_of(call(nodes_->attr("attributes"), node));
+  }
+  void add_to_mean(sim::NodeId node, std::string& mean, std::int64_t k) override {
+    const nb::gil_scoped_acquire lock;
+    mean = string_of(call(nodes_->attr("add_to_mean"), node, bytes_of(mean), k));
+  }
+  std::string save(sim::NodeId node) override {
+    const nb::gil_scoped_acquire lock;
+    return string_of(call(nodes_->attr("save"), node));
+  }
+  void load(sim::NodeId node, const std::string& state) override {
+    const nb::gil_scoped_acquire lock;
+    call(nodes_->attr("load"), node, bytes_of(state));
+  }
+  std::vector<base::NamedArray> late_tensors(const std::string& mean, int nodes) override {
+    const nb::gil_scoped_acquire lock;
+    std::vector<base::NamedArray> tensors;
+    for (nb::handle one : call(nodes_->attr("late_tensors"), bytes_of(mean), nodes))
+      tensors.push_back({nb::cast<std::string>(one[0]), nb::cast<std::vector<std::int64_t>>(one[1]),
+                         numbers<double>(one[2])});
+    return tensors;
+  }
+
+ private:
+  HeldObject nodes_;
+};
+
+}  // namespace consim::python

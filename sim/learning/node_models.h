@@ -1,0 +1,38 @@
+// The interface to models that have state outside the rows, such as any PyTorch module.
+//
+// Each node then owns a model. Its parameters and buffers are rows of the Store, as always. All
+// else that training changes is called its *attributes*: counters, a snapshot of earlier
+// parameters, a replay buffer. The engine treats them as bytes, which are empty if nothing has
+// changed. Only training steps use a node's own model. Other work uses a copy (ModelChoice).
+//
+//   const auto models = learner.start_models(nodes);
+//   const std::string attributes = models->attributes(3);
+//   worker->use({.node = 3, .attributes = attributes});     // evaluates a copy of node 3's model
+//
+// Like its buffers, a node's model is read only between its steps. Calls come from any thread.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "base/node.h"
+#include "base/npy_reader.h"
+
+namespace consim::sim {
+
+class NodeModels {
+ public:
+  virtual ~NodeModels() = default;
+  virtual std::string attributes(base::NodeId node) = 0;
+  /// Adds the attributes of the k-th node, from k = 1, to those of the averaged model.
+  virtual void add_to_mean(base::NodeId node, std::string& mean, std::int64_t k) = 0;
+  /// Returns a node's state for a checkpoint.
+  virtual std::string save(base::NodeId node) = 0;
+  virtual void load(base::NodeId node, const std::string& state) = 0;
+  /// Returns the changed tensors that belong in a stored model, although the rows lack them. The
+  /// values of each are those of the averaged model, followed by those of the first `nodes` nodes.
+  virtual std::vector<base::NamedArray> late_tensors(const std::string& mean, int nodes) = 0;
+};
+
+}  // namespace consim::sim
