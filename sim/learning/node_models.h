@@ -7,7 +7,7 @@
 //
 //   const auto models = learner.start_models(nodes);
 //   const std::string attributes = models->attributes(3);
-//   worker->use({.node = 3, .attributes = attributes});     // evaluates a copy of node 3's model
+//   worker->choose_model({.node = 3, .attributes = attributes});   // a copy of node 3's model
 //
 // Like its buffers, a node's model is read only between its steps. Calls come from any thread.
 #pragma once

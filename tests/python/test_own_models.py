@@ -21,6 +21,7 @@ from torch.nn import functional as F
 
 import consim
 from consim._state.archive import Archive, Vocabulary
+from consim._state.replicas import Replicas
 from consim._task import training
 
 NODES, STEPS = 3, 8
@@ -130,6 +131,20 @@ class Optimizers(unittest.TestCase):
 
         self.compare(optimizer)
 
+    @current
+    def test_a_hook_writes_late_through_its_views_of_a_large_teacher(self):
+        def large():
+            model = make()
+            model.teacher = nn.Sequential(nn.Linear(8, 4096), nn.Linear(4096, 3)).requires_grad_(False)
+            return model
+
+        def optimizer(model):
+            own, views, calls = sgd(model), model.teacher.state_dict(), []
+            own.register_step_post_hook(lambda *_: calls.append(0) or (len(calls) > 3 and views["0.weight"].mul_(0.5)))
+            return own
+
+        self.compare(optimizer, large)
+
     def test_the_function_freezes_a_layer(self):
         self.compare(lambda model: [model.student.weight.requires_grad_(False), sgd(model)][1])
 
@@ -227,6 +242,13 @@ class Attributes(unittest.TestCase):
         busy = run(**task, set={"run.estimates": "always", "run.gradient_samples": 8})
         self.assertTrue(busy.steps.train_loss.equals(quiet.steps.train_loss))
 
+    def test_an_evaluation_that_replaces_a_parameters_memory_does_not_affect_the_next(self):
+        case = idioms.build("max_norm")
+        result = run(model=case.model, step=None, loss=case.loss, set={"optimizer.learning_rate": 0.3})
+        case.model.load_state_dict(result.state_dict())
+        expected = case.loss(case.model(X[0]), Y[0]).item()
+        self.assertAlmostEqual(result.evaluations.test_loss.iloc[-1], expected, delta=TOLERANCE)
+
     def test_a_step_that_first_draws_late_is_repeated_from_its_earlier_state(self):
         def step(model, batch, context):
             if model.training and context.step >= 4:
@@ -234,6 +256,24 @@ class Attributes(unittest.TestCase):
             return distill(model, batch) * getattr(model, "noise", 1)
 
         assert_same_bits(self, [run(step=step, optimizer=sgd, threads=threads) for threads in (1, 3)])
+
+    def test_the_batches_of_an_evaluation_share_a_copy(self):
+        case, counts = idioms.build("anchor", "keeps_activations"), []
+        for size in (1, 8):
+            with mock.patch.object(Replicas, "make", autospec=True, side_effect=Replicas.make) as made:
+                run(model=case.model, step=None, loss=case.loss, set={"run.evaluation_batch_size": size})
+            counts.append(made.call_count)
+        self.assertEqual(*counts)
+
+    def test_state_outside_the_nodes_is_named(self):
+        def step(model, batch, context):
+            anchors[context.node] = model.student.weight.detach().clone()
+            return distill(model, batch)
+
+        anchors, model = {}, make()
+        self.assertWarnsRegex(UserWarning, "changes anchors, .* checkpoints lack it", run, step=step)
+        with self.assertWarnsRegex(UserWarning, "changes alpha in the model that you passed"):
+            run(model=model, callbacks=[lambda row: setattr(model, "alpha", row["step"])])
 
     def test_what_cannot_be_saved_is_named(self):
         def step(model, batch):
@@ -308,6 +348,10 @@ class Declarations(unittest.TestCase):
         self.assertEqual(set(seen), {(node, step) for node in range(NODES) for step in range(STEPS)})
         self.assertTrue(all(client == data for client, data in seen.values()), seen)
         self.assertGreater(len(set(seen.values())), NODES)
+
+    def test_a_list_of_inputs_and_targets_is_not_the_data_of_two_nodes(self):
+        pair = X.flatten(0, 1), Y.flatten()
+        assert_same_bits(self, [run(train=train, set={"topology.nodes": 2}) for train in (pair, list(pair))])
 
     def test_mistakes_are_named(self):
         with self.assertWarnsRegex(UserWarning, "^params.nu has no effect"):

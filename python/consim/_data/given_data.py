@@ -55,9 +55,10 @@ def samples_of(data: Any, argument: str, collate_fn: Any = None, needs_pairs: bo
 def is_per_node(data: Any, nodes: int = 0) -> bool:
     """Whether it is a list of datasets, or a function of the node's index.
 
-    Pairs, dicts and lists may also be single samples. They are datasets if there is one for each of the `nodes`."""
+    Pairs, dicts and lists may also be single samples. They are datasets if there is one for each of the `nodes`.
+    Two arrays of the same length are inputs and targets."""
     if isinstance(data, list) and 0 < len(data) == nodes and all(map(_has_samples, data)):
-        return True
+        return not (nodes == 2 and all(hasattr(one, "shape") for one in data) and len(data[0]) == len(data[1]))
     if isinstance(data, (tuple, list)):
         return len(data) > 0 and all(_is_dataset(one) or isinstance(one, torch_data.DataLoader) for one in data)
     return callable(data) and not isinstance(data, type) and not hasattr(data, "__len__")

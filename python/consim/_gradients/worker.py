@@ -95,18 +95,15 @@ class Worker:
                 return loss, [], None
 
         def step(replica: Replica, scale: float) -> Outcome:
-            return self.train_step(replica, rows, self._batches.training(samples, place), wanted, scale)
+            outcome = self.train_step(replica, rows, self._batches.training(samples, place), wanted, scale)
+            self.replicas.guards.after_step()
+            return outcome
 
         if is_own and self.nodes:
             with self.nodes.locks[node]:
                 outcome = self._own_step(self.nodes, rows, seed, step)
         else:
             outcome = self._scaled(rows, lambda scale: self._on_copy(rows, seed, lambda one: step(one, scale)))
-        for name in self.replicas.guards.shared_changes()[0]:
-            self._findings.note(
-                f"a step changes {name}, which is outside the model, so all nodes share it and evaluations change it "
-                "too; if training depends on it, make it an attribute of the model"
-            )
         rows.state[:] = outcome.state
         return outcome[:3]
 
@@ -165,7 +162,7 @@ class Worker:
         rows, vocabulary = Rows.of(arrays), self._batches.inputs.outputs
 
         def work(replica: Any) -> Any:
-            with replica.evaluated(rows), torch.no_grad(), self.precision.forward():
+            with replica.loaded(rows), torch.no_grad(), self.precision.forward():
                 sentences = self._pair(self.objective(replica), self._batches.plain(samples, "test"))[0]
                 return replica.model.eval().translate(sentences[:count, 0])
 
@@ -383,7 +380,7 @@ class Worker:
         def work(replica: Replica) -> list[Value]:
             objective, collated = self.objective(replica), to_device(batch().collated(), self._device)
             modes = torch_state.plain_kernels() if is_plain else contextlib.nullcontext()
-            with replica.evaluated(rows), torch.set_grad_enabled(with_gradients), modes:
+            with replica.loaded(rows), torch.set_grad_enabled(with_gradients), modes:
                 with objective.evaluating(), self._evaluation():
                     found = scoring.Scorer(objective, self._observes_model).forward(collated)
                 results = [] if found is None else [use(replica, found)]

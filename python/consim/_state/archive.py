@@ -97,12 +97,14 @@ class Archive:
     Attributes:
         objects: What is saved as a reference, by name.
         memories: The tensors whose views remain views, by name.
+        copied: The addresses of the other storages that were saved.
     """
 
     vocabulary: Vocabulary
     objects: Mapping[str, Any]
     memories: Mapping[str, Tensor]
     device: torch.device
+    copied: set[int] = dataclasses.field(default_factory=set)
 
     def dumps(self, value: Any) -> bytes:
         stream = io.BytesIO()
@@ -132,6 +134,7 @@ class _Pickler(pickle.Pickler):
         if type(value) is _Memory:
             one = value.tensor
             if (base := self._bases.get((_start(one), one.dtype))) is None:
+                self._archive.copied.add(_start(one))
                 return "memory", packed(one, self._storages, self._archive.device)
             return "view", (base, tuple(one.shape), one.stride(), one.storage_offset())
         name = self._archive.vocabulary.name_of(value)

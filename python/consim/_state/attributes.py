@@ -42,11 +42,12 @@ class Attributes:
 
     def __init__(self, vocabulary: Vocabulary, outside: Mapping[str, Any]) -> None:
         self.vocabulary = vocabulary
+        self.initial = b""  # what `optimizer=` changes in a new replica; empty bytes stand for these
         self._outside = {f"/{name}": one for name, one in outside.items()}
 
     def save(self, replica: Replica, extra: Any = None, with_changes: bool = True) -> bytes:
         """Warns about attributes that can't be saved. Raises the pickler's error if `extra` can't."""
-        if extra is None and replica.is_unchanged(thorough=True):
+        if extra is None and not self.initial and replica.is_unchanged(thorough=True):
             return b""
         with replica.active(runs_code=False):
             changes = replica.changes() if with_changes else []
@@ -60,6 +61,9 @@ class Attributes:
                 archive.dumps(extra)
                 lost = [name for name, one in entries if not _can_save(archive, name, one, replica)]
                 stream = archive.dumps(([one for name, one in entries if name not in lost], extra, compat.hook_count()))
+            if self.vocabulary.is_learning:
+                viewed = (name for name, one in replica.shared.items() if one.data_ptr() in archive.copied)
+                replica.findings.viewed.update(viewed)
         return bytes(Saved(stream, tuple(lost)))
 
     def load(self, replica: Replica, data: bytes) -> Any:
@@ -85,7 +89,7 @@ class Attributes:
 
     def add_to_mean(self, replica: Replica | None, mean: bytes, k: int) -> bytes:
         """Adds the k-th node, from k = 1. A count of 0 marks a value whose shape differs between nodes."""
-        if replica is None or replica.is_unchanged(thorough=True):
+        if replica is None or (not self.initial and replica.is_unchanged(thorough=True)):
             return mean and bytes(Saved.of(mean)._replace(nodes=k))
         saved = Saved.of(self.save(replica) if k == 1 else mean)
         means = dict(saved.means)

@@ -17,6 +17,7 @@ class Findings:
     ignored: set[str] = dataclasses.field(default_factory=set)  # batch norm's counters in a built-in model
     needs_original: bool = False  # a deep copy wouldn't behave like the caller's model
     shares_frozen: bool = True
+    viewed: set[str] = dataclasses.field(default_factory=set)  # frozen weights of which a node keeps views
     has_dense_optimizer: bool = False  # `optimizer=` rejects sparse gradients
     has_cpu_optimizer: bool = False  # it runs on the CPU, although the model doesn't
     draws: bool = False  # steps draw random numbers, so threads take turns

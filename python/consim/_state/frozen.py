@@ -18,6 +18,7 @@ import numpy
 import torch
 from torch import Tensor, nn
 
+from consim import _engine
 from consim._state.snapshot import is_dense
 
 _MIN_BYTES = 1 << 16  # smaller tensors are copied
@@ -52,15 +53,22 @@ class FrozenWeights:
             lease = _Copied(self.given, self._device) if self._file < 0 else _Mapped(self.given, self._file)
         for name, user in users.items():
             user.data = lease.tensors[name]
-        yield lease.tensors
-        written = lease.written()
-        for name, user in list(users.items()):
-            weight = lease.tensors[name]
-            if name in written or (user.data_ptr(), user.shape, user.stride()) != _place(weight):
-                users.pop(name).data = user.data.clone()
-        for name in written:
-            lease.reset(name)
-        self._free.append(lease)
+        try:
+            yield lease.tensors
+        finally:
+            written = lease.written()
+            strays = [name for name in written if name not in users]
+            for name, user in list(users.items()):
+                if name in written or _place(user) != _place(lease.tensors[name]):
+                    users.pop(name).data = user.data.clone()
+            for name in written:
+                lease.reset(name)
+            self._free.append(lease)
+        for name in strays:
+            raise _engine.InputError(
+                f"model: a step writes to {name} through a view from an earlier step, when nodes still shared that "
+                "frozen tensor; take the view again in each step"
+            )
 
 
 class _Mapped:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import numbers
+import os
 from collections.abc import Iterator
 from typing import Any
 
@@ -15,8 +16,9 @@ from consim._state import reach
 from consim._state.findings import Findings, RepeatTrial
 from consim._state.parameters import replacement_error
 from consim._state.replica import Replica
-from consim._state.snapshot import Containers, position
+from consim._state.snapshot import Change, Containers, position
 from consim._torch import compat
+from consim._torch.nested import tensors_in
 
 
 class Guards:
@@ -31,12 +33,12 @@ class Guards:
         self._iterators = [(slot, one, position(one)) for slot, one in outside.iterators]
         self._set_by_callbacks: set[str] = set()
         self._names = outside.names | of_optimizer.names
-        self.is_trial = True
+        self.is_trial, self._process = True, os.getpid()
 
     def shared_changes(self) -> tuple[list[str], list[str]]:
         """The names of changed variables outside the model: numbers and tensors first, then containers that grew."""
         changes = [one for one in self._shared.changes() if one.name not in self._set_by_callbacks]
-        values = [one.name for one in changes if all(isinstance(v, numbers.Number) for v in (one.initial, one.value))]
+        values = [one.name for one in changes if _is_count(one)]
         values += [slot.name for slot, tensor, version in self._versions if compat.version_of(tensor) != version]
         values += [slot.name for slot, iterator, before in self._iterators if position(iterator) != before]
         values = [name for name in values if name not in self._set_by_callbacks]
@@ -44,6 +46,20 @@ class Guards:
             self._borrow_in_trial()
             self._findings.draws = True  # threads take turns, so that they can't pass values to each other
         return values, [one.name for one in changes if one.slot.key is reach.WHOLE]
+
+    def after_step(self) -> None:
+        for name in [*self.shared_changes()[0], *(one.name for one in self._shared.changes() if _keeps_tensor(one))][
+            :3
+        ]:
+            if name not in self._set_by_callbacks:
+                self._findings.note(_SHARED.format("a step", name))
+
+    def after_update(self) -> None:
+        for one in self.of_optimizer.changes():
+            if os.getpid() != self._process:
+                self._findings.note(f"optimizer: it changes {one.name} only in a worker process; pass threads=1")
+            elif (_is_count(one) or _keeps_tensor(one)) and one.name not in self._set_by_callbacks:
+                self._findings.note(_SHARED.format("the optimizer", one.name))
 
     @contextlib.contextmanager
     def callback(self, is_parallel: bool) -> Iterator[None]:
@@ -116,6 +132,19 @@ class Guards:
             )
 
 
+def _is_count(change: Change) -> bool:
+    return isinstance(change.initial, numbers.Number) and isinstance(change.value, numbers.Number)
+
+
+def _keeps_tensor(change: Change) -> bool:
+    """A tensor with a graph serves only its own step, and a list that grows is a log."""
+    value = change.value
+    if change.slot.key is reach.WHOLE and not isinstance(value, dict):
+        return False
+    parts = list(value.values()) if isinstance(value, dict) else [value]
+    return any(isinstance(one, nn.Module) for one in parts) or any(one.grad_fn is None for one in tensors_in(parts))
+
+
 def _foreign_leaves(replica: Replica, loss: Tensor) -> dict[int, Tensor]:
     """The tensors that the gradient reaches although they aren't trained, by `id`."""
     pending: list[Any] = [] if loss.grad_fn is None else [loss.grad_fn]
@@ -133,6 +162,10 @@ def _foreign_leaves(replica: Replica, loss: Tensor) -> dict[int, Tensor]:
     return {key: leaf for key, leaf in leaves.items() if leaf.numel() > 0}
 
 
+_SHARED = (
+    "{} changes {}, which is outside the model, so all nodes share it, trial steps change it too, and checkpoints lack "
+    "it; if later steps depend on it, make it an attribute of the model"
+)
 _CREATED = (
     "model: {} was created during training, so consim neither updates nor mixes its parameters, although they get a "
     "gradient; create it in __init__, or call requires_grad_(False) on it"

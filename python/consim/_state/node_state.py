@@ -247,6 +247,13 @@ class NodeState:
         buffers = ((name, one) for name, entry in self.entries.items() if (one := entry.buffer()) is not None)
         return {name for name, one in buffers if one.dtype not in (torch.int32, torch.int64) or _largest(one) < _EXACT}
 
+    def holds(self, name: str) -> bool:
+        """Whether it is a float32 buffer that still has its form, even if a step has assigned a new tensor."""
+        if (entry := self.entries.get(name)) is None or not entry.is_buffer:
+            return False
+        value = entry.slot.get()
+        return entry.form.fits(value) and value.dtype == torch.float32 and not value.requires_grad
+
     def columns(self, prefixes: Iterable[str]) -> list[slice]:
         """The parts of the row that hold the buffers of the named modules."""
         modules = set(prefixes)

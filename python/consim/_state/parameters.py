@@ -39,7 +39,10 @@ class Parameters:
 
     def split(self, row: Tensor) -> list[Tensor]:
         """Views of a row in the shapes of the parameters."""
-        return [part.view(shape) for part, shape in zip(row.split_with_sizes(self._sizes), self._shapes)]
+        return [
+            part if len(shape) == 1 else part.view(shape)
+            for part, shape in zip(row.split_with_sizes(self._sizes), self._shapes)
+        ]
 
     def bind(self, row: Tensor) -> Tensor:
         for parameter, view in zip(self.tensors, self.split(row)):
@@ -48,7 +51,8 @@ class Parameters:
         return row
 
     def allocated(self) -> Tensor:
-        if self.row is not None:
+        """Returns a row to load values into."""
+        if self.row is not None and self._are_in_row():
             return self.row
         return self.bind(torch.empty(self.size, dtype=torch.float32, device=self._device))
 
@@ -75,9 +79,12 @@ class Parameters:
         for slot, parameter, shape in zip(self._slots, self.tensors, self._shapes):
             if slot.get() is not parameter or parameter.shape != shape:
                 raise replacement_error(slot.name)
-        if self.row is not None and [one.data_ptr() for one in self.tensors] == self._addresses:
+        if self.row is not None and self._are_in_row():
             return self.row
         return self.bind(torch.cat([one.detach().reshape(-1) for one in self.tensors]))
+
+    def _are_in_row(self) -> bool:
+        return [one.data_ptr() for one in self.tensors] == self._addresses
 
     @contextlib.contextmanager
     def gradient_in(self, out: numpy.ndarray) -> Iterator[None]:
@@ -101,7 +108,7 @@ class Parameters:
             elif gradient.layout != torch.strided:
                 self.sparse.update({i: gradient.coalesce().indices()} if gradient.is_sparse else {})
                 gradient = gradient.to_dense()
-            parts.append((gradient.detach() if gradient.requires_grad else gradient).reshape(-1))
+            parts.append((gradient.detach() if gradient.requires_grad else gradient).flatten())
         if self._device.type != "cpu":
             row.copy_(torch.cat(parts))
         elif self.size < LARGE_ROW:

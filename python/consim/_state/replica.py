@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 import numpy
@@ -101,7 +101,7 @@ class Replica:
         with self._common.turn, self._loan:
             self._is_unchanged &= not runs_code
             try:
-                with self._common.frozen.leased(self.shared) if runs_code and self.shared else _NOTHING:
+                with self._common.frozen.leased(self.shared) if runs_code and self._common.frozen.given else _NOTHING:
                     yield
             finally:
                 self.parameters.clear_gradients()
@@ -116,15 +116,6 @@ class Replica:
             self.load_state(rows.state)
             yield
 
-    @contextlib.contextmanager
-    def evaluated(self, rows: Rows) -> Iterator[None]:
-        """Like `loaded`, for a block that calls `eval()`. Resetting the flags lets a temporary replica be reused."""
-        with self.loaded(rows):
-            training = [one for one in self.inside.modules.values() if one.training]
-            yield
-            for module in training:
-                module.training = True
-
     def load_state(self, row: numpy.ndarray) -> None:
         self.state.load(row, is_first=not self.was_loaded)
         self.was_loaded = True
@@ -132,9 +123,27 @@ class Replica:
     def changes(self, thorough: bool = True) -> list[Change]:
         """Lists how the active replica differs from a new one, apart from what the rows hold exactly."""
         skipped = self.findings.ignored | self.state.exact_names()
-        return [
-            one for one in self._snapshot.changes(skipped | self.shared.keys(), thorough) if one.name not in skipped
-        ]
+        found = self._snapshot.changes(skipped | self.shared.keys(), thorough)
+        changes = [one for one in found if one.name not in skipped]
+        return [] if all(self.state.holds(one.name) for one in changes) else changes
+
+    def resetter(self, is_new: bool) -> Callable[[], bool]:
+        """For a temporary replica: returns a function that tries to bring back its present attributes."""
+        inside, snapshot, shared = self.inside, self._snapshot, set(self.shared)
+        if not is_new:
+            with self.active(runs_code=False):
+                inside = reach.inside(self.model, self.loss)
+                named = inside.named_tensors
+                own = {name: named[name] for name in named.keys() - self.trained.keys() - shared}
+                snapshot = Snapshot(inside, own, {name: one.detach().clone() for name, (_, one) in own.items()})
+
+        def reset() -> bool:
+            with self.active(runs_code=False):
+                snapshot.containers.take()
+                changes = snapshot.changes(self.findings.ignored | self.state.exact_names() | shared, thorough=False)
+                return not any(changes) and (shared, inside.generators) == (self.shared.keys(), self.inside.generators)
+
+        return reset
 
     def is_unchanged(self, thorough: bool = False) -> bool:
         """Whether a new replica could take its place. Requires that it isn't active."""

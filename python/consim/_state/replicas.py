@@ -7,7 +7,7 @@ import copy
 import math
 import threading
 import weakref
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import numpy
@@ -55,7 +55,6 @@ class Replicas:
 
     Attributes:
         first: A replica that describes all of them, and never computes.
-        initial_attributes: What the function for `optimizer=` changes in a new replica.
     """
 
     def __init__(
@@ -67,8 +66,8 @@ class Replicas:
         params: Params,
         optimizer: Any = None,
     ) -> None:
-        self.findings, self.initial_attributes = findings, b""
-        self._spare: list[Replica] = []
+        self.findings = findings
+        self._spare: dict[int, tuple[Any, Replica, Callable[[], bool]]] = {}  # by thread
         with lock_of(model), contextlib.ExitStack() as borrowing:
             inside = reach.inside(model, loss)
             self.outside, of_optimizer = reach.outside(inside, loss), reach.of_function(optimizer, inside)
@@ -79,7 +78,7 @@ class Replicas:
             self.common = Common(
                 device, findings, params, list(given), frozen, contextlib.nullcontext(), bool(keyword(loss, 2))
             )
-            self._base, self._inside = (model, loss), inside
+            self._base, self._inside, self._callers = (model, loss), inside, Containers(inside.containers)
             try:
                 self._base = self._base if findings.needs_original else self._copies()
             except Exception:  # such as for a lock
@@ -113,11 +112,12 @@ class Replicas:
             uncopied = {*self.common.trained, *self.common.frozen.given}
             return Replica(*self._base, self.common, loan.Loan(self._inside, self._contents, uncopied))
 
-    def copy(self, rows: Rows, replica: Replica | None = None) -> Replica:
+    def copy(self, rows: Rows) -> Replica:
         """Returns a replica with the attributes of `rows.choice`."""
-        replica = replica or self.make()
+        replica = self.make()
         replica.context._place = rows.choice[:3]
-        if attributes := rows.choice.attributes or self.initial_attributes:
+        attributes = rows.choice.attributes or self.attributes.initial
+        if attributes or not replica.state.has_only_buffers:
             with replica.active():
                 replica.load_state(rows.state)
             self.attributes.load(replica, attributes)
@@ -125,15 +125,32 @@ class Replicas:
 
     @contextlib.contextmanager
     def temporary(self, rows: Rows) -> Iterator[Replica]:
-        """Yields a `copy`. It is used again if it then equals a new replica."""
-        try:
-            spare = self._spare.pop()
-        except IndexError:
-            spare = self.make()
-        spare.keeps_row = spare.size < LARGE_ROW
-        yield self.copy(rows, spare)
-        if not rows.choice.attributes and spare.state.has_only_buffers and spare.is_unchanged():
-            self._spare.append(spare)
+        """Yields a `copy`. The batches of an evaluation share one, unless they write to its tensors."""
+        state = b"" if self.first.state.has_only_buffers else rows.state.tobytes()
+        wanted = rows.choice.attributes or self.attributes.initial, state
+        mine = self._spare.pop(threading.get_ident(), None)
+        if mine is None or mine[0] != wanted:
+            new = self.copy(rows)
+            mine = wanted, new, new.resetter(is_new=not any(wanted))
+        _, replica, reset = mine
+        replica.keeps_row, replica.context._place = replica.size < LARGE_ROW, rows.choice[:3]
+        yield replica
+        if reset():
+            self._spare[threading.get_ident()] = mine
+
+    @contextlib.contextmanager
+    def watching_callers_model(self) -> Iterator[None]:
+        """Warns if a callback sets an attribute of the model that the caller has passed."""
+        with self.common.turn:
+            before = self._contents if self.is_borrowed else self._callers
+            yield
+            for name in [one.name for one in before.changes() if one.slot.key != "training"][:1]:
+                self.findings.note(
+                    f"callbacks: one of them changes {name} in the model that you passed, which has no effect on the "
+                    "nodes' models; set it in step=, from context.step"
+                )
+            if self.is_borrowed:
+                before.take()
 
     def write_initial(self, row: numpy.ndarray) -> None:
         """Writes the initial values of the trained parameters to a row."""
@@ -196,7 +213,7 @@ def _trained(model: nn.Module, loss: Any, inside: reach.Reach, findings: Finding
 
 
 def _frozen(model: nn.Module, inside: reach.Reach, trained: Any, findings: Findings, device: Any) -> FrozenWeights:
-    own = {*trained, *(slot.name for slot, _ in row_slots(model, inside, findings.in_row, trained))}
+    own = {*trained, *findings.viewed, *(slot.name for slot, _ in row_slots(model, inside, findings.in_row, trained))}
     moved = {id(one) for name in ("", LOSS) if name in inside.modules for one in inside.modules[name].modules()}
     constants = {
         name: one

@@ -61,7 +61,7 @@ class Containers:
         self._owners = [place for place, values in enumerate(self._saved) for _ in values]
 
     def changes(self) -> Iterator[Change]:
-        for container, items in self._changed():
+        for container, items in self._changed() if self._containers else ():
             if not container.is_mapping and (len(container.holder) != len(items) or isinstance(container.holder, set)):
                 yield Change(Slot(container, WHOLE), items)
                 continue
@@ -96,14 +96,14 @@ class Snapshot:
     def __init__(
         self, inside: Reach, tensors: Mapping[str, tuple[Slot, Tensor]], initial: Mapping[str, Tensor]
     ) -> None:
-        self._containers = Containers(inside.containers)
+        self.containers = Containers(inside.containers)
         self._tensors = [(name, *one, initial[name], compat.version_of(one[1])) for name, one in tensors.items()]
         self._known = set(map(id, inside.objects.values())) if inside.opaque else set()
         self._opaque = [(slot, one, self._digest(one)) for slot, one in inside.opaque]
 
     def changes(self, skipped: Collection[str], thorough: bool) -> Iterator[Change]:
         """`skipped` names tensors whose contents aren't compared."""
-        yield from self._containers.changes()
+        yield from self.containers.changes()
         for name, slot, one, initial, version in self._tensors:
             if name not in skipped and not one.is_meta:
                 if not (are_same(one, initial) if is_dense(one) else compat.version_of(one) == version):

@@ -134,6 +134,7 @@ class Runner:
         assert self.replicas is not None
         with contextlib.ExitStack() as stack:
             model = None
+            stack.enter_context(self.replicas.watching_callers_model())
             if with_model and self.evaluated:
                 stack.enter_context(torch.inference_mode(False))
                 replica = self.replicas.copy(self.evaluated[0])

@@ -44,12 +44,12 @@ def train_node(training: Setup, optimizer: Optimizer | None, batch: Batch, holds
     """Takes two steps as a node would, and records what they change."""
     replicas, findings = training.replicas, training.replicas.findings
     worker, rows = Worker(training), replicas.initial_rows()
-    replicas.initial_attributes = b""
+    replicas.attributes.initial = b""
     node = replicas.copy(rows)
     if optimizer:
         is_plain = optimizer.attach(node, rows, 0).is_plain
-        replicas.initial_attributes = replicas.attributes.save(node)
-        if is_plain and node.device.type != "cpu" and not (holds_rows or replicas.initial_attributes):
+        replicas.attributes.initial = replicas.attributes.save(node)
+        if is_plain and node.device.type != "cpu" and not (holds_rows or replicas.attributes.initial):
             findings.has_cpu_optimizer = True  # beside the rows
             optimizer.attach(node, rows, 0)
     if training.micro_batch_size is not None:
@@ -67,6 +67,8 @@ def train_node(training: Setup, optimizer: Optimizer | None, batch: Batch, holds
         numpy.add(numpy.multiply(rows.parameters, 1.01, out=rows.parameters), 1e-3, out=rows.parameters)
         _extend_row(node)
     findings.attribute_bytes = len(replicas.attributes.save(node))  # the vocabulary learns
+    if findings.viewed & replicas.common.frozen.given.keys():
+        raise RepeatTrial
     idle = [name for i, name in enumerate(node.trained) if all(i in one.idle for one in outcomes)]
     for name in [name for name in idle if name.startswith(LOSS)][:1]:
         findings.note(

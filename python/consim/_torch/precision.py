@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 import torch
@@ -37,17 +37,17 @@ class Precision:
         if self._around not in (None, self._type):
             note(f'workload.precision = "{name}" replaces the torch.autocast around the run')
 
-    @contextlib.contextmanager
-    def step(self) -> Iterator[None]:
-        """Resets PyTorch's modes for a whole step, since the engine may run it in the caller's thread."""
-        with contextlib.ExitStack() as modes:
-            if torch.is_inference_mode_enabled():
-                modes.enter_context(torch.inference_mode(False))
-            if self._around is not None:
-                modes.enter_context(torch.autocast(self._device, enabled=False))
+    def step(self) -> contextlib.ExitStack:
+        """Resets PyTorch's modes for a `with` block, since the engine may run a step in the caller's thread."""
+        modes = contextlib.ExitStack()
+        if torch.is_inference_mode_enabled():
+            modes.enter_context(torch.inference_mode(False))
+        if self._around is not None:
+            modes.enter_context(torch.autocast(self._device, enabled=False))
+        if not torch.is_grad_enabled():
             modes.enter_context(torch.enable_grad())
-            torch.clear_autocast_cache()  # it holds casts of the last node's parameters
-            yield
+        torch.clear_autocast_cache()  # it holds casts of earlier parameters
+        return modes
 
     def forward(self, is_counted: bool = False) -> contextlib.AbstractContextManager[Any]:
         """Returns the autocast context. Work is counted in float32, since device profiles model lower precision."""

@@ -140,19 +140,19 @@ def generators_kept(generators: Sequence[Any]) -> Iterator[None]:
         yield
 
 
-@contextlib.contextmanager
-def plain_modes(threads: int) -> Iterator[None]:
+def plain_modes(threads: int) -> contextlib.ExitStack:
     """Gives any of the engine's threads, which include the caller's, the same modes and intra-op threads."""
     import torch
 
-    with contextlib.ExitStack() as modes:
-        if (before := torch.get_num_threads()) != threads:
-            modes.callback(torch.set_num_threads, before)
-            torch.set_num_threads(threads)
-        if torch.is_inference_mode_enabled():
-            modes.enter_context(torch.inference_mode(False))
+    modes = contextlib.ExitStack()
+    if (before := torch.get_num_threads()) != threads:
+        modes.callback(torch.set_num_threads, before)
+        torch.set_num_threads(threads)
+    if torch.is_inference_mode_enabled():
+        modes.enter_context(torch.inference_mode(False))
+    if torch.is_autocast_enabled("cpu") if hasattr(torch, "get_autocast_dtype") else torch.is_autocast_cpu_enabled():  # type: ignore[call-arg]
         modes.enter_context(torch.autocast("cpu", enabled=False))
-        yield
+    return modes
 
 
 @contextlib.contextmanager

@@ -133,6 +133,7 @@ class Optimizer:
                             work()
                     elif torch_state.unseeded(work)[1]:
                         self._findings.note(_LATE_DRAW)
+                    self._replicas.guards.after_update()
 
     def saved(self, replica: Replica, own: Own) -> bytes:
         """Returns the state of optimizers, apart from their model's."""
