@@ -382,7 +382,8 @@ class Declarations(unittest.TestCase):
 
         settings = {"weight": 1.0}
         self.assertEqual((run(step=step, callbacks=[anneal]).steps.train_loss > 0).sum(), 4)
-        self.assertRaisesRegex(consim.InputError, "changes settings.weight", run, step=step, callbacks=[anneal], threads=2)
+        with self.assertRaisesRegex(consim.InputError, "changes settings.weight"):
+            run(step=step, callbacks=[anneal], threads=2)
 
 
 if __name__ == "__main__":

@@ -66,7 +66,7 @@ class LocalNodes:
         def rewind() -> Replica:
             new = self.made[node] = self._replicas.make()
             new.context._place = old.context._place
-            for part in filter(None, [state, is_apart and self._saved(old, with_changes=False)]):
+            for part in filter(None, [state, self._saved(old, with_changes=False) if is_apart else b""]):
                 self._restore(new, part)
             new.was_loaded = was_loaded
             return new

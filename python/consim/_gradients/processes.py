@@ -193,7 +193,7 @@ class Process:
 
     def __init__(self, training: Training) -> None:
         first = training.replicas.first
-        self._rows = Rows(_shared(first.size), _shared(first.state.size), _shared(first.size))
+        self._rows: Any = Rows(_shared(first.size), _shared(first.state.size), _shared(first.size))
         self._common, self._lock = training.replicas.common, threading.Lock()
         with self._common.turn:  # no replica may be active in the fork
             self._process, self._connection = _start(_serve, training, self._rows)

@@ -241,7 +241,12 @@ class Reach:
         if len(container.holder) > MAX_ITEMS:
             return
         for key, value in list(container.items()):
-            if not (isinstance(value, _PLAIN) or (container.is_registry and isinstance(value, nn.Module))):
+            if type(value) is collections.OrderedDict and not value and type(key) is str and self._inside is None:
+                if id(value) not in self._seen:  # a shortcut, since each module has a dozen empty dicts of hooks
+                    name = f"{container.name}.{key}" if container.name else key
+                    self._seen[id(value)] = self.objects[unique_name(name, self.objects)] = value
+                    self.containers.append(Container(name, value, container.module))
+            elif not (isinstance(value, _PLAIN) or (container.is_registry and isinstance(value, nn.Module))):
                 self.add(value, Slot(container, key))
 
     def _add_code(self, code: Any) -> None:

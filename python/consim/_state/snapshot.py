@@ -51,17 +51,19 @@ class Containers:
     """The contents of containers at one moment."""
 
     def __init__(self, containers: Iterable[Container]) -> None:
-        self._containers = [one for one in containers if len(one.holder) <= MAX_ITEMS]
+        containers = list(containers)
+        self._empty = [one for one in containers if len(one.holder) == 0]
+        self._empty_holders = [one.holder for one in self._empty]
+        self._containers = [one for one in containers if 0 < len(one.holder) <= MAX_ITEMS]
         self._live = [one.holder.values() if isinstance(one.holder, dict) else one.holder for one in self._containers]
         self._saved = [list(values) for values in self._live]
         self._items = [list(one.items()) for one in self._containers]
         self._all = list(itertools.chain.from_iterable(self._saved))
-        self._filled = [values for values in self._live if len(values) > 0]
         self._lengths = list(map(len, self._saved))
         self._owners = [place for place, values in enumerate(self._saved) for _ in values]
 
     def changes(self) -> Iterator[Change]:
-        for container, items in self._changed() if self._containers else ():
+        for container, items in self._changed() if self._containers or self._empty else ():
             if not container.is_mapping and (len(container.holder) != len(items) or isinstance(container.holder, set)):
                 yield Change(Slot(container, WHOLE), items)
                 continue
@@ -83,11 +85,12 @@ class Containers:
 
     def _changed(self) -> list[tuple[Container, list[tuple[Any, Any]]]]:
         if list(map(len, self._live)) == self._lengths:
-            differs = map(operator.is_not, itertools.chain.from_iterable(self._filled), self._all)
+            differs = map(operator.is_not, itertools.chain.from_iterable(self._live), self._all)
             places: Iterable[int] = dict.fromkeys(itertools.compress(self._owners, differs))
         else:
             places = (i for i, (live, saved) in enumerate(zip(self._live, self._saved)) if _differ(live, saved))
-        return [(self._containers[i], self._items[i]) for i in places]
+        filled = [one for one in self._empty if one.holder] if any(self._empty_holders) else []
+        return [*((self._containers[i], self._items[i]) for i in places), *((one, []) for one in filled)]
 
 
 class Snapshot:

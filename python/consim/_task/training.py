@@ -180,7 +180,8 @@ class Training:
                 self.batches = Batches(task.data, settings, findings.note)
             self.replicas = runner.replicas_for(_loss_for(task, settings, findings))
             self.shared_generators = runner.shared_generators()
-            self.optimizer = task.optimizer and Optimizer(task.optimizer, self.replicas, runner.learning_rate, threads)
+            recipe = task.optimizer
+            self.optimizer = Optimizer(recipe, self.replicas, runner.learning_rate, threads) if recipe else None
             self._describe()
             self._holds_rows = choice.holds_rows(runner.options.backend, self.replicas.first)
             with task.train.unopened():

@@ -76,5 +76,5 @@ def runs_only_pytorch(optimizer: Any) -> bool:
 
 def script_numbers(module: Any) -> list[str]:
     """Returns the attributes of a TorchScript module that are numbers."""
-    known = getattr(getattr(module, "_concrete_type", None), "get_attributes", dict)()
+    known: Any = getattr(getattr(module, "_concrete_type", None), "get_attributes", dict)()
     return sorted({"training", *(name for name in known if isinstance(getattr(module, name, None), (int, float)))})
