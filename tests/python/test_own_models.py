@@ -199,6 +199,20 @@ class Attributes(unittest.TestCase):
                 task = {"model": case.model, "step": None, "loss": case.loss, "set": {"optimizer.clip_norm": 0.1}}
                 assert_same_bits(self, [run(**task), resumed(self, SCENARIO, **task, **DATA, crash=7)])
 
+    @current
+    def test_an_averaged_model_that_a_step_creates_resumes(self):
+        def step(model, batch, context):
+            if model.training and context.step == 1:
+                average = torch.optim.swa_utils.get_ema_multi_avg_fn(0.7)
+                model.ema = torch.optim.swa_utils.AveragedModel(model.student, multi_avg_fn=average)
+                model.ema.requires_grad_(False)
+            if context.step < 2:
+                return distill(model, batch)
+            model.ema.update_parameters(model.student)
+            return distill(model, batch) + F.mse_loss(model.student(batch[0]), model.ema(batch[0]))
+
+        assert_same_bits(self, [run(step=step), resumed(self, SCENARIO, model=make(), step=step, **DATA)])
+
     def test_nodes_that_release_their_parameters_train_alike(self):
         build = functools.partial(idioms.build, "live_view", "anchor", "inner_optimizer")
         with mock.patch.object(training, "_KEPT_BYTES", 0):

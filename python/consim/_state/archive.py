@@ -210,7 +210,8 @@ def _plain() -> list[Any]:
     found += [collections.OrderedDict, collections.defaultdict, collections.deque, collections.Counter, object]
     found += [types.SimpleNamespace, argparse.Namespace, types.CellType, types.MethodType, functools.partial]
     found += [weakref.ref, itertools.count, itertools.cycle, random.Random, RemovableHandle, Tensor, nn.Parameter]
-    found += [torch.Size, torch.device, torch.Generator, torch.optim.swa_utils.AveragedModel]
+    found += [torch.Size, torch.device, torch.Generator]
+    found += [one for name, one in vars(torch.optim.swa_utils).items() if name.endswith("_avg_fn")]  # for closures
     found += [one for one in vars(torch).values() if type(one) in (torch.dtype, torch.layout, torch.memory_format)]
 
     class Collector(pickle.Pickler):

@@ -145,8 +145,8 @@ def _can_save(archive: Archive, name: str, entry: Any, replica: Replica) -> bool
         archive.dumps(entry)
     except Exception as error:
         replica.findings.note(
-            f"model: {name} can't be saved ({error}); nodes train with it, but evaluations and a resumed run get its "
-            "initial value; keep such state in tensors, numbers, containers or your own classes"
+            f"model: {name} can't be saved ({error}); nodes train with it, but evaluations and a resumed run lack "
+            "the change; create it in __init__, or keep it in tensors, containers or your own classes"
         )
         return False
     return True
