@@ -184,7 +184,7 @@ class Mistakes(unittest.TestCase):
         ragged = [data.TensorDataset(torch.zeros(4, 8 + i), Y[:4]) for i in range(4)]
         scaling = [lambda items, k=k: [part * k for part in data.default_collate(items)] for k in (1, 1, 2, 1)]
         for text, arguments in {
-            r"list of 4 groups of arrays.*TensorDataset": {"train": [arrays_of(node) for node in range(4)]},
+            r"list of 3 groups of arrays.*each of the 4": {"train": [arrays_of(node) for node in range(3)]},
             "nodes 0 and 2 have different collate": {
                 "train": [data.DataLoader(one, 4, collate_fn=own) for one, own in zip(SETS, scaling)]
             },

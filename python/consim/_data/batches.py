@@ -90,8 +90,8 @@ class Data:
         if isinstance(self.train, Items) and self.partition is None and looks_per_node(self.train.dataset, nodes):
             raise _engine.InputError(
                 f"train: found a list of {len(self.train)} groups of arrays, which would be read as {len(self.train)} "
-                "samples; for a dataset per node, pass a list of TensorDatasets, or a function of the node's index "
-                "that returns its arrays; if they are samples, assign them to the nodes with partition="
+                f"samples; for a dataset per node, pass a list with one for each of the {nodes} nodes or clients; "
+                "if they are samples, assign them to the nodes with partition="
             )
         if self.partition is not None and len(self.partition) != nodes:
             raise _engine.InputError(

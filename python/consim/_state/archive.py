@@ -45,42 +45,43 @@ class Vocabulary:
 
     def __init__(self, known: Iterable[Any]) -> None:
         self._by_name: dict[str, Any] = {}
-        self._names: dict[int, str] = {}
-        self.globals: dict[types.CodeType, dict[str, Any]] = {}
+        self._names: dict[Any, str] = {}
+        self.globals: dict[Any, dict[str, Any]] = {}
         self.is_learning = True
         for one in (*_plain(), *known):
             self.add(one)
+        Archive(self, {}, {}, torch.device("cpu")).dumps(torch.no_grad()(_new))  # for functions with this decorator
 
     def add(self, value: Any) -> None:
-        if id(value) not in self._names:
+        if _key(value) not in self._names:
             name = getattr(value, "co_name", None) or getattr(value, "__qualname__", None) or str(value)
-            name = self._names[id(value)] = unique_name(f"{type(value).__name__} {name}", self._by_name)
+            name = self._names[_key(value)] = unique_name(f"{type(value).__name__} {name}", self._by_name)
             self._by_name[name] = value
             if isinstance(value, types.FunctionType):
                 self.add_code(value.__code__, value.__globals__)
 
     def add_code(self, code: types.CodeType, scope: dict[str, Any]) -> None:
         self.add(code)
-        self.globals[code] = scope
+        self.globals[_key(code)] = scope
         for inner in code.co_consts:
             if isinstance(inner, types.CodeType):
                 self.add_code(inner, scope)
 
     def name_of(self, value: Any) -> str | None:
         """Returns None for a value that is pickled by its contents, such as a closure."""
-        if id(value) in self._names or not isinstance(value, (type, types.FunctionType, types.BuiltinFunctionType)):
-            return self._names.get(id(value))
+        if _key(value) in self._names or not isinstance(value, (type, types.FunctionType, types.BuiltinFunctionType)):
+            return self._names.get(_key(value))
         path = f"{value.__module__}:{value.__qualname__}"
         if _open_class(path) is value:
             return path
         if isinstance(value, types.FunctionType) and _imported(path) is not value:
             if self.is_learning:
                 self.add_code(value.__code__, value.__globals__)
-            if id(value.__code__) in self._names:
+            if _key(value.__code__) in self._names:
                 return None
         elif self.is_learning and value.__module__ not in ("builtins", "copyreg", None):
             self.add(value)
-            return self._names[id(value)]
+            return self._names[_key(value)]
         raise pickle.PicklingError(f"it has a {value.__qualname__}")
 
     def find(self, name: str) -> Any:
@@ -188,6 +189,11 @@ class _Unpickler(PlainUnpickler):
         return functools.partial(found, scopes=archive.vocabulary.globals) if found is _function else found
 
 
+def _key(value: Any) -> Any:
+    """Decorators may give each function its own copy of their code."""
+    return (value.co_filename, value) if type(value) is types.CodeType else id(value)
+
+
 def _unknown(name: str) -> Exception:
     return _engine.InputError(f"model: the checkpoint refers to {name}, which this program doesn't use")
 
@@ -234,8 +240,8 @@ def _set_attributes(value: Any, attributes: dict[str, Any]) -> None:
     vars(value).update(attributes)
 
 
-def _function(code: types.CodeType, cells: Any, *, scopes: Mapping[types.CodeType, Any]) -> Any:
-    return types.FunctionType(code, scopes[code], closure=cells)
+def _function(code: types.CodeType, cells: Any, *, scopes: Mapping[Any, Any]) -> Any:
+    return types.FunctionType(code, scopes[_key(code)], closure=cells)
 
 
 def _tensor(data: Tensor, is_parameter: bool, requires_grad: bool) -> Tensor:
@@ -250,7 +256,7 @@ def _set_tensor(tensor: Tensor, state: tuple[dict[str, Any], Any]) -> None:
 def _sparse(indices: Tensor, values: Tensor, shape: torch.Size, is_coalesced: bool) -> Tensor:
     if ((indices < 0) | (indices >= indices.new_tensor(shape[: len(indices)])[:, None])).any():
         raise _unknown("an index beyond a sparse tensor")
-    tensor = torch.sparse_coo_tensor(indices, values, shape)
+    tensor = compat.sparse_tensor(indices, values, shape)
     return tensor.coalesce() if is_coalesced else tensor
 
 

@@ -125,7 +125,7 @@ class Parameters:
             if i in sparse:
                 is_used = (part != 0).reshape(*part.shape[: len(sparse[i])], -1).any(-1)
                 is_used[tuple(sparse[i].to(row.device))] = True
-                part = torch.sparse_coo_tensor(is_used.nonzero().t(), part[is_used], part.shape)
+                part = compat.sparse_tensor(is_used.nonzero().t(), part[is_used], part.shape)
             parameter.grad = None if i in idle else part
 
     def clear_gradients(self) -> None:

@@ -34,6 +34,12 @@ def weak_memory(row: Tensor) -> Callable[[], Tensor | None]:
     return recover
 
 
+def sparse_tensor(indices: Tensor, values: Tensor, shape: torch.Size) -> Tensor:
+    """Requires valid indices."""
+    options: dict[str, Any] = {"check_invariants": False} if VERSION >= (2, 0) else {}
+    return torch.sparse_coo_tensor(indices, values, shape, **options)
+
+
 def version_of(tensor: Tensor) -> int:
     """Counts the in-place changes, except those through `.data`."""
     return 0 if tensor.is_inference() else tensor._version
