@@ -42,7 +42,7 @@ PYTHON_BLOCKS = {
     "model-files": (2, "tests/apps/test_trained_models.py", "tests/apps/test_own_networks.py"),
     "non-iid": (1, "tests/python/test_documentation.py"),
     "own-data": (1, "tests/apps/test_own_data.py"),
-    "python": (7, "tests/python/test_documentation.py"),
+    "python": (8, "tests/python/test_documentation.py"),
     "result-file": (5, "tests/sim/record/test_reading.py"),
     "tutorial-launch": (1, "tests/python/test_launch_command.py"),
     "tutorial-python": (5, "tests/python/test_documentation.py"),
