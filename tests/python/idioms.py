@@ -509,7 +509,7 @@ class Iterated(Late):
 @layer
 class InnerOptimizer(Late):
     def remember(self, x):
-        self.old = self.old or torch.optim.Adam([self.bias], 0.05, eps=1e-3)
+        self.old = self.old or torch.optim.Adam([self.bias], 0.05, eps=1e-3)  # for eps, see reference.OPTIMIZERS
         self.bias.grad = x.mean(0)
         self.old.step()
         self.bias.grad = None

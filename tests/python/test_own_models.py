@@ -162,6 +162,7 @@ class Optimizers(unittest.TestCase):
         def step(model, batch):
             return F.cross_entropy(model(batch[0].argmax(1)), batch[1])
 
+        # The large eps keeps Adam from amplifying rounding errors.
         self.compare(lambda model: torch.optim.SparseAdam(model.parameters(), 0.01, eps=1e-3), table, step)
         found, expected = (run(model=table(flag), step=step, optimizer=torch.optim.Adam) for flag in (True, False))
         torch.testing.assert_close(found.state_dict(), expected.state_dict())

@@ -45,7 +45,7 @@ def structure(task: Task) -> tuple[dict[str, Signal], list[Description]]:
     """Returns the evidence that doesn't require calling the user's code, and the descriptions of the task's parts."""
     model = task.model
     with lock_of(model):
-        trained = trained_parameters(model, task.loss)  # many programs draw their values anew in each run
+        trained = trained_parameters(model, task.loss)  # many programs reinitialize them in each run
         known = {id(one): name for name, one in trained.items()}
         parts = {"model": describe(model, known)}
         known.update({id(one): f"model.{name}" for name, one in model.named_modules()})

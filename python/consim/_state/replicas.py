@@ -40,7 +40,7 @@ def lock_of(model: nn.Module) -> Any:
 
 
 def trained_parameters(model: nn.Module, loss: Any) -> dict[str, Tensor]:
-    """Those of the model, and those of the parts of a loss module that are in training mode."""
+    """Returns the trainable parameters of the model and the loss, except for loss modules in evaluation mode."""
     trained: dict[str, Tensor] = {name: one for name, one in model.named_parameters() if one.requires_grad}
     if (owner := reach.loss_module(loss)) is not None:
         own = set(map(id, trained.values()))

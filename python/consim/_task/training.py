@@ -52,7 +52,7 @@ from consim._updates.optimizers import Optimizer
 Loss = Callable[[Any, Any], Tensor]
 
 _KEPT_BYTES = 32 << 20  # up to this size in all, the nodes' modules keep the memory of their parameters
-_MODULE_BYTES = 20_000  # the Python objects of one module in a replica
+_MODULE_BYTES = 20_000  # the Python objects of one module in a replica; a rough estimate
 
 
 @dataclasses.dataclass(frozen=True)
