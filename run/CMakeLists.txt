@@ -11,7 +11,7 @@ consim_add_module(run
   INTERNAL run_notes.h stored_model.h stored_run.h
   SOURCES assemble.cpp fabric_notes.cpp federated.cpp
           ending.cpp execute.cpp forecast.cpp input_files.cpp limits.cpp machine.cpp membership.cpp memory.cpp numerics.cpp phase_summary.cpp phases.cpp plan.cpp problems.cpp reference_run.cpp
-          result_header.cpp checkpoints.cpp method_notes.cpp ring_note.cpp script.cpp stored_model.cpp stored_run.cpp run_notes.cpp extension.cpp unused_keys.cpp with_pilots.cpp "${git_revision}"
+          result_header.cpp checkpoints.cpp branches.cpp method_notes.cpp ring_note.cpp script.cpp stored_model.cpp stored_run.cpp run_notes.cpp extension.cpp unused_keys.cpp with_pilots.cpp "${git_revision}"
   PUBLIC consim::scenarios consim::topologies consim::kernel consim::recorder consim::record
   PRIVATE consim::algorithms consim::models)
 # The module's name in earlier versions.
