@@ -15,6 +15,7 @@
 #include "run/extension.h"
 #include "run/input_files.h"
 #include "run/numerics.h"
+#include "run/numerics_text.h"
 #include "run/stored_run.h"
 #include "scenarios/control_references.h"
 #include "scenarios/load.h"
@@ -120,12 +121,9 @@ std::string layout_fingerprint(const Assembly& parts) {
   return fmt::format("{:016x}", hash.value());
 }
 
-bool is_from_python(std::string_view numerics) {
-  return numerics.find("networks: PyTorch") != std::string_view::npos;
-}
-
 bool is_from_other_build(const record::CheckpointTexts& texts, const Assembly& parts) {
-  return is_from_python(text_of(texts, "numerics")) != is_from_python(numerics(parts));
+  return NumericsText(text_of(texts, "numerics")).is_from_python !=
+         NumericsText(numerics(parts)).is_from_python;
 }
 
 // Returns whether the checkpoint has the learner's data and model. Early versions didn't record
@@ -260,10 +258,10 @@ void require_same_files(const fs::path& output, const record::Checkpoint& checkp
       is_from_other_build(texts, parts) && !has_same_learner(texts, parts))
     throw base::InputError(base::Problem{
         .file = record::checkpoint_path(output).string(),
-        .what =
-            fmt::format("is from the other build of consim, {}, and this build can't match it "
-                        "to its data and model",
-                        is_from_python(numerics(parts)) ? "the native one" : "the Python package"),
+        .what = fmt::format(
+            "is from the other build of consim, {}, and this build can't match it "
+            "to its data and model",
+            NumericsText(numerics(parts)).is_from_python ? "the native one" : "the Python package"),
         .allowed = "resume it with that build, restore any changed file, or " +
                    advice_to_start_over(output)});
   throw base::InputError(base::Problem{

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <chrono>
 #include <utility>
 
 #include "base/archive.h"
@@ -17,6 +16,7 @@
 #include "run/numerics.h"
 #include "run/reference_run.h"
 #include "run/result_header.h"
+#include "run/row_outputs.h"
 #include "run/run_notes.h"
 #include "run/stored_run.h"
 #include "scenarios/control_references.h"
@@ -35,7 +35,6 @@ namespace consim::run {
 using namespace scenarios;
 namespace {
 namespace fs = std::filesystem;
-using HostClock = std::chrono::steady_clock;
 using results::Status;
 
 sim::IsStopped stopped_by(const std::atomic<bool>* request) {
@@ -71,13 +70,12 @@ struct Progress {
   }
 };
 
-/// One execution of a run. Owns the stateful components and routes their rows to the outputs.
-class Run::Session final : public record::RowSink {
+/// One execution of a run. Owns the stateful components, and saves and loads them.
+class Run::Session final {
  public:
   Session(Run& run, record::RowSink* watcher)
       : run_(run),
         parts_(run.parts_),
-        watcher_(watcher),
         algorithm_(make_algorithm(parts_, variables_)),
         swarm_(make_swarm(
             run.scenario_, parts_, variables_,
@@ -85,6 +83,8 @@ class Run::Session final : public record::RowSink {
              stopped_by(run.options_.stop)})),
         branches_(run.scenario_, parts_,
                   {.output = run.options_.output, .phases = run.options_.keep_phases}),
+        outputs_(run.scenario_, branches_, clock_,
+                 {watcher, [this] { return is_pause_due(); }, [this] { engine_.request_pause(); }}),
         recorder_({.plan = parts_.plan,
                    .steps_per_epoch = parts_.machine.steps_per_epoch,
                    .checkpoint_every = parts_.checkpoint_every,
@@ -94,9 +94,9 @@ class Run::Session final : public record::RowSink {
                    .stop_when = run.scenario_.run.stop_when,
                    .metrics = swarm_ ? parts_.machine.learner->metric_names()
                                      : std::vector<std::string>()},
-                  swarm_.get(), *this),
+                  swarm_.get(), outputs_),
         tracer_(run.scenario_.output.trace
-                    ? std::make_unique<record::Tracer>(parts_.machine.cluster, *this)
+                    ? std::make_unique<record::Tracer>(parts_.machine.cluster, outputs_)
                     : nullptr),
         message_recorder_(make_message_recorder()),
         engine_(parts_.machine.cluster,
@@ -108,7 +108,7 @@ class Run::Session final : public record::RowSink {
   void begin(results::LockFile lock) {
     open(std::move(lock));
     if (message_recorder_) message_recorder_->start_over();
-    if (watcher_ != nullptr) watcher_->on_start({}, {});
+    outputs_.on_start({}, {});
     engine_.start();
   }
 
@@ -118,27 +118,17 @@ class Run::Session final : public record::RowSink {
     record_program(file, checkpoint.texts());
     const BranchRows rows = stored_rows(run_.options_.output, progress.position);
     if (branches_.is_waiting()) branches_.begin_with(rows, programs_);
-    board_ = tensorboard_log(run_.scenario_, run_.options_.output, steps_before_);
-    record::ResultHeader header = make_header();
-    if (board_) board_->name_metrics(header.metrics, false);
-    const results::RootAttributes began = results::read_summary(run_.options_.output).attributes;
-    header.attributes.consim_version = began.consim_version;
-    header.attributes.git_revision = began.git_revision;
-    header.attributes.libtorch_version = began.libtorch_version;
-    header.attributes.created = began.created;
-    writer_.emplace(record::ResultWriter::resume(header, progress.position, std::move(lock)));
-    if (watcher_ != nullptr) watcher_->on_start(rows.evaluations, rows.metrics);
+    outputs_.resume(make_header(), progress.position, steps_before_, std::move(lock));
+    outputs_.on_start(rows.evaluations, rows.metrics);
   }
 
   void branch(const BranchStart& start, results::LockFile lock) {
     const Progress progress = load_state(start.state, start.file, "run without --branch-from");
     record_program(start.file, start.texts);
     open(std::move(lock));
-    append_rows(*writer_, start.rows);
-    if (board_) board_->append(start.rows.steps, start.rows.evaluations, start.rows.metrics);
-    writer_->set_totals(progress.position.totals);
+    outputs_.copy(start.rows, progress.position);
     branches_.begin_with(start.rows, programs_);
-    if (watcher_ != nullptr) watcher_->on_start(start.rows.evaluations, start.rows.metrics);
+    outputs_.on_start(start.rows.evaluations, start.rows.metrics);
     branched_seconds_ = progress.host_seconds;
     try {
       keep_branch_of(start, run_.options_);
@@ -151,7 +141,7 @@ class Run::Session final : public record::RowSink {
   /// Stores `notes`, which the caller has reported, and executes the run.
   RunSummary run(const std::vector<std::string>& notes) {
     try {
-      writer_->add_notes(notes);
+      writer().add_notes(notes);
       store_notes();
       if (!run_.options_.is_trial) recorder_.begin();
       const Status status = simulate();
@@ -163,53 +153,13 @@ class Run::Session final : public record::RowSink {
                               dynamic_cast<const base::InputError*>(&error) != nullptr;
       end.reason = fmt::format("{}{}", is_callers ? "" : "internal error: ", error.what());
       store_notes();
-      writer_->close(end);
+      writer().close(end);
       throw;
     }
   }
 
-  void append(const results::StepRow& row) override {
-    writer_->set_totals({.steps_done = row.step,
-                         .simulated_seconds = row.simulated_time,
-                         .host_seconds = host_seconds(),
-                         .trajectory_hash = 0});
-    pass_to_all(row);
-  }
-  void append(const results::EvaluationRow& row) override { pass_to_all(row); }
-  void append(const results::EventRow& row) override { pass_to_all(row); }
-  void append_spread(const results::LayerRow& layers,
-                     const results::NodeEvaluationRow& nodes) override {
-    branches_.append_spread(layers, nodes);
-    writer_->append(layers);
-    if (!writer_->append(nodes)) engine_.request_pause();
-  }
-  void append_metrics(const results::MetricRow& row) override {
-    branches_.append(row);
-    writer_->append(row);
-    if (board_) board_->append_metrics(row);
-    if (watcher_ != nullptr) watcher_->append_metrics(row);
-  }
-  std::string stop_request() override {
-    return watcher_ != nullptr ? watcher_->stop_request() : "";
-  }
-  void on_step_end() override {
-    if (watcher_ != nullptr) watcher_->on_step_end();
-    if (!writer_->flush_if_due() || checkpoint_overdue() || has_reached_until() ||
-        is_extension_due())
-      engine_.request_pause();
-  }
-  void flush() override {
-    if (!writer_->flush()) engine_.request_pause();
-  }
-
  private:
-  template <class Row>
-  void pass_to_all(const Row& row) {
-    branches_.append(row);
-    if (!writer_->append(row)) engine_.request_pause();
-    if (board_) board_->append(row);
-    if (watcher_ != nullptr) watcher_->append(row);
-  }
+  record::ResultWriter& writer() { return outputs_.writer(); }
 
   Status simulate() {
     using enum sim::Engine::Outcome;
@@ -241,7 +191,7 @@ class Run::Session final : public record::RowSink {
       const bool stopped = in_evaluation || stopped_by(run_.options_.stop)();
       const std::int64_t step = recorder_.steps_done();
       const bool is_due = recorder_.checkpoint_due() && std::exchange(saved_step, step) != step;
-      if (stopped || is_due || checkpoint_overdue()) save_checkpoint();
+      if (stopped || is_due || clock_.is_checkpoint_due()) save_checkpoint();
       if (recorder_.branch_due()) keep_branch();
       if (failure()) return fail();
       if (stopped) return Status::kInterrupted;
@@ -264,14 +214,13 @@ class Run::Session final : public record::RowSink {
                                        : furthest_step(engine_, parts_.machine.cluster.nodes));
   }
 
-  bool checkpoint_overdue() const {
-    return host_seconds() >=
-           saved_at_ + std::max(run_.options_.checkpoint_seconds, 50 * saving_seconds_);
+  bool is_pause_due() {
+    return clock_.is_checkpoint_due() || has_reached_until() || is_extension_due();
   }
 
   // Handles a write failure, usually a full disk. Tries to save a checkpoint to resume from.
   Status fail() {
-    writer_->spare_room();
+    writer().spare_room();
     std::error_code ignored;  // if the directory was moved, the result is restored in a new one
     fs::create_directories(fs::absolute(run_.options_.output).parent_path(), ignored);
     save_checkpoint();
@@ -309,27 +258,21 @@ class Run::Session final : public record::RowSink {
 
   // A learner reports its own notes, which may arise in any step.
   void store_notes() {
-    writer_->add_notes(notes_);
-    if (parts_.machine.learner) writer_->add_notes(parts_.machine.learner->notes());
-  }
-
-  double host_seconds() const {
-    return host_seconds_before_ + std::chrono::duration<double>(HostClock::now() - begin_).count();
+    writer().add_notes(notes_);
+    if (parts_.machine.learner) writer().add_notes(parts_.machine.learner->notes());
   }
 
   // Result rows must reach the disk before the checkpoint that refers to them.
   void save_checkpoint(fs::path (*path_of)(const fs::path&) = record::checkpoint_path) {
-    const double begin = host_seconds();
-    if (board_) board_->flush();
+    const double begin = clock_.seconds();
     store_notes();
-    if (!writer_->store()) return;
+    if (!outputs_.store()) return;
     try {
       write_state(path_of(run_.options_.output));
     } catch (const base::InputError& error) {
       if (!checkpoint_failure_) checkpoint_failure_ = error.what();
     }
-    saved_at_ = host_seconds();
-    saving_seconds_ = saved_at_ - begin;
+    clock_.mark_saved(begin);
   }
 
   void write_state(const fs::path& file) {
@@ -347,7 +290,7 @@ class Run::Session final : public record::RowSink {
 
   // Saves all mutable state, in the order in which load_state() reads it.
   void save_state(base::Saver& saver) {
-    Progress progress{writer_->position(), host_seconds()};
+    Progress progress{writer().position(), clock_.seconds()};
     saver(progress, engine_, recorder_);
     algorithm_->save(saver);
     if (swarm_) swarm_->save(saver);
@@ -358,9 +301,7 @@ class Run::Session final : public record::RowSink {
   void open(results::LockFile lock) {
     record::ResultHeader header = make_header();
     header.overwrite = run_.options_.overwrite || run_.options_.resume;
-    board_ = tensorboard_log(run_.scenario_, run_.options_.output, 0);  // may throw
-    if (board_) board_->name_metrics(header.metrics, false);
-    writer_.emplace(header, std::move(lock));
+    outputs_.create(header, std::move(lock));
     std::error_code absent;
     fs::remove(extension_path(header.output), absent);
   }
@@ -373,7 +314,7 @@ class Run::Session final : public record::RowSink {
       if (swarm_) swarm_->load(loader);
       if (tracer_) loader(*tracer_);
       if (!loader.at_end()) throw base::ArchiveError("the saved state is longer than it should be");
-      host_seconds_before_ = saved_at_ = progress.host_seconds;
+      clock_.resume_at(progress.host_seconds);
       steps_before_ = recorder_.steps_done();
       return progress;
     } catch (const base::ArchiveError& error) {
@@ -402,7 +343,7 @@ class Run::Session final : public record::RowSink {
   /// Returns the I/O error that prevents the run from continuing, if any.
   std::optional<std::string> failure() const {
     if (message_recorder_ && message_recorder_->failure()) return message_recorder_->failure();
-    return writer_->failure() ? writer_->failure() : checkpoint_failure_;
+    return outputs_.writer().failure() ? outputs_.writer().failure() : checkpoint_failure_;
   }
 
   std::string reason(Status status) const {
@@ -422,7 +363,7 @@ class Run::Session final : public record::RowSink {
     record::Closing result{.status = status, .reason = reason(status)};
     result.totals = {.steps_done = recorder_.steps_done(),
                      .simulated_seconds = base::seconds(engine_.now()),
-                     .host_seconds = host_seconds(),
+                     .host_seconds = clock_.seconds(),
                      .trajectory_hash = 0};
     if (unreachable_) result.unreached = unreached_of(engine_);
     result.phases = recorder_.phases();
@@ -436,19 +377,23 @@ class Run::Session final : public record::RowSink {
     if (swarm_ && !has_ended(status)) swarm_->discard_backlog();
     if (swarm_) swarm_->stop_measuring();
     end.totals.trajectory_hash = trajectory_hash();
-    writer_->set_totals(end.totals);
+    writer().set_totals(end.totals);
     if (status == Status::kComplete && swarm_)
-      store_models(run_.scenario_.output.models, *parts_.machine.learner, *swarm_, *writer_);
-    if (board_ && board_->failed()) notes_.emplace_back(kLostCurves);
+      store_models(run_.scenario_.output.models, *parts_.machine.learner, *swarm_, writer());
+    if (outputs_.has_lost_curves()) notes_.emplace_back(kLostCurves);
     store_notes();
-    const bool closed = writer_->close(end);
+    const bool closed = writer().close(end);
     if (failure() && status != Status::kDiverged) status = Status::kFailed;
     if (closed && has_ended(status)) remove_checkpoint(run_.options_.output);
     // If the result was restored under another name, rename its checkpoint too.
     std::error_code absent;
-    if (writer_->path() != run_.options_.output)
+    if (writer().path() != run_.options_.output)
       fs::rename(record::checkpoint_path(run_.options_.output),
-                 record::checkpoint_path(writer_->path()), absent);
+                 record::checkpoint_path(writer().path()), absent);
+    return summarize(status, end);
+  }
+
+  RunSummary summarize(Status status, const record::Closing& end) {
     const std::int64_t samples_per_step =
         parts_.machine.learner ? parts_.machine.learner->batch_size() * parts_.machine.cluster.nodes
                                : 0;
@@ -457,7 +402,7 @@ class Run::Session final : public record::RowSink {
     RunSummary summary;
     summary.status = status;
     summary.reason = failure().value_or(end.reason);
-    summary.output = writer_->path();
+    summary.output = writer().path();
     summary.nodes = parts_.machine.cluster.nodes;
     summary.steps_done = end.totals.steps_done;
     summary.steps_planned = parts_.plan.steps;
@@ -465,7 +410,7 @@ class Run::Session final : public record::RowSink {
     summary.host_seconds = end.totals.host_seconds;
     if (swarm_)
       summary.samples_per_second =
-          trained / (host_seconds() - host_seconds_before_ - recorder_.evaluation_seconds());
+          trained / (clock_.seconds_since_start() - recorder_.evaluation_seconds());
     summary.events = engine_.events();
     summary.messages = engine_.messages();
     summary.trajectory_hash = end.totals.trajectory_hash;
@@ -479,7 +424,7 @@ class Run::Session final : public record::RowSink {
     summary.phases = phase_summaries(run_.scenario_, end.phases,
                                      static_cast<double>(parts_.machine.steps_per_epoch), targets);
     summary.unreached = end.unreached;
-    summary.lost_curves = board_ && board_->failed();
+    summary.lost_curves = outputs_.has_lost_curves();
     return summary;
   }
 
@@ -499,22 +444,19 @@ class Run::Session final : public record::RowSink {
 
   Run& run_;
   const Assembly& parts_;
-  record::RowSink* watcher_;
   sim::Variables variables_;
   std::unique_ptr<sim::Algorithm> algorithm_;
   std::unique_ptr<sim::Swarm> swarm_;
   BranchWriter branches_;
   ExtensionPoint extension_{run_.scenario_, parts_};
+  HostClock clock_{run_.options_.checkpoint_seconds};
+  RowOutputs outputs_;
   record::RunRecorder recorder_;
   std::unique_ptr<record::Tracer> tracer_;                ///< null without output.trace
   std::unique_ptr<record::MessageLog> message_recorder_;  ///< null without output.messages
   sim::Engine engine_;
-  std::optional<record::ResultWriter> writer_;
-  std::optional<record::TensorBoardLog> board_;
   std::optional<std::string> checkpoint_failure_;
   bool unreachable_ = false;  ///< consensus control missed a target
-  HostClock::time_point begin_ = HostClock::now();
-  double host_seconds_before_ = 0, saved_at_ = 0, saving_seconds_ = 0;  ///< host seconds
   std::optional<double> branched_seconds_;
   std::int64_t steps_before_ = 0;
   Programs programs_;

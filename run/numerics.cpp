@@ -11,6 +11,7 @@
 #include <set>
 
 #include "run/method_notes.h"
+#include "run/numerics_text.h"
 #include "sim/algorithms/list.h"
 
 // Present only if BLAS is OpenBLAS.
@@ -147,26 +148,24 @@ std::string list_of(const std::vector<std::string>& texts) {
   return texts.empty() ? "" : fmt::format(" ({})", fmt::join(texts, "; "));
 }
 
-// Parses the version in a numerics() text. Returns 2 if there is none, as in revision ddd03a7.
-std::int64_t version_in(std::string_view text) {
-  const std::size_t at = text.find(kVersion);
-  std::int64_t version = 2;
-  if (at != std::string_view::npos)
-    std::from_chars(text.data() + at + kVersion.size(), text.data() + text.size(), version);
-  return version;
-}
-
 // Returns the numerics versions of all builds that computed part of the run.
 std::set<std::int64_t> versions_of(const results::RootAttributes& attributes) {
   std::set<std::int64_t> versions = {attributes.numerics_version};
-  const std::string_view text = attributes.continued_by;
-  for (std::size_t at = text.find(kVersion); at != std::string_view::npos;
-       at = text.find(kVersion, at + 1))
-    versions.insert(version_in(text.substr(at)));
+  const NumericsText later(attributes.continued_by);
+  versions.insert(later.versions.begin(), later.versions.end());
   return versions;
 }
 
 }  // namespace
+
+NumericsText::NumericsText(std::string_view text)
+    : networks(text.substr(std::min(text.find("networks: "), text.size()))),
+      is_from_python(networks.starts_with("networks: PyTorch")) {
+  for (std::size_t at = text.find(kVersion); at != std::string_view::npos;
+       at = text.find(kVersion, at + 1))
+    std::from_chars(text.data() + at + kVersion.size(), text.data() + text.size(),
+                    versions.emplace_back(2));
+}
 
 std::int64_t calculations(const Scenario& scenario, const Assembly& parts, std::int64_t program) {
   if (program >= 8 && trains_custom_model(scenario)) return 8;
@@ -181,10 +180,12 @@ std::int64_t calculations(const Scenario& scenario, const Assembly& parts, std::
 
 // The text may contain a second version, for the library that computes gradients.
 std::string as_used(std::string text, const Scenario& scenario, const Assembly& parts) {
-  for (std::size_t at = text.find(kVersion); at != std::string::npos;
-       at = text.find(kVersion, at + 1)) {
-    const std::size_t begin = at + kVersion.size();
-    const std::int64_t program = version_in(std::string_view(text).substr(at));
+  const NumericsText parsed(text);
+  std::size_t begin = 0;
+  for (const std::int64_t program : parsed.versions) {
+    begin = text.find(kVersion, begin);
+    if (begin == std::string::npos) break;
+    begin += kVersion.size();
     text.replace(begin, text.find(',', begin) - begin,
                  std::to_string(calculations(scenario, parts, program)));
   }
@@ -203,7 +204,7 @@ std::string numerics(const Assembly& parts) {
 }
 
 std::string difference(std::string_view before, std::string_view now) {
-  const std::int64_t old = version_in(before), version = version_in(now);
+  const std::int64_t old = NumericsText(before).version(), version = NumericsText(now).version();
   if (version == old) return "may round differently";
   return fmt::format("computes different results: its numerics version is {}, not {}{}", version,
                      old, list_of(changes(old, version)));

@@ -10,6 +10,7 @@
 #include "models/files/data_files.h"
 #include "run/checkpoints.h"
 #include "run/numerics.h"
+#include "run/numerics_text.h"
 
 namespace consim::run {
 namespace {
@@ -62,13 +63,11 @@ std::string other_build_note(const std::filesystem::path& checkpoint,
   const std::string before = as_used(text_of(texts, "numerics"), scenario, parts);
   const std::string now = as_used(numerics(parts), scenario, parts);
   if (before == now) return "";
-  const auto networks = [](const std::string& text) {
-    return text.substr(std::min(text.find("networks: "), text.size()));
-  };
-  if (text_of(texts, "program") == program() && networks(before) != networks(now))
+  const NumericsText stored(before), own(now);
+  if (text_of(texts, "program") == program() && stored.networks != own.networks)
     return fmt::format(
         "{} was computed with \"{}\". This run, with \"{}\", {}. The result file records this",
-        checkpoint.string(), networks(before), networks(now), difference(before, now));
+        checkpoint.string(), stored.networks, own.networks, difference(before, now));
   return fmt::format("{} is from consim {}. This build, {}, {}. The result file records this",
                      checkpoint.string(), text_of(texts, "program"), program(),
                      difference(before, now));
