@@ -102,10 +102,11 @@ void Gossip::resume() {
     const auto& members = config_.members;
     if (!members.empty() && !std::ranges::binary_search(members, static_cast<NodeId>(i))) continue;
     const NodeState& node = nodes_[i];
-    base::require_loaded(
-        node.now.step >= config_.steps.begin && node.now.step <= config_.steps.end &&
-            (!node.exchanging || plan_.place(node.now).exchange < plan_.of(node.now.step).size()),
-        "the round of a node");
+    base::require_loaded(node.now.step >= config_.steps.begin &&
+                             node.now.step <= config_.steps.end &&
+                             (node.waits_for == Waiting::kNothing ||
+                              plan_.place(node.now).exchange < plan_.of(node.now.step).size()),
+                         "the round of a node");
     rounds.push_back(rounds_behind(node));
   }
   rounds_.resume_at(rounds);
@@ -169,7 +170,7 @@ void Gossip::on(NodeId node, const Payload& event, Outbox& outbox) {
   } else {
     NodeState& state = at(node);
     state.computing = false;
-    if (!state.exchanging) adapt(node, outbox);
+    if (state.waits_for == Waiting::kNothing) adapt(node, outbox);
   }
   mix_while_complete(node, outbox);
 }
@@ -211,20 +212,18 @@ void Gossip::begin_exchange(NodeId node, Outbox& outbox) {
   const ExchangePlan::Step& plan = plan_.of(state.now.step);
   const std::size_t place = plan_.place(state.now).exchange;
   const Exchange& what = plan.exchanges[place];
-  state.exchanging = true;
   if (place == plan.measured) outbox.enter_mixing(state.now.step);
   if (policy_.is_decided() && !what.exact) count_rounds_before(state.now.step);
-  state.joined = what.exact || (policy_.decides_first() && place == plan.controlled);
+  const bool joins = what.exact || (policy_.decides_first() && place == plan.controlled);
+  state.waits_for = joins ? Waiting::kCollective : Waiting::kNeighbors;
   if (what.exact)
     averages_.join(node, state.now, plan_, outbox);
-  else if (state.joined)
+  else if (joins)
     outbox.join(policy_.test(state.now, 0));
   else if (place == 0 || !sends_next(plan, place - 1))
     for (std::size_t next = place; next == place || sends_next(plan, next - 1); ++next)
       send_to_all(node, plan_.first(state.now.step, next), outbox);
-  if (what.delay == 0) return;
-  state.joined = false;
-  end_exchange(node, outbox);
+  if (what.delay > 0) end_exchange(node, outbox);
 }
 
 // The parts of an exchange are independent, so their messages are sent at the same time.
@@ -250,13 +249,14 @@ void Gossip::collective_done(NodeId node, const CollectiveDone& done, Outbox& ou
     return;
   }
   NodeState& state = at(node);
-  if (!state.joined) {  // a straggler, without which the quorum was met
+  if (state.waits_for != Waiting::kCollective) {  // a straggler, without which the quorum was met
     while (state.now.step < done.tag.step) end_step(node, outbox);
     state.computing = false;
     begin_exchange(node, outbox);
   }
-  CONSIM_ASSERT(state.joined && state.now == done.tag, node, done.tag.step);
-  state.joined = false;
+  CONSIM_ASSERT(state.waits_for == Waiting::kCollective && state.now == done.tag, node,
+                done.tag.step);
+  state.waits_for = Waiting::kNeighbors;
   if (what.exact) {
     adopt(done.version, what.variables, outbox);
     end_exchange(node, outbox);
@@ -297,7 +297,7 @@ void Gossip::receive(NodeId node, const Message& message) {
 
 void Gossip::mix_while_complete(NodeId node, Outbox& outbox) {
   NodeState& state = at(node);
-  while (state.exchanging && !state.joined &&
+  while (state.waits_for == Waiting::kNeighbors &&
          state.received == neighbours(state.now).senders(node).size()) {
     const bool controlled = is_controlled(state.now);
     const std::uint32_t round = plan_.place(state.now).round;
@@ -312,7 +312,7 @@ void Gossip::mix_while_complete(NodeId node, Outbox& outbox) {
 void Gossip::test(NodeId node, Outbox& outbox) {
   NodeState& state = at(node);
   outbox.join(policy_.test(state.now, plan_.place(state.now).round + 1));
-  state.joined = true;
+  state.waits_for = Waiting::kCollective;
 }
 
 void Gossip::leave_round(NodeId node, Outbox& outbox) {
@@ -339,7 +339,7 @@ void Gossip::end_exchange(NodeId node, Outbox& outbox) {
   const std::size_t ended = plan_.place(state.now).exchange, next = ended + 1;
   const Order order = plan.exchanges[ended].order;
   if (outbox.learning() && plan.exchanges[ended].delay == 0) mixed(node, state.now, outbox);
-  state.exchanging = false;
+  state.waits_for = Waiting::kNothing;
   next_round(node, plan_.first(step, next));
   if (next < plan.size() && plan.exchanges[next].order == order)
     begin_exchange(node, outbox);

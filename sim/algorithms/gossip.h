@@ -99,16 +99,20 @@ class Gossip final : public Algorithm {
 
  private:
   using Message = RelaySum::Received;
+  /// What a node needs to continue its exchange; nothing if it isn't in one.
+  enum class Waiting : std::uint8_t { kNothing, kNeighbors, kCollective };
   struct NodeState {
     Tag now;                     ///< the round that the node is in or enters next, or the end
     std::uint32_t received = 0;  ///< number of messages received in that round
-    bool exchanging = false;     ///< whether it is in one of this step's exchanges
-    bool joined = false;         ///< whether it is waiting for a collective
-    bool computing = false;
+    Waiting waits_for = Waiting::kNothing;
+    bool computing = false;     ///< a gradient may overlap with an exchange
     std::vector<Message> kept;  ///< messages of later rounds, and of this one if they carry data
     template <class Archive>
     void persist(Archive& archive) {
+      using enum Waiting;
+      bool exchanging = waits_for != kNothing, joined = waits_for == kCollective;
       archive(now, received, exchanging, joined, computing, kept);
+      waits_for = joined ? kCollective : exchanging ? kNeighbors : kNothing;
     }
   };
   /// The number of gossip rounds that precede a step with gossip.
