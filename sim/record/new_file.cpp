@@ -229,16 +229,19 @@ void write_model_parts(Hdf5Id file, const results::ModelRecord& models, std::int
     const Handle dataset =
         own(H5Dopen2(group.id(), tensor.name.c_str(), H5P_DEFAULT), H5Dclose, what);
     const Handle space = own(H5Dget_space(dataset.id()), H5Sclose, what);
+    std::vector<hsize_t> count(tensor.shape.begin(), tensor.shape.end());
     if (!averaged) {
-      std::vector<hsize_t> start(tensor.shape.size() + 1), count{1};
+      count.insert(count.begin(), 1);
+      std::vector<hsize_t> start(count.size());
       start.front() = static_cast<hsize_t>(node);
-      count.insert(count.end(), tensor.shape.begin(), tensor.shape.end());
       require(H5Sselect_hyperslab(space.id(), H5S_SELECT_SET, start.data(), nullptr, count.data(),
                                   nullptr),
               what);
     }
     const auto size = static_cast<hsize_t>(tensor.size());
-    const Handle memory = own(H5Screate_simple(1, &size, nullptr), H5Sclose, what);
+    // If the shapes in memory and in the file differ, HDF5 finds the chunk of each element anew.
+    const Handle memory = own(
+        H5Screate_simple(static_cast<int>(count.size()), count.data(), nullptr), H5Sclose, what);
     while (part->size() < size) ++part;
     require(H5Dwrite(dataset.id(), H5T_NATIVE_DOUBLE, memory.id(), space.id(), H5P_DEFAULT,
                      part->data()),

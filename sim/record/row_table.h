@@ -168,13 +168,12 @@ class RowTable {
     const hsize_t start[2] = {written_, 0};
     const hsize_t count[2] = {pending_.size(), column.across};
     const hsize_t total[2] = {written_ + pending_.size(), column.across};
-    const hsize_t numbers = count[0] * count[1];
     using results::require;
     require(H5Dset_extent(column.dataset.id(), total), what);
     const results::Handle space = results::own(H5Dget_space(column.dataset.id()), H5Sclose, what);
     require(H5Sselect_hyperslab(space.id(), H5S_SELECT_SET, start, nullptr, count, nullptr), what);
-    const results::Handle memory =
-        results::own(H5Screate_simple(1, &numbers, nullptr), H5Sclose, what);
+    const results::Handle memory = results::own(
+        H5Screate_simple(H5Sget_simple_extent_ndims(space.id()), count, nullptr), H5Sclose, what);
     require(H5Dwrite(column.dataset.id(), type, memory.id(), space.id(), H5P_DEFAULT, values),
             what);
   }

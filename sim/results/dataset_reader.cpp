@@ -336,18 +336,19 @@ std::optional<DatasetReader::Chunk> DatasetReader::chunk_at(
 }
 
 void DatasetReader::read_rows(Hdf5Id memory_type, void* values, Rows rows) const {
-  const hsize_t size = elements(rows.count);
-  if (size == 0) return;
-  const Handle memory = own(H5Screate_simple(1, &size, nullptr), H5Sclose, "create a dataspace");
+  if (elements(rows.count) == 0) return;
   const Handle selected = own(H5Dget_space(dataset_.id()), H5Sclose, "read its extent");
+  std::vector<hsize_t> start(shape_.size(), 0), count(shape_.begin(), shape_.end());
   if (!shape_.empty()) {
-    std::vector<hsize_t> start(shape_.size(), 0), count(shape_.begin(), shape_.end());
     start.front() = rows.first;
     count.front() = rows.count;
     require(H5Sselect_hyperslab(selected.id(), H5S_SELECT_SET, start.data(), nullptr, count.data(),
                                 nullptr),
             "select rows");
   }
+  // If the shapes in memory and in the file differ, HDF5 finds the chunk of each element anew.
+  const Handle memory = own(H5Screate_simple(static_cast<int>(count.size()), count.data(), nullptr),
+                            H5Sclose, "create a dataspace");
   require(H5Dread(dataset_.id(), memory_type, memory.id(), selected.id(), H5P_DEFAULT, values),
           "read its values");
 }
