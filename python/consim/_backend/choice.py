@@ -17,12 +17,12 @@ from consim import _engine
 from consim._backend import device
 from consim._backend.rows import WORKING_ROWS
 from consim._backend.vectorized import Vectorized
-from consim._backend.vmap_rules import Unsupported
 from consim._gradients import kernels
 from consim._gradients.worker import Setup, Worker
 from consim._state.findings import RepeatTrial
 from consim._state.replica import Replica
 from consim._torch import compat, torch_state
+from consim._torch.vmap_rules import Unsupported
 from consim._updates.optimizers import Optimizer
 
 IS_AVAILABLE = compat.VERSION >= (2, 6)

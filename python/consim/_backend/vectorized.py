@@ -15,11 +15,11 @@ import torch
 from torch import Tensor
 
 from consim._backend.device import upload
-from consim._backend.vmap_rules import AsOneNode, Unsupported, without_fallback_warning
 from consim._gradients.worker import Worker
 from consim._state.snapshot import Containers
 from consim._torch.compat import version_of
 from consim._torch.nested import each, tensors_in
+from consim._torch.vmap_rules import AsOneNode, Unsupported, without_fallback_warning
 
 _COUNTER = "num_batches_tracked"
 
