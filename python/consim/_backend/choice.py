@@ -17,7 +17,6 @@ from consim import _engine
 from consim._backend import device
 from consim._backend.rows import WORKING_ROWS
 from consim._backend.vectorized import Vectorized
-from consim._gradients import kernels
 from consim._gradients.worker import Setup, Worker
 from consim._state.findings import RepeatTrial
 from consim._state.replica import Replica
@@ -116,7 +115,7 @@ def _require_plain_steps(training: Setup) -> None:
         "the model has parameter hooks, or can't be copied": replicas.is_borrowed,
         "a step changes more than parameters and buffers": replicas.findings.attribute_bytes,
         "the model is compiled": any(
-            isinstance(one, torch.jit.ScriptModule) or kernels.is_compiled(one)
+            isinstance(one, torch.jit.ScriptModule) or compat.is_compiled(one)
             for one in replicas.first.inside.modules.values()
         ),
         "the model has a random generator": replicas.first.inside.generators or replicas.outside.generators,

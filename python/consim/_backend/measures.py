@@ -8,6 +8,7 @@ import torch
 
 from consim._backend.device import Results
 from consim._backend.rows import DeviceRows
+from consim._torch import compat
 
 
 class Measures:
@@ -19,7 +20,7 @@ class Measures:
         """Reduces each row by itself, since a reduction over a matrix sums in an order that depends on its height."""
         for batch in self._rows.batches(pairs, lambda _: None):
             a, b = ([self._rows[row] for row in side] for side in zip(*batch))
-            norms = torch._foreach_norm(torch._foreach_sub(a, b), 2, dtype=torch.float64)  # type: ignore[call-arg]
+            norms = compat.foreach("norm")(compat.foreach("sub")(a, b), 2, dtype=torch.float64)
             self._results.add(torch.stack(norms).square())
 
     def moments(self, rows: list[int], replaces_mean: bool, by_block: bool) -> None:

@@ -14,6 +14,7 @@ from torch import Tensor
 
 from consim._backend import device
 from consim._state.replica import Replica
+from consim._torch import compat
 
 Job = TypeVar("Job")
 
@@ -87,7 +88,7 @@ class DeviceRows(HostRows):
     def write(self, rows: Sequence[int], values: Tensor) -> None:
         written = {row: value for row, value in zip(rows, values.unbind()) if row != NO_ROW}
         if written and len(values) > 1:  # copies, since one view would keep the whole matrix alive
-            written = dict(zip(written, torch._foreach_mul(list(written.values()), 1)))  # type: ignore[attr-defined]
+            written = dict(zip(written, compat.foreach("mul")(list(written.values()), 1)))
         self._host.invalidate(list(written))
         self.discard(rows)
         self._resident.update(written)

@@ -18,6 +18,8 @@ from typing import Any
 import torch
 from torch import Tensor
 
+from consim._torch import compat
+
 ATTENTION = "aten::scaled_dot_product_attention"
 _RECURRENT = ("lstm", "gru", "rnn_tanh", "rnn_relu")
 _DEVICES = ("CPU", "CUDA", "MPS", "XPU", "PrivateUse1")
@@ -57,11 +59,6 @@ def arranged(tensor: Tensor, swapped: tuple[int, int] | None) -> Tensor:
     return arranged(tensor.transpose(*swapped), None).transpose(*swapped)
 
 
-def decompose(operator: Any, *args: Any, **kwargs: Any) -> Any:
-    """Runs PyTorch's implementation of a composite operator."""
-    return operator._op_dk(torch._C.DispatchKey.CompositeImplicitAutograd, *args, **kwargs)
-
-
 def operators() -> list[Any]:
     """The overloads that are fused. PyTorch 1.13 has no fused attention."""
     found = [getattr(getattr(torch.ops.aten, name), overload) for name in _RECURRENT for overload in ("input", "data")]
@@ -81,6 +78,5 @@ def intercepted(kernel: Callable[..., Any]) -> Iterator[None]:
                     library.impl(operator, functools.partial(kernel, operator), f"Autograd{device}")
             yield
         finally:
-            if hasattr(library, "_destroy"):
-                library._destroy()
+            compat.unregister(library)
             del library  # which is how PyTorch 1.13 removes the kernels

@@ -9,18 +9,17 @@ import contextlib
 import dataclasses
 import functools
 import math
-import sys
 from collections.abc import Iterator, Sequence
 from types import MethodType
 from typing import Any
 
 import torch
 from torch import Tensor, nn
-from torch.utils._python_dispatch import TorchDispatchMode, _get_current_dispatch_mode_stack
 
 from consim import _engine
 from consim._cost import fused_operators
 from consim._cost.known_operators import is_limited_by_memory
+from consim._torch import compat
 
 Shape = tuple[list[int], int, int]  # sizes, elements, bytes
 
@@ -45,7 +44,7 @@ class Call:
     transposed: bool = False
 
 
-class Counter(TorchDispatchMode):
+class Counter(compat.DispatchMode):
     """Records the operators that are called within a ``with`` block, backward passes included.
 
     Attributes:
@@ -74,7 +73,7 @@ class Counter(TorchDispatchMode):
         with contextlib.ExitStack() as contexts:
             contexts.enter_context(fused_operators.intercepted(self._run_fused))
             contexts.enter_context(_without_shortcuts())
-            if dynamo := sys.modules.get("torch._dynamo"):  # torch.cond compiles even in eager mode
+            if dynamo := compat.compiler():  # torch.cond compiles even in eager mode
                 vars(self)["__torch_dispatch__"] = MethodType(dynamo.disable(type(self).__torch_dispatch__), self)
             super().__enter__()
             self._contexts = contexts.pop_all()
@@ -89,8 +88,8 @@ class Counter(TorchDispatchMode):
         # Activation checkpointing may recompute its forward pass, with gradients, inside a fused backward operator.
         if self._paused or (self._in_fused_backward and not torch.is_grad_enabled()):
             return function(*args, **kwargs)
-        if isinstance(function, torch._ops.OpOverload) and torch.is_inference_mode_enabled() and not types:
-            if _is_composite(function):  # autograd, which is off, would have decomposed it
+        if isinstance(function, compat.Operator) and torch.is_inference_mode_enabled() and not types:
+            if compat.is_composite(function):  # autograd, which is off, would have decomposed it
                 return self._run_composite(function, args, kwargs)
         result = function(*args, **kwargs)
         self._count(function, args, kwargs, result)
@@ -110,7 +109,7 @@ class Counter(TorchDispatchMode):
 
     def _record(self, function: Any, args: Any, kwargs: Any, outputs: list[Tensor]) -> None:
         inputs = list(_tensors(args))
-        if not isinstance(function, torch._ops.OpOverload):  # such as torch.cond and flex_attention
+        if not isinstance(function, compat.Operator):  # such as torch.cond and flex_attention
             self._note(function.name())
             if outputs:
                 self.calls.append(self._call(function.name(), inputs, outputs))
@@ -151,7 +150,7 @@ class Counter(TorchDispatchMode):
     def _run_composite(self, function: Any, args: Any, kwargs: Any) -> Any:
         super().__enter__()
         try:
-            run = self._run_fused if function in fused_operators.operators() else fused_operators.decompose
+            run = self._run_fused if function in fused_operators.operators() else compat.decompose
             return run(function, *args, **kwargs)
         finally:
             super().__exit__(None, None, None)
@@ -162,8 +161,8 @@ class Counter(TorchDispatchMode):
         Autograd runs its nodes in the reverse order of their creation. So the nodes of the operator run after those of
         the copies of its outputs and before those of the aliases of its inputs, whose hooks mark the two ends.
         """
-        if self._paused or self not in _get_current_dispatch_mode_stack():  # another thread's call
-            return fused_operators.decompose(operator, *args, **kwargs)
+        if self._paused or self not in compat.dispatch_modes():  # another thread's call
+            return compat.decompose(operator, *args, **kwargs)
         with self._pause():
             signature = fused_operators.signature(operator, args)
             call = self._call(operator._schema.name, list(_tensors(args)), [])
@@ -173,7 +172,7 @@ class Counter(TorchDispatchMode):
             backward = dataclasses.replace(call, name=f"{call.name}_backward", output_mask=signature.gradients)
             operands = 3 if call.name == fused_operators.ATTENTION else 1
             aliases = [self._alias(one, signature.swapped if i < operands else None) for i, one in enumerate(args)]
-            result = fused_operators.decompose(operator, *aliases, **kwargs)
+            result = compat.decompose(operator, *aliases, **kwargs)
             if isinstance(result, Tensor):
                 return self._copy(result, signature.swapped, backward)
             return tuple(self._copy(one, None if i else signature.swapped, backward) for i, one in enumerate(result))
@@ -210,17 +209,11 @@ class Counter(TorchDispatchMode):
 def _without_shortcuts() -> Iterator[None]:
     """Runs compiled code eagerly, and frozen Transformer layers operator by operator."""
     with contextlib.ExitStack() as contexts:
-        set_stance = getattr(getattr(torch, "compiler", None), "set_stance", None)
-        if set_stance and "torch._dynamo" in sys.modules:  # without it nothing is compiled
-            contexts.enter_context(set_stance("force_eager"))
+        contexts.enter_context(compat.eager())
         if mha := getattr(torch.backends, "mha", None):
             contexts.callback(mha.set_fastpath_enabled, mha.get_fastpath_enabled())
             mha.set_fastpath_enabled(False)
         yield
-
-
-def _is_composite(function: Any) -> bool:
-    return torch._C._dispatch_has_kernel_for_dispatch_key(function.name(), "CompositeImplicitAutograd")
 
 
 def _with_options(call: Call, args: Any, kwargs: Any) -> Call:
@@ -273,7 +266,7 @@ def _address(tensor: Tensor) -> int:
 def _memory(tensor: Tensor) -> tuple[int, float]:
     """The address and the bytes of a tensor's storage. Sparse tensors and some subclasses have none."""
     try:
-        storage = tensor.untyped_storage() if hasattr(tensor, "untyped_storage") else tensor.storage()
+        storage = compat.storage_of(tensor)
         return storage.data_ptr() or id(tensor), storage.nbytes()
     except RuntimeError:
         return id(tensor), math.inf

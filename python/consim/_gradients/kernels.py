@@ -1,7 +1,8 @@
 """Runs a model's convolutions, normalization layers and mid-sized linear layers with the CPU kernels of models/kernels.
 
 Results equal PyTorch's to rounding, and have the same memory layout. PyTorch computes whatever the kernels don't cover,
-including second derivatives. Only the thread within `with Kernels():` is affected.
+including second derivatives, and checkpointed layers, whose forward pass is repeated elsewhere.
+Only the thread within `with Kernels():` is affected.
 """
 
 from __future__ import annotations
@@ -15,12 +16,11 @@ from torch import Tensor, nn
 from torch.nn import functional as F
 
 from consim import _engine, networks
+from consim._torch import compat
 
-_HOOKS = ("_forward_hooks", "_forward_pre_hooks", "_backward_hooks", "_backward_pre_hooks")
 _LAST = torch.channels_last
 _FEWEST_ELEMENTS = 1 << 14  # of a normalized tensor; below this, the call costs more than it saves
 _FEWEST_ROWS, _FEWEST_WEIGHTS = 256, 1 << 14  # likewise for a linear layer
-_saved_tensor_hooks: Any = getattr(torch._C._autograd, "_top_saved_tensors_default_hooks", None)
 
 
 def suit(model: nn.Module) -> bool:
@@ -31,19 +31,7 @@ def suit(model: nn.Module) -> bool:
         has_layers |= any(
             isinstance(one, nn.Linear) and _is_mid_sized(one.in_features * one.out_features) for one in modules
         )
-    return has_layers and not any(map(is_compiled, modules)) and _saved_tensor_hooks is not None
-
-
-def is_compiled(module: nn.Module) -> bool:
-    """Whether `torch.compile` has wrapped the module, or compiled it in place."""
-    return hasattr(module, "_orig_mod") or getattr(module, "_compiled_call_impl", None) is not None
-
-
-def is_unchanged(module: nn.Module) -> bool:
-    """Whether calling the module runs only its class's own code."""
-    hooks = (getattr(module, name, None) or getattr(nn.modules.module, f"_global{name}", None) for name in _HOOKS)
-    is_original = type(module).forward.__module__ == type(module).__module__ and "forward" not in vars(module)
-    return is_original and not any(hooks)
+    return has_layers and not any(map(compat.is_compiled, modules)) and compat.SHOWS_AUTOGRAD_MODES
 
 
 class Kernels(torch.overrides.TorchFunctionMode):
@@ -52,18 +40,8 @@ class Kernels(torch.overrides.TorchFunctionMode):
     def __torch_function__(self, function: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
         kwargs = kwargs or {}
         replacement = None if torch.compiler.is_compiling() else _REPLACEMENTS.get(function)  # type: ignore[attr-defined]
-        result = replacement(*args, **kwargs) if replacement and _is_plain_autograd() else None
+        result = replacement(*args, **kwargs) if replacement and compat.is_plain_autograd() else None
         return function(*args, **kwargs) if result is None else result
-
-
-def _is_plain_autograd() -> bool:
-    """Activation checkpointing, which has hooks, would repeat the forward pass without the kernels."""
-    return not (
-        torch.is_autocast_enabled("cpu")  # type: ignore[call-arg]
-        or torch._C._are_functorch_transforms_active()
-        or torch.autograd.forward_ad._current_level >= 0
-        or _saved_tensor_hooks(False)
-    )
 
 
 def _is_plain(tensor: Any, dimensions: int) -> bool:
@@ -144,7 +122,7 @@ class _Convolution(torch.autograd.Function):
 
 def _is_first_derivative(dy: Tensor) -> bool:
     """Whether the gradient is an ordinary one: neither differentiated again, nor batched by vmap."""
-    return not torch.is_grad_enabled() and _is_plain(dy, dy.dim()) and torch._C._has_storage(dy) and dy.data_ptr() != 0
+    return not torch.is_grad_enabled() and _is_plain(dy, dy.dim()) and compat.has_memory(dy)
 
 
 def _can_normalize(x: Any, *vectors: Any) -> bool:
@@ -181,7 +159,7 @@ def _layers(x: Tensor, conv: Any, norm: Any, relu: Any, shortcut: Any = None) ->
     """Returns relu(norm(conv(x)) + shortcut), for any modules."""
     with Kernels():
         x = conv(x)
-    if (type(norm), type(relu)) == (nn.BatchNorm2d, nn.ReLU) and is_unchanged(norm) and is_unchanged(relu):
+    if (type(norm), type(relu)) == (nn.BatchNorm2d, nn.ReLU) and all(map(compat.is_unmodified, (norm, relu))):
         weight, bias, running = norm.weight, norm.bias, (norm.running_mean, norm.running_var)
         is_usual = norm.training and norm.track_running_stats and norm.momentum is not None and norm.eps > 0
         fits = shortcut is None or (_can_normalize(shortcut) and shortcut.shape == x.shape)

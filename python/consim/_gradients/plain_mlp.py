@@ -15,9 +15,9 @@ from torch import Tensor, nn
 from torch.nn import functional as F
 
 from consim import _engine, networks
-from consim._gradients.kernels import is_unchanged
 from consim._loss.built_in_loss import Loss
 from consim._state.replica import Replica, Rows
+from consim._torch.compat import is_unmodified
 
 
 class PlainMlp:
@@ -59,7 +59,7 @@ class PlainMlp:
 def _layers(module: Any) -> Iterator[tuple[str, Any]]:
     """Yields the layers in the order of execution, as F (flatten), L (linear), R (ReLU) or ? (anything else)."""
     kind: Any = type(module)
-    if kind not in (nn.Sequential, networks.Mlp, nn.Flatten, nn.Linear, nn.ReLU) or not is_unchanged(module):
+    if kind not in (nn.Sequential, networks.Mlp, nn.Flatten, nn.Linear, nn.ReLU) or not is_unmodified(module):
         yield "?", module
     elif kind is nn.Sequential:
         for child in module:
@@ -77,7 +77,7 @@ def _layers(module: Any) -> Iterator[tuple[str, Any]]:
 
 def _label_smoothing(loss: Any) -> float | None:
     """Returns None unless the loss is an unweighted mean cross-entropy."""
-    if type(loss) is nn.CrossEntropyLoss and is_unchanged(loss):
+    if type(loss) is nn.CrossEntropyLoss and is_unmodified(loss):
         return loss.label_smoothing if loss.weight is None and loss.ignore_index < 0 else None
     if type(loss) is Loss:
         return loss.label_smoothing

@@ -7,7 +7,6 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import math
-import sys
 from collections.abc import Iterator
 from typing import Any
 
@@ -28,8 +27,8 @@ from consim._state.replicas import Replicas, lock_of, trained_parameters
 from consim._state.snapshot import Containers, are_same, is_dense, write
 from consim._task.task import Task
 from consim._torch import seeded_model, torch_state
+from consim._torch.compat import autocast_type, eager
 from consim._torch.nested import as_containers, cloned, tensors_in, to_device
-from consim._torch.precision import autocast_type
 from consim._updates.recipe import Recipe
 
 _MAX_SAMPLES, _MAX_ELEMENTS = 256, 1 << 21  # limits on what is read from a Dataset
@@ -256,7 +255,7 @@ def _evaluate(replicas: Replicas, kind: type[Objective], batch: Any, parameters:
         one for part in shared for _, one in part.tensors if id(one) not in own and one.is_leaf and is_dense(one)
     ]
     generators = [one for part in [replica.inside, *shared] for one in part.generators]
-    with torch_state.generators_kept(generators), torch_state.seeded(0, generators=generators), _eager():
+    with torch_state.generators_kept(generators), torch_state.seeded(0, generators=generators), eager():
         containers = Containers(one for part in shared for one in part.containers)
         contents = [(one, one.detach().clone()) for one in tensors if not one.is_meta]
         before = torch_state.generator_states()
@@ -276,9 +275,3 @@ def _evaluate(replicas: Replicas, kind: type[Objective], batch: Any, parameters:
             return {}
     # The tolerance is absolute for small losses, whose relative rounding errors can be large.
     return {**found, "loss.value": Signal("", (math.asinh(loss),))} if math.isfinite(loss) else found
-
-
-def _eager() -> contextlib.AbstractContextManager[Any]:
-    """Turns off torch.compile, which could take minutes for this one batch."""
-    stance = getattr(getattr(torch, "compiler", None), "set_stance", None)
-    return stance("force_eager") if stance and "torch._dynamo" in sys.modules else contextlib.nullcontext()

@@ -244,8 +244,7 @@ def _move(module: nn.Module, device: torch.device) -> None:
         if old is None or new is None or new is old:
             continue
         if id(old) not in moved:
-            for hook in (old._backward_hooks or {}).values():
-                new.register_hook(hook)
+            compat.set_autograd_state(new, compat.autograd_state(old))
         owner._parameters[key] = moved.setdefault(id(old), new)
 
 

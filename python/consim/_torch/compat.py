@@ -1,14 +1,20 @@
-"""Private interfaces of PyTorch, and differences between its versions."""
+"""Private interfaces of PyTorch, and differences between its versions.
+
+Those of vmap are in vmap_rules.py, and those of global settings in torch_state.py. Elsewhere, the package reads only
+the private fields of modules (`_parameters`, hooks) and of tensors, and the schemas of operators."""
 
 from __future__ import annotations
 
 import collections
+import contextlib
+import sys
 from collections.abc import Callable
 from typing import Any
 
 import torch
-from torch import Tensor
+from torch import Tensor, nn
 from torch.multiprocessing.reductions import StorageWeakRef
+from torch.utils import _python_dispatch
 from torch.utils.hooks import RemovableHandle
 
 VERSION = tuple(map(int, torch.__version__.split(".")[:2]))
@@ -16,6 +22,14 @@ HAS_GRADIENT_HOOKS = hasattr(Tensor, "register_post_accumulate_grad_hook")
 # No fallback may catch this, or results would depend on the free memory.
 OutOfMemory: type[Exception] = getattr(torch, "OutOfMemoryError", MemoryError)
 
+DispatchMode = _python_dispatch.TorchDispatchMode
+Operator = torch._ops.OpOverload
+dispatch_modes = _python_dispatch._get_current_dispatch_mode_stack
+function_mode = torch.overrides._get_current_function_mode
+_saved_tensor_hooks: Any = getattr(torch._C._autograd, "_top_saved_tensors_default_hooks", None)
+SHOWS_AUTOGRAD_MODES = _saved_tensor_hooks is not None
+
+_HOOKS = ("_forward_hooks", "_forward_pre_hooks", "_backward_hooks", "_backward_pre_hooks")
 _TENSOR_HOOKS = ("_backward_hooks", "_post_accumulate_grad_hooks")[: 1 + HAS_GRADIENT_HOOKS]
 
 
@@ -84,3 +98,67 @@ def script_numbers(module: Any) -> list[str]:
     """Returns the attributes of a TorchScript module that are numbers."""
     known: Any = getattr(getattr(module, "_concrete_type", None), "get_attributes", dict)()
     return sorted({"training", *(name for name in known if isinstance(getattr(module, name, None), (int, float)))})
+
+
+def is_compiled(module: nn.Module) -> bool:
+    """Whether `torch.compile` has wrapped the module, or compiled it in place."""
+    return hasattr(module, "_orig_mod") or getattr(module, "_compiled_call_impl", None) is not None
+
+
+def is_unmodified(module: nn.Module) -> bool:
+    """Whether calling the module runs only its class's own code."""
+    hooks = (getattr(module, name, None) or getattr(nn.modules.module, f"_global{name}", None) for name in _HOOKS)
+    is_original = type(module).forward.__module__ == type(module).__module__ and "forward" not in vars(module)
+    return is_original and not any(hooks)
+
+
+def is_plain_autograd() -> bool:
+    """Whether autocast, transforms and activation checkpointing are all off. Requires `SHOWS_AUTOGRAD_MODES`."""
+    return not (
+        torch.is_autocast_enabled("cpu")  # type: ignore[call-arg]
+        or torch._C._are_functorch_transforms_active()
+        or torch.autograd.forward_ad._current_level >= 0
+        or _saved_tensor_hooks(False)
+    )
+
+
+def autocast_type(device: str) -> torch.dtype | None:
+    if hasattr(torch, "get_autocast_dtype"):
+        return torch.get_autocast_dtype(device) if torch.is_autocast_enabled(device) else None  # type: ignore[call-arg]
+    if device == "cpu":
+        return torch.get_autocast_cpu_dtype() if torch.is_autocast_cpu_enabled() else None
+    return torch.get_autocast_gpu_dtype() if torch.is_autocast_enabled() else None
+
+
+def decompose(operator: Any, *args: Any, **kwargs: Any) -> Any:
+    """Runs PyTorch's implementation of a composite operator."""
+    return operator._op_dk(torch._C.DispatchKey.CompositeImplicitAutograd, *args, **kwargs)
+
+
+def is_composite(operator: Any) -> bool:
+    return torch._C._dispatch_has_kernel_for_dispatch_key(operator.name(), "CompositeImplicitAutograd")
+
+
+def unregister(library: Any) -> None:
+    if hasattr(library, "_destroy"):
+        library._destroy()
+
+
+def has_memory(tensor: Tensor) -> bool:
+    return bool(torch._C._has_storage(tensor) and tensor.data_ptr() != 0)
+
+
+def foreach(name: str) -> Any:
+    """Returns the form of an operator that takes lists of tensors."""
+    return getattr(torch, f"_foreach_{name}")
+
+
+def compiler() -> Any:
+    """Returns TorchDynamo, or None if it isn't loaded, so that nothing can have been compiled."""
+    return sys.modules.get("torch._dynamo")
+
+
+def eager() -> contextlib.AbstractContextManager[Any]:
+    """Turns off torch.compile, which could take minutes for a single batch."""
+    stance = getattr(getattr(torch, "compiler", None), "set_stance", None)
+    return stance("force_eager") if stance and compiler() else contextlib.nullcontext()

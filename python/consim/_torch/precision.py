@@ -9,7 +9,7 @@ from typing import Any
 import torch
 
 from consim import _engine
-from consim._torch import torch_state
+from consim._torch import compat, torch_state
 
 _TYPES = {"bfloat16": torch.bfloat16, "float16": torch.float16}
 
@@ -25,7 +25,7 @@ class Precision:
 
     def __init__(self, name: str, device: torch.device, note: Callable[[str], None]) -> None:
         self._device = device.type
-        self._around = autocast_type(device.type)
+        self._around = compat.autocast_type(device.type)
         self._type = _TYPES.get(name, self._around)
         self.loss_scales = [1024.0 / 4**k for k in range(6)] if self._type == torch.float16 else [1.0]
         self.is_float32 = self._type is None
@@ -53,11 +53,3 @@ class Precision:
         """Returns the autocast context. Work is counted in float32, since device profiles model lower precision."""
         dtype = self._around if is_counted else self._type
         return contextlib.nullcontext() if dtype is None else torch.autocast(self._device, dtype)
-
-
-def autocast_type(device: str) -> torch.dtype | None:
-    if hasattr(torch, "get_autocast_dtype"):
-        return torch.get_autocast_dtype(device) if torch.is_autocast_enabled(device) else None  # type: ignore[call-arg]
-    if device == "cpu":
-        return torch.get_autocast_cpu_dtype() if torch.is_autocast_cpu_enabled() else None
-    return torch.get_autocast_gpu_dtype() if torch.is_autocast_enabled() else None

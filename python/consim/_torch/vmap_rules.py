@@ -10,8 +10,8 @@ import torch
 from torch import Tensor
 from torch.nn import functional as F
 
+from consim._torch.compat import autocast_type
 from consim._torch.nested import each
-from consim._torch.precision import autocast_type
 
 _functorch: Any = getattr(torch._C, "_functorch", None)
 
