@@ -148,6 +148,7 @@ class Run::Session final {
       recorder_.finish();
       return finish(status);
     } catch (const std::exception& error) {
+      if (!outputs_.is_open()) throw;
       record::Closing end = closing(Status::kFailed);
       const bool is_callers = dynamic_cast<const base::CallerError*>(&error) != nullptr ||
                               dynamic_cast<const base::InputError*>(&error) != nullptr;
@@ -371,6 +372,14 @@ class Run::Session final {
     return result;
   }
 
+  void store_trained(StoredModels wanted) {
+    if (wanted == StoredModels::kNone) return;
+    const sim::Learner& learner = *parts_.machine.learner;
+    outputs_.add_late_tensors(
+        swarm_->late_tensors(wanted == StoredModels::kAll ? learner.nodes() : 0));
+    store_models(wanted, learner, *swarm_, writer());
+  }
+
   RunSummary finish(Status status) {
     note(missing_accuracy_note(run_.scenario_, recorder_.last_evaluation()));
     record::Closing end = closing(status);
@@ -378,8 +387,7 @@ class Run::Session final {
     if (swarm_) swarm_->stop_measuring();
     end.totals.trajectory_hash = trajectory_hash();
     writer().set_totals(end.totals);
-    if (status == Status::kComplete && swarm_)
-      store_models(run_.scenario_.output.models, *parts_.machine.learner, *swarm_, writer());
+    if (status == Status::kComplete && swarm_) store_trained(run_.scenario_.output.models);
     if (outputs_.has_lost_curves()) notes_.emplace_back(kLostCurves);
     store_notes();
     const bool closed = writer().close(end);

@@ -227,7 +227,6 @@ results::ModelRecord model_record(StoredModels wanted, const sim::Learner& learn
 void store_models(StoredModels wanted, const sim::Learner& learner, sim::Swarm& swarm,
                   record::ResultWriter& writer) {
   if (wanted == StoredModels::kNone) return;
-  writer.store_late_tensors(swarm.late_tensors(wanted == StoredModels::kAll ? learner.nodes() : 0));
   if (wanted == StoredModels::kAll)
     for (sim::NodeId node = 0; node < learner.nodes(); ++node)
       writer.store_model_parts(

@@ -14,6 +14,7 @@ void RowOutputs::open_board(const record::ResultHeader& header, std::int64_t ste
 void RowOutputs::create(const record::ResultHeader& header, results::LockFile lock) {
   open_board(header, 0);
   writer_.emplace(header, std::move(lock));
+  if (!header.models.tensors.empty()) header_ = header;
 }
 
 void RowOutputs::resume(record::ResultHeader header, const record::ResumePoint& position,
@@ -25,12 +26,21 @@ void RowOutputs::resume(record::ResultHeader header, const record::ResumePoint& 
   header.attributes.libtorch_version = began.libtorch_version;
   header.attributes.created = began.created;
   writer_.emplace(record::ResultWriter::resume(header, position, std::move(lock)));
+  if (!header.models.tensors.empty()) header_ = header;
 }
 
 void RowOutputs::copy(const BranchRows& rows, const record::ResumePoint& position) {
   append_rows(*writer_, rows);
   if (board_) board_->append(rows.steps, rows.evaluations, rows.metrics);
   writer_->set_totals(position.totals);
+}
+
+void RowOutputs::add_late_tensors(std::vector<base::NamedArray> tensors) {
+  if (tensors.empty() || writer_->failure()) return;
+  header_.late_tensors = std::move(tensors);
+  record::ResultWriter old = std::move(*writer_);
+  writer_.reset();
+  writer_.emplace(std::move(old).rewritten(header_));
 }
 
 bool RowOutputs::store() {

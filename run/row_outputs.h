@@ -13,6 +13,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "run/checkpoints.h"
 #include "run/host_clock.h"
@@ -39,8 +40,12 @@ class RowOutputs final : public record::RowSink {
               results::LockFile lock);
   /// Writes the rows of the run that this one branches from.
   void copy(const BranchRows& rows, const record::ResumePoint& position);
+  /// Replaces the result file atomically by one whose models also have these tensors. If that
+  /// throws InputError, the old file remains, closed as interrupted.
+  void add_late_tensors(std::vector<base::NamedArray> tensors);
 
-  /// Requires create() or resume().
+  bool is_open() const { return writer_.has_value(); }
+  /// Requires is_open().
   record::ResultWriter& writer() { return *writer_; }
   const record::ResultWriter& writer() const { return *writer_; }
   /// Syncs the rows to disk. Returns whether the result file has them.
@@ -68,6 +73,7 @@ class RowOutputs final : public record::RowSink {
   BranchWriter& branches_;
   const HostClock& clock_;
   Hooks hooks_;
+  record::ResultHeader header_;  ///< empty unless the file stores models
   std::optional<record::ResultWriter> writer_;
   std::optional<record::TensorBoardLog> board_;
 };

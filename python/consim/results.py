@@ -20,6 +20,7 @@ import numpy
 from consim import _engine
 from consim._output import display, metric_names, state_dicts
 from consim._output._result_file import opened as _open
+from consim._output._result_file import repaired_copy as _repaired_copy
 from consim._output._result_file import source as _source
 
 if TYPE_CHECKING:
@@ -89,22 +90,30 @@ class Result:
             weakref.finalize(self, shutil.rmtree, folder, ignore_errors=True)
 
     def _read(self, take: Callable[[h5py.File], Value]) -> Value:
-        def read() -> Value:
-            with _open(self.path) as file:
+        def read(path: pathlib.Path) -> Value:
+            with _open(path) as file:
                 return take(file)
 
         return self._with_retries(read)
 
-    def _with_retries(self, read: Callable[[], Value]) -> Value:
+    def _with_retries(self, read: Callable[[pathlib.Path], Value]) -> Value:
         """Repeats a read that fails because the run is writing: the file may then be locked or incomplete."""
         end, is_final = time.monotonic() + PATIENCE, False
         while True:
             try:
-                return read()
+                return read(self.path)
             except (FileNotFoundError, _engine.InputError):
                 raise
-            except Exception:
-                if is_final or time.monotonic() > end:
+            except Exception as error:
+                if is_final:
+                    raise
+                is_abandoned = _engine.supports_locks(str(self.path)) and not _engine.writer_lives(str(self.path))
+                is_late = time.monotonic() > end
+                if isinstance(error, (OSError, RuntimeError)) and (is_abandoned or is_late):
+                    with contextlib.suppress(_engine.InputError), _repaired_copy(self.path) as copy:
+                        return read(copy)
+                    raise
+                if is_late:
                     raise
                 is_final = self._has_ended()  # it may have just ended, so read once more
             if not is_final:
@@ -178,10 +187,10 @@ class Result:
         """
         import xarray
 
-        def read() -> Any:
-            with _open(self.path) as file:
+        def read(path: pathlib.Path) -> Any:
+            with _open(path) as file:
                 rows = _whole_rows(file[name])
-            with _source(self.path) as source, xarray.open_dataset(source, group=name, engine="h5netcdf") as data:
+            with _source(path) as source, xarray.open_dataset(source, group=name, engine="h5netcdf") as data:
                 return data.isel({dimension: slice(rows) for dimension in data.encoding["unlimited_dims"]}).load()
 
         return self._with_retries(read)

@@ -22,6 +22,7 @@
 #include "sim/results/file_access.h"
 #include "sim/results/notes.h"
 #include "sim/results/reader.h"
+#include "sim/results/repair.h"
 #include "sim/results/schema.h"
 
 namespace consim::python {
@@ -258,6 +259,7 @@ void bind_results(nb::module_& module) {
   module.def("mixed_numerics", &mixed_numerics, "paths"_a);
   module.def(
       "status", [](const std::string& path) { return status_of(read_summary(path)); }, "path"_a);
+  module.def("repair", [](const std::string& path) { results::repair(path); });
   module.def("writer_lives", [](const std::string& path) { return writer_lives(path); }, "path"_a);
 }
 

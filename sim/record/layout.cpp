@@ -409,6 +409,8 @@ void write_header(const Handle& file, const ResultHeader& header) {
   write_spread(file.id(), header);
   write_samples(file.id(), header.samples);
   create_models(file.id(), header.models);
+  for (const base::NamedArray& tensor : header.late_tensors)
+    write_late_tensor(file.id(), header.models, tensor);
   if (header.parts.trace) create_table<EventRow>(file.id(), header.parts);
   create_table<PhaseRow>(file.id(), header.parts);
   create_table<NodeRow>(file.id(), header.parts);

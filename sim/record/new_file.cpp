@@ -130,7 +130,10 @@ std::int64_t space_of_header(const ResultHeader& header) {
       header.scenario.size() + results::kNotesBytes +
       4 * static_cast<std::size_t>(header.evaluated_nodes) + bytes_of_layers(header.layers) +
       8 * header.samples.node.size() + 12 * header.samples.of_class.size();
-  return static_cast<std::int64_t>(lists) + space_of_models(header.models) + kStructures;
+  results::ModelRecord models = header.models;
+  for (const base::NamedArray& late : header.late_tensors)
+    models.tensors.push_back({late.name, late.shape});
+  return static_cast<std::int64_t>(lists) + space_of_models(models) + kStructures;
 }
 
 std::int64_t space_to_close(const ResultHeader& header) {

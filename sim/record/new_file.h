@@ -71,8 +71,8 @@ void write_model(results::Hdf5Id file, const results::ModelRecord& models, std::
 void write_model_parts(results::Hdf5Id file, const results::ModelRecord& models, std::int64_t node,
                        std::vector<std::span<const double>> parts);
 /// Adds a tensor that training has changed only after its first steps, with the attribute `late`.
-/// Its values are those of the averaged model, followed by those of each stored node. Readers see
-/// it once they reopen the file.
+/// Its values are those of the averaged model, followed by those of each stored node. Requires a
+/// new file, since a kill could leave a link to a dataset that isn't written yet.
 void write_late_tensor(results::Hdf5Id file, results::ModelRecord models,
                        const base::NamedArray& tensor);
 void renew_step_of_models(results::Hdf5Id file, std::int64_t step);

@@ -245,16 +245,6 @@ bool ResultWriter::store_model_parts(std::int64_t node,
   return !failure_;
 }
 
-void ResultWriter::store_late_tensors(const std::vector<base::NamedArray>& tensors) try {
-  if (!file_ || tensors.empty()) return;
-  const results::QuietErrors quiet;
-  require_uncut();
-  for (const base::NamedArray& tensor : tensors) write_late_tensor(file_.id(), models_, tensor);
-  flush();
-} catch (const Hdf5Error& error) {
-  fail(error);
-}
-
 bool ResultWriter::store() {
   flush();
   if (!file_ || late_rows_ > max_late_rows_) return false;

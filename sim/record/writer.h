@@ -81,10 +81,11 @@ struct ResultHeader {
   std::int64_t evaluated_nodes = 0;     ///< columns of /node_evaluations; 0: no such group
   results::SamplesRecord samples = {};  ///< each node's shard; empty: no such group
   results::ModelRecord models = {};
-  std::int64_t phases = 0;                ///< maximum rows of /phases for close()
-  std::int64_t nodes = 0;                 ///< maximum rows of /nodes
-  double flush_seconds = 10;              ///< wall-clock time; 0: at every row
-  std::vector<std::string> metrics = {};  ///< columns of /metrics; none: no such group
+  std::int64_t phases = 0;                          ///< maximum rows of /phases for close()
+  std::int64_t nodes = 0;                           ///< maximum rows of /nodes
+  double flush_seconds = 10;                        ///< wall-clock time; 0: at every row
+  std::vector<std::string> metrics = {};            ///< columns of /metrics; none: no such group
+  std::vector<base::NamedArray> late_tensors = {};  ///< besides `models`; see write_late_tensor
 };
 
 /// How a run ended. `reason` explains an early end, and is truncated to 256 bytes.
@@ -165,8 +166,6 @@ class ResultWriter {
   }
   /// Takes the concatenation in parts, each of which holds whole tensors.
   bool store_model_parts(std::int64_t node, const std::vector<std::span<const double>>& parts);
-  /// Adds tensors that header.models lacks (write_late_tensor). Call it before storing the models.
-  void store_late_tensors(const std::vector<base::NamedArray>& tensors);
 
   /// Writes the last rows and closes the file. After a failure, kComplete is stored as kFailed with
   /// that reason. Returns false if even that couldn't be written, or if the file is unreadable.

@@ -5,6 +5,7 @@ import os
 import pathlib
 import shutil
 import subprocess
+import sys
 import tempfile
 import threading
 import time
@@ -106,6 +107,18 @@ class Results(unittest.TestCase):
                 with self.subTest(name):
                     self.assertEqual(read(), expected[name])
                 writer.join()
+
+    def test_a_file_whose_writer_died_within_a_flush_is_read_and_left_unchanged(self):
+        dying = "import h5py, os, sys; file = h5py.File(sys.argv[1], 'r+', libver='v110'); "
+        dying += "file.swmr_mode = True; os._exit(0)"  # the file stays marked as open for writing
+        with tempfile.TemporaryDirectory() as folder:
+            path = consim.run("quadratic-ring", output=f"{folder}/a.h5").path
+            steps = consim.open_result(path).steps
+            subprocess.run([sys.executable, "-c", dying, path], check=True)
+            content = path.read_bytes()
+            self.assertRaises(OSError, h5py.File, path)
+            self.assertTrue(consim.open_result(path).steps.equals(steps))
+            self.assertEqual(path.read_bytes(), content)
 
     def test_a_killed_run_is_reported_as_killed(self):
         with tempfile.TemporaryDirectory() as folder:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import pathlib
+import shutil
+import tempfile
 from collections.abc import Iterator
 from typing import Any
 
@@ -29,6 +31,16 @@ def opened(path: pathlib.Path) -> Iterator[h5py.File]:
             _require_own_data(file, path)
             _checked[path] = version
         yield file
+
+
+@contextlib.contextmanager
+def repaired_copy(path: pathlib.Path) -> Iterator[pathlib.Path]:
+    """h5py can't open the file of a run that was killed during a write. Raises InputError if it is beyond repair."""
+    _engine.status(str(path))  # rejects other files before they are copied
+    with tempfile.TemporaryDirectory() as folder:
+        copy = shutil.copyfile(path, pathlib.Path(folder, path.name))
+        _engine.repair(str(copy))
+        yield copy
 
 
 def _require_own_data(file: h5py.File, path: pathlib.Path) -> None:
