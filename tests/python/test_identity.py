@@ -13,11 +13,13 @@ import tempfile
 import types
 import unittest
 import warnings
+from unittest import mock
 
 import idioms
 import numpy
 import torch
 from environment import current
+from torch import nn
 
 import consim
 from consim import runs
@@ -381,6 +383,35 @@ class StoredResults(unittest.TestCase):
         with self.reusing(), warnings.catch_warnings():
             warnings.filterwarnings("error", "stored results")
             self.sweep(text % 1)
+
+    def test_a_changed_command_line_gets_a_warning_if_the_code_reads_it(self):
+        text = "options = functools.cache(lambda: sys.argv[1:])\n"
+        text += "loss = lambda o, t: options() and F.cross_entropy(o, t)"
+        with mock.patch.object(sys, "argv", ["train.py", "--mu=1"]):
+            self.sweep(text)
+            sys.argv[1] = "--mu=2"
+            with self.reusing(), self.assertWarnsRegex(UserWarning, r"has changed \(sys.argv\)"):
+                self.sweep(text)
+
+    def test_a_constructor_may_count_and_list_its_instances(self):
+        made, settings = [], {"unused_yet": 1}
+
+        class Net(nn.Linear):
+            count = 0
+
+            def __init__(self):
+                super().__init__(4, 2)
+                self.weight_of_penalty = settings["unused_yet"]
+                made.append(self)
+                Net.count += 1
+
+        task = {**program(""), "model": Net, "output": self.folder / "seed=1.h5", "resume": True, "threads": 1}
+        consim.run(SCENARIO, **task)
+        with self.reusing(), self.assertWarnsRegex(UserWarning, "constructor writes"):
+            consim.run(SCENARIO, **task)
+        settings["unused_yet"] = 2
+        with self.assertRaisesRegex(consim.InputError, "values that the model uses"):
+            consim.run(SCENARIO, **task)
 
     def test_an_edited_installed_package_gets_a_warning(self):
         package = self.folder / "site-packages" / "my_method"

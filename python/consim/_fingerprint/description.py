@@ -55,6 +55,7 @@ class Description(NamedTuple):
     names: set[str]  # the attributes and keys that the code reads
     unread: list[tuple[str, Any]]  # the other simple fields of its dicts and plain objects, with their values
     libraries: set[str]  # the names of the library modules whose code it can run
+    has_registries: bool  # whether it reads variables that constructors write, such as a list of all instances
 
 
 class _Place(NamedTuple):
@@ -68,9 +69,9 @@ class _Place(NamedTuple):
     is_read_whole: bool = False  # within a dict that code passes on
 
 
-def describe(value: Any, known: Mapping[int, str] | None = None) -> Description:
+def describe(value: Any, known: Mapping[int, str] | None = None, with_registries: bool = True) -> Description:
     """Describes a value. `known` maps the `id` of objects that are described elsewhere to their text."""
-    walk = _Walk(known or {})
+    walk = _Walk(known or {}, with_registries)
     while True:  # more names lead to more code, which has more names
         text = walk.start(value)
         if not walk.learn():
@@ -82,7 +83,10 @@ def describe(value: Any, known: Mapping[int, str] | None = None) -> Description:
     # Another version of Python has other bytecode, and an executor's worker may lack the source.
     code = Signal("/".join(short_hash(map(one, walk.functions)) for one in (source.digest_of, source.compiled_digest)))
     paths, environment = Signal(short_hash(walk.paths)), _environment(walk.functions)
-    return Description(code, sketch.signal(TOLERANCE), paths, environment, walk.names, walk.unread, walk.libraries)
+    if walk.names & {"argv", "parse_args", "parse_known_args"}:  # the parsed values may be out of reach, in a cache
+        walk.unread.append(("sys.argv", sys.argv[1:]))
+    values = sketch.signal(TOLERANCE)
+    return Description(code, values, paths, environment, walk.names, walk.unread, walk.libraries, walk.has_registries)
 
 
 def _environment(functions: Iterable[types.CodeType]) -> dict[str, str]:
@@ -91,8 +95,9 @@ def _environment(functions: Iterable[types.CodeType]) -> dict[str, str]:
 
 
 class _Walk:
-    def __init__(self, known: Mapping[int, str]) -> None:
-        self._known = known
+    def __init__(self, known: Mapping[int, str], with_registries: bool) -> None:
+        self._known, self._with_registries, self.has_registries = known, with_registries, False
+        self._registries: set[source.Target] = set()
         self.names: set[str] = set()
         self._live: set[types.CodeType] = set()  # functions that can run during training
         self._passed_on: set[str] = set()  # a dict of such a name may be read by computed keys
@@ -114,6 +119,8 @@ class _Walk:
         before = len(self.names), len(self._live)
         for code in self.functions:
             self.names |= source.uses_of(code).names | (source.uses_of(code).globals & _REFLECTION)
+            if code.co_name in _CONSTRUCTORS:
+                self._registries |= source.uses_of(code).assigned | source.uses_of(code).mutated
         live = set(self._entries)
         while live:
             self._live |= live
@@ -180,6 +187,10 @@ class _Walk:
         return self._library_object(value, place)
 
     def _is_written(self, target: source.Target, value: Any) -> bool:
+        if target in self._registries:
+            self.has_registries = True
+            if not self._with_registries:
+                return True
         return target in self._assigned or (target in self._mutated and isinstance(value, _CONTAINERS))
 
     def _unwritten(self, items: Iterable[tuple[Any, Any]], place: _Place) -> list[tuple[Any, Any]]:

@@ -67,6 +67,7 @@ _SUBJECTS = {
 # Signals that exist only if their argument is given.
 OPTIONAL = ("optimizer", "metrics", "local_test", "partition", "factory")
 REFERENCE_SEED = 1  # if a function makes the models, that of this seed stands for all of them
+_UNREGISTERED = "model:without_registries"
 _FIELD = "field."
 _MAX_FIELDS = 300  # further fields share one signal
 # Signals that may or may not affect training, by the prefix of their keys. A warning names those that differ.
@@ -76,6 +77,9 @@ _WARNINGS = {
     "unseeded model differs on every start; to train from the new weights, choose another output or output_dir, or "
     "pass a new version= with overwrite=True; to avoid this warning in new runs, call torch.manual_seed before you "
     "build the model",
+    "registries": "variables that the model's constructor writes differ from those of the stored results, which are "
+    "reused anyway; if they affect training, choose another output or output_dir, or pass a new version= with "
+    "overwrite=True",
     "paths": "file paths differ from those of the stored results, which are reused anyway; if the files have other "
     "contents, choose another output or output_dir, or pass a new version= with overwrite=True",
     "environment": "environment variables that the code reads differ from those of the stored results, which are "
@@ -113,6 +117,7 @@ class _Part:
     ) -> None:
         self.signals, self._described, self._legacy = signals, described, legacy
         decisive = {key: one for key, one in signals.items() if _is_decisive(key) and one != evidence.NOTHING}
+        decisive.pop(_UNREGISTERED, None)  # "model" covers it
         self.name = f"{title} {version or short_hash([evidence.to_text(decisive)])}"
 
     def add_uncertain_signals(self) -> None:
@@ -139,6 +144,8 @@ class _Part:
         if _FIELD in stored:
             added += sorted(key for key in stored.keys() ^ self.signals.keys() if key.startswith(_FIELD))
         changed = [key for key, one in self.signals.items() if key in stored and not one.matches(stored[key])]
+        if _UNREGISTERED in stored and _UNREGISTERED in self.signals and _UNREGISTERED not in changed:
+            changed = ["registries" if key == "model" else key for key in changed]
         return list(dict.fromkeys(key.partition(":")[0] for key in added + changed))
 
 

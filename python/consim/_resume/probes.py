@@ -47,6 +47,7 @@ def structure(task: Task) -> tuple[dict[str, Signal], list[Description]]:
         trained = trained_parameters(model, task.loss)  # many programs reinitialize them in each run
         known = {id(one): name for name, one in trained.items()}
         parts = {"model": describe(model, known)}
+        unregistered = describe(model, known, with_registries=False) if parts["model"].has_registries else None
         known.update({id(one): f"model.{name}" for name, one in model.named_modules()})
         parts["loss"] = describe(task.loss, known)
         initial = of_arrays(trained.values(), TOLERANCE)
@@ -76,6 +77,8 @@ def structure(task: Task) -> tuple[dict[str, Signal], list[Description]]:
     if task.origin:  # a function is seeded, so other initial parameters come from other code
         signals["factory"] = of_arrays((one for one in model.parameters() if one.requires_grad), _WEIGHT_TOLERANCE)
     signals.update({"initial": initial, "model.fields": _read_through_model(parts)})
+    if unregistered:
+        signals["model:without_registries"] = unregistered.values
     return signals, list(parts.values())
 
 
