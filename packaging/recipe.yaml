@@ -43,6 +43,7 @@ requirements:
     - zlib
   run:
     - python
+    - cloudpickle >=2
     - h5py >=3
     - matplotlib-base >=3.4
     - numpy >=1.21

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
-import importlib.util
 import os
 import pathlib
 import pickle
@@ -126,8 +125,6 @@ class Execution:
             status, notes = result()
         except Exception as error:
             status, notes = f"{type(error).__name__}: {error}", []
-            if self.executor and "pickl" in status.lower() and importlib.util.find_spec("cloudpickle") is None:
-                status += "; to send lambdas to other processes, run pip install cloudpickle"
             if not isinstance(error, _engine.InputError) and status not in self.failures.values():
                 lines = traceback.format_exception(type(error), error, error.__traceback__)
                 notes = [f"the run {self.all[i]['name']} failed:\n{''.join(lines).rstrip()}"]
@@ -141,7 +138,7 @@ class Execution:
 
 
 class _Portable(runs.Work):
-    """Work that an executor can pickle even if it has lambdas or local classes, provided that cloudpickle is installed.
+    """Work that an executor can pickle even if it has lambdas or local classes.
 
     Other work is left to the executor's own pickler, which may put tensors in shared memory."""
 
