@@ -250,6 +250,16 @@ class Attributes(unittest.TestCase):
             continued = run(**task, set={"workload.start_from": str(extended.path)})
             self.assertAlmostEqual(continued.evaluations.test_loss[0], extended.evaluations.test_loss.iloc[-1], 6)
 
+    def test_late_tensors_go_into_a_new_file_so_that_a_kill_leaves_the_old_one_whole(self):
+        case = idioms.build("target_network")
+        with tempfile.TemporaryDirectory() as folder:
+            path, old = f"{folder}/run.h5", f"{folder}/old.h5"
+            link = [lambda row: None if row["step"] else os.link(path, old)]
+            result = run(model=case.model, step=None, loss=case.loss, output=path, callbacks=link)
+            before = consim.open_result(old)
+            self.assertLess(before.model_shapes().keys(), result.model_shapes().keys())
+            self.assertTrue(before.evaluations.equals(result.evaluations))
+
     def test_evaluations_and_estimates_change_no_node(self):
         case = idioms.build("stateful", "running_maximum", "memory_bank")
         task = {"model": case.model, "step": None, "loss": case.loss}
@@ -271,6 +281,35 @@ class Attributes(unittest.TestCase):
             return distill(model, batch) * getattr(model, "noise", 1)
 
         assert_same_bits(self, [run(step=step, optimizer=sgd, threads=threads) for threads in (1, 3)])
+
+    def test_a_step_that_overflows_is_repeated_from_its_earlier_state(self):
+        class Scaled(training.Precision):
+            def __init__(self, *arguments):
+                super().__init__(*arguments)
+                self.loss_scales = [float("inf"), 4.0]  # as for float16; a power of two rounds nothing
+
+        def step(model, batch):
+            model.seen = [*getattr(model, "seen", []), 1]
+            return distill(model, batch) / len(model.seen)
+
+        for optimizer in (sgd, lambda model: Hooked(model.student)):
+            with mock.patch.object(training, "Precision", Scaled):
+                repeated = run(step=step, optimizer=optimizer)
+            assert_same_bits(self, [run(step=step, optimizer=optimizer), repeated])
+
+    def test_average_buffers_covers_a_running_attribute(self):
+        seen = {}
+
+        def step(model, batch, context):
+            if model.training:
+                seen[context.step, context.node] = float(model.total)
+                model.total = model.total + context.node + 1
+            return F.cross_entropy(model(batch[0]), batch[1])
+
+        model = nn.Linear(8, 3)
+        model.total = torch.zeros(())
+        run(model=model, step=step, set={"algorithm": {"kind": "fedavg", "period": 2, "average_buffers": True}})
+        self.assertEqual([[seen[at, node] for node in range(NODES)] for at in (2, 3)], [[4, 4, 4], [5, 6, 7]])
 
     def test_the_batches_of_an_evaluation_share_a_copy(self):
         case, counts = idioms.build("anchor", "keeps_activations"), []

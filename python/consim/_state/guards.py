@@ -48,9 +48,8 @@ class Guards:
         return values, [one.name for one in changes if one.slot.key is reach.WHOLE]
 
     def after_step(self) -> None:
-        for name in [*self.shared_changes()[0], *(one.name for one in self._shared.changes() if _keeps_tensor(one))][
-            :3
-        ]:
+        kept = [one.name for one in self._shared.changes() if _keeps_tensor(one)]
+        for name in (self.shared_changes()[0] + kept)[:3]:
             if name not in self._set_by_callbacks:
                 self._findings.note(_SHARED.format("a step", name))
 

@@ -260,8 +260,8 @@ class NodeState:
         containers = ((entry, entry.slot.container) for entry in self.entries.values())
         return [entry.whole for entry, one in containers if one.is_registry and one.name in modules]
 
-    def load(self, row: numpy.ndarray, is_first: bool) -> None:
-        """Loads the registered tensors that still have their form, or at first all entries."""
+    def load(self, row: numpy.ndarray, is_first: bool, is_own: bool) -> None:
+        """Loads the entries that still have their form. A copy of a node takes its plain attributes only at first."""
         if not self.entries:
             return
         flat, own = torch.from_numpy(row).to(self._device), row.copy()
@@ -272,7 +272,7 @@ class NodeState:
                 one is not None and one.dim() == 0 and one.dtype == torch.int64 and abs(row[entry.whole.start]) < _EXACT
             ):
                 one.data.fill_(round(float(row[entry.whole.start])))  # batch norm's counter, quickly
-            elif is_first or entry.slot.container.is_registry:
+            elif is_first or is_own or entry.slot.container.is_registry:
                 entry.store(own)
                 if (is_first and entry.starts_unset) or own[entry.whole].tobytes() != row[entry.whole].tobytes():
                     entry.load(row, self._device)

@@ -113,11 +113,11 @@ class Replica:
         """Makes it active, with these parameters and buffers."""
         with self.active():
             self.parameters.allocated().copy_(tensor_of(rows.parameters))
-            self.load_state(rows.state)
+            self.load_state(rows.state, rows.choice.is_own)
             yield
 
-    def load_state(self, row: numpy.ndarray) -> None:
-        self.state.load(row, is_first=not self.was_loaded)
+    def load_state(self, row: numpy.ndarray, is_own: bool = False) -> None:
+        self.state.load(row, not self.was_loaded, is_own)
         self.was_loaded = True
 
     def changes(self, thorough: bool = True) -> list[Change]:
