@@ -4,17 +4,20 @@
 
 copies  Peak memory, in copies of an MLP with 10 million parameters, for three runs with two threads and default keys.
 peer    DiLoCo with a GPT-2 of 16 million parameters on four nodes, beside a plain PyTorch loop with fused AdamW. Both
-        use two threads within each gradient, and consim records only the outer steps. Needs transformers.
+        use two threads and evaluate two sequences, and consim measures and records as by default. Needs transformers.
 
-Memory is the peak resident size above that after the imports, so it includes the caller's own model.
+Memory is the peak above that after the imports, so it includes the caller's own model. It is the proportional set size
+of the process and its workers, which counts shared pages once, sampled in a separate run that isn't timed.
 """
 
 from __future__ import annotations
 
 import argparse
 import concurrent.futures
+import contextlib
 import copy
 import multiprocessing
+import os
 import pathlib
 import time
 from collections.abc import Callable
@@ -31,18 +34,32 @@ ADAMW = {"kind": "adamw", "learning_rate": 1e-3}
 DILOCO = {"kind": "diloco", "period": PERIOD}
 
 
-class Measured(NamedTuple):
-    copies: float
-    seconds_per_step: float
+def memory_of(process: int) -> int:
+    """Returns the bytes of a process and its children."""
+    total = 0
+    for folder in pathlib.Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError, IndexError):  # it has ended
+            if process in (int(folder.name), _field(folder / "status", "PPid:")):
+                total += 1024 * _field(folder / "smaps_rollup", "Pss:")
+    return total
 
 
 def status(field: str) -> int:
-    lines = pathlib.Path("/proc/self/status").read_text().splitlines()
-    return next(1024 * int(line.split()[1]) for line in lines if line.startswith(field))
+    return 1024 * _field(pathlib.Path("/proc/self/status"), f"{field}:")
 
 
-def copies_of(model: nn.Module, before: int) -> float:
-    return (status("VmHWM") - before) / (4 * sum(one.numel() for one in model.parameters()))
+def _field(file: pathlib.Path, name: str) -> int:
+    return int(file.read_text().split(name)[1].split()[0])
+
+
+class Measured(NamedTuple):
+    model_bytes: int
+    memory_before: int
+    seconds_per_step: float = 0
+
+    @staticmethod
+    def of(model: nn.Module, before: int, seconds: float = 0) -> Measured:
+        return Measured(4 * sum(one.numel() for one in model.parameters()), before, seconds / STEPS)
 
 
 def load_libraries() -> None:
@@ -53,14 +70,14 @@ def load_libraries() -> None:
     torch.optim.AdamW(nn.Linear(4, 2).parameters())
 
 
-def mlp(nodes: int, keys: dict[str, Any]) -> float:
+def mlp(nodes: int, keys: dict[str, Any]) -> Measured:
     load_libraries()
-    before = status("VmRSS")
+    before = memory_of(os.getpid())
     model = nn.Sequential(*(layer for _ in range(10) for layer in (nn.Linear(1000, 1000), nn.ReLU())))
     data = (torch.randn(256, 1000), torch.randint(1000, (256,)))
     scenario = {"topology": {"family": "ring", "nodes": nodes}, "workload": {"batch_size": 4}, "run": {"steps": 12}}
     consim.run(scenario | keys, model=model, loss=F.cross_entropy, train=data, test=data, threads=2)
-    return copies_of(model, before)
+    return Measured.of(model, before)
 
 
 def gpt2() -> tuple[nn.Module, Tensor, int]:
@@ -68,7 +85,7 @@ def gpt2() -> tuple[nn.Module, Tensor, int]:
     from transformers import GPT2Config, GPT2LMHeadModel
 
     load_libraries()
-    before = status("VmRSS")
+    before = memory_of(os.getpid())
     model = GPT2LMHeadModel(GPT2Config(n_layer=4, n_embd=256, n_head=4, use_cache=False))
     return model, torch.randint(50257, (NODES * STEPS * 2, 65)), before
 
@@ -81,15 +98,15 @@ def with_consim() -> Measured:
     model, tokens, before = gpt2()
     scenario = {
         "topology": {"family": "complete", "nodes": NODES},
-        "workload": {"batch_size": 2, "threads_per_gradient": 2},
+        "workload": {"batch_size": 2},
         "algorithm": DILOCO,
         "optimizer": ADAMW,
-        "run": {"steps": STEPS, "record_every_steps": PERIOD, "measure": "recorded", "train_samples_evaluated": 0},
+        "run": {"steps": STEPS, "train_samples_evaluated": 0},
     }
     train, test = (tokens[:, :-1], tokens[:, 1:]), (tokens[:2, :-1], tokens[:2, 1:])
     begin = time.perf_counter()
     consim.run(scenario, model=model, loss=next_token_loss, train=train, test=test, threads=2)
-    return Measured(copies_of(model, before), (time.perf_counter() - begin) / STEPS)
+    return Measured.of(model, before, time.perf_counter() - begin)
 
 
 def with_plain_loop() -> Measured:
@@ -112,12 +129,22 @@ def with_plain_loop() -> Measured:
         outer.zero_grad()
         for node in nodes:
             node.load_state_dict(model.state_dict())
-    return Measured(copies_of(model, before), (time.perf_counter() - begin) / STEPS)
+    with torch.no_grad():
+        next_token_loss(model.eval()(tokens[:2, :-1]), tokens[:2, 1:])
+    return Measured.of(model, before, time.perf_counter() - begin)
 
 
 def alone(function: Callable[..., Any], *arguments: Any) -> Any:
     with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:
         return pool.submit(function, *arguments).result()
+
+
+def peak_copies(function: Callable[..., Measured], *arguments: Any) -> float:
+    with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:
+        process, running, peak = pool.submit(os.getpid).result(), pool.submit(function, *arguments), 0
+        while concurrent.futures.wait([running], 0.1).not_done:
+            peak = max(peak, memory_of(process))
+        return (peak - running.result().memory_before) / running.result().model_bytes
 
 
 def main() -> None:
@@ -133,13 +160,14 @@ def main() -> None:
             ("8 nodes, D-SGD, AdamW", 24, 8, {"optimizer": ADAMW}),
             ("8 nodes, DiLoCo, AdamW", 26, 8, {"optimizer": ADAMW, "algorithm": DILOCO}),
         ]:
-            print(f"{name:<24}{state:>6}{alone(mlp, nodes, keys):>7.1f}", flush=True)
+            print(f"{name:<24}{state:>6}{peak_copies(mlp, nodes, keys):>7.1f}", flush=True)
     if "peer" in parts:
-        plain, ours = alone(with_plain_loop), alone(with_consim)
-        for name, one in (("plain loop", plain), ("consim", ours)):
-            print(f"{name:<12}{one.copies:>6.1f} copies{one.seconds_per_step:>7.2f} s per step")
-        speed = plain.seconds_per_step / ours.seconds_per_step
-        print(f"consim has {speed:.2f} times the speed, and {ours.copies / plain.copies:.2f} times the memory")
+        sides = with_plain_loop, with_consim
+        seconds, copies = [alone(one).seconds_per_step for one in sides], [peak_copies(one) for one in sides]
+        for name, size, duration in zip(("plain loop", "consim"), copies, seconds):
+            print(f"{name:<12}{size:>6.1f} copies{duration:>7.2f} s per step")
+        speed = seconds[0] / seconds[1]
+        print(f"consim has {speed:.2f} times the speed, and {copies[1] / copies[0]:.2f} times the memory")
 
 
 if __name__ == "__main__":

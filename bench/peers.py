@@ -143,7 +143,10 @@ def plain_loops(system: System, processes: int) -> float:
     ready.wait()
     begin = time.perf_counter()
     ready.wait()
-    return BATCH * steps * processes / (time.perf_counter() - begin)
+    seconds = time.perf_counter() - begin
+    for loop in loops:  # their exit would slow down the next case
+        loop.join()
+    return BATCH * steps * processes / seconds
 
 
 @torch_state.state.kept()  # configures malloc as consim does

@@ -250,7 +250,8 @@ def _rows(tensor: Tensor, indices: Tensor) -> Tensor:
     if str(tensor.dtype) in collation.WIDE_UNSIGNED:  # PyTorch 2.6 can't index these types
         same_width = getattr(torch, str(tensor.dtype).removeprefix("torch.u"))
         return tensor.view(same_width)[indices].view(tensor.dtype).long()
-    return tensor[indices]
+    is_plain = tensor.layout == torch.strided and tensor.device == indices.device and tensor.is_contiguous()
+    return tensor.index_select(0, indices) if is_plain and tensor.dim() < 4 else tensor[indices]  # the first is faster
 
 
 def _is_handle(value: Any) -> bool:

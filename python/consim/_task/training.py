@@ -52,7 +52,7 @@ from consim._updates.optimizers import Optimizer
 Loss = Callable[[Any, Any], Tensor]
 
 _KEPT_BYTES = 32 << 20  # up to this size in all, the nodes' modules keep the memory of their parameters
-_MODULE_BYTES = 20_000  # the Python objects of one module in a replica; a rough estimate
+_MODULE_BYTES = 14_000  # resident, for each module of a replica: 12 kB in an MLP, and 14 kB in ResNet-20
 
 
 @dataclasses.dataclass(frozen=True)
@@ -230,6 +230,8 @@ class Training:
 
     def start_nodes(self, nodes: int) -> None:
         self._pool.close()
+        if self._plan.in_processes:  # this process will never reuse the memory of its trial steps
+            torch_state.release_freed_memory()
         self._pool.hosts = min(nodes, self._workers)
         self.replicas.common.keeps_rows = 4 * self.replicas.first.size * nodes <= _KEPT_BYTES
         self.local_nodes = LocalNodes(self.replicas, self.precision, self.optimizer)

@@ -250,7 +250,12 @@ def _keep_freed_memory(block_bytes: int, total_bytes: int) -> None:
         libc.mallopt(_MMAP_THRESHOLD, min(block_bytes, 32 << 20))  # the maximum in older versions
         libc.mallopt(_MMAP_THRESHOLD, block_bytes)
         libc.mallopt(_TRIM_THRESHOLD, total_bytes)
-        libc.malloc_trim(0)
+    release_freed_memory()
+
+
+def release_freed_memory() -> None:
+    with contextlib.suppress(AttributeError):
+        ctypes.CDLL(None).malloc_trim(0)
 
 
 class _State:
