@@ -390,7 +390,7 @@ class StoredResults(unittest.TestCase):
         with mock.patch.object(sys, "argv", ["train.py", "--mu=1"]):
             self.sweep(text)
             sys.argv[1] = "--mu=2"
-            with self.reusing(), self.assertWarnsRegex(UserWarning, r"has changed \(sys.argv\)"):
+            with self.reusing(), self.assertWarnsRegex(UserWarning, "the command line"):
                 self.sweep(text)
 
     def test_a_constructor_may_count_and_list_its_instances(self):
@@ -412,6 +412,14 @@ class StoredResults(unittest.TestCase):
         settings["unused_yet"] = 2
         with self.assertRaisesRegex(consim.InputError, "values that the model uses"):
             consim.run(SCENARIO, **task)
+
+    def test_a_configuration_counts_even_if_a_constructor_completes_it(self):
+        text = "cfg = {'p': %s}\nclass Net(nn.Linear):\n"
+        text += " def __init__(self): cfg.setdefault('width', 2); super().__init__(4, 2)\n"
+        text += " def forward(self, x): return super().forward(F.dropout(x, cfg['p'], self.training))\nmodel = Net()"
+        self.sweep(text % 0.1)
+        with self.assertRaisesRegex(consim.InputError, "values that the model uses"):
+            self.sweep(text % 0.5)
 
     def test_an_edited_installed_package_gets_a_warning(self):
         package = self.folder / "site-packages" / "my_method"

@@ -55,7 +55,7 @@ class Description(NamedTuple):
     names: set[str]  # the attributes and keys that the code reads
     unread: list[tuple[str, Any]]  # the other simple fields of its dicts and plain objects, with their values
     libraries: set[str]  # the names of the library modules whose code it can run
-    has_registries: bool  # whether it reads variables that constructors write, such as a list of all instances
+    has_registries: bool  # whether constructors write variables that no other code names, such as a counter
 
 
 class _Place(NamedTuple):
@@ -83,8 +83,6 @@ def describe(value: Any, known: Mapping[int, str] | None = None, with_registries
     # Another version of Python has other bytecode, and an executor's worker may lack the source.
     code = Signal("/".join(short_hash(map(one, walk.functions)) for one in (source.digest_of, source.compiled_digest)))
     paths, environment = Signal(short_hash(walk.paths)), _environment(walk.functions)
-    if walk.names & {"argv", "parse_args", "parse_known_args"}:  # the parsed values may be out of reach, in a cache
-        walk.unread.append(("sys.argv", sys.argv[1:]))
     values = sketch.signal(TOLERANCE)
     return Description(code, values, paths, environment, walk.names, walk.unread, walk.libraries, walk.has_registries)
 
@@ -98,6 +96,7 @@ class _Walk:
     def __init__(self, known: Mapping[int, str], with_registries: bool) -> None:
         self._known, self._with_registries, self.has_registries = known, with_registries, False
         self._registries: set[source.Target] = set()
+        self._used_later: set[str] = set()  # the names in code other than constructors
         self.names: set[str] = set()
         self._live: set[types.CodeType] = set()  # functions that can run during training
         self._passed_on: set[str] = set()  # a dict of such a name may be read by computed keys
@@ -116,11 +115,14 @@ class _Walk:
 
     def learn(self) -> bool:
         """Collects what the code that was found reads and writes. Returns whether any of that is new."""
-        before = len(self.names), len(self._live)
+        before = len(self.names), len(self._live), len(self._used_later)
         for code in self.functions:
-            self.names |= source.uses_of(code).names | (source.uses_of(code).globals & _REFLECTION)
+            own = source.uses_of(code)
+            self.names |= own.names | (own.globals & _REFLECTION)
             if code.co_name in _CONSTRUCTORS:
-                self._registries |= source.uses_of(code).assigned | source.uses_of(code).mutated
+                self._registries |= own.assigned | own.mutated
+            else:
+                self._used_later.update(own.names, own.globals, code.co_freevars)
         live = set(self._entries)
         while live:
             self._live |= live
@@ -131,7 +133,7 @@ class _Walk:
             called = set().union(*(one.names | one.globals for one in map(source.uses_of, self._live)))
             live = {one for one in self.functions if one.co_name in called and one.co_name not in _CONSTRUCTORS}
             live -= self._live
-        return before != (len(self.names), len(self._live))
+        return before != (len(self.names), len(self._live), len(self._used_later))
 
     def _of(self, value: Any, place: _Place) -> str:
         if value is None or isinstance(value, (bool, int, bytes, enum.Enum, range)):
@@ -187,7 +189,7 @@ class _Walk:
         return self._library_object(value, place)
 
     def _is_written(self, target: source.Target, value: Any) -> bool:
-        if target in self._registries:
+        if target in self._registries and self._used_later.isdisjoint(filter(None, target)):
             self.has_registries = True
             if not self._with_registries:
                 return True

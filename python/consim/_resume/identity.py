@@ -77,6 +77,8 @@ _WARNINGS = {
     "unseeded model differs on every start; to train from the new weights, choose another output or output_dir, or "
     "pass a new version= with overwrite=True; to avoid this warning in new runs, call torch.manual_seed before you "
     "build the model",
+    "arguments": "the command line that the code parses differs from that of the stored results, which are reused "
+    "anyway; if it affects training, choose another output or output_dir, or pass a new version= with overwrite=True",
     "registries": "variables that the model's constructor writes differ from those of the stored results, which are "
     "reused anyway; if they affect training, choose another output or output_dir, or pass a new version= with "
     "overwrite=True",

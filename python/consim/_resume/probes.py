@@ -7,6 +7,7 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import math
+import sys
 from collections.abc import Iterator
 from typing import Any
 
@@ -77,6 +78,8 @@ def structure(task: Task) -> tuple[dict[str, Signal], list[Description]]:
     if task.origin:  # a function is seeded, so other initial parameters come from other code
         signals["factory"] = of_arrays((one for one in model.parameters() if one.requires_grad), _WEIGHT_TOLERANCE)
     signals.update({"initial": initial, "model.fields": _read_through_model(parts)})
+    if any(one.names & {"argv", "parse_args", "parse_known_args"} for one in parts.values()):
+        signals["arguments"] = Signal(short_hash(sys.argv[1:]))  # the parsed values may be out of reach, in a cache
     if unregistered:
         signals["model:without_registries"] = unregistered.values
     return signals, list(parts.values())
