@@ -98,7 +98,7 @@ class Result:
 
     def _with_retries(self, read: Callable[[pathlib.Path], Value]) -> Value:
         """Repeats a read that fails because the run is writing: the file may then be locked or incomplete."""
-        end, is_final = time.monotonic() + PATIENCE, False
+        end, is_final, may_repair = time.monotonic() + PATIENCE, False, True
         while True:
             try:
                 return read(self.path)
@@ -109,10 +109,10 @@ class Result:
                     raise
                 is_abandoned = _engine.supports_locks(str(self.path)) and not _engine.writer_lives(str(self.path))
                 is_late = time.monotonic() > end
-                if isinstance(error, (OSError, RuntimeError)) and (is_abandoned or is_late):
+                if may_repair and isinstance(error, (OSError, RuntimeError)) and (is_abandoned or is_late):
+                    may_repair = False
                     with contextlib.suppress(_engine.InputError), _repaired_copy(self.path) as copy:
                         return read(copy)
-                    raise
                 if is_late:
                     raise
                 is_final = self._has_ended()  # it may have just ended, so read once more

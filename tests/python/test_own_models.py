@@ -145,6 +145,44 @@ class Optimizers(unittest.TestCase):
 
         self.compare(optimizer, large)
 
+    def test_a_buffer_and_an_attribute_become_views_of_a_parameter(self):
+        def with_view():
+            model = make()
+            model.view = torch.zeros(3, 8)
+            return model
+
+        def step(model, batch):
+            loss = F.cross_entropy(model.student(batch[0]) + batch[0] @ (model.view + model.mask).T, batch[1])
+            model.view, model.mask.data = model.student.weight.detach(), model.student.weight.data
+            return loss
+
+        self.compare(sgd, with_view, step)
+
+    def test_a_step_changes_only_the_keys_or_the_order_of_a_dict(self):
+        def with_tables():
+            model = make()
+            model.last, model.turns = {1: True}, dict.fromkeys("abc")
+            return model
+
+        def step(model, batch):
+            number, letter = next(iter(model.last)), next(iter(model.turns))
+            model.last[number + 1], model.turns[letter] = model.last.pop(number), model.turns.pop(letter)
+            return distill(model, batch) / (number + "abc".index(letter))
+
+        self.compare(sgd, with_tables, step)
+
+    def test_it_adapts_its_own_rate_under_the_scenarios_schedule(self):
+        rates = []
+
+        class Halving(torch.optim.SGD):
+            def step(self):
+                rates.append(self.param_groups[0]["lr"])
+                self.param_groups[0]["lr"] /= 2
+
+        schedule = {"optimizer.learning_rate": {"peak": 1, "decay_at": [0.5], "decay_factor": 0.25}}
+        run(optimizer=lambda model, lr: Halving(model.parameters(), lr), set=schedule)
+        self.assertEqual(rates[-1], 0.25 / 2 ** (STEPS - 1))
+
     def test_the_function_freezes_a_layer(self):
         self.compare(lambda model: [model.student.weight.requires_grad_(False), sgd(model)][1])
 
@@ -302,8 +340,8 @@ class Attributes(unittest.TestCase):
 
         def step(model, batch, context):
             if model.training:
-                seen[context.step, context.node] = float(model.total)
-                model.total = model.total + context.node + 1
+                seen[context.step, context.node] = model.total.item() * model.total.requires_grad
+                model.total = (model.total.detach() + context.node + 1).requires_grad_()
             return F.cross_entropy(model(batch[0]), batch[1])
 
         model = nn.Linear(8, 3)
@@ -328,6 +366,12 @@ class Attributes(unittest.TestCase):
         self.assertWarnsRegex(UserWarning, "changes anchors, .* checkpoints lack it", run, step=step)
         with self.assertWarnsRegex(UserWarning, "changes alpha in the model that you passed"):
             run(model=model, callbacks=[lambda row: setattr(model, "alpha", row["step"])])
+
+    def test_a_view_that_copies_lose_is_named(self):
+        model = make()
+        model.first_row = model.student.weight.detach()[0]
+        with self.assertWarnsRegex(UserWarning, "first_row is a view of a parameter"):
+            run(model=model)
 
     def test_what_cannot_be_saved_is_named(self):
         def step(model, batch):

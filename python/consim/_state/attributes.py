@@ -53,7 +53,7 @@ class Attributes:
             changes = replica.changes() if with_changes else []
             archive = self._archive(replica, changes)
             places = {id(one): name for name, one in replica.inside.named_containers.items()}
-            entries = [(one.name, _entry(one, places)) for one in changes]
+            entries = [(one.name, _entry(one, places, replica)) for one in changes]
             lost: list[str] = []
             try:
                 stream = archive.dumps(([one for _, one in entries], extra, compat.hook_count()))
@@ -116,14 +116,17 @@ class Attributes:
             for name, (_, one) in replica.inside.named_tensors.items()
             if is_dense(one) and one.is_contiguous() and one.storage_offset() == 0
             if not (name in replica.trained or name in replica.shared or name in resized)
+            if not replica.parameters.is_view(one)
         }
         if replica.parameters.row is not None:
             memories["(parameters)"] = replica.parameters.row
         return Archive(self.vocabulary, {**self._outside, **objects}, memories, replica.device)
 
 
-def _entry(change: Change, places: Mapping[int, str]) -> tuple[Any, ...]:
+def _entry(change: Change, places: Mapping[int, str], replica: Replica) -> tuple[Any, ...]:
     container, key = change.slot.container, change.slot.key
+    if change.tensor and replica.parameters.is_view(change.changed):
+        return "view", change.tensor, change.changed.detach()
     if change.tensor:
         return "tensor", change.tensor, change.changed.detach().clone()
     if key is reach.WHOLE or not isinstance(key, str):
@@ -134,6 +137,8 @@ def _entry(change: Change, places: Mapping[int, str]) -> tuple[Any, ...]:
 def _apply(inside: reach.Reach, kind: str, place: str, value: Any) -> None:
     if kind == "tensor":
         write(inside.named_tensors[place][1], value)
+    elif kind == "view":
+        inside.named_tensors[place][1].data = value
     elif kind == "fill":
         refill(inside.named_containers[place], value)
     else:

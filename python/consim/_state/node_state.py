@@ -9,7 +9,7 @@ import dataclasses
 import itertools
 import math
 import numbers
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 import numpy
@@ -19,6 +19,7 @@ from torch import Tensor, nn
 from consim._output.state_dicts import ATTRIBUTE, WIDE
 from consim._state.reach import WHOLE, Reach, Slot
 from consim._state.snapshot import Change, is_dense, write
+from consim._torch.nested import tensors_in
 
 _EXACT = 2**24  # float32 holds all integers up to here
 _MAX_BUFFER_BYTES = 1 << 20  # nodes share a larger buffer until it changes, unless a result file must have it
@@ -217,15 +218,22 @@ class _Entry:
         value = self.form.joined([leaf.decode(row[part], device) for leaf, part in zip(self.form.leaves, self.parts)])
         if isinstance(value, Tensor) and self.slot.get() is self.initial and isinstance(self.initial, Tensor):
             write(self.initial, value)
-        else:
-            self.slot.set(nn.Parameter(value, False) if isinstance(self.slot.get(), nn.Parameter) else value)
+            return
+        old = self.slot.get()
+        value = nn.Parameter(value, False) if isinstance(old, nn.Parameter) else value
+        for new, before in zip(tensors_in(value), tensors_in(old)):
+            new.requires_grad_(before.is_leaf and before.requires_grad and new.is_floating_point())
+        self.slot.set(value)
 
 
 class NodeState:
     """Moves values between a row and a model. float32 buffers travel together, in one transfer."""
 
-    def __init__(self, slots: Iterable[tuple[Slot, Form]], device: torch.device) -> None:
-        self._device = device
+    def __init__(
+        self, slots: Iterable[tuple[Slot, Form]], device: torch.device, is_view: Callable[[Any], bool]
+    ) -> None:
+        """`is_view` tells the views of parameters, which follow those instead of the row."""
+        self._device, self._is_view = device, is_view
         self.entries: dict[str, _Entry] = {}
         self.size = 0
         for slot, form in slots:
@@ -245,6 +253,7 @@ class NodeState:
     def exact_names(self) -> set[str]:
         """The buffers whose values the row holds without rounding."""
         buffers = ((name, one) for name, entry in self.entries.items() if (one := entry.buffer()) is not None)
+        buffers = ((name, one) for name, one in buffers if not self._is_view(one))
         return {name for name, one in buffers if one.dtype not in (torch.int32, torch.int64) or _largest(one) < _EXACT}
 
     def holds(self, name: str) -> bool:
@@ -252,7 +261,11 @@ class NodeState:
         if (entry := self.entries.get(name)) is None or not entry.is_buffer:
             return False
         value = entry.slot.get()
-        return entry.form.fits(value) and value.dtype == torch.float32 and not value.requires_grad
+        return (
+            entry.form.fits(value)
+            and value.dtype == torch.float32
+            and not (value.requires_grad or self._is_view(value))
+        )
 
     def columns(self, prefixes: Iterable[str]) -> list[slice]:
         """The parts of the row that hold the buffers of the named modules."""
@@ -266,6 +279,8 @@ class NodeState:
             return
         flat, own = torch.from_numpy(row).to(self._device), row.copy()
         for entry in self.entries.values():
+            if self._is_view(entry.slot.get()):
+                continue
             if (one := entry.buffer()) is not None and one.dtype == torch.float32:
                 write(one, flat[entry.whole].view(one.shape))
             elif (

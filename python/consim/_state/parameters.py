@@ -14,6 +14,7 @@ from torch import Tensor
 
 from consim import _engine
 from consim._state.reach import Slot
+from consim._state.snapshot import is_dense
 from consim._torch import compat
 from consim._torch.nested import tensor_of
 
@@ -82,6 +83,12 @@ class Parameters:
         if self.row is not None and self._are_in_row():
             return self.row
         return self.bind(torch.cat([one.detach().reshape(-1) for one in self.tensors]))
+
+    def is_view(self, value: Any) -> bool:
+        """Whether a value is a tensor in the memory of the parameters, or a list with one."""
+        if not isinstance(value, Tensor):
+            return isinstance(value, (list, tuple)) and any(map(self.is_view, value))
+        return self.row is not None and is_dense(value) and 0 <= value.data_ptr() - self._addresses[0] < 4 * self.size
 
     def _are_in_row(self) -> bool:
         return [one.data_ptr() for one in self.tensors] == self._addresses

@@ -88,7 +88,8 @@ class Replica:
                 self.parameters.values()
                 with common.frozen.leased(self.shared), contextlib.suppress(NotImplementedError):
                     model.train()  # torch.export fixes the mode
-            self.state = NodeState(row_slots(model, self.inside, self.findings.in_row, self.trained), self.device)
+            slots = row_slots(model, self.inside, self.findings.in_row, self.trained)
+            self.state = NodeState(slots, self.device, self.parameters.is_view)
             watched = {name: one for name, one in tensors.items() if name not in self.trained}
             for name in watched.keys() - common.initial.keys():
                 own = watched[name][1].detach()

@@ -25,7 +25,7 @@ from consim._state.guards import Guards
 from consim._state.node_state import row_slots
 from consim._state.parameters import LARGE_ROW
 from consim._state.replica import Choice, Common, Replica, Rows
-from consim._state.snapshot import Containers, are_same
+from consim._state.snapshot import Containers, are_same, is_dense
 from consim._torch import compat
 from consim.context import Params, keyword
 
@@ -55,6 +55,7 @@ class Replicas:
 
     Attributes:
         first: A replica that describes all of them, and never computes.
+        views: The names of the tensors that view trained parameters in the caller's model, but not in its copies.
     """
 
     def __init__(
@@ -74,6 +75,7 @@ class Replicas:
             self.guards = Guards(inside, self.outside, of_optimizer, findings)
             findings.needs_original |= _is_entangled(inside, self.outside) or of_optimizer.refers_to_inside
             given = _trained(model, loss, inside, findings)
+            self.views = _views(inside, given)
             frozen = _frozen(model, inside, given, findings, device)
             self.common = Common(
                 device, findings, params, list(given), frozen, contextlib.nullcontext(), bool(keyword(loss, 2))
@@ -210,6 +212,12 @@ def _trained(model: nn.Module, loss: Any, inside: reach.Reach, findings: Finding
     found = {names[id(one)]: one.detach() for one in trained_parameters(model, loss).values() if one.numel() > 0}
     absent = {name for name in found if findings.is_layout_stored and name.startswith(LOSS)} - findings.in_row.keys()
     return {name: one for name, one in found.items() if name not in absent}
+
+
+def _views(inside: reach.Reach, trained: dict[str, Tensor]) -> set[str]:
+    starts = {compat.storage_of(one).data_ptr() for one in trained.values() if is_dense(one)}
+    plain = ((slot, one) for slot, one in inside.tensors if type(one) is Tensor and is_dense(one))
+    return {slot.name for slot, one in plain if compat.storage_of(one).data_ptr() in starts} - trained.keys()
 
 
 def _frozen(model: nn.Module, inside: reach.Reach, trained: Any, findings: Findings, device: Any) -> FrozenWeights:

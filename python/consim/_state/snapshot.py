@@ -56,11 +56,14 @@ class Containers:
         self._empty_holders = [one.holder for one in self._empty]
         self._containers = [one for one in containers if 0 < len(one.holder) <= MAX_ITEMS]
         self._live = [one.holder.values() if isinstance(one.holder, dict) else one.holder for one in self._containers]
+        tables = [place for place, one in enumerate(self._containers) if _is_table(one)]
+        self._places = [*range(len(self._live)), *tables]
+        self._live += [self._containers[place].holder.keys() for place in tables]
         self._saved = [list(values) for values in self._live]
         self._items = [list(one.items()) for one in self._containers]
         self._all = list(itertools.chain.from_iterable(self._saved))
         self._lengths = list(map(len, self._saved))
-        self._owners = [place for place, values in enumerate(self._saved) for _ in values]
+        self._owners = [place for place, values in zip(self._places, self._saved) for _ in values]
 
     def changes(self) -> Iterator[Change]:
         for container, items in self._changed() if self._containers or self._empty else ():
@@ -68,7 +71,8 @@ class Containers:
                 yield Change(Slot(container, WHOLE), items)
                 continue
             before, now = dict(items), dict(container.items())
-            if not all(isinstance(key, str) for key in before.keys() ^ now.keys()):  # such as the numbers of hooks
+            has_names = all(isinstance(key, str) for key in before.keys() ^ now.keys())  # hooks have numbers
+            if not has_names or (_is_table(container) and _is_reordered(before, now)):
                 yield Change(Slot(container, WHOLE), items)
                 continue
             for key in {**before, **now}:
@@ -88,7 +92,7 @@ class Containers:
             differs = map(operator.is_not, itertools.chain.from_iterable(self._live), self._all)
             places: Iterable[int] = dict.fromkeys(itertools.compress(self._owners, differs))
         else:
-            places = (i for i, (live, saved) in enumerate(zip(self._live, self._saved)) if _differ(live, saved))
+            places = dict.fromkeys(itertools.compress(self._places, map(_differ, self._live, self._saved)))
         filled = [one for one in self._empty if one.holder] if any(self._empty_holders) else []
         return [*((self._containers[i], self._items[i]) for i in places), *((one, []) for one in filled)]
 
@@ -178,6 +182,15 @@ def write(tensor: Tensor, values: Tensor) -> None:
         tensor.data.copy_(values)
     else:
         tensor.data = values.to(tensor.device, copy=True)
+
+
+def _is_table(one: Container) -> bool:
+    """Whether it is a dict whose keys and order may be data, unlike those of a module's attributes."""
+    return isinstance(one.holder, dict) and not one.is_registry and "_parameters" not in one.holder
+
+
+def _is_reordered(before: dict[Any, Any], now: dict[Any, Any]) -> bool:
+    return [hash(key) for key in before | now if key in now] != list(map(hash, now))  # keys may be tensors
 
 
 def _differ(values: Any, saved: list[Any]) -> bool:

@@ -230,7 +230,7 @@ class Optimizer:
                 parameters.allocated().copy_(x)
             if has_buffers := not is_plain and rows.state.size > 0:
                 self.wait_for_buffers()
-                replica.load_state(rows.state)
+                replica.load_state(rows.state, is_own=True)
             sparse = {} if self._findings.has_dense_optimizer else replica.parameters.sparse
             parameters.give_gradient(tensor_of(rows.out).to(device, copy=not is_plain), idle, sparse)
             with counter or contextlib.nullcontext():
@@ -256,8 +256,9 @@ class Optimizer:
         for group, value in scaled:
             group["lr"] = value * (rate / base)
         yield
-        for group, value in scaled:
-            group["lr"] = value
+        for group, value in scaled:  # an optimizer may adapt its own rate
+            is_kept = rate == 0 or group["lr"] == value * (rate / base)
+            group["lr"] = value if is_kept else group["lr"] / (rate / base)
 
     @contextlib.contextmanager
     def _explained(self, replica: Replica, own: Own) -> Iterator[None]:
