@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import functools
 import linecache
 import os
 import pathlib
@@ -420,6 +421,30 @@ class StoredResults(unittest.TestCase):
         self.sweep(text % 0.1)
         with self.assertRaisesRegex(consim.InputError, "values that the model uses"):
             self.sweep(text % 0.5)
+
+    def test_attributes_of_a_class_and_of_a_function_are_compared(self):
+        text = "class Net(nn.Linear): mu = %s\nmodel = Net(4, 2)\n"
+        text += "def loss(o, t): return F.cross_entropy(o, t) + (o.requires_grad and model.mu * loss.scale)\n"
+        text += "loss.scale = %s"
+        self.sweep(text % (1, 1))
+        with self.assertRaisesRegex(consim.InputError, "reads from the model"):
+            self.sweep(text % (2, 1))
+        with self.assertWarnsRegex(UserWarning, r"has changed \(loss.scale\)"):
+            self.sweep(text % (1, 2))
+
+    def test_a_custom_optimizer_is_the_same_after_its_first_use(self):
+        class Own(torch.optim.SGD):
+            def step(self):
+                super().step()
+
+        class Inheriting(Own):
+            pass
+
+        for kind in (Inheriting, Own):
+            task = {**program(""), "optimizer": functools.partial(kind, lr=0.1), "output": self.folder / "seed=1.h5"}
+            consim.run(SCENARIO, **task, threads=1, overwrite=True)
+            with self.reusing():
+                consim.run(SCENARIO, **task, threads=1, resume=True)
 
     def test_an_edited_installed_package_gets_a_warning(self):
         package = self.folder / "site-packages" / "my_method"

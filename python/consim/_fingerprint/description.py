@@ -72,18 +72,13 @@ class _Place(NamedTuple):
 def describe(value: Any, known: Mapping[int, str] | None = None, with_registries: bool = True) -> Description:
     """Describes a value. `known` maps the `id` of objects that are described elsewhere to their text."""
     walk = _Walk(known or {}, with_registries)
-    while True:  # more names lead to more code, which has more names
-        text = walk.start(value)
-        if not walk.learn():
-            break
-    sketch = Sketch()
-    sketch.add_text(text)
-    for array in walk.arrays:
-        sketch.add(array)
+    values = walk.values_of(value)
+    if walk.has_hooked_step:  # earlier releases hashed the wrapper too
+        former = _Walk(known or {}, with_registries, keeps_hooks=True).values_of(value)
+        values = dataclasses.replace(values, former=former)
     # Another version of Python has other bytecode, and an executor's worker may lack the source.
     code = Signal("/".join(short_hash(map(one, walk.functions)) for one in (source.digest_of, source.compiled_digest)))
     paths, environment = Signal(short_hash(walk.paths)), _environment(walk.functions)
-    values = sketch.signal(TOLERANCE)
     return Description(code, values, paths, environment, walk.names, walk.unread, walk.libraries, walk.has_registries)
 
 
@@ -93,7 +88,8 @@ def _environment(functions: Iterable[types.CodeType]) -> dict[str, str]:
 
 
 class _Walk:
-    def __init__(self, known: Mapping[int, str], with_registries: bool) -> None:
+    def __init__(self, known: Mapping[int, str], with_registries: bool, keeps_hooks: bool = False) -> None:
+        self._keeps_hooks, self.has_hooked_step = keeps_hooks, False
         self._known, self._with_registries, self.has_registries = known, with_registries, False
         self._registries: set[source.Target] = set()
         self._used_later: set[str] = set()  # the names in code other than constructors
@@ -102,6 +98,17 @@ class _Walk:
         self._passed_on: set[str] = set()  # a dict of such a name may be read by computed keys
         self._assigned: set[source.Target] = set()
         self._mutated: set[source.Target] = set()
+
+    def values_of(self, value: Any) -> Signal:
+        while True:  # more names lead to more code, which has more names
+            text = self.start(value)
+            if not self.learn():
+                break
+        sketch = Sketch()
+        sketch.add_text(text)
+        for array in self.arrays:
+            sketch.add(array)
+        return sketch.signal(TOLERANCE)
 
     def start(self, value: Any) -> str:
         self.functions: list[types.CodeType] = []
@@ -203,11 +210,13 @@ class _Walk:
         named = [(key, one) for key, one in items if key in self.names]
         if not named or self.names & _REFLECTION:
             return items
-        with contextlib.suppress(Exception):  # an unread proxy mustn't change the fingerprint of its owner
-            others = self._unwritten([(key, one) for key, one in items if key not in self.names], place)
-            fields = _simple_fields(place.name if isinstance(place.name, str) else "", others)
-            self.unread += itertools.islice(fields, _MAX_FIELDS)
+        others = self._unwritten([(key, one) for key, one in items if key not in self.names], place)
+        self._add_unread(place.name if isinstance(place.name, str) else "", others)
         return named
+
+    def _add_unread(self, owner: str, items: list[tuple[Any, Any]]) -> None:
+        with contextlib.suppress(Exception):  # an unread proxy mustn't change the fingerprint of its owner
+            self.unread += itertools.islice(_simple_fields(owner, items), _MAX_FIELDS)
 
     def _function(self, function: types.FunctionType, place: _Place) -> str:
         code, variables = function.__code__, {}
@@ -218,6 +227,8 @@ class _Walk:
             self.libraries.add(function.__globals__.get("__name__", ""))
             return function.__name__ + self._all(variables.values(), place._replace(library_depth=1))
         self.functions.append(code)
+        attributes = self._unwritten(vars(function).items(), place._replace(name=function.__name__))
+        self._add_unread(function.__name__, attributes)
         if place.is_called:
             self._entries.add(code)
         uses = source.uses_of(code)
@@ -232,9 +243,11 @@ class _Walk:
             self.libraries.update(base.__module__ for base in kind.__mro__)
             return kind.__name__
         texts = [kind.__name__, self._all(kind.__bases__, place)]
-        members = [
-            (source.FORMER_HOOKS.get(key, key) if callable(one) else key, one) for key, one in vars(kind).items()
-        ]
+        own = dict(vars(kind))
+        if inspect.isfunction(own.get("step")) and hasattr(own["step"], "hooked") and not self._keeps_hooks:
+            self.has_hooked_step = True
+            own.update(_defined_step(kind, own.pop("step")))
+        members = [(source.FORMER_HOOKS.get(key, key) if callable(one) else key, one) for key, one in own.items()]
         for key, value in self._unwritten(
             sorted(members, key=lambda item: item[0]), place._replace(name=kind.__name__)
         ):
@@ -247,6 +260,8 @@ class _Walk:
             elif not key.startswith("__") and (key in self.names or (overrides and not key.startswith("_"))):
                 if not (self._is_state(kind, key, value) and isinstance(value, _CONTAINERS)):
                     texts.append(self._items([(key, value)], place))
+            elif not overrides:
+                self._add_unread(kind.__name__, [(key, value)])
         return ",".join(texts)
 
     def _python_module(self, module: types.ModuleType, place: _Place) -> str:
@@ -381,6 +396,16 @@ def _resolved(config: Any) -> dict[Any, Any] | list[Any]:
         with contextlib.suppress(Exception):
             entries[key] = config[key]
     return entries if isinstance(config, Mapping) else list(entries.values())
+
+
+def _defined_step(kind: type, hooked: Any) -> dict[str, Any]:
+    """The first instance of an optimizer's class wraps its `step`, even an inherited one. Returns the original."""
+
+    def origin(owner: type) -> tuple[Any, ...]:
+        method = inspect.unwrap(getattr(owner, "step", origin))
+        return method.__module__, method.__qualname__, source.compiled_digest(method.__code__)
+
+    return {} if origin(kind) in map(origin, kind.__bases__) else {"step": getattr(hooked, "__wrapped__", hooked)}
 
 
 def _is_module(value: Any) -> bool:

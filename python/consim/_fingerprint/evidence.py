@@ -26,6 +26,7 @@ class Signal:
     digest: str  # or several, separated by "/", of which one has to match
     numbers: tuple[float, ...] = ()
     tolerance: float = 0.0
+    former: Signal | None = None  # what an earlier release would have stored; it matches too
 
     def distance(self, other: Signal) -> float:
         is_equal = any(a == b for a, b in zip(self.digest.split("/"), other.digest.split("/")))
@@ -34,6 +35,8 @@ class Signal:
         return max((abs(a - b) for a, b in zip(self.numbers, other.numbers)), default=0.0)
 
     def matches(self, other: Signal) -> bool:
+        if self.former and self.former.matches(other):
+            return True
         return self.distance(other) <= max(self.tolerance, other.tolerance)
 
     def __str__(self) -> str:
