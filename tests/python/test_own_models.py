@@ -158,6 +158,15 @@ class Optimizers(unittest.TestCase):
 
         self.compare(sgd, with_view, step)
 
+    def test_a_step_clips_a_parameter_through_a_numpy_view(self):
+        def step(model, batch):
+            if not hasattr(model, "array"):
+                model.array = model.student.weight.detach().numpy()[1:, ::2]
+            model.array.clip(-0.1, 0.1, out=model.array)
+            return distill(model, batch)
+
+        self.compare(sgd, make, step)
+
     def test_a_step_changes_only_the_keys_or_the_order_of_a_dict(self):
         def with_tables():
             model = make()

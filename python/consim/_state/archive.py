@@ -29,7 +29,7 @@ from torch.utils.hooks import RemovableHandle
 from consim import _engine
 from consim._fingerprint.source import is_library
 from consim._state.reach import unique_name
-from consim._state.snapshot import is_dense
+from consim._state.snapshot import is_dense, viewed_tensor
 from consim._torch import compat
 
 _OPEN_MODULES = ("torch.nn.modules.", "torch.optim.", "torch.distributions.")
@@ -144,6 +144,8 @@ class _Pickler(pickle.Pickler):
     def reducer_override(self, value: Any) -> Any:
         if isinstance(value, Tensor):
             return _reduced_tensor(value)
+        if (viewed := viewed_tensor(value)) is not None:
+            return _array, (viewed,)
         if isinstance(value, torch.optim.Optimizer):  # its own method omits custom attributes
             return _new, (type(value),), vars(value), None, None, _set_attributes
         if isinstance(value, types.FunctionType):
@@ -226,7 +228,7 @@ def _plain() -> list[Any]:
 
     examples = numpy.zeros(1), numpy.float32(0), numpy.random.default_rng(0), numpy.random.RandomState(0)
     Collector(io.BytesIO(), protocol=4).dump(examples)
-    return [*found, _new, _set_attributes, _function, _tensor, _set_tensor, _sparse]
+    return [*found, _new, _set_attributes, _function, _tensor, _set_tensor, _sparse, _array]
 
 
 # Streams have the names of the following functions.
@@ -246,6 +248,10 @@ def _function(code: types.CodeType, cells: Any, *, scopes: Mapping[Any, Any]) ->
 
 def _tensor(data: Tensor, is_parameter: bool, requires_grad: bool) -> Tensor:
     return nn.Parameter(data.data, requires_grad) if is_parameter else data.data.requires_grad_(requires_grad)
+
+
+def _array(tensor: Tensor) -> Any:
+    return tensor.numpy()
 
 
 def _set_tensor(tensor: Tensor, state: tuple[dict[str, Any], Any]) -> None:

@@ -121,7 +121,7 @@ class Guards:
             self._findings.note(_FROZEN.format(".".join(slot.container.module.split(".")[:2])))
         elif is_parameter and (is_of_loss or slot.name in dict(replica.model.named_parameters())):
             raise _engine.InputError(
-                f"model: its forward pass unfreezes {slot.name}; let it require a gradient from the start, and "
+                f"model: a step unfreezes {slot.name}; let it require a gradient from the start, and "
                 "detach() it in the steps in which it is frozen"
             )
         else:

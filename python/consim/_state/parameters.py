@@ -14,7 +14,7 @@ from torch import Tensor
 
 from consim import _engine
 from consim._state.reach import Slot
-from consim._state.snapshot import is_dense
+from consim._state.snapshot import is_dense, viewed_tensor
 from consim._torch import compat
 from consim._torch.nested import tensor_of
 
@@ -85,7 +85,8 @@ class Parameters:
         return self.bind(torch.cat([one.detach().reshape(-1) for one in self.tensors]))
 
     def is_view(self, value: Any) -> bool:
-        """Whether a value is a tensor in the memory of the parameters, or a list with one."""
+        """Whether a value is a tensor or an array in the memory of the parameters, or a list with one."""
+        value = viewed_tensor(value) if isinstance(value, numpy.ndarray) else value
         if not isinstance(value, Tensor):
             return isinstance(value, (list, tuple)) and any(map(self.is_view, value))
         return self.row is not None and is_dense(value) and 0 <= value.data_ptr() - self._addresses[0] < 4 * self.size
@@ -142,8 +143,8 @@ class Parameters:
 
 def replacement_error(name: str) -> Exception:
     return _engine.InputError(
-        f"model: its forward pass replaces or resizes the parameter {name}, so no optimizer would train it; "
-        "create it in __init__, and change only its values, with `.data.copy_(…)`"
+        f"model: a step replaces or resizes the parameter {name}, or renames it as pruning does, so consim can't train "
+        "and mix it; do that before the run, and change only values or masks during it, with `.data.copy_(…)`"
     )
 
 

@@ -17,6 +17,7 @@ import types
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any
 
+import numpy
 import torch
 from torch import Tensor
 
@@ -156,6 +157,19 @@ def is_dense(tensor: Tensor) -> bool:
     """Whether a tensor is ordinary memory, rather than sparse, quantized or a subclass with its own storage."""
     is_wrapper = type(tensor).__torch_dispatch__ is not Tensor.__torch_dispatch__
     return tensor.layout == torch.strided and not (tensor.is_quantized or tensor.is_nested or is_wrapper)
+
+
+def viewed_tensor(array: Any) -> Tensor | None:
+    """Returns the part of a tensor that a NumPy array views, as after `.numpy()`. Returns None for other values."""
+    if type(array) is not numpy.ndarray or array.size == 0 or min(array.strides, default=0) < 0:
+        return None
+    base: Any = array
+    while isinstance(base, numpy.ndarray) and base.dtype == array.dtype:
+        base = base.base
+    if not isinstance(base, Tensor):
+        return None
+    offset = base.storage_offset() + (array.ctypes.data - base.data_ptr()) // array.itemsize
+    return base.detach().as_strided(array.shape, [one // array.itemsize for one in array.strides], offset)
 
 
 def same_bits(one: Tensor, other: Tensor) -> bool:
