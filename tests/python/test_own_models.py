@@ -266,6 +266,18 @@ class Attributes(unittest.TestCase):
         with mock.patch.object(training, "_KEPT_BYTES", 0):
             reference.compare(build, reference.Setup(steps=7), TOLERANCE)
 
+    def test_a_row_is_reused_only_after_its_last_view_is_gone(self):
+        def step(model, batch, context):
+            loss = distill(model, batch) * (1 + getattr(model, "view", torch.zeros(1)).sum())
+            model.view = model.student.bias.detach()
+            if (context.step + (context.node or 0)) % 2:
+                model.student.bias.data = model.student.bias.data.clone()  # the view keeps the old values
+            return loss
+
+        with mock.patch.object(training, "_KEPT_BYTES", 0), mock.patch("consim._state.parameters.LARGE_ROW", 1):
+            reusing = run(step=step)
+        assert_same_bits(self, [run(step=step), reusing])
+
     def test_the_averaged_model_has_means_where_shapes_agree_and_else_the_first_nodes(self):
         def step(model, batch, context):
             if model.training and context.step == 3:

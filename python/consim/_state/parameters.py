@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import math
+import weakref
 from collections.abc import Iterator, Sequence
 from typing import Any
 
@@ -29,8 +30,9 @@ class Parameters:
         sparse: For each parameter whose last gradient was sparse, by position, the indices in that gradient.
     """
 
-    def __init__(self, slots: Sequence[Slot], device: torch.device) -> None:
-        self._slots, self._device = slots, device
+    def __init__(self, slots: Sequence[Slot], device: torch.device, spare: list[Tensor] | None = None) -> None:
+        """Replicas reuse large rows through `spare`, since malloc would soon hold several freed ones."""
+        self._slots, self._device, self._spare = slots, device, spare
         self.tensors: list[Tensor] = [slot.get() for slot in slots]
         self._shapes, self._sizes = [one.shape for one in self.tensors], [one.numel() for one in self.tensors]
         self.size = sum(self._sizes)
@@ -55,7 +57,18 @@ class Parameters:
         """Returns a row to load values into."""
         if self.row is not None and self._are_in_row():
             return self.row
-        return self.bind(torch.empty(self.size, dtype=torch.float32, device=self._device))
+        return self.bind(self._new_row())
+
+    def _new_row(self) -> Tensor:
+        if self._spare is None or self.size < LARGE_ROW or self._device.type != "cpu":
+            return torch.empty(self.size, dtype=torch.float32, device=self._device)
+        try:
+            memory = self._spare.pop()
+        except IndexError:
+            memory = torch.empty(self.size, dtype=torch.float32, device=self._device)
+        lease = memory.numpy()  # it lives as long as any view of the row
+        weakref.finalize(lease, self._spare.append, memory)
+        return torch.from_numpy(lease)
 
     def unbind(self) -> None:
         for parameter, nothing in zip(self.tensors, self._nothing):

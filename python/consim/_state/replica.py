@@ -62,6 +62,7 @@ class Common:
     passes_context: bool  # to the loss or the step
     keeps_rows: bool = False  # whether parameters keep their memory between calls, which is faster
     initial: dict[str, Tensor] = dataclasses.field(default_factory=dict)  # the untrained tensors, by name
+    spare_rows: list[Tensor] = dataclasses.field(default_factory=list)
 
 
 class Replica:
@@ -81,7 +82,7 @@ class Replica:
         with self._loan:
             self.inside = reach.inside(model, loss)
             tensors = self.inside.named_tensors
-            self.parameters = Parameters([tensors[name][0] for name in common.trained], self.device)
+            self.parameters = Parameters([tensors[name][0] for name in common.trained], self.device, common.spare_rows)
             self.trained, self.size = dict(zip(common.trained, self.parameters.tensors)), self.parameters.size
             self.shared = {name: tensors[name][1] for name in common.frozen.given if name in tensors}
             if not model.training:  # as from_pretrained returns it

@@ -166,6 +166,7 @@ class Replicas:
 
     def close(self) -> None:
         self._spare.clear()
+        self.common.spare_rows.clear()
         self._borrowing.close()
 
     def _prepare_base(self) -> None:

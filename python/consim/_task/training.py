@@ -230,8 +230,8 @@ class Training:
 
     def start_nodes(self, nodes: int) -> None:
         self._pool.close()
-        if self._plan.in_processes:  # this process will never reuse the memory of its trial steps
-            torch_state.release_freed_memory()
+        self.replicas.common.spare_rows.clear()
+        torch_state.release_freed_memory()  # that of the trial steps, which other threads and processes can't reuse
         self._pool.hosts = min(nodes, self._workers)
         self.replicas.common.keeps_rows = 4 * self.replicas.first.size * nodes <= _KEPT_BYTES
         self.local_nodes = LocalNodes(self.replicas, self.precision, self.optimizer)
