@@ -15,8 +15,6 @@ from torch import Tensor, nn
 from torch.nn import functional as F
 from torch.overrides import handle_torch_function, has_torch_function_unary
 
-from consim._torch import compat
-
 PADDING, BEGIN, END = 0, 2, 3  # special tokens
 
 
@@ -166,7 +164,7 @@ def _arranged_for_projection(x: Tensor) -> Tensor:
 
 def _mode_fuses_blocks() -> bool:
     """Whether the active TorchFunctionMode computes whole blocks, as that of kernels.py does."""
-    return hasattr(compat.function_mode(), "fuses_blocks")
+    return hasattr(torch.overrides._get_current_function_mode(), "fuses_blocks")
 
 
 class _Block(nn.Module):

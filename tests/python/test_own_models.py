@@ -149,6 +149,7 @@ class Optimizers(unittest.TestCase):
         def with_view():
             model = make()
             model.view = torch.zeros(3, 8)
+            model.register_buffer("mask", model.mask, persistent=False)
             return model
 
         def step(model, batch):
@@ -157,6 +158,10 @@ class Optimizers(unittest.TestCase):
             return loss
 
         self.compare(sgd, with_view, step)
+        model = make()
+        model.view = 0
+        with self.assertWarnsRegex(UserWarning, "makes mask a view of a parameter"):
+            run(model=model, step=step)
 
     def test_a_step_clips_a_parameter_through_a_numpy_view(self):
         def step(model, batch):

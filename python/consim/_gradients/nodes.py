@@ -24,6 +24,10 @@ from consim._torch.precision import Precision
 from consim._updates.optimizers import Optimizer, Own, Update
 
 _NO_ROW = numpy.zeros(0, numpy.float32)
+_VIEW = (
+    "model: a step makes {} a view of a parameter; training follows that, but the stored model lacks its last value; "
+    "if you mean a copy, use clone()"
+)
 
 
 class LocalNodes:
@@ -192,7 +196,9 @@ class Nodes:
                 for name, form in _late_forms(replica) if i == 0 else ():
                     found[name] = form, numpy.full((1 + nodes, form.leaves[0].size), numpy.nan, numpy.float32)
                 for name, (form, values) in found.items():
-                    if form.fits(value := replica.inside.named_tensors[name][0].get()):
+                    if replica.parameters.is_view(value := replica.inside.named_tensors[name][0].get()):
+                        replica.findings.note(_VIEW.format(name))
+                    elif form.fits(value):
                         form.leaves[0].encode(value, values[i])
                     else:
                         replica.findings.note(f"model: nodes store {name} as NaN if it isn't shaped as on the first")
@@ -211,5 +217,7 @@ class Nodes:
 def _late_forms(replica: Replica) -> Iterator[tuple[str, Form]]:
     for change in replica.changes():
         is_entry = change.name in replica.inside.named_tensors and is_saved(change.slot, replica.inside)
-        if is_entry and isinstance(change.value, Tensor) and (form := Form.of(change.value)):
+        if is_entry and replica.parameters.is_view(change.value):
+            replica.findings.note(_VIEW.format(change.name))
+        elif is_entry and isinstance(change.value, Tensor) and (form := Form.of(change.value)):
             yield change.name, form

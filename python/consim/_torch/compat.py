@@ -1,7 +1,8 @@
 """Private interfaces of PyTorch, and differences between its versions.
 
 Those of vmap are in vmap_rules.py, and those of global settings in torch_state.py. Elsewhere, the package reads only
-the private fields of modules (`_parameters`, hooks) and of tensors, and the schemas of operators."""
+the private fields of modules (`_parameters`, hooks) and of tensors, and the schemas of operators. networks.py is
+an exception, since it must work without the package."""
 
 from __future__ import annotations
 
@@ -25,7 +26,6 @@ OutOfMemory: type[Exception] = getattr(torch, "OutOfMemoryError", MemoryError)
 DispatchMode = _python_dispatch.TorchDispatchMode
 Operator = torch._ops.OpOverload
 dispatch_modes = _python_dispatch._get_current_dispatch_mode_stack
-function_mode = torch.overrides._get_current_function_mode
 _saved_tensor_hooks: Any = getattr(torch._C._autograd, "_top_saved_tensors_default_hooks", None)
 SHOWS_AUTOGRAD_MODES = _saved_tensor_hooks is not None
 
