@@ -20,6 +20,7 @@ from torch import Tensor, nn
 
 from consim import _engine
 from consim._state.snapshot import is_dense
+from consim._torch import compat
 
 _MIN_BYTES = 1 << 16  # smaller tensors are copied
 
@@ -59,6 +60,8 @@ class FrozenWeights:
             written = lease.written()
             strays = [name for name in written if name not in users]
             for name, user in list(users.items()):
+                if user.shape != lease.tensors[name].shape and _exceeds_storage(user):
+                    user.data = lease.tensors[name]
                 if name in written or _place(user) != _place(lease.tensors[name]):
                     users.pop(name).data = user.data.clone()
             for name in written:
@@ -136,6 +139,12 @@ def size_of(tensor: Tensor) -> int:
 
 def _place(tensor: Tensor) -> tuple[object, ...]:
     return tensor.data_ptr(), tensor.shape, tensor.stride()
+
+
+def _exceeds_storage(tensor: Tensor) -> bool:
+    """A `resize_` that fails has already changed the shape, so reading the tensor would crash."""
+    last = tensor.storage_offset() + sum((size - 1) * stride for size, stride in zip(tensor.shape, tensor.stride()))
+    return tensor.numel() > 0 and last * tensor.element_size() >= compat.storage_of(tensor).nbytes()
 
 
 def _can_be_shared(one: Tensor) -> bool:
