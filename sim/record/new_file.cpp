@@ -242,7 +242,7 @@ void write_model_parts(Hdf5Id file, const results::ModelRecord& models, std::int
               what);
     }
     const auto size = static_cast<hsize_t>(tensor.size());
-    // If the shapes in memory and in the file differ, HDF5 finds the chunk of each element anew.
+    // If the shapes in memory and in the file differ, HDF5 looks up a chunk for every element.
     const Handle memory = own(
         H5Screate_simple(static_cast<int>(count.size()), count.data(), nullptr), H5Sclose, what);
     while (part->size() < size) ++part;

@@ -346,7 +346,7 @@ void DatasetReader::read_rows(Hdf5Id memory_type, void* values, Rows rows) const
                                 nullptr),
             "select rows");
   }
-  // If the shapes in memory and in the file differ, HDF5 finds the chunk of each element anew.
+  // If the shapes in memory and in the file differ, HDF5 looks up a chunk for every element.
   const Handle memory = own(H5Screate_simple(static_cast<int>(count.size()), count.data(), nullptr),
                             H5Sclose, "create a dataspace");
   require(H5Dread(dataset_.id(), memory_type, memory.id(), selected.id(), H5P_DEFAULT, values),

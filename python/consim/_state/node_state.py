@@ -232,7 +232,7 @@ class NodeState:
     def __init__(
         self, slots: Iterable[tuple[Slot, Form]], device: torch.device, is_view: Callable[[Any], bool]
     ) -> None:
-        """`is_view` tells the views of parameters, which follow those instead of the row."""
+        """`is_view` detects views of parameters, which follow those instead of the row."""
         self._device, self._is_view = device, is_view
         self.entries: dict[str, _Entry] = {}
         self.size = 0
