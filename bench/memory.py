@@ -4,7 +4,8 @@
 
 copies  Peak memory, in copies of an MLP with 10 million parameters, for three runs with two threads and default keys.
 peer    DiLoCo with a GPT-2 of 16 million parameters on four nodes, beside a plain PyTorch loop with fused AdamW. Both
-        use two threads and evaluate two sequences, and consim measures and records as by default. Needs transformers.
+        use two threads and evaluate two sequences, but no training samples. Otherwise, consim measures and records as
+        by default. Needs transformers.
 
 Memory is the peak above that after the imports, so it includes the caller's own model. It is the proportional set size
 of the process and its workers, which counts shared pages once, sampled in a separate run that isn't timed.

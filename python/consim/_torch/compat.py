@@ -1,6 +1,6 @@
 """Private interfaces of PyTorch, and differences between its versions.
 
-Those of vmap are in vmap_rules.py, and those of global settings in torch_state.py. Elsewhere, the package reads only
+Those of vmap are in vmap_rules.py, and those of global settings in torch_state.py. Elsewhere, the package still reads
 the private fields of modules (`_parameters`, hooks) and of tensors, and the schemas of operators. networks.py is
 an exception, since it must work without the package."""
 
