@@ -11,7 +11,8 @@ from program import consim
 STUDY = pathlib.Path(os.environ["CONSIM_SOURCE_DIR"]) / "scenarios" / "study"
 
 BASES = {"base.toml", "imagenet32/base.toml", "multi30k/base.toml", "laptop/base.toml", "laptop/imagenet32-base.toml",
-         "laptop/multi30k-base.toml", "stages/first.toml", "stages/second.toml"}
+         "laptop/multi30k-base.toml", "stages/first.toml", "stages/second.toml",
+         "stages/third.toml"}
 
 # Points of each sweep: arms times fractions times seeds.
 POINTS = {
