@@ -55,8 +55,12 @@ ScriptRun::ScriptRun(const scenarios::Scenario& scenario, const RunOptions& opti
     devices_.push_back(device_of(scenario.cluster, i).profile);
 }
 
+const sim::Device& ScriptRun::device(sim::NodeId node) const {
+  return devices_[static_cast<std::size_t>(node) % devices_.size()];
+}
+
 sim::StepParts ScriptRun::time_of(sim::NodeId node, const sim::StepWork& work) const {
-  return step_parts(devices_[static_cast<std::size_t>(node) % devices_.size()], work);
+  return step_parts(device(node), work);
 }
 
 void ScriptRun::compute(sim::NodeId node, std::uint32_t step, double amount) {
@@ -175,9 +179,20 @@ Findings script_findings(const scenarios::Scenario& scenario) {
   const scenarios::ClusterConfig &cluster = scenario.cluster, usual;
   Findings found;
   found.notes = fabric_notes(cluster.network, cluster_for_script(scenario).link.bandwidth);
-  if (cluster.step_time && (cluster.device != usual.device || cluster.precision != usual.precision))
-    found.notes.push_back(no_effect({"cluster.device", "cluster.precision"},
-                                    "cluster.step_time replaces the modeled compute time"));
+  if (cluster.step_time && cluster.precision != usual.precision)
+    found.notes.push_back(
+        no_effect({"cluster.precision"}, "cluster.step_time replaces the modeled compute time"));
+  if (cluster.step_time && cluster.device != usual.device)
+    found.notes.emplace_back(
+        "cluster.device only sets the GPU that the script finds, since cluster.step_time replaces "
+        "the modeled compute time");
+  if (const int together = sim::hosts_together(cluster.network.fabric);
+      together > 1 && together < nodes(scenario.topology) &&
+      !scenario.script.value().ranks_per_server)
+    found.notes.push_back(fmt::format(
+        "the fabric has groups of {0} nodes, but the script finds all ranks on one server "
+        "(LOCAL_WORLD_SIZE); if the groups are servers, set script.ranks_per_server = {0}",
+        together));
   if (value_of(scenario, "topology.family") != "complete" ||
       scenario.topology.mixing != topologies::TopologySpec().mixing)
     found.notes.emplace_back(

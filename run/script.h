@@ -44,6 +44,8 @@ class ScriptRun final : public record::RowSink {
   bool is_stopped() const { return options_.stop != nullptr && *options_.stop; }
   sim::Replay& replay() { return replay_; }
 
+  /// Returns the profile of the node's device.
+  const sim::Device& device(sim::NodeId node) const;
   /// Returns the nominal host and device time of operators on the node's device.
   sim::StepParts time_of(sim::NodeId node, const sim::StepWork& work) const;
   /// Submits computation, which the node's straggler factor and the step's jitter prolong. `amount`

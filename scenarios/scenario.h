@@ -301,6 +301,7 @@ struct ScriptConfig {
   std::optional<std::string> path, module, function;
   std::vector<std::string> arguments;
   std::map<std::string, Option> options;
+  std::optional<int> ranks_per_server = {};  ///< default: all ranks are on one server
   bool operator==(const ScriptConfig&) const = default;
 
   std::string name() const { return path.value_or(module.value_or(function.value_or(""))); }

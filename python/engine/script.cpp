@@ -57,6 +57,7 @@ nb::dict settings(const ScriptRun& run) {
   all["arguments"] = script.arguments;
   all["options"] = script.options;
   all["ranks"] = nodes(scenario.topology);
+  all["ranks_per_server"] = script.ranks_per_server.value_or(nodes(scenario.topology));
   all["seed"] = scenario.seed;
   all["counts_operators"] = !scenario.cluster.step_time;
   all["is_mixed_precision"] = scenario.cluster.precision == sim::Precision::kMixed;
@@ -144,6 +145,12 @@ void bind_script(nb::module_& module) {
            [](const ScriptRun& run, int rank, nb::handle calls) {
              const sim::StepParts parts = run.time_of(rank, {counted_work(calls)});
              return std::pair(parts.host, parts.device);
+           })
+      .def("gpu",
+           [](const ScriptRun& run, int rank) {
+             const sim::Device& device = run.device(rank);
+             const auto bytes = device.memory ? std::optional(device.memory->count) : std::nullopt;
+             return nb::make_tuple(device.description, bytes, device.compute_capability);
            })
       .def("add_group", [](ScriptRun& run,
                            const std::vector<int>& ranks) { return run.replay().add_group(ranks); })

@@ -99,6 +99,10 @@ Format<ScriptConfig> script_format() {
            {.name = "options",
             .doc = "further arguments, which a sweep can vary by name: `lr = 0.1` appends "
                    "`--lr=0.1`, `amp = true` appends `--amp`, and `false` appends nothing"})
+      .add(&ScriptConfig::ranks_per_server, optional(integer<int>(1, kMaxRanks), "all ranks"),
+           {.name = "ranks_per_server",
+            .doc = "the number of GPUs that the script finds in its server, like "
+                   "`--nproc-per-node` of `torchrun`; it doesn't change the network"})
       .check([](ScriptConfig& script, const Given& given) {
         const int count =
             script.path.has_value() + script.module.has_value() + script.function.has_value();
@@ -129,6 +133,10 @@ void check_script_cluster(const Scenario& scenario, const Value& root, Report& r
   if (topologies::nodes(scenario.topology) > kMaxRanks)
     reject("topology.nodes", "too many for a script, which needs a process per rank",
            "expected at most " + std::to_string(kMaxRanks));
+  if (const int ranks = topologies::nodes(scenario.topology);
+      ranks % scenario.script.value().ranks_per_server.value_or(1) != 0)
+    reject("script.ranks_per_server", "leaves the last server incomplete",
+           "expected a divisor of topology.nodes, which is " + std::to_string(ranks));
   if (scenario.cluster.network.loss.is_final())
     reject("cluster.network.loss.kind", "torch.distributed never drops a message",
            "expected the default, which retransmits them");
@@ -160,8 +168,9 @@ Format<Scenario> with_scripts(const Format<Scenario>& training) {
     const Value* given = find_value(root, "script");
     if (given == nullptr) return read(root, at, out);
     const bool is_valid = read(with_placeholders(root, at.reading.report), at, out);
+    const bool has_script = script.read(*given, at.child("script"), out.script.emplace());
     if (is_valid) check_script_cluster(out, root, at.reading.report);
-    return script.read(*given, at.child("script"), out.script.emplace()) && is_valid;
+    return has_script && is_valid;
   };
   format.write = [script, write = training.write](const Scenario& scenario) {
     Value root = write(scenario);

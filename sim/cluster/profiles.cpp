@@ -46,6 +46,11 @@ description::Fields<Device> Device::keys() {
             .doc = "time that the node's CPU takes to dispatch one operator",
             .former = {{"operator_overhead",
                         "host and device time now overlap instead of adding up"}}})
+      .add(&Device::memory, optional(bytes(), "unknown"),
+           {.name = "memory", .doc = "GPU memory that `torch.cuda` reports to a launched script"})
+      .add(&Device::compute_capability, optional(number({.least = 1, .below = 100}), "unknown"),
+           {.name = "compute_capability",
+            .doc = "compute capability that `torch.cuda` reports to a launched script"})
       .add(&Device::sources, list_of(any_text()),
            {.name = "sources", .doc = "sources of the values", .required = true});
   return fields;

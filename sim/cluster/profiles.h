@@ -59,6 +59,9 @@ struct Device {
   /// and unverified.
   std::vector<std::string> sources = {};
   Precision precision = Precision::kFloat32;  ///< set by the run; not a key of the profile
+  /// The GPU's memory and its compute capability, such as 8.6. Launched scripts can query both.
+  std::optional<base::Bytes> memory = {};
+  std::optional<double> compute_capability = {};
   bool operator==(const Device&) const = default;
 
   /// Whether the device supports the precision.

@@ -240,6 +240,7 @@ NOT_FOR_CUSTOM_MODELS = r"workload\[(?!given)|workload\[given\]\.model|.*\[squar
 # Labels that aren't tried here, and why.
 EXCEPTIONS = {
     r"script.*": "it replaces the workload; see test_launch_command.py",
+    r"cluster\.device\.(memory|compute_capability)": "only launched scripts read them; see test_launch_machine.py",
     r"schema": "it has only one value",
     r"name|cluster\.device\.(description|sources)": "they are labels for readers",
     r".*\.model\[given\].*|algorithm\[given\](\.name|\.identity)?": "consim.run fills them in from model= and rule=",
