@@ -48,6 +48,9 @@ constexpr std::array kChanges = {
            "fabric files are corrected"},
     Change{7, "with a quorum, offline nodes receive averages in order"},
     Change{8, "each node keeps all state of a custom model, and its optimizer gets that model"},
+    Change{9,
+           "launched scripts find the scenario's GPU on every host, and their consensus distance "
+           "covers the parameters that training reads"},
 };
 
 bool trains_custom_model(const Scenario& scenario) {

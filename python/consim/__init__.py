@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from consim.callbacks import Callback, EarlyStopping
     from consim.context import Context
     from consim.estimates import Estimate, estimate
-    from consim.launcher import LaunchError, log
+    from consim.launcher import LaunchError, declare, end_step, log
     from consim.launches import launch
     from consim.results import Result, open_result
     from consim.rule import Exchange, Message, Outbox, Rule, Step, Variable
@@ -44,6 +44,8 @@ __all__ = [
     "Variable",
     "__version__",
     "dataset",
+    "declare",
+    "end_step",
     "estimate",
     "launch",
     "log",
@@ -62,7 +64,7 @@ _MODULES = {
     "callbacks": ("Callback", "EarlyStopping"),
     "context": ("Context",),
     "estimates": ("Estimate", "estimate"),
-    "launcher": ("LaunchError", "log"),
+    "launcher": ("LaunchError", "declare", "end_step", "log"),
     "launches": ("launch",),
     "results": ("Result", "open_result"),
     "rule": ("Exchange", "Message", "Outbox", "Rule", "Step", "Variable"),

@@ -76,7 +76,7 @@ class Split(Samples):
     def __getitem__(self, index: int) -> tuple[Tensor, Tensor]:
         if not 0 <= index < len(self):
             raise IndexError(f"{index}: there are {len(self)} samples")
-        inputs, targets = self.batch(torch.tensor([index], dtype=torch.int64))
+        inputs, targets = self.batch(torch.tensor([index], dtype=torch.int64, device="cpu"))
         return inputs[0], targets[0]
 
     @property
@@ -93,7 +93,7 @@ class Split(Samples):
         if not self._data.text:
             return inputs, targets
         text = inputs[:, 1] if inputs.dim() == 3 else inputs
-        next_tokens = torch.full(text.shape, NO_TARGET)
+        next_tokens = torch.full(text.shape, NO_TARGET, device="cpu")
         next_tokens[text != 0] = targets
         return inputs, next_tokens
 

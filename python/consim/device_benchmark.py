@@ -147,7 +147,7 @@ def _plain_seconds(model: nn.Module, data: tuple[Tensor, Tensor], nodes: int, st
     with torch_state.state.kept():
         torch.set_num_threads(_engine.usable_cores())
         if device != "cpu":
-            torch_state.state.make_deterministic()
+            torch_state.state.make_deterministic(device)
         for _ in range(_WARM_UP + steps):
             for own, optimizer in zip(models, optimizers):
                 batch = torch.randint(len(inputs), (_BATCH,), device=device)

@@ -67,5 +67,5 @@ def launch(
     finally:
         launched_function.reset(token)
     if function:
-        result.summary["return_values"] = [function.returned.get(rank) for rank in range(result.summary["nodes"])]
+        result.summary["return_values"] = list(map(function.value_of, range(result.summary["nodes"])))
     return result

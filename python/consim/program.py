@@ -70,7 +70,7 @@ def make_task(data: _engine.Data, model: Mapping[str, Any], *, device: str, **se
     chosen = torch_state.device_named(device)
     _until_exit.enter_context(torch_state.state.kept())
     if chosen != "cpu":
-        torch_state.state.make_deterministic()
+        torch_state.state.make_deterministic(chosen)
     in_processes = False if torch_state.obstacle_to_processes(chosen) else None
     options = built_in.Options(in_processes, backend=os.environ.get("CONSIM_BACKEND") or "auto")
     torch_state.check_backend("CONSIM_BACKEND", options.backend)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
+import functools
 import operator
 import os
 import shutil
@@ -21,7 +22,8 @@ from consim._resume import identity, rule_state
 from consim._torch import torch_state
 from consim.callbacks import Callback, Dispatcher, check_callbacks
 from consim.context import Context, Params, keyword
-from consim.launcher import LaunchError
+from consim.launcher import LaunchError, NeedsNewInterpreter, interpreter
+from consim.launcher.context import Function, launched_function
 from consim.results import Result
 from consim.rule import Rule
 
@@ -226,6 +228,7 @@ class Work:
     kernels: bool = True
     backend: str = "auto"
     origin: tuple[Any, int] | None = None  # the function and the seed that have made `model`
+    program: Any = None  # the function that a sweep launches
     params: Params | None = None  # those of one run, from its scenario
     clients: int = 0  # the number of its clients or nodes, if `train` is a list
 
@@ -297,12 +300,14 @@ def execute(
     with contextlib.ExitStack() as kept, _notes.collected() as warned:
         runners: list[Any] = []
         evaluated: list[Any] = []
+        if work.program is not None:
+            kept.callback(launched_function.reset, launched_function.set(Function(functools.partial(work.program))))
 
         def prepare_pytorch() -> str:
             kept.enter_context(torch_state.state.kept())
             device = torch_state.device_named(str(work.device))
             if device != "cpu":
-                torch_state.state.make_deterministic()
+                torch_state.state.make_deterministic(device)
             return device
 
         def added(runner: Any) -> Any:
@@ -352,7 +357,10 @@ def execute(
         given: dict[str, Any] = {"task": runner, "rule": instances, "make_task": make_task, "labels": labels}
         given.update(threads=work.workers, counts_workers=bool(work.processes))
         with hooks:
-            summary = call(**given, **arguments, device=device, callbacks=hooks if work.callbacks else None)
+            try:
+                summary = call(**given, **arguments, device=device, callbacks=hooks if work.callbacks else None)
+            except NeedsNewInterpreter:
+                summary = interpreter.run({**arguments, "progress": None})
             hooks.status = summary.get("status", "")
     notes += _unused_arguments(work, summary)
     if work.params and summary.get("status") == "complete" and not summary["was_reused"]:

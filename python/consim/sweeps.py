@@ -82,6 +82,7 @@ def sweep(
     executor: Executor | None = None,
     retry_failed: bool = False,
     overwrite: bool = False,
+    program: Callable[..., Any] | None = None,
     model: nn.Module | Callable[..., nn.Module] | None = None,
     loss: Callable[..., Tensor] | None = None,
     step: Callable[..., Any] | None = None,
@@ -118,6 +119,8 @@ def sweep(
             similar library. By default, this process runs them one after another.
         retry_failed: Also repeat runs that failed or diverged.
         overwrite: Replace results in the folder that come from other settings or other input files.
+        program: A `torch.distributed` function that each run launches, as with `consim.launch`. It gets the keys
+            `script.options.NAME` as keyword arguments, and reports results with `consim.log`.
         model: A custom model, as for `consim.run`. Pass a function that returns it, so that each seed has its own
             initialization.
         loss: Its loss function.
@@ -139,7 +142,7 @@ def sweep(
         backend: Where the nodes' state is kept, as for `consim.run`.
         kernels: Use consim's faster CPU kernels, as for `consim.run`.
         device: The device that computes gradients.
-        version: A label for the model, loss, data and rule, which replaces their fingerprints when results are reused.
+        version: A label for the custom code and data, which replaces their fingerprints when results are reused.
         progress: Show progress bars in a terminal or notebook if the sweep takes more than a few seconds.
 
     Returns:
@@ -159,6 +162,8 @@ def sweep(
     how: dict[str, Any] = {"set": runs.with_graphs(set or {}), "retry_failed": retry_failed, "overwrite": overwrite}
     if model is not None and isinstance(how["set"].get("workload"), Mapping):  # it replaces the completed table
         how["set"]["workload"] = {"dataset": "given", "model": "given", **how["set"]["workload"]}
+    if program is not None:
+        how["set"]["script.function"] = _program_name(work)
     warned: dict[str, None] = {}
 
     def warn(notes: Iterable[str]) -> None:
@@ -258,6 +263,19 @@ def table(
         with contextlib.suppress(ValueError, TypeError):  # a column of text
             frame[key] = pandas.to_numeric(frame[key])
     return frame.sort_values(found["keys"], ignore_index=True) if over_seeds else frame
+
+
+def _program_name(work: runs.Work) -> str:
+    """Names a launched function with a fingerprint of its code and values, so that a change isn't taken for it."""
+    from consim._fingerprint import description, source
+
+    if not callable(work.program) or work.model is not None:
+        raise _engine.InputError("program: expected a function, without model=; for a script, set script.path")
+    label = work.version
+    if label is None:
+        found = description.describe(work.program)
+        label = source.short_hash([found.code.digest.partition("/")[0], str(found.values), str(found.paths)])
+    return f"{getattr(getattr(work.program, 'func', work.program), '__qualname__', 'function')} ({label})"
 
 
 def _source(

@@ -143,6 +143,18 @@ class Command(unittest.TestCase):
         pathlib.Path("train.py").write_text("")
         self.assertIn("script.path", self.output(*CONSIM, "batch", "periods.toml", "-o", "periods", code=2))
 
+    @launches
+    def test_flags_of_torchrun_work_or_say_what_replaces_them(self):
+        lines = ["import os, torch.distributed as dist", "dist.init_process_group()"]
+        lines += ["print(*map(os.getenv, ['RANK', 'GROUP_RANK', 'LOCAL_RANK']), file=open(os.environ['RANK'], 'w'))"]
+        pathlib.Path("layout.py").write_text("\n".join(lines))
+        flags = ["--standalone", "--nnodes", "3", "--nproc_per_node=2"]
+        self.output(*CONSIM, "launch", *flags, "cluster.toml", "layout.py")
+        self.assertEqual(pathlib.Path("5").read_text(), "5 2 1\n")
+        wrong = {"starts and connects": "--master-port 1", "divisor of": "--set script.ranks_per_server=3"}
+        for cause, words in wrong.items():
+            self.assertIn(cause, self.output(*CONSIM, "launch", *words.split(), "cluster.toml", "layout.py", code=2))
+
     def test_what_cannot_launch_says_why(self):
         words = ["launch", "cluster.toml", PROGRAMS / "ddp.py"]
         self.assertIn("native build", self.output(os.environ["CONSIM_PROGRAM"], *words, code=2))

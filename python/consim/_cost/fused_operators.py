@@ -76,6 +76,8 @@ def intercepted(kernel: Callable[..., Any]) -> Iterator[None]:
             for operator in operators():
                 for device in _DEVICES:
                     library.impl(operator, functools.partial(kernel, operator), f"Autograd{device}")
+            if norm := getattr(torch.ops.aten, "_fused_rms_norm", None):  # it counts as its parts, as on a CPU
+                library.impl(norm.default, functools.partial(compat.decompose, norm.default), "AutogradCUDA")
             yield
         finally:
             compat.unregister(library)

@@ -125,7 +125,7 @@ class Counter(compat.DispatchMode):
         elif _does_work(function, inputs, outputs):
             written = outputs or list(_tensors(args[:1])) or inputs  # some in-place operators return nothing
             if written:
-                self.calls.append(dataclasses.replace(call, outputs=[_shape(tensor) for tensor in written]))
+                self.calls.append(dataclasses.replace(call, outputs=list(map(self._shape, written))))
             if not is_limited_by_memory(function):
                 self._note(name)
 
@@ -134,10 +134,17 @@ class Counter(compat.DispatchMode):
         self._layer = next((self._layers[one] for one in addresses if one in self._layers), self._layer)
         read: set[int] = set()
         shapes = []
-        for address, (sizes, elements, size) in zip(addresses, map(_shape, inputs)):
+        for address, (sizes, elements, size) in zip(addresses, map(self._shape, inputs)):
             shapes.append((sizes, elements, 0 if address in read else size))  # a tensor given twice is read once
             read.add(address)
-        return Call(name, self._layer, shapes, [_shape(tensor) for tensor in outputs])
+        return Call(name, self._layer, shapes, list(map(self._shape, outputs)))
+
+    def _element_size(self, tensor: Tensor) -> int:
+        return tensor.element_size()
+
+    def _shape(self, tensor: Tensor) -> Shape:
+        sizes, elements, size = _shape(tensor)
+        return sizes, elements, size * self._element_size(tensor) // tensor.element_size()
 
     def _note(self, name: str) -> None:
         note = (
@@ -167,7 +174,7 @@ class Counter(compat.DispatchMode):
             signature = fused_operators.signature(operator, args)
             call = self._call(operator._schema.name, list(_tensors(args)), [])
             elements = math.prod(signature.output_sizes)
-            call.outputs = [(signature.output_sizes, elements, elements * args[0].element_size())]
+            call.outputs = [(signature.output_sizes, elements, elements * self._element_size(args[0]))]
             self.calls.append(call)
             backward = dataclasses.replace(call, name=f"{call.name}_backward", output_mask=signature.gradients)
             operands = 3 if call.name == fused_operators.ATTENTION else 1

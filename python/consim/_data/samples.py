@@ -61,7 +61,7 @@ class Samples(ABC):
         return self.batch(indices, place)
 
     def model_inputs(self) -> Inputs:
-        batch = self.batch(torch.zeros(1, dtype=torch.int64)) if self.collate is None else None
+        batch = self.batch(torch.zeros(1, dtype=torch.int64, device="cpu")) if self.collate is None else None
         first = batch[0] if batch is not None and collation.is_pair(batch) else None
         classes = int(self.labels.max()) + 1 if len(self.labels) else 0
         return Inputs(list(first.shape[1:]) if isinstance(first, Tensor) else [], classes)
@@ -213,7 +213,7 @@ class Items(UserSamples):
         some = torch.linspace(0, len(self) - 1, min(len(self), 32)).long()
         found = self._read_labels(some)
         if len(found) and not (len(self.labels) and numpy.array_equal(found, self.labels[some.numpy()])):
-            parts = [self._read_labels(part) for part in torch.arange(len(self)).split(256)]
+            parts = [self._read_labels(part) for part in torch.arange(len(self), device="cpu").split(256)]
             self.labels = numpy.concatenate(parts) if all(map(len, parts)) else NO_LABELS
         self._has_checked_labels = True
 

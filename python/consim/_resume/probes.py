@@ -205,7 +205,7 @@ def _reading(samples: Samples) -> Iterator[None]:
 
 def _spread(samples: Samples, count: int) -> Tensor:
     count = min(count, len(samples))
-    return torch.arange(count) * (len(samples) - 1) // max(count - 1, 1)
+    return torch.arange(count, device="cpu") * (len(samples) - 1) // max(count - 1, 1)
 
 
 def _batch(samples: Samples) -> Any:

@@ -287,7 +287,7 @@ def memory_of(tensor: Tensor) -> Tensor:
     storage = compat.storage_of(tensor)
     if tensor.device.type != "cpu":  # not all devices implement set_
         return tensor.detach().as_strided([storage.nbytes() // tensor.element_size()], [1], 0).view(torch.uint8)
-    return torch.empty(0, dtype=torch.uint8).set_(storage)
+    return torch.empty(0, dtype=torch.uint8, device="cpu").set_(storage)
 
 
 def packed(tensor: Tensor, seen: dict[Any, int], device: torch.device) -> tuple[Any, ...]:

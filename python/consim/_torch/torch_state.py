@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any, TypeVar
 
 from consim import _engine
+from consim._torch import forks
 
 Result = TypeVar("Result")
 
@@ -189,30 +190,43 @@ def _set_tf32(restoring: contextlib.ExitStack, backend: Any, is_allowed: bool) -
 
 
 @contextlib.contextmanager
-def _exact_gpus() -> Iterator[None]:
-    """Makes GPUs compute deterministically and in full float32, like models/torch/compute_device.cpp."""
+def _exact(on_gpu: bool) -> Iterator[None]:
+    """Makes kernels compute deterministically and in full float32, like models/torch/compute_device.cpp."""
     import torch
 
     before = torch.are_deterministic_algorithms_enabled(), torch.is_deterministic_algorithms_warn_only_enabled()
     os.environ.setdefault("CUBLAS_WORKSPACE_CONFIG", ":4096:8")  # without it cuBLAS may vary
     with contextlib.ExitStack() as restoring:
         restoring.callback(torch.use_deterministic_algorithms, before[0], warn_only=before[1])
-        torch.use_deterministic_algorithms(True, warn_only=True)
+        is_strict = before[0] and not before[1]
+        torch.use_deterministic_algorithms(True, warn_only=not is_strict)
+        for kernel in () if is_strict or not on_gpu else ("flash", "mem_efficient", "cudnn"):
+            # These kernels of attention are deterministic only in the strict mode.
+            if enable := getattr(torch.backends.cuda, f"enable_{kernel}_sdp", None):
+                restoring.callback(enable, getattr(torch.backends.cuda, f"{kernel}_sdp_enabled")())
+                enable(False)
         _set(restoring, torch.backends.cudnn, "deterministic", True)
         _set(restoring, torch.backends.cudnn, "benchmark", False)
         _set_tf32(restoring, torch.backends.cudnn, False)
+        if on_gpu:
+            _set_tf32(restoring, torch.backends.cuda.matmul, False)
+            torch.cuda.init()
+            restoring.callback(torch.cuda.set_rng_state_all, torch.cuda.get_rng_state_all())
         yield
 
 
 def device_named(name: str) -> str:
-    """Resolves a device name. "auto" is a GPU if there is one, and "auto:k" is GPU k modulo their number."""
+    """Resolves a device name. "auto" is a GPU if there is one, and "auto:k" is GPU k modulo their number.
+
+    It doesn't initialize CUDA, so that a process that only plans runs can still fork workers for them."""
     import torch
 
     if name in ("", "cpu"):
         return "cpu"
-    gpus = torch.cuda.device_count() if torch.cuda.is_available() else 0
     if re.fullmatch(r"auto(:\d+)?", name):
-        return f"cuda:{int(name[5:] or 0) % gpus}" if gpus > 0 else "cpu"
+        return f"cuda:{int(name[5:] or 0) % gpus}" if (gpus := forks.usable_gpus()) > 0 else "cpu"
+    if (gpu := re.fullmatch(r"cuda(?::(\d+))?", name)) and int(gpu[1] or 0) < forks.usable_gpus():
+        return name
     try:
         torch.empty(0, device=name)
     except Exception as error:
@@ -230,9 +244,13 @@ def obstacle_to_processes(device: str) -> str:
     """Returns the reason why gradients can't be computed in forked processes, or "" if they can."""
     import torch
 
-    accelerator = getattr(torch, "accelerator", None)
-    if device != "cpu" or torch.cuda.is_available() or (accelerator is not None and accelerator.is_available()):
+    if device != "cpu":
         return "PyTorch can't train in forked processes where it uses a GPU"
+    if torch.cuda.device_count():
+        return "PyTorch can't train in forked processes unless an empty CUDA_VISIBLE_DEVICES hides the GPU"
+    accelerator = getattr(torch, "accelerator", None)
+    if accelerator is not None and not torch.version.cuda and accelerator.is_available():
+        return "PyTorch can't train in forked processes if it finds a GPU"
     if multiprocessing.current_process().daemon:
         return "this process belongs to a pool, so it can't start processes"
     return ""
@@ -265,6 +283,7 @@ class _State:
         self.lock, self.runs = threading.Lock(), 0
         self.of_gpus: contextlib.ExitStack | None = None
         self.before: Any = None
+        self._exact_for: set[bool] = set()
 
     @contextlib.contextmanager
     def kept(self) -> Iterator[None]:
@@ -288,12 +307,14 @@ class _State:
                     self._restore(*self.before)
                     _keep_freed_memory(32 << 20, 64 << 20)  # the maxima of glibc's own adaptive thresholds
 
-    def make_deterministic(self) -> None:
+    def make_deterministic(self, device: str = "cpu") -> None:
         """Makes GPUs and multithreaded kernels deterministic until the last run ends. Requires a `kept` block."""
         with self.lock:
-            if self.of_gpus is None:
-                self.of_gpus = contextlib.ExitStack()
-                self.of_gpus.enter_context(_exact_gpus())
+            self.of_gpus = self.of_gpus or contextlib.ExitStack()
+            if (on_gpu := device.startswith("cuda")) not in self._exact_for:
+                self._exact_for.update([False, on_gpu])
+                self.of_gpus.enter_context(_exact(on_gpu))
+                self.of_gpus.callback(self._exact_for.clear)
 
     def allow_tf32(self) -> None:
         """Allows TF32 until the last run ends. Requires `make_deterministic`."""

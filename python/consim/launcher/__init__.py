@@ -4,8 +4,10 @@ Each rank is a process. It reports its computation and communication to the coor
 as they exist, while the engine replays the same calls in simulated order (sim/kernel/replay.h). A rank waits for the
 engine only if its next action depends on time.
 
-    in the launching process    coordinator, exchange (tensors), table (result rows), processes
-    in a rank                   program, rank, backend, steps, compute, clock, seeds, devices, without_gpu
+    in the launching process    coordinator, exchange (tensors), table (result rows), processes, interpreter
+    in a rank                   program, rank, backend, clock, seeds, callers
+      what it records           steps, measured, compute, declarations
+      what hardware it finds    machine, devices; on a CPU also without_gpu, autocast, shard_seeds
     in both                     context, wire, sketch
     private parts of PyTorch    torch_internals
 """
@@ -13,11 +15,15 @@ engine only if its next action depends on time.
 from __future__ import annotations
 
 import sys
-from typing import TYPE_CHECKING, SupportsFloat
+from typing import TYPE_CHECKING
 
 from consim import _engine
+from consim._torch import forks
 from consim._torch.loading import import_torch
 from consim.launcher import context
+from consim.launcher.declarations import declare as declare
+from consim.launcher.declarations import end_step as end_step
+from consim.launcher.declarations import log as log
 
 if TYPE_CHECKING:
     from consim.results import Result
@@ -35,37 +41,25 @@ class LaunchError(RuntimeError):
     result: Result
 
 
-def log(**values: SupportsFloat) -> None:
-    """Records numbers in the result of a launched program, at its current step. Does nothing outside the simulator.
-
-    The ranks' values of the same step and name are averaged.
-
-    Args:
-        **values: Numbers or one-element tensors. Names such as `test_accuracy` (a fraction), `test_loss` and `epoch`
-            fill these columns of `Result.evaluations`, and other names, such as "val/loss" or "acc@1", add columns.
-
-    Raises:
-        InputError: A value isn't a number, or a name is reserved.
-
-    Example:
-        >>> consim.log(test_accuracy=0.93, tokens=4096)
-    """
-    if context.log_handler is not None:
-        context.log_handler(values)
+class NeedsNewInterpreter(Exception):
+    """This process has used CUDA, so its forks can't be ranks. Nothing has been written yet."""
 
 
 def execute(run: _engine.ScriptRun) -> None:
     """Runs the ranks of a scenario with a script, and closes its result. The engine calls this function."""
+    is_fresh = context.is_delegated or "torch" not in sys.modules
     torch, settings, function = import_torch(), run.settings(), context.launched_function.get()
     if tuple(map(int, torch.__version__.split(".")[:2])) < OLDEST_PYTORCH or not torch.distributed.is_available():
         oldest = ".".join(map(str, OLDEST_PYTORCH))
         raise _engine.InputError(f"launch needs PyTorch {oldest} or newer with distributed; found {torch.__version__}")
-    if context.log_handler is not None or torch.distributed.is_initialized() or torch.cuda.is_initialized():
-        raise _engine.InputError("launch needs a process that hasn't initialized CUDA or torch.distributed")
+    if context.program is not None or torch.distributed.is_initialized():
+        raise _engine.InputError("launch needs a process that hasn't initialized torch.distributed")
     if not (function or settings["path"] or settings["module"]):
-        raise _engine.InputError("script.function: only consim.launch can run a function; a sweep needs a script file")
-    if function and (settings["arguments"] or settings["options"]):
+        raise _engine.InputError("script.function: pass the function to consim.launch, or to consim.sweep as program=")
+    if function and settings["arguments"]:
         raise _engine.InputError("script: a function has no command line; pass args= instead")
+    if not (is_fresh or forks.can_train()):
+        raise NeedsNewInterpreter
     from consim.launcher.coordinator import Coordinator
 
     sys.stdout.flush()

@@ -3,46 +3,22 @@
 from __future__ import annotations
 
 import mmap
-import sys
 import threading
 import time
 import timeit
-from collections.abc import Callable
+from types import FrameType
 from typing import Any
 
-from consim.launcher.rank import Rank, is_own
+from consim.launcher.callers import ByCaller, Globals, is_own, substitute
+from consim.launcher.rank import Rank
 
 # These modules of libraries only report the speed of training.
 REPORTERS = {"transformers.trainer", "transformers.trainer_utils"}
 TICK, MAX_LEAD = 1000, 100_000  # ns: the minimum difference between readings, and how far these may run ahead
 
-Globals = list[dict[str, Any]]
 
-
-class _ForOwnCode:
-    """Calls one function for the program, and another for libraries. Like a built-in, it never becomes a method."""
-
-    def __init__(self, real: Callable[..., Any], simulated: Callable[..., Any]) -> None:
-        self.__wrapped__, self._simulated = real, simulated
-        self.__name__ = self.__qualname__ = real.__name__
-        self.__module__ = real.__module__
-
-    def __call__(self, *args: Any, **kwargs: Any) -> Any:
-        frame = sys._getframe().f_back
-        also = REPORTERS if self.__module__ == "time" else ()
-        is_simulated = frame is not None and (is_own(frame) or frame.f_globals.get("__name__") in also)
-        return (self._simulated if is_simulated else self.__wrapped__)(*args, **kwargs)
-
-    def __reduce__(self) -> str:
-        return self.__name__
-
-
-def replace_for_own_code(owner: Any, name: str, simulated: Callable[..., Any], imported: Globals) -> None:
-    """`imported` holds the globals of code that may have imported the function before the launch."""
-    real = getattr(owner, name)
-    setattr(owner, name, _ForOwnCode(real, simulated))
-    for names in imported:
-        names.update({key: getattr(owner, name) for key, value in names.items() if value is real})
+def _has_simulated_time(frame: FrameType) -> bool:
+    return is_own(frame) or frame.f_globals.get("__name__") in REPORTERS
 
 
 class Clock:
@@ -57,11 +33,13 @@ class Clock:
         self._of_thread = threading.local()  # the time until which another thread has slept
 
     def install(self, imported: Globals) -> None:
-        imported = [*imported, vars(timeit)]
+        """`imported` holds the globals of code that may have imported the functions before the launch."""
+        simulated: dict[Any, Any] = {time.sleep: self._sleep}
         for name, origin in (("time", self._epoch), ("monotonic", 0), ("perf_counter", 0)):
-            replace_for_own_code(time, name, lambda origin=origin: (origin + self.read()) / 10**9, imported)
-            replace_for_own_code(time, f"{name}_ns", lambda origin=origin: origin + self.read(), imported)
-        replace_for_own_code(time, "sleep", self._sleep, imported)
+            simulated[getattr(time, name)] = lambda origin=origin: (origin + self.read()) / 10**9
+            simulated[getattr(time, f"{name}_ns")] = lambda origin=origin: origin + self.read()
+        replacements = {id(real): ByCaller(real, own, _has_simulated_time) for real, own in simulated.items()}
+        substitute(replacements, [vars(time), vars(timeit), *imported])
 
     def read(self) -> int:
         """Returns the time in nanoseconds."""
@@ -79,7 +57,7 @@ class Clock:
             raise ValueError("sleep length must be non-negative")
         if self.rank and self.rank.is_its_thread():
             if seconds > 0:
-                self.rank.tell("sleep", float(seconds))
+                self.rank.sleep(float(seconds))
         else:
             self._real_sleep(seconds)
             self._of_thread.time = self.read() + round(seconds * 1e9)

@@ -21,7 +21,7 @@ class Meter:
 
     def __init__(self) -> None:
         self._taken = 0.0
-        self.is_in_optimizer = False
+        self.is_in_optimizer = self.uses_autocast = False
 
     def total(self) -> float:
         """Returns the computation of the current step so far."""
@@ -116,6 +116,8 @@ class CountedTime(Meter):
 
 _BUCKET_COPIES = {torch.ops.aten.mul.out, torch.ops.aten.div.out, torch.ops.aten.copy_.default}
 
+_CAST, _HALVES = torch.ops.aten._to_copy.default, (torch.float16, torch.bfloat16)
+
 
 class _Counter(operators.Counter):
     """Adds up the times of operators, which it caches by their shapes."""
@@ -132,6 +134,10 @@ class _Counter(operators.Counter):
             self.calls.clear()
         return max(self.host, self.device)
 
+    def _element_size(self, tensor: Tensor) -> int:
+        """The work under autocast is counted in float32, since `cluster.precision` models the lower precision."""
+        return 4 if self._meter.uses_autocast and tensor.dtype in _HALVES else tensor.element_size()
+
     def _add(self, times: tuple[float, float]) -> None:
         self.host += times[0]
         self.device += times[1]
@@ -147,8 +153,11 @@ class _Counter(operators.Counter):
         if _is_free(function) or (function in _BUCKET_COPIES and torch_internals.is_moving_gradients()):
             return
         with torch_internals.without_function_modes():
+            if self._meter.uses_autocast and function is _CAST and _is_between_floats(args[0], result):
+                return
             is_squared = len(args) > 1 and args[0] is args[1]
-            key = function, self._meter.is_in_optimizer, is_squared, _signature((*args, *kwargs, result))
+            modes = self._meter.is_in_optimizer, self._meter.uses_autocast
+            key = function, modes, is_squared, _signature((*args, *kwargs, result))
         if (times := self._times.get(key)) is None:
             self.seconds()
             super()._count(function, args, kwargs, result)
@@ -161,6 +170,10 @@ class _Counter(operators.Counter):
                 self._times.clear()
             times = self._times[key] = self._time_of(calls)
         self._add(times)
+
+
+def _is_between_floats(given: Tensor, result: Tensor) -> bool:
+    return given.dtype != result.dtype and {given.dtype, result.dtype} <= {torch.float32, *_HALVES}
 
 
 @functools.cache

@@ -7,7 +7,6 @@ import contextlib
 import dataclasses
 import functools
 import math
-import pickle
 import select
 import socket
 import sys
@@ -23,7 +22,7 @@ from consim.launcher.context import Function
 from consim.launcher.exchange import ANY_SOURCE, Caller, Exchange
 from consim.launcher.processes import Processes, ending
 from consim.launcher.program import Program
-from consim.launcher.table import StepReport, Table
+from consim.launcher.table import Measure, StepReport, Table
 from consim.launcher.wire import Block, Collective, Failure, Group, Spec
 
 # A rank is held back while its messages that the engine hasn't reached exceed one of these.
@@ -64,7 +63,7 @@ class Coordinator:
 
     def __init__(self, run: _engine.ScriptRun, function: Function | None) -> None:
         self._run, self._function, self._size = run, function, run.settings()["ranks"]
-        self._exchange, self._table = Exchange(), Table(run, self._size)
+        self._exchange, self._table = Exchange(), Table(run, self._size, run.settings()["record_every"])
         self._ranks: dict[int, _Rank] = {}
         self._connected: dict[int, _Rank] = {}  # by file descriptor
         self._channels: dict[tuple[Group, int], int] = collections.defaultdict(lambda: len(self._channels))
@@ -242,15 +241,18 @@ class Coordinator:
     def on_sleep(self, rank: _Rank, seconds: float) -> None:
         self._run.sleep(rank.number, seconds)
 
-    def on_step(self, rank: _Rank, report: StepReport | None) -> Any:
+    def on_step(self, rank: _Rank, report: StepReport) -> Any:
         rank.step += 1
         return functools.partial(self._table.end_step, rank.number, report)
+
+    def on_measure(self, rank: _Rank, measure: Measure | None) -> Any:
+        return lambda progress: self._table.measure(rank.number, measure)
 
     def on_update(self, rank: _Rank) -> Any:
         return lambda progress: self._table.update(rank.number)
 
-    def on_last_step(self, rank: _Rank, report: StepReport) -> Any:
-        return lambda progress: self._table.add_last_step(rank.number, report)
+    def on_last_step(self, rank: _Rank, measure: Measure) -> Any:
+        return lambda progress: self._table.add_last_step(rank.number, measure)
 
     def on_log(self, rank: _Rank, step: int | None, values: dict[str, float]) -> Any:
         return functools.partial(self._table.log, rank.number, step, values)
@@ -260,7 +262,7 @@ class Coordinator:
 
     def on_exit(self, rank: _Rank, returned: bytes) -> Any:
         if self._function:
-            self._function.returned[rank.number] = pickle.loads(returned)
+            self._function.returned[rank.number] = returned
         rank.has_exited = True
         del self._connected[rank.connection.fileno()]
         rank.connection.close()

@@ -82,7 +82,8 @@ class Exchange:
             index = next((i for i, (sender, _) in enumerate(sends) if sender.rank == receive.source), None)
             if index is not None:
                 sender, block = sends.pop(index)
-                _require_fit("send and recv", sender, block.spec, receive.caller, receive.spec)
+                if block.spec.dtype != receive.spec.dtype or block.spec.bytes > receive.spec.bytes:  # as with gloo
+                    _require_fit("send and recv", sender, block.spec, receive.caller, receive.spec)
                 self.delivered[rank, receive.caller.request] = [block], sender.rank
                 self.delivered[sender.rank, sender.request] = [], sender.rank
                 receives.remove(receive)

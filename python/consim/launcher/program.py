@@ -21,7 +21,7 @@ import sys
 import traceback
 import warnings
 import weakref
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from multiprocessing.context import ForkContext, ForkProcess
 from typing import Any, NoReturn
 
@@ -29,11 +29,13 @@ import torch
 import torch.distributed as dist
 
 from consim import _engine
-from consim.launcher import context, devices, torch_internals, wire
+from consim.launcher import context, measured, torch_internals, wire
 from consim.launcher.backend import SimulatedGroup
+from consim.launcher.callers import find_imports, is_own, own_globals, own_packages
 from consim.launcher.clock import Clock
 from consim.launcher.compute import CountedTime, GivenTime
-from consim.launcher.rank import Rank, fail, is_own, own_globals, own_packages
+from consim.launcher.machine import Machine
+from consim.launcher.rank import Rank, fail
 from consim.launcher.seeds import Seeds
 from consim.launcher.steps import Steps
 from consim.launcher.torch_internals import wrap
@@ -42,11 +44,16 @@ from consim.launcher.torch_internals import wrap
 class Program:
     def __init__(self, run: _engine.ScriptRun, function: context.Function | None, folder: str) -> None:
         self._time_of, self._settings, self._function, self._folder = run.time_of, run.settings(), function, folder
-        self._size = self._settings["ranks"]
+        self._size, self._gpu_of = self._settings["ranks"], run.gpu
+        self.declared = measured.Declared()
         self._clock = Clock(self._size)
         self._rank: Rank | None = None
-        self._is_spawned = False
+        self._is_spawned = self._uses_autocast = False
         self._notes: list[str] = []
+        call = inspect.unwrap(function.call.func) if function else None
+        self._package = (self._settings["module"] or getattr(call, "__module__", None) or "").partition(".")[0]
+        self._of_function, self._own_globals = getattr(call, "__globals__", {}), own_globals(self._package)
+        find_imports()
 
     def main(self, number: int) -> None:
         self._number = number
@@ -58,11 +65,9 @@ class Program:
             self._fail(error)
 
     def _prepare_process(self) -> None:
-        size, number = str(self._size), str(self._number)
-        os.environ.update(RANK=number, LOCAL_RANK=number, ROLE_RANK=number, GROUP_RANK="0", GROUP_WORLD_SIZE="1")
-        os.environ.update(WORLD_SIZE=size, LOCAL_WORLD_SIZE=size, ROLE_WORLD_SIZE=size)
-        os.environ.update(MASTER_ADDR="127.0.0.1", MASTER_PORT="29500")
-        os.environ.update(TORCHELASTIC_RUN_ID="consim", TORCHELASTIC_RESTART_COUNT="0")
+        self._machine = Machine(self._settings, self._gpu_of, self._clock)
+        self._machine.place(self._number)
+        os.environ.update(self._machine.environment(self._number))
         torch.set_num_threads(int(os.environ.setdefault("OMP_NUM_THREADS", "1").partition(",")[0] or 1))
         self._seeds = Seeds((self._settings["seed"], self._number), self._function is None)
         # The exit handlers of the launching process must not run here.
@@ -77,14 +82,13 @@ class Program:
             sys.stdout.reconfigure(line_buffering=True, write_through=False)
 
     def _intercept(self) -> None:
-        function = inspect.unwrap(self._function.call.func) if self._function else None
-        own_packages.add((self._settings["module"] or getattr(function, "__module__", "")).partition(".")[0])
-        imported = [*own_globals(), getattr(function, "__globals__", {})]
-        self._clock.install(imported)
-        self._devices = devices.Devices(self._size, self._clock)
-        self._devices.install(imported)
-        context.log_handler = self._log
+        own_packages.add(self._package)
+        self._clock.install([*self._own_globals, self._of_function])
+        self._machine.install([self._of_function])
+        context.program = self
         torch_internals.wrap_everywhere(dist, "init_process_group", self._init_process_group)
+        if hasattr(dist, "shrink_group"):
+            torch_internals.wrap_everywhere(dist, "shrink_group", _reject_shrinking)
         wrap(torch, "compile", self._compile)
         torch.compiler.set_stance("force_eager")  # type: ignore[attr-defined]
         wrap(torch.autocast, "__init__", self._autocast)
@@ -104,7 +108,7 @@ class Program:
         words = [f"--{name}" if value is True else f"--{name}={value}" for name, value in options]
         try:
             if self._function:
-                return self._function.call()
+                return self._function.call(**self._settings["options"])
             sys.argv = [path or module, *self._settings["arguments"], *words]
             sys.path.insert(0, os.path.dirname(os.path.realpath(path)) if path else os.getcwd())
             if path:
@@ -123,12 +127,12 @@ class Program:
             self._steps.finish()
             if work := next(iter(rank.pending.values()), None):
                 rank.note(f"a {work.kind} ({work.caller.place}) was never waited for, so its tensors didn't change")
-            for text in [*self._notes, *rank.meter.notes(), *self._devices.notes]:
+            for text in [*self._notes, *rank.meter.notes(), *self._machine.notes]:
                 rank.note(text)
             if self._is_spawned:
                 self._clock.publish_end(rank)
             with rank.meter.paused():
-                rank.tell("exit", pickle.dumps(returned))
+                rank.tell("exit", _pickled(returned))
             self._rank = self._clock.rank = None
 
     def _fail(self, error: BaseException) -> NoReturn:
@@ -149,6 +153,12 @@ class Program:
 
     def _init_process_group(self, original: Callable[..., None], *args: Any, **kwargs: Any) -> None:
         given = inspect.signature(original).bind(*args, **kwargs).arguments
+        backend = str(given.get("backend") or "gloo").lower()
+        torch_internals.check_backend(backend)
+        if backend == "mpi":  # PyTorch ignores these arguments for it
+            given.update(rank=-1, world_size=-1)
+        if given.get("_ranks") or given.get("enable_reconfigure"):
+            raise NotImplementedError("consim launch doesn't support _ranks and enable_reconfigure")
         number, size = (
             int(os.environ[name.upper()] if given.get(name, -1) == -1 else given[name])
             for name in ("rank", "world_size")
@@ -157,21 +167,21 @@ class Program:
             raise ValueError(f"init_process_group has rank {number} of {size}, but topology.nodes is {self._size}")
         if number != self._number and (self._rank or not self._is_spawned):
             raise ValueError(f"init_process_group has rank {number}, but RANK is {self._number}")
-        backend = str(given.get("backend") or "gloo").lower()
-        if any(one.rpartition(":")[2] not in torch_internals.BACKENDS for one in backend.split(",")):
-            raise ValueError(f"consim launch simulates the backends gloo and nccl, not {backend}")
         if self._rank is None:
             self._join(number)
-        original(backend, store=dist.FileStore(os.path.join(self._folder, "store"), -1), rank=number, world_size=size)
+        original("gloo", store=dist.FileStore(os.path.join(self._folder, "store"), -1), rank=number, world_size=size)
+        torch_internals.name_backend(dist.group.WORLD, backend)
 
     def _join(self, number: int) -> None:
         counts = self._settings["counts_operators"]
         meter = CountedTime(functools.partial(self._time_of, number)) if counts else GivenTime()
         rank = Rank(number, self._folder, meter, self._is_spawned)
         self._number, self._rank, self._clock.rank = number, rank, rank
-        self._steps = Steps(rank, self._settings["record_every"])
+        meter.uses_autocast = self._uses_autocast
+        self._machine.place(number)
+        self._steps = steps = Steps(rank, self._settings["record_every"], self.declared)
         torch_internals.register_backends(
-            lambda name, ranks, store: SimulatedGroup(rank, wire.Group(name, ranks), store)
+            lambda name, ranks, store: SimulatedGroup(rank, wire.Group(name, ranks), store, steps.on_send)
         )
 
     def _after_fork(self) -> None:
@@ -202,10 +212,11 @@ class Program:
             if self._rank:
                 self._finish()
 
-    def _log(self, values: Mapping[str, Any]) -> None:
+    def steps(self, caller: str) -> Steps:
+        """Returns the rank's steps for the function of consim with this name."""
         if self._rank is None:
-            raise _engine.InputError("consim.log: call it in a rank, after init_process_group")
-        self._steps.log(values)
+            raise _engine.InputError(f"consim.{caller}: call it in a rank, after init_process_group")
+        return self._steps
 
     def _note(self, text: str) -> None:
         if self._settings["counts_operators"] and text not in self._notes:
@@ -217,8 +228,12 @@ class Program:
         return original(*args, **kwargs)
 
     def _autocast(self, original: Callable[..., None], *args: Any, **kwargs: Any) -> None:
-        if kwargs.get("enabled", args[3] if len(args) > 3 else True) and not self._settings["is_mixed_precision"]:
-            self._note('the program uses autocast, but the simulated device needs cluster.precision = "mixed" for it')
+        if kwargs.get("enabled", args[3] if len(args) > 3 else True):
+            self._uses_autocast = True
+            if self._rank:
+                self._rank.meter.uses_autocast = True
+            if not self._settings["is_mixed_precision"]:
+                self._note('the program uses autocast, but the simulated device needs cluster.precision = "mixed"')
         original(*args, **kwargs)
 
     def _uncounted(self, original: Callable[..., Any], *args: Any) -> Any:
@@ -267,3 +282,16 @@ def _flush_files() -> None:
 
 def _reject_rpc(*args: Any, **kwargs: Any) -> NoReturn:
     raise NotImplementedError("consim launch doesn't simulate torch.distributed.rpc; use send and recv")
+
+
+def _reject_shrinking(*args: Any, **kwargs: Any) -> NoReturn:
+    raise NotImplementedError("consim launch doesn't simulate shrink_group; use new_group")
+
+
+def _pickled(value: Any) -> bytes:
+    """Pickles by value only the classes that have no name to refer to."""
+    try:
+        torch.save(value, stream := io.BytesIO(), pickle_protocol=pickle.HIGHEST_PROTOCOL)
+    except (pickle.PicklingError, AttributeError):
+        torch.save(value, stream := io.BytesIO(), importlib.import_module("cloudpickle"), pickle.HIGHEST_PROTOCOL)
+    return stream.getvalue()

@@ -3,20 +3,17 @@
 from __future__ import annotations
 
 import contextlib
-import functools
 import itertools
 import os
-import sys
-import sysconfig
 import threading
 import time
 from collections.abc import Hashable, Sequence
-from types import FrameType
 from typing import TYPE_CHECKING, Any, NoReturn
 
 import torch
 
 from consim.launcher import torch_internals, wire
+from consim.launcher.callers import place
 from consim.launcher.exchange import ANY_SOURCE, Caller
 
 if TYPE_CHECKING:
@@ -24,41 +21,15 @@ if TYPE_CHECKING:
 
 MAX_BUSY_WAIT = 100 * 3600  # simulated seconds
 
-own_packages = {"__main__"}  # the launched code, even if it is installed
-_LIBRARIES = (sysconfig.get_path("stdlib"), os.path.dirname(os.path.dirname(__file__)) + os.sep, "<frozen")
-
-
-def is_own(frame: FrameType) -> bool:
-    """Whether the frame runs the user's code, and not an installed library."""
-    return _is_own(frame.f_code.co_filename, str(frame.f_globals.get("__name__")))
-
-
-def own_globals() -> list[dict[str, Any]]:
-    """Returns the globals of the user's modules that are already imported."""
-    modules = {name: vars(module) for name, module in list(sys.modules.items()) if type(module) is type(sys)}
-    return [names for name, names in modules.items() if _is_own(names.get("__file__") or "<frozen>", name)]
-
-
-@functools.cache
-def _is_own(file: str, module: str) -> bool:
-    package = module.partition(".")[0]
-    return package in own_packages or not (package == "torch" or "-packages/" in file or file.startswith(_LIBRARIES))
-
-
-def place() -> str:
-    """Returns the line of the user's code that is running."""
-    frame = sys._getframe(1)
-    while frame.f_back is not None and not is_own(frame):
-        frame = frame.f_back
-    return f"{os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"
-
 
 class Rank:
     def __init__(self, number: int, folder: str, meter: Meter, is_spawned: bool) -> None:
         self.number, self.meter, self._folder = number, meter, folder
         self.connection = wire.connect(folder)
         self.pending: dict[int, Work] = {}  # the requests that haven't been waited for, in order
+        self.on_device: dict[int, Work] = {}  # those that a GPU waits for: collectives, and all of NCCL's
         self.has_communicated = False
+        self.sleeps: list[tuple[str, float]] = []  # places and seconds, since the last computation or wait
         self.time = 0  # the last reading of the clock, in nanoseconds
         self._is_time_current = False
         self._thread = threading.get_ident()
@@ -77,6 +48,8 @@ class Rank:
             reason = f"rank {self.number} ({place()}) communicates from a second thread, which can't be simulated"
             fail(wire.connect(self._folder), reason)
         computed = self.meter.take()
+        if computed or name == "wait":
+            self.sleeps.clear()
         if computed or name in ("wait", "sleep"):
             self._is_time_current, self._busy_wait = False, 0.0
             self._polled.clear()
@@ -96,6 +69,12 @@ class Rank:
         if text not in self._notes and self.is_its_thread():
             self._notes.add(text)
             self.tell("note", text)
+
+    def sleep(self, seconds: float) -> None:
+        self.tell("sleep", seconds)
+        where = place()
+        before = self.sleeps.pop()[1] if self.sleeps and self.sleeps[-1][0] == where else 0.0
+        self.sleeps.append((where, before + seconds))
 
     def now(self) -> int:
         if self.is_its_thread() and (self.meter.due() or not self._is_time_current):
@@ -126,6 +105,8 @@ class Rank:
         work = Work(self, caller, name, group, outputs)
         if name != "send":
             self.pending[caller.request] = work
+        if name == "collective":
+            self.on_device[caller.request] = work
         return work
 
     def next_with_future(self, wanted: Any = None) -> Work | None:
@@ -140,10 +121,9 @@ class Rank:
             if any(max(a, c) < min(b, d) for a, b in work.spans for c, d in spans):
                 work.wait()
 
-    def complete_collectives(self) -> None:
-        for work in list(self.pending.values()):
-            if work.kind == "collective":
-                work.wait()
+    def synchronize(self) -> None:
+        for work in list(self.on_device.values()):
+            work.wait()
 
 
 def _leave() -> NoReturn:
@@ -158,6 +138,13 @@ def _span(tensor: torch.Tensor) -> tuple[int, int]:
         return 0, 0
     extent = 1 + sum((size - 1) * stride for size, stride in zip(tensor.shape, tensor.stride()))
     return tensor.data_ptr(), tensor.data_ptr() + extent * tensor.element_size()
+
+
+def _fill(output: torch.Tensor, values: torch.Tensor) -> None:
+    """Copies received values. A longer buffer keeps its other elements."""
+    if len(values) < output.numel():
+        values = torch.cat([values, output.cpu().flatten()[len(values) :]])
+    output.copy_(values.view(output.shape))
 
 
 def fail(connection: Any, reason: str, traceback: str = "") -> NoReturn:
@@ -195,10 +182,11 @@ class Work(torch_internals.Work):
             return
         self._is_done = True
         self._rank.pending.pop(self.caller.request, None)
+        self._rank.on_device.pop(self.caller.request, None)
         blocks, self._source = self._rank.ask("wait", self.caller.request)
         with self._rank.meter.paused(), torch.inference_mode():
             for output, block in zip(self._outputs, blocks):
-                output.data.copy_(block.flat().view(output.shape))
+                _fill(output.data, block.flat())
         if self.future is not None:
             self.future.set_result(self.value)
 

@@ -1,7 +1,7 @@
 """Combines the ranks' steps and logged values into the rows of the result.
 
-Row t describes the t-th step of every rank that takes one. It is written when all ranks have ended that step or exited.
-Reports arrive in simulated order, so sums are reproducible.
+Row t describes the t-th step of every rank that takes one. It is written when all ranks have measured that step or
+exited. Reports arrive in simulated order, so sums are reproducible.
 """
 
 from __future__ import annotations
@@ -21,34 +21,72 @@ from consim.launcher.wire import Block, Failure
 MAX_NAMES = 100
 OPEN_NUMBERS = 1 << 25  # in the means of all unfinished rows; further rows use narrow sketches
 NARROW_WIDTH = 1 << 10
+_DECLARE = "; consim.declare can name the model and its replicas"
 
 
 class StepReport(NamedTuple):
-    """The end of one rank's step. Only recorded steps and the last one are reported."""
+    """The end of one rank's step."""
 
     step: int
     loss: float | None
     learning_rate: float
-    sizes: tuple[int, ...]  # of the parameters
+    replicas: tuple[int, ...] | None  # the declared ones, which are all ranks if it is empty
+    origin: int | None  # a checksum of the parameters before the first step
+    sends_activations: bool
+    idle_seconds: float = 0.0  # since the step really ended
+
+
+class Measure(NamedTuple):
+    """A rank's parameters after a step. Only recorded steps and the last one are reported."""
+
+    sizes: tuple[int, ...]
     model: Block | None  # their `sketch.summary`
+    is_finite: bool = True
+    obstacle: str = ""  # why there is no summary
+
+
+@dataclasses.dataclass
+class _Replicas:
+    """The models of one group of replicas, so far."""
+
+    sizes: tuple[int, ...]
+    mean: torch.Tensor
+    count: int = 0
+    squares: float = 0.0  # the sum of their squared distances from the mean
+
+    def add(self, model: torch.Tensor) -> None:
+        """Welford's update, which has no cancellation when the models are close."""
+        if len(model) > len(self.mean):
+            model = sketch.sketch([model], len(self.mean))
+        self.count += 1
+        difference = model.double().sub_(self.mean)
+        self.mean.add_(difference, alpha=1 / self.count)
+        self.squares += float(difference.square_().sum()) * (self.count - 1) / self.count
 
 
 @dataclasses.dataclass
 class _Step:
-    sizes: tuple[int, ...]
-    progress: dict[str, float] = dataclasses.field(default_factory=dict)
-    losses: list[float | None] = dataclasses.field(default_factory=list)
-    rates: list[float] = dataclasses.field(default_factory=list)
-    mean: Any = None  # of the models so far; None if they can't be compared
-    squares: float = 0.0  # the sum of their squared distances from the mean
+    progress: dict[str, float]
+    reports: dict[int, StepReport] = dataclasses.field(default_factory=dict)  # by rank
+    groups: dict[Any, _Replicas] = dataclasses.field(default_factory=dict)
+    is_comparable: bool = True
+    is_finite: bool = True
 
-    def add_model(self, model: torch.Tensor) -> None:
-        """Welford's update, which has no cancellation when the models are close."""
-        if len(model) > len(self.mean):
-            model = sketch.sketch([model], len(self.mean))
-        count, difference = len(self.losses), model.double().sub_(self.mean)
-        self.mean.add_(difference, alpha=1 / count)
-        self.squares += float(difference.square_().sum()) * (count - 1) / count
+
+def _doubt(reports: dict[int, StepReport]) -> str:
+    """Returns why these ranks may not hold replicas of one model, or "" if there is evidence that they do."""
+    ones = list(reports.values())
+    if any(one.replicas is not None for one in ones):
+        for rank, one in reports.items():
+            for other in (one.replicas or reports) if one.replicas is not None else ():
+                if other in reports and reports[other].replicas != one.replicas:
+                    return f"ranks {min(rank, other)} and {max(rank, other)} declare different replicas"
+        return "" if all(one.replicas is not None for one in ones) else "only some ranks declare their replicas"
+    if len({one.loss is None for one in ones}) > 1:
+        return "only some ranks compute a loss, as in a pipeline"
+    if any(one.sends_activations for one in ones) and len({one.origin for one in ones}) > 1:
+        return "ranks start from different parameters and exchange activations, as in tensor parallelism"
+    return ""
 
 
 class _Evaluation(NamedTuple):
@@ -57,8 +95,8 @@ class _Evaluation(NamedTuple):
 
 
 class Table:
-    def __init__(self, run: _engine.ScriptRun, ranks: int) -> None:
-        self._run = run
+    def __init__(self, run: _engine.ScriptRun, ranks: int, record_every: int) -> None:
+        self._run, self._record_every = run, record_every
         self.steps = [0] * ranks
         self.parameters = 0
         self.has_diverged = False
@@ -70,8 +108,8 @@ class Table:
         self._furthest = 0  # the last step that any rank has updated its parameters in
         self._names: set[str] = set()
         self._notes: set[str] = set()
-        self._ended: dict[int, dict[str, float]] = {}  # when each rank ended its latest step
-        self._last: list[tuple[StepReport, dict[str, float]]] = []
+        self._ended: dict[int, tuple[StepReport, dict[str, float]]] = {}  # each rank's latest step, and its end
+        self._last: dict[int, Measure] = {}  # by rank
         self._final = 0  # rows up to this step are written
         self._latest = {"simulated_time": 0.0, "bytes_sent": 0, "max_consensus_distance": math.nan}
 
@@ -80,47 +118,56 @@ class Table:
             self._notes.add(text)
             self._run.note(text)
 
-    def end_step(self, rank: int, report: StepReport | None, progress: dict[str, float]) -> None:
+    def end_step(self, rank: int, report: StepReport, progress: dict[str, float]) -> None:
+        self._furthest = max(self._furthest, report.step)
+        self._ended[rank] = report, {**progress, "simulated_time": progress["simulated_time"] - report.idle_seconds}
+
+    def measure(self, rank: int, measure: Measure | None) -> None:
+        """Completes the step that the rank has ended. `measure` is None for a step that isn't recorded."""
         self.steps[rank] += 1
-        self._ended[rank] = progress
-        if report is not None:
-            self._add(report, progress)
+        if measure is not None:
+            self._add(rank, measure)
         self._write_final_rows()
 
-    def add_last_step(self, rank: int, report: StepReport) -> None:
-        """Keeps the report of a step that has turned out to be the rank's last, between two recorded steps."""
-        self._last.append((report, self._ended[rank]))
+    def add_last_step(self, rank: int, measure: Measure) -> None:
+        """Keeps the measure of a step that has turned out to be the rank's last, between two recorded steps."""
+        self._last[rank] = measure
 
-    def _add(self, report: StepReport, progress: dict[str, float]) -> None:
-        row = self._open.get(report.step) or self._begin(report)
-        row.progress = progress
-        row.losses.append(report.loss)
-        row.rates.append(report.learning_rate)
-        if report.model is None or report.sizes != row.sizes:
-            self.note("there is no consensus distance where the model is sharded, or its shapes differ between ranks")
-            self._release(row)
-        elif row.mean is not None:
-            row.add_model(report.model.flat())
+    def _add(self, rank: int, measure: Measure) -> None:
+        report, progress = self._ended[rank]
+        row = self._open.setdefault(report.step, _Step(progress))
+        row.progress = {name: max(value, row.progress[name]) for name, value in progress.items()}
+        row.reports[rank] = report
+        row.is_finite &= measure.is_finite
+        self.parameters = max(self.parameters, sum(measure.sizes))
+        if measure.model is None:
+            return self._give_up(row, measure.obstacle)
+        if row.is_comparable:
+            if report.replicas not in row.groups:
+                row.groups[report.replicas] = self._begin(measure.sizes, measure.model)
+            if measure.sizes != row.groups[report.replicas].sizes:
+                return self._give_up(row, "the model's shapes differ between ranks")
+            row.groups[report.replicas].add(measure.model.flat())
 
-    def _begin(self, report: StepReport) -> _Step:
-        row = self._open[report.step] = _Step(report.sizes)
-        self.parameters = max(self.parameters, sum(report.sizes))
-        if report.model is not None:
-            width, cause = report.model.spec.shape.numel(), "the model is large"
-            if self._open_numbers > OPEN_NUMBERS:
-                width, cause = min(width, NARROW_WIDTH), "some ranks are many steps behind"
-            if width < sum(report.sizes):
-                self.note(
-                    f"the consensus distance and the parameter norm are estimated from sketches where {cause}; "
-                    f"their standard error is about {100 / math.sqrt(2 * width):.1f} %"
-                )
-            row.mean = torch.zeros(width, dtype=torch.float64, device="cpu")
-            self._open_numbers += width
-        return row
+    def _begin(self, sizes: tuple[int, ...], model: Block) -> _Replicas:
+        width, cause = model.spec.shape.numel(), "the model is large"
+        if self._open_numbers > OPEN_NUMBERS:
+            width, cause = min(width, NARROW_WIDTH), "some ranks are many steps behind"
+        if width < sum(sizes):
+            self.note(
+                f"the consensus distance and the parameter norm are estimated from sketches where {cause}; "
+                f"their standard error is about {100 / math.sqrt(2 * width):.1f} %"
+            )
+        self._open_numbers += width
+        return _Replicas(sizes, torch.zeros(width, dtype=torch.float64, device="cpu"))
 
-    def _release(self, row: _Step) -> None:
-        self._open_numbers -= 0 if row.mean is None else len(row.mean)
-        row.mean = None
+    def _give_up(self, row: _Step, cause: str) -> None:
+        if cause:
+            self.note(
+                f"there is no consensus distance where {cause}{'' if 'declare' in cause or ';' in cause else _DECLARE}"
+            )
+        self._open_numbers -= sum(len(one.mean) for one in row.groups.values())
+        row.groups, row.is_comparable = {}, False
 
     def update(self, rank: int) -> None:
         self._furthest = max(self._furthest, self.steps[rank] + 1)
@@ -150,11 +197,14 @@ class Table:
 
     def finish(self) -> None:
         """Writes the remaining rows. After a failure, these are the steps that all training ranks have ended."""
+        for rank, (report, _) in sorted(self._ended.items()):
+            if report.step > self.steps[rank]:
+                self.measure(rank, None if report.step % self._record_every else Measure((), None))
         self._running = {rank for rank in self._running if self.steps[rank]}
         self._write_final_rows()
-        for report, progress in sorted(self._last, key=lambda pair: pair[1]["simulated_time"]):
-            if report.step == self._final and not self._running:
-                self._add(report, progress)
+        for rank, measure in sorted(self._last.items()):
+            if self.steps[rank] == self._final and not self._running:
+                self._add(rank, measure)
         if self._final in self._open:
             self._write_step(self._final, self._open.pop(self._final))
         for step in sorted(self._logged):
@@ -172,16 +222,19 @@ class Table:
                 self._write_step(self._final, self._open.pop(self._final))
 
     def _write_step(self, step: int, row: _Step) -> None:
-        losses = [loss for loss in row.losses if loss is not None] or [math.nan]
-        values = {"step": step, "train_loss": _mean(losses), "learning_rate": _mean(row.rates)}
-        growing = dict(row.progress)
-        if row.mean is not None:
-            values["consensus_distance"] = growing["max_consensus_distance"] = math.sqrt(row.squares / len(row.losses))
-            values["parameter_norm"] = float(row.mean.norm())
-            self.has_diverged = not math.isfinite(values["parameter_norm"])
+        losses = [one.loss for one in row.reports.values() if one.loss is not None] or [math.nan]
+        rates = [one.learning_rate for one in row.reports.values()]
+        values = {"step": step, "train_loss": _mean(losses), "learning_rate": _mean(rates)}
+        growing, self.has_diverged = dict(row.progress), not row.is_finite
+        if row.is_comparable and (doubt := _doubt(row.reports)):
+            self._give_up(row, doubt)
+        if row.is_comparable:
+            distance = math.sqrt(sum(one.squares / one.count for one in row.groups.values()))
+            values["consensus_distance"] = growing["max_consensus_distance"] = distance
+            values["parameter_norm"] = math.hypot(*(float(one.mean.norm()) for one in row.groups.values()))
         self._latest.update({name: max(new, self._latest[name]) for name, new in growing.items() if new == new})
         self._run.append_step({**values, **self._latest})
-        self._release(row)
+        self._give_up(row, "")
 
     def _write_evaluation(self, step: int) -> None:
         del self._repeats[step]

@@ -7,6 +7,7 @@ import functools
 import importlib
 import inspect
 import sys
+import threading
 import traceback
 from collections.abc import Callable
 from types import SimpleNamespace
@@ -15,11 +16,14 @@ from typing import Any
 import torch
 import torch._dynamo  # optimizers import it; doing so before the fork saves each rank seconds and over 100 MB
 import torch.distributed as dist
+from torch.distributed.tensor import _random as tensor_random
+from torch.nn.attention import flex_attention
 from torch.utils._python_dispatch import _disable_current_modes  # type: ignore[attr-defined]
 from torch.utils.data.dataloader import _BaseDataLoaderIter
 
-BACKENDS = ("gloo", "nccl")
-_BACKEND = "simulated"  # replaces them
+from consim.launcher.callers import substitute_everywhere
+
+_BACKEND = "simulated"  # replaces all others
 
 MOVES = {torch.Tensor.to: 1, torch._C._nn._parse_to: 0}  # functions, and the position of their device argument
 
@@ -29,6 +33,7 @@ _FORMER_METHODS = {
     "_reduce_scatter_base": "reduce_scatter_single",
     "reduce_scatter_tensor_coalesced": "reduce_scatter_single_coalesced",
     "alltoall_base": "all_to_all_single",
+    "gather_into_tensor": "gather_single",
 }
 
 DataLoaderIterator = _BaseDataLoaderIter
@@ -39,24 +44,34 @@ without_dispatch_modes = _disable_current_modes
 without_function_modes = torch._C.DisableTorchFunction
 
 
-def wrap(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
-    """Replaces a function by `wrapper(original, *args, **kwargs)`."""
-    original = getattr(owner, name)
-
+def _wrapped(original: Any, wrapper: Callable[..., Any]) -> Any:
     @functools.wraps(original)
     def wrapped(*args: Any, **kwargs: Any) -> Any:
         return wrapper(original, *args, **kwargs)
 
-    setattr(owner, name, wrapped)
+    return wrapped
+
+
+def wrap(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
+    """Replaces a function by `wrapper(original, *args, **kwargs)`."""
+    setattr(owner, name, _wrapped(getattr(owner, name), wrapper))
 
 
 def wrap_everywhere(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
     """Like `wrap`, and also in the modules that have imported the function by name."""
-    original = getattr(owner, name)
-    wrap(owner, name, wrapper)
-    for module in list(sys.modules.values()):
-        if type(module) is type(sys) and vars(module).get(name) is original:
-            setattr(module, name, getattr(owner, name))
+    substitute_everywhere(owner, name, _wrapped(getattr(owner, name), wrapper))
+
+
+def changing(**changes: Callable[[Any], Any]) -> Callable[..., Any]:
+    """Returns a wrapper that passes these arguments, or their defaults, through the given functions."""
+
+    def wrapper(original: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
+        call = inspect.signature(original).bind(*args, **kwargs)
+        call.apply_defaults()
+        call.arguments.update({name: change(call.arguments[name]) for name, change in changes.items()})
+        return original(*call.args, **call.kwargs)
+
+    return wrapper
 
 
 class Work(dist.Work):
@@ -96,10 +111,30 @@ class ProcessGroup(dist.ProcessGroup):
         return self._store
 
     def _get_backend(self, device: Any) -> Any:
-        return SimpleNamespace(supports_coalescing=False, supports_splitting=False, name=self.getBackendName)
+        return SimpleNamespace(supports_coalescing=False, supports_splitting=True, name=self.getBackendName)
+
+    def get_backend(self, device: Any) -> Any:
+        raise NotImplementedError("consim launch doesn't support get_backend_impl, since no real backend exists")
+
+    def set_timeout(self, timeout: Any) -> None:
+        """Does nothing, since timeouts never expire."""
 
     def _start_coalescing(self, device: Any) -> None:
         raise NotImplementedError("consim launch doesn't support _coalescing_manager with a device")
+
+
+def check_backend(backend: str) -> None:
+    """Accepts the backends that PyTorch knows, whether or not it was built with them."""
+    known = [name for name in dist.Backend.backend_list if name not in ("fake", _BACKEND)]
+    if any(one.rpartition(":")[2] not in known for one in backend.lower().split(",")):
+        raise ValueError(f"consim launch doesn't simulate the backend {backend}; expected gloo, nccl, mpi or ucc")
+
+
+def name_backend(group: Any, backend: str) -> None:
+    """Sets what `get_backend` and `get_backend_config` return."""
+    world = dist.distributed_c10d._world
+    world.pg_map[group] = dist.Backend(backend), world.pg_map[group][1]
+    world.pg_backend_config[group] = str(dist.BackendConfig(dist.Backend(backend)))  # type: ignore[attr-defined]
 
 
 def register_backends(make: Callable[[str, tuple[int, ...], Any], ProcessGroup]) -> None:
@@ -112,14 +147,29 @@ def register_backends(make: Callable[[str, tuple[int, ...], Any], ProcessGroup])
 
     def new_group(original: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
         given = inspect.signature(original).bind(*args, **kwargs).arguments
+        if given["backend"] != "fake":  # which a mesh may give to the dimensions that it doesn't use
+            check_backend(str(given["backend"]))
         group, store = original(**{**given, "backend": _BACKEND, "device_id": None})
         if isinstance(group, ProcessGroup):
-            c10d._world.pg_map[group] = given["backend"], store  # for get_backend
+            name_backend(group, given["backend"])
         return group, store
 
     dist.Backend.register_backend(_BACKEND, create, extended_api=True, devices=["cpu", "cuda"])  # type: ignore[call-arg]
     wrap(c10d, "_new_process_group_helper", new_group)
     vars(c10d)["_maybe_attach_flight_recorder"] = lambda *args, **kwargs: None  # it needs a C++ backend
+    wrap(torch.nn.parallel.DistributedDataParallel, "_register_builtin_comm_hook", _register_python_hook)
+
+
+def _register_python_hook(original: Callable[..., None], model: Any, comm_hook_type: Any) -> None:
+    """Registers the Python version of a built-in hook, since C++ can't read the value of a Python future."""
+    hooks = importlib.import_module("torch.distributed.algorithms.ddp_comm_hooks.default_hooks")
+    model.register_comm_hook(model.process_group, getattr(hooks, f"{comm_hook_type.name.lower()}_hook"))
+
+
+def premultiplier(reduction: Any) -> Any:
+    """Returns the factor of `ReduceOp.PREMUL_SUM`."""
+    factor = reduction.__getstate__()[1]
+    return factor[0] if isinstance(factor, list) else factor
 
 
 def is_in_backward() -> bool:
@@ -140,6 +190,21 @@ def is_moving_gradients() -> bool:
     return is_in_backward() if node is None else hasattr(node, "variable")
 
 
+def is_in_custom_function() -> bool:
+    """Whether the forward or backward method of an `autograd.Function` is running."""
+    if is_in_backward():
+        return not is_moving_gradients()
+    return not (torch._C._is_fwd_grad_enabled() or torch.is_inference_mode_enabled())  # type: ignore[attr-defined]
+
+
+def scalar_divisors(node: Any) -> list[float]:
+    """Returns the numbers by which a scalar was divided after its last reduction, given its `grad_fn`."""
+    if node is None or any(len(one.shape) for one in node._input_metadata):
+        return []
+    own = [float(node._saved_other)] if node.name().startswith("DivBackward") else []
+    return own + scalar_divisors(node.next_functions[0][0] if node.next_functions else None)
+
+
 def is_inferring_shapes() -> bool:
     """Whether operators run on fake tensors, as when a DTensor plans its sharding."""
     return torch._C._get_dispatch_mode(torch._C._TorchDispatchModeKey.FAKE) is not None  # type: ignore[attr-defined]
@@ -153,12 +218,62 @@ def is_preparing_pipeline() -> bool:
     return any("/pipelining/" in code.co_filename and "inference" in code.co_name for code in codes)
 
 
-def allow_sync_batch_norm_on_cpu() -> None:
+def allow_gpu_features_on_cpu() -> None:
+    """Removes the checks that reject SyncBatchNorm in DDP, and the backward pass of FlexAttention."""
+    wrap(flex_attention, "_validate_device", lambda *args: None)
     wrap(torch.nn.parallel.DistributedDataParallel, "_passing_sync_batchnorm_handle", lambda *args: None)
 
 
 def is_sharded(parameter: torch.Tensor) -> bool:
     return any(hasattr(parameter, name) for name in ("placements", "_is_flat_param", "_fsdp_flattened"))
+
+
+def local_shard(parameter: Any) -> torch.Tensor:
+    shard: torch.Tensor = getattr(parameter, "_local_tensor", parameter)
+    return shard
+
+
+def translate_device_indices(actual: Callable[[int], int]) -> None:
+    """Makes PyTorch's functions pass the index of each device that they are given through `actual`."""
+    for name in ("torch._utils", "torch.cuda._utils", "torch.accelerator._utils"):
+        module = importlib.import_module(name)
+        wrap_everywhere(module, "_get_device_index", lambda original, *args, **kw: actual(original(*args, **kw)))
+
+
+def use_tracker(tracker: type, is_wanted: Callable[[], bool]) -> None:
+    """Makes DTensors on the CPU draw their random numbers through an instance of this class, once that is wanted."""
+    vars(tensor_random)["OffsetBasedRNGTracker"] = tracker
+    wrap_everywhere(tensor_random, "is_rng_supported_mesh", lambda old, device_mesh: is_wanted() or old(device_mesh))
+
+
+def operators_with(key: str) -> dict[str, str]:
+    """Returns the ATen operators that have a kernel for a dispatch key, as {"sum.dim_IntList": "sum"}."""
+    names = [one.removeprefix("aten::") for one in torch._C._dispatch_get_all_op_names() if one.startswith("aten::")]  # type: ignore[attr-defined]
+    has_kernel = torch._C._dispatch_has_kernel_for_dispatch_key
+    return {one: one.partition(".")[0] for one in names if has_kernel(f"aten::{one}", key)}
+
+
+def operator(overload: str) -> Any:
+    name, _, variant = overload.partition(".")
+    return getattr(getattr(torch.ops.aten, name), variant or "default")
+
+
+def without_cpu_autocast() -> contextlib.AbstractContextManager[Any]:
+    keys: Any = torch._C.DispatchKeySet(torch._C.DispatchKey.AutocastCPU)  # type: ignore[attr-defined]
+    guard: contextlib.AbstractContextManager[Any] = torch._C._ExcludeDispatchKeyGuard(keys)  # type: ignore[attr-defined]
+    return guard
+
+
+def enter_everywhere(mode: Any) -> None:
+    """Enters a function mode for good: in this thread, in later ones, and in the hooks of backward passes."""
+
+    def within(original: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
+        with mode:
+            return original(*args, **kwargs)
+
+    wrap(threading.Thread, "_bootstrap_inner", within)
+    wrap(torch.autograd, "_engine_run_backward", within)  # PyTorch leaves a mode while it handles `backward`
+    mode.__enter__()
 
 
 def use_foreach_on_cpu() -> None:

@@ -8,6 +8,7 @@ import pickle
 import socket
 import struct
 from collections.abc import Iterator
+from types import SimpleNamespace
 from typing import Any, NamedTuple
 
 import numpy
@@ -44,11 +45,19 @@ class Block(NamedTuple):
         if tensor.layout != torch.strided:
             raise NotImplementedError("consim launch can't send sparse tensors; use to_dense(), or sparse=False")
         dense = (tensor if tensor.is_cpu else tensor.cpu()).detach().resolve_conj().resolve_neg().contiguous()  # type: ignore[attr-defined]
-        flat = dense.as_strided([dense.numel()], [1])
-        return Block(Spec(tensor.dtype, tensor.shape), flat.view(torch.uint8).numpy())
+        return Block(Spec(tensor.dtype, tensor.shape), _bytes_of(dense.as_strided([dense.numel()], [1])))
 
     def flat(self) -> torch.Tensor:
         return torch.from_numpy(self.data).as_strided([len(self.data)], [1]).view(self.spec.dtype)
+
+
+def _bytes_of(flat: torch.Tensor) -> Any:
+    """Returns a view of the memory. After `Tensor.numpy`, its owner could no longer free it, as FSDP does."""
+    if type(flat) is not torch.Tensor or flat.numel() == 0:
+        return flat.clone().view(torch.uint8).numpy()
+    size = flat.numel() * flat.element_size()
+    interface = {"data": (flat.data_ptr(), False), "shape": (size,), "typestr": "|u1", "version": 3}
+    return numpy.asarray(SimpleNamespace(__array_interface__=interface, owner=flat))
 
 
 class Collective(NamedTuple):

@@ -4,67 +4,78 @@ from __future__ import annotations
 
 import collections
 import contextlib
-import inspect
 import warnings
 from collections.abc import Callable
-from types import SimpleNamespace
 from typing import Any
 
 import torch
 import torch.distributed as dist
 from torch import Tensor, nn
-from torch.distributed import device_mesh, fsdp, pipelining  # type: ignore[attr-defined]
+from torch.distributed import device_mesh, pipelining  # type: ignore[attr-defined]
 
-from consim.launcher.clock import Clock, Globals, replace_for_own_code
-from consim.launcher.torch_internals import allow_sync_batch_norm_on_cpu, wrap, wrap_everywhere
+from consim.launcher import autocast, torch_internals
+from consim.launcher.callers import constructor
+from consim.launcher.clock import Clock
+from consim.launcher.devices import Devices
+from consim.launcher.shard_seeds import ShardSeeds
+from consim.launcher.torch_internals import wrap, wrap_everywhere
 
-_NAME, _MEMORY = "simulated GPU", 16 << 30
+_MEMORY_COUNTS = ("memory_allocated", "max_memory_allocated", "memory_reserved", "max_memory_reserved")
+_WITHOUT_EFFECT = (
+    "init",
+    "empty_cache",
+    "ipc_collect",
+    "set_stream",
+    "set_per_process_memory_fraction",
+    "reset_peak_memory_stats",
+    "reset_accumulated_memory_stats",
+    "reset_max_memory_allocated",
+    "reset_max_memory_cached",
+)
 
 
-def install(clock: Clock, actual: Callable[[Any], Any], imported: Globals) -> None:
-    """`actual` maps a device to the one that replaces it."""
+def install(clock: Clock, devices: Devices) -> dict[tuple[Any, str], Callable[..., Any]]:
+    """Returns the functions that replace those of PyTorch for its callers, by module and name."""
     stream, cpu = _Stream(clock), torch.device("cpu")
-    constants: dict[str, Any] = {
-        **dict.fromkeys(["memory_allocated", "max_memory_allocated", "memory_reserved", "max_memory_reserved"], 0),
-        **dict.fromkeys(["current_stream", "default_stream"], stream),
-        **dict.fromkeys(["get_device_name", "memory_summary"], _NAME),
-        "stream": contextlib.nullcontext(),
-        "reset_peak_memory_stats": None,
-        "memory_stats": collections.defaultdict(int),
-        "mem_get_info": (_MEMORY, _MEMORY),
-        "is_bf16_supported": True,
-        "get_device_capability": (8, 0),
-        "get_device_properties": SimpleNamespace(name=_NAME, major=8, minor=0, total_memory=_MEMORY),
-    }
-    for key, value in constants.items():
-        replace_for_own_code(torch.cuda, key, lambda *args, _value=value, **kwargs: _value, imported)
     wrap(torch.cuda, "get_rng_state", lambda _, device=None: torch.get_rng_state())
     wrap(torch.cuda, "set_rng_state", lambda _, new_state, device=None: torch.set_rng_state(new_state))
-    for kind in ("Float", "Double", "Half", "Long", "Int", "Byte", "Bool"):
+    for kind in ("Float", "Double", "Half", "BFloat16", "Long", "Int", "Short", "Char", "Byte", "Bool"):
         setattr(torch.cuda, f"{kind}Tensor", getattr(torch, f"{kind}Tensor"))
-    _replace_class(torch.cuda, "Event", lambda *args, **kwargs: _Event(clock))
-    _replace_class(torch.cuda, "Stream", lambda *args, **kwargs: stream)
-    _replace_class(torch.cuda, "device", lambda device: contextlib.nullcontext())
-    _replace_class(torch, "Generator", lambda device="cpu", make=torch.Generator: make(actual(device)))
+    torch.cuda.Stream = constructor(torch.cuda.Stream, lambda *args, **kwargs: stream, _Stream)  # type: ignore[misc,assignment]
     wrap(Tensor, "pin_memory", lambda _, tensor, *args, **kwargs: tensor)
     wrap(Tensor, "record_stream", lambda *args: None)
-    wrap(fsdp.FullyShardedDataParallel, "__init__", _with(device_id=cpu))
-    wrap(pipelining.PipelineStage, "__init__", _with(device=cpu))
-    wrap_everywhere(device_mesh, "init_device_mesh", _with(device_type="cpu"))
+    wrap(pipelining.PipelineStage, "__init__", torch_internals.changing(device=lambda _: cpu))
+    on_cpu = torch_internals.changing(device_type=lambda name: devices.actual(name) and "cpu")
+    wrap_everywhere(device_mesh, "init_device_mesh", on_cpu)
+    wrap(device_mesh.DeviceMesh, "__init__", on_cpu)
     wrap(nn.SyncBatchNorm, "forward", _sync_batch_norm)
-    allow_sync_batch_norm_on_cpu()
+    torch_internals.allow_gpu_features_on_cpu()
+    torch_internals.use_tracker(ShardSeeds, devices.replaces_cuda)
+    autocast.install(devices.replaces_cuda)
     warnings.filterwarnings("ignore", ".*(CUDA is not available|'pin_memory' argument is set)")  # the run has a note
 
+    def manual_seed(seed: int) -> None:
+        if seed != torch.initial_seed():
+            devices.notes["torch.cuda.manual_seed seeds the CPU's generator, which is the only one"] = None
+        torch.manual_seed(seed)
 
-def _with(**arguments: Any) -> Callable[..., Any]:
-    """Returns a wrapper that overrides these arguments."""
-
-    def wrapper(original: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
-        call = inspect.signature(original).bind(*args, **kwargs)
-        call.arguments.update(arguments)
-        return original(*call.args, **call.kwargs)
-
-    return wrapper
+    constants: dict[str, Any] = {
+        **dict.fromkeys(_MEMORY_COUNTS, 0),
+        **dict.fromkeys(_WITHOUT_EFFECT),
+        **dict.fromkeys(["current_stream", "default_stream"], stream),
+        "stream": contextlib.nullcontext(),
+        "is_current_stream_capturing": False,
+        "memory_summary": "consim doesn't simulate the memory of GPUs",
+        "memory_stats": collections.defaultdict(int),
+    }
+    answers: dict[tuple[Any, str], Callable[..., Any]] = {
+        (module, name): lambda *args, _value=value, **kwargs: _value  # type: ignore[misc]
+        for module in (torch.cuda, torch.accelerator)  # type: ignore[attr-defined]
+        for name, value in constants.items()
+    }
+    answers.update({(torch.cuda.nvtx, name): lambda *args, **kw: 0 for name in ("range_push", "range_pop", "mark")})
+    answers.update(dict.fromkeys([(torch.cuda, "manual_seed"), (torch.cuda, "manual_seed_all")], manual_seed))
+    return {**answers, (torch.cuda, "initial_seed"): torch.initial_seed}
 
 
 class _Sum(torch.autograd.Function):
@@ -95,44 +106,34 @@ def _sync_batch_norm(original: Callable[..., Tensor], norm: Any, x: Tensor) -> T
     return (y * norm.weight + norm.bias if norm.affine else y).movedim(-1, 1).to(x.dtype)
 
 
-def _replace_class(owner: Any, name: str, make: Callable[..., Any]) -> None:
-    """Replaces a constructor by a class that still works in annotations and `isinstance`."""
-    original = getattr(owner, name)
-    methods = {
-        "__call__": lambda cls, *args, **kwargs: make(*args, **kwargs),
-        "__instancecheck__": lambda cls, value: isinstance(value, original),
-        "__getattr__": lambda cls, key: getattr(original, key),
-    }
-    setattr(owner, name, type("Constructor", (type,), methods)(name, (), {"__module__": owner.__name__}))
+class Event:
+    """An event of a device that has always finished its work."""
 
-
-class _Event:
-    def __init__(self, clock: Clock) -> None:
-        self._clock, self._time = clock, 0
-
-    def record(self, stream: Any = None) -> None:
-        self._time = self._clock.read()
-
-    def elapsed_time(self, end: _Event) -> float:
-        return (end._time - self._time) / 1e6
+    def __new__(cls, *args: Any, **kwargs: Any) -> Event:
+        return object.__new__(cls)
 
     def query(self, stream: Any = None) -> bool:
         return True
 
-    synchronize = wait = query
+    record = synchronize = wait = query
 
 
 class _Stream(contextlib.nullcontext):  # type: ignore[type-arg]
     """The only stream of the device, so there is nothing to wait for."""
 
+    device = torch.device("cuda")
+
     def __init__(self, clock: Clock) -> None:
         super().__init__(self)
         self._clock = clock
 
-    def record_event(self, event: _Event | None = None) -> _Event:
-        event = event or _Event(self._clock)
+    def record_event(self, event: Any = None) -> Any:
+        event = event or torch.cuda.Event()
         event.record()
         return event
+
+    def query(self) -> bool:
+        return True
 
     def wait_stream(self, other: Any = None) -> None:
         if self._clock.rank:

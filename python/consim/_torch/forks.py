@@ -1,0 +1,67 @@
+"""Asks questions in a forked process, where they can't initialize CUDA for the caller, whose later forks would fail."""
+
+from __future__ import annotations
+
+import functools
+import os
+import signal
+import threading
+import time
+import warnings
+from collections.abc import Callable
+
+_TIMEOUT = 60  # seconds; a fork hangs if it copies a lock that another thread holds
+_FAILED = 255
+
+
+def _in_fork(question: Callable[[], int]) -> int | None:
+    """Returns an answer below 255, or None if the question has raised an exception."""
+    children: list[int] = []
+
+    def fork() -> None:
+        if child := os.fork():
+            return children.append(child)
+        try:
+            os._exit(question())
+        finally:
+            os._exit(_FAILED)
+
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore")  # Python 3.12 warns of all forks with threads
+        (thread := threading.Thread(target=fork)).start()  # a new thread has neither modes nor OpenMP workers
+        thread.join()
+    end = time.monotonic() + _TIMEOUT
+    while children and not (ended := os.waitpid(children[0], os.WNOHANG))[0]:
+        time.sleep(0.002)
+        if time.monotonic() > end:
+            os.kill(children[0], signal.SIGKILL)
+    code = os.waitstatus_to_exitcode(ended[1]) if children else _FAILED
+    return code if 0 <= code < _FAILED else None
+
+
+def can_train() -> bool:
+    """Returns whether a fork of this process can use autograd, and any GPU that the machine has."""
+    import torch
+
+    def try_both() -> bool:
+        if torch.cuda._is_in_bad_fork() and torch.cuda.device_count():
+            return False
+        torch.zeros(1, requires_grad=True).sum().backward()
+        return True
+
+    return not torch.cuda.is_initialized() and bool(_in_fork(try_both))
+
+
+def usable_gpus() -> int:
+    """Returns the number of GPUs whose driver works."""
+    import torch
+
+    count = torch.cuda.device_count()  # which asks NVML, and not CUDA
+    return count if count and (torch.cuda.is_initialized() or _is_available()) else 0
+
+
+@functools.cache
+def _is_available() -> bool:
+    import torch
+
+    return bool(_in_fork(torch.cuda.is_available))

@@ -1,0 +1,105 @@
+"""Tells who is calling: the user's own code, an installed package, or PyTorch, which alone sees the real hardware."""
+
+from __future__ import annotations
+
+import functools
+import os
+import sys
+import sysconfig
+from collections.abc import Callable, Mapping
+from types import FrameType, FunctionType
+from typing import Any
+
+Globals = list[dict[str, Any]]
+
+own_packages = {"__main__"}  # the launched code, even if it is installed
+_LIBRARIES = (sysconfig.get_path("stdlib"), os.path.dirname(os.path.dirname(__file__)) + os.sep, "<frozen")
+_PYTORCH = ("torch", "triton")  # the second is its compiler, which must know the real GPU
+_imports: dict[int, list[tuple[dict[str, Any], str]]] = {}  # by the id of a function of PyTorch: its globals and names
+
+
+def is_own(frame: FrameType) -> bool:
+    """Whether the frame runs the user's code, and not an installed library."""
+    return _is_own(frame.f_code.co_filename, str(frame.f_globals.get("__name__")).partition(".")[0])
+
+
+def is_outside_pytorch(frame: FrameType) -> bool:
+    return str(frame.f_globals.get("__name__")).partition(".")[0] not in _PYTORCH
+
+
+def _all_globals() -> Globals:
+    """Returns the globals of the modules that are already imported."""
+    return [vars(module) for module in list(sys.modules.values()) if type(module) is type(sys)]
+
+
+def own_globals(launched: str) -> Globals:
+    """Returns the globals of the user's modules that are already imported, given the launched package."""
+    modules = [(names, str(names.get("__name__")).partition(".")[0]) for names in _all_globals()]
+    return [names for names, package in modules if package == launched or _is_own(names.get("__file__"), package)]
+
+
+def find_imports() -> None:
+    """Prepares `substitute_everywhere`. In a fork, this search would make a private copy of most pages."""
+    _imports.clear()
+    for names in _all_globals():
+        for key, value in list(names.items()):
+            if type(value) is FunctionType and str(value.__module__).startswith("torch."):
+                _imports.setdefault(id(value), []).append((names, key))
+
+
+def _is_own(file: str | None, package: str) -> bool:
+    return package in own_packages or not (package == "torch" or _is_installed(file or "<frozen>"))
+
+
+@functools.cache
+def _is_installed(file: str) -> bool:
+    return "-packages/" in file or file.startswith(_LIBRARIES)
+
+
+def place() -> str:
+    """Returns the line of the user's code that is running."""
+    frame = sys._getframe(1)
+    while frame.f_back is not None and not is_own(frame):
+        frame = frame.f_back
+    return f"{os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"
+
+
+class ByCaller:
+    """Calls `simulated` for some callers, and `real` for the others. Like a built-in, it never becomes a method."""
+
+    def __init__(self, real: Any, simulated: Callable[..., Any], applies: Callable[[FrameType], bool]) -> None:
+        self.__wrapped__, self._simulated, self._applies = real, simulated, applies
+        self.__name__ = self.__qualname__ = real.__name__
+        self.__module__ = real.__module__
+
+    def __call__(self, *args: Any, **kwargs: Any) -> Any:
+        frame = sys._getframe().f_back
+        return (self._simulated if frame is not None and self._applies(frame) else self.__wrapped__)(*args, **kwargs)
+
+    def __reduce__(self) -> str:
+        return self.__name__
+
+
+def constructor(real: Any, make: Callable[..., Any], *others: type) -> type:
+    """Returns a class whose call is `make`. Instances of `real` and `others` count as its own."""
+    methods = {
+        "__call__": lambda cls, *args, **kwargs: make(*args, **kwargs),
+        "__instancecheck__": lambda cls, value: isinstance(value, (real, *others)),
+        "__getattr__": lambda cls, key: getattr(real, key),
+    }
+    made: type = type("Constructor", (type,), methods)(real.__name__, (), {"__module__": real.__module__})
+    return made
+
+
+def substitute(replacements: Mapping[int, Any], scopes: Globals) -> None:
+    """Replaces objects, given by their ids, under whatever names they were defined or imported."""
+    for names in scopes:
+        if not replacements.keys().isdisjoint(map(id, names.values())):
+            names.update({key: replacements[id(value)] for key, value in names.items() if id(value) in replacements})
+
+
+def substitute_everywhere(owner: Any, name: str, replacement: Any) -> None:
+    """Replaces a function of PyTorch in its module, and in those that have imported it before `find_imports`."""
+    _imports[id(replacement)] = places = [(vars(owner), name), *_imports.get(id(getattr(owner, name)), [])]
+    for names, key in places:
+        names[key] = replacement

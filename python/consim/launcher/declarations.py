@@ -1,0 +1,81 @@
+"""What a launched program can tell consim. Outside the simulator, these functions do nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, SupportsFloat
+
+from consim.launcher import context
+
+if TYPE_CHECKING:
+    from torch import Tensor, nn
+    from torch.distributed import ProcessGroup
+
+
+def log(**values: SupportsFloat) -> None:
+    """Records numbers in the result of a launched program, at its current step. Does nothing outside the simulator.
+
+    The ranks' values of the same step and name are averaged.
+
+    Args:
+        **values: Numbers or one-element tensors. Names such as `test_accuracy` (a fraction), `test_loss` and `epoch`
+            fill these columns of `Result.evaluations`, and other names, such as "val/loss" or "acc@1", add columns.
+
+    Raises:
+        InputError: A value isn't a number, or a name is reserved.
+
+    Example:
+        >>> consim.log(test_accuracy=0.93, tokens=4096)
+    """
+    if context.program is not None:
+        context.program.steps("log").log(values)
+
+
+def declare(
+    model: nn.Module | Iterable[Tensor] | None = None,
+    *,
+    replicas: ProcessGroup | Iterable[int] | None = None,
+    manual_steps: bool = False,
+) -> None:
+    """Tells `consim launch` what to measure, instead of letting it infer that. Does nothing outside the simulator.
+
+    Call it in every rank that trains, before the first step. A further call adds to the earlier ones.
+
+    Args:
+        model: The module, or the tensors, that the consensus distance and the parameter norm cover. Of a module, the
+            parameters that require gradients count; of a DTensor, the local shard.
+        replicas: The ranks, including this one, that hold copies of the same parameters: a process group or a list of
+            global ranks. By default, a declared model that isn't sharded is replicated on all ranks. If there are
+            several groups, each has one part of the model, such as a pipeline stage, and their squared distances
+            add up.
+        manual_steps: Only `consim.end_step` ends a step. This is needed if the first step has several updates, as in a
+            GAN.
+
+    Raises:
+        InputError: `model` has no tensors, or `replicas` lacks this rank.
+
+    Example:
+        >>> import torch
+        >>> consim.declare(torch.nn.Linear(4, 2), replicas=[0, 2])
+    """
+    if context.program is not None:
+        context.program.declared.update(model, replicas, manual_steps)
+
+
+def end_step(loss: SupportsFloat | None = None) -> None:
+    """Ends a training step of a launched program, and measures the model now. Does nothing outside the simulator.
+
+    Once a rank has called it, only this function ends its steps.
+
+    Args:
+        loss: This rank's loss in the step. `train_loss` is the mean over the ranks that have one. By default, it is
+            the sum of the scalars on which the step has called `backward`.
+
+    Raises:
+        InputError: `loss` isn't a number, or consim has already inferred the end of a step.
+
+    Example:
+        >>> consim.end_step(loss=0.25)
+    """
+    if context.program is not None:
+        context.program.steps("end_step").end_declared(loss)

@@ -1,0 +1,115 @@
+"""Decides which tensors are a rank's model, and takes their measure."""
+
+from __future__ import annotations
+
+import dataclasses
+import zlib
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+import torch
+import torch.distributed as dist
+from torch import Tensor, nn
+
+from consim import _engine
+from consim.launcher import sketch, torch_internals
+from consim.launcher.table import Measure
+from consim.launcher.wire import Block
+
+_SHARDED = "the model is sharded; if other ranks hold the same shards, name them with consim.declare(replicas=...)"
+
+
+@dataclasses.dataclass
+class Declared:
+    """The arguments of `consim.declare`."""
+
+    model: nn.Module | list[Tensor] | None = None
+    replicas: tuple[int, ...] | None = None  # empty for all ranks
+    has_manual_steps: bool = False
+
+    def update(self, model: Any, replicas: Any, manual_steps: bool) -> None:
+        if model is not None:
+            self.model = model if isinstance(model, nn.Module) else _tensors(model)
+            if not self.parameters():
+                raise _engine.InputError("consim.declare: model has no parameters that require gradients")
+            self.replicas = self.replicas or ()
+        if replicas is not None:
+            self.replicas = _ranks(replicas)
+        self.has_manual_steps |= bool(manual_steps)
+
+    def parameters(self) -> list[Tensor]:
+        return _trainable(self.model) if isinstance(self.model, nn.Module) else self.model or []
+
+
+def _tensors(given: Any) -> list[Tensor]:
+    tensors = list(given) if isinstance(given, Iterable) and not isinstance(given, Tensor) else [given]
+    if other := [type(one).__name__ for one in tensors if not isinstance(one, Tensor)]:
+        raise _engine.InputError(f"consim.declare: model: found {other[0]}; expected a module or tensors")
+    return tensors
+
+
+def _ranks(given: Any) -> tuple[int, ...]:
+    if not dist.is_initialized():
+        raise _engine.InputError("consim.declare: give replicas after init_process_group")
+    ranks = dist.get_process_group_ranks(given) if isinstance(given, dist.ProcessGroup) else given
+    ranks = list(ranks) if isinstance(ranks, Iterable) else []
+    if dist.get_rank() not in ranks or not all(one in range(dist.get_world_size()) for one in ranks):
+        raise _engine.InputError(
+            f"consim.declare: replicas: found {given!r}; expected a process group or a list of global ranks, which "
+            f"includes rank {dist.get_rank()}"
+        )
+    return tuple(sorted(set(map(int, ranks))))
+
+
+def _trainable(module: nn.Module | None) -> list[Tensor]:
+    return [] if module is None else [one for one in module.parameters() if one.requires_grad]
+
+
+def inferred(leaves: dict[int, Tensor], updated: Sequence[list[Tensor]], module: nn.Module | None) -> list[Tensor]:
+    """Returns the parameters that a step's forward passes have read, in an order that all replicas share.
+
+    Args:
+        leaves: The tensors that the backward passes have differentiated, by id.
+        updated: The parameters of each optimizer that has made a step.
+        module: The outermost module of the latest forward pass.
+    """
+    read = [one for one in leaves.values() if isinstance(one, nn.Parameter)]
+    # An outer optimizer doesn't use the step's gradients.
+    lists = [ones for ones in updated if any(id(one) in leaves for one in ones)] or updated[:1]
+    optimized = list({id(one): one for ones in lists for one in ones}.values())
+    if any(map(torch_internals.is_sharded, optimized)):
+        return optimized
+    if not read and not any(id(one) in leaves for one in optimized):
+        read = list(leaves.values())
+    for ordered in (optimized, _trainable(module)):
+        if ordered and set(map(id, read)) <= set(map(id, ordered)):
+            return ordered
+    is_copy = sorted(one.numel() for one in read) == sorted(one.numel() for one in optimized)
+    return optimized if is_copy else read  # a copy for one forward pass doesn't get the update
+
+
+def has_values(tensor: Tensor) -> bool:
+    """Whether a tensor's elements can be read. Libraries that shard a model empty its parameters between uses."""
+    is_plain = tensor.layout == torch.strided and not tensor.is_meta and torch_internals.has_memory(tensor)
+    return is_plain and tensor.numel() > 0 and tensor.untyped_storage().data_ptr() != 0  # type: ignore[attr-defined]
+
+
+def checksums(tensors: Iterable[Tensor]) -> dict[int, int]:
+    """Returns a checksum of each readable tensor by its id, since updates through `.data` leave no other trace."""
+    shards = {id(one): torch_internals.local_shard(one) for one in tensors}
+    return {key: zlib.crc32(Block.of(shard).data) for key, shard in shards.items() if has_values(shard)}
+
+
+def measure(parameters: Sequence[Tensor], is_declared: bool) -> Measure:
+    """Of a sharded model, it tells only whether the values are finite, unless its replicas are declared."""
+    shards = [torch_internals.local_shard(one).detach() for one in parameters]
+    readable, sizes = list(filter(has_values, shards)), tuple(one.numel() for one in parameters)
+    is_complete = bool(readable) and (
+        all(has_values(one) or one.numel() == 0 for one in shards)
+        if is_declared
+        else len(readable) == len(shards) and not any(map(torch_internals.is_sharded, parameters))
+    )
+    if not is_complete:
+        return Measure(sizes, None, all(bool(one.isfinite().all()) for one in readable), _SHARDED)
+    summary = sketch.summary(readable)
+    return Measure(tuple(one.numel() for one in shards), Block.of(summary), bool(summary.double().sum().isfinite()))

@@ -1,0 +1,51 @@
+"""Runs and launches on a machine with a GPU. stand_in_gpu/ puts a stand-in runtime under PyTorch's real CUDA code."""
+
+import os
+import pathlib
+import subprocess
+import sys
+import tempfile
+import unittest
+
+import torch
+
+FOLDER = pathlib.Path(__file__).with_name("stand_in_gpu")
+
+
+@unittest.skipUnless((torch.version.cuda or "").startswith("13."), "needs a current PyTorch")
+class StandInGpu(unittest.TestCase):
+    def check(self, *cases):
+        with tempfile.TemporaryDirectory() as folder:
+            library = os.path.join(folder, "libcuda.so.1")
+            subprocess.run(["cc", "-shared", "-fPIC", FOLDER / "runtime.c", "-o", library], check=True)
+            os.symlink(library, os.path.join(folder, "libnvidia-ml.so.1"))
+            environment = {**os.environ, "PRETEND_GPUS": "1", "LD_PRELOAD": library, "LD_LIBRARY_PATH": folder}
+            environment["PYTHONPATH"] = os.pathsep.join([str(FOLDER), *sys.path])
+            environment.pop("CUDA_VISIBLE_DEVICES", None)
+            words = [sys.executable, "-B", FOLDER / "cases.py", *cases]
+            done = subprocess.run(words, cwd=folder, env=environment, capture_output=True, text=True, timeout=900)
+        self.assertEqual(done.stdout.splitlines(), [f"{name} passed" for name in cases], done.stderr)
+
+    def test_launched_programs_find_the_same_machine_as_without_a_gpu(self):
+        self.check(
+            "spawn_after_asking_for_the_gpu",
+            "ranks_share_the_gpu_and_events_are_simulated",
+            "autocast_is_the_same_without_the_gpu",
+            "launch_after_is_available",
+        )
+
+    def test_a_function_may_bring_and_return_cuda_tensors(self):
+        self.check("launch_after_cuda_was_used")
+
+    def test_runs_and_sweeps(self):
+        self.check(
+            "a_run_keeps_the_callers_seed_and_settings",
+            "attention_is_deterministic",
+            "time_does_not_depend_on_the_device",
+            "optimizers_that_need_the_gpu",
+            "sweeps_run_in_forked_pools",
+        )
+
+
+if __name__ == "__main__":
+    unittest.main()
