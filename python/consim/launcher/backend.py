@@ -29,7 +29,8 @@ class SimulatedGroup(torch_internals.ProcessGroup):
         self._own, self._group, self._on_send = rank, group, on_send
 
     def _post(self, operation: str, inputs: Tensors, outputs: Tensors, opts: Any, value: Tensors = ()) -> Work:
-        root, reduction = getattr(opts, "rootRank", 0), getattr(opts, "reduceOp", dist.ReduceOp.SUM)
+        root = getattr(opts, "rootRank", 0)
+        reduction: Any = getattr(opts, "reduceOp", dist.ReduceOp.SUM)
         self._peer(root)
         name = getattr(reduction, "op", reduction).name if "reduce" in operation else ""
         self._own.complete_writers(inputs)
@@ -67,22 +68,22 @@ class SimulatedGroup(torch_internals.ProcessGroup):
             raise ValueError(f"expected a contiguous tensor that splits into {self.size()} parts; found {tensor.shape}")
         return list(tensor.detach().view(self.size(), tensor.numel() // self.size()))
 
-    def allreduce(self, tensors: Any = None, *args: Any, tensor: Any = None, **kwargs: Any) -> Work:
+    def allreduce(self, tensors: Any = None, *args: Any, tensor: Any = None, **kwargs: Any) -> Work:  # type: ignore[override]
         opts = _options(["op"], args, kwargs)
         return _last([self._post("all_reduce", [one], [one], opts) for one in _listed(tensors, tensor)])
 
     allreduce_coalesced = allreduce
 
-    def reduce(self, tensors: Any = None, *args: Any, tensor: Any = None, **kwargs: Any) -> Work:
+    def reduce(self, tensors: Any = None, *args: Any, tensor: Any = None, **kwargs: Any) -> Work:  # type: ignore[override]
         opts, tensors = _options(["root", "op"], args, kwargs), _listed(tensors, tensor)
         return self._post("reduce", tensors, tensors if self._is_root(opts) else [], opts, tensors)
 
-    def broadcast(self, tensors: Any = None, *args: Any, tensor: Any = None, **kwargs: Any) -> Work:
+    def broadcast(self, tensors: Any = None, *args: Any, tensor: Any = None, **kwargs: Any) -> Work:  # type: ignore[override]
         opts, tensors = _options(["root"], args, kwargs), _listed(tensors, tensor)
         inputs, outputs = (tensors, ()) if self._is_root(opts) else ((), tensors)
         return self._post("broadcast", inputs, outputs, opts, tensors)
 
-    def allgather(self, outputs: Any, inputs: Any, *args: Any, **kwargs: Any) -> Work:
+    def allgather(self, outputs: Any, inputs: Any, *args: Any, **kwargs: Any) -> Work:  # type: ignore[override]
         return self._post("all_gather", _listed(inputs), self._blocks(outputs), _options([], args, kwargs))
 
     def allgather_coalesced(self, outputs: Sequence[Tensors], inputs: Tensors, opts: Any = None) -> Work:
@@ -94,18 +95,18 @@ class SimulatedGroup(torch_internals.ProcessGroup):
     def all_gather_single_coalesced(self, outputs: Tensors, inputs: Tensors, opts: Any = None) -> Work:
         return _last([self.all_gather_single(*pair, opts) for pair in zip(outputs, inputs)])
 
-    def gather(self, outputs: Any, inputs: Any, *args: Any, **kwargs: Any) -> Work:
+    def gather(self, outputs: Any, inputs: Any, *args: Any, **kwargs: Any) -> Work:  # type: ignore[override]
         opts = _options(["root"], args, kwargs)
         return self._post("gather", _listed(inputs), self._blocks(outputs) if self._is_root(opts) else [], opts)
 
     def gather_single(self, output: Tensor, input: Tensor, opts: Any = None) -> Work:
         return self._post("gather", [input], self._split(output) if self._is_root(opts) else [], opts, [output])
 
-    def scatter(self, outputs: Any, inputs: Any, *args: Any, **kwargs: Any) -> Work:
+    def scatter(self, outputs: Any, inputs: Any, *args: Any, **kwargs: Any) -> Work:  # type: ignore[override]
         opts = _options(["root"], args, kwargs)
         return self._post("scatter", self._blocks(inputs) if self._is_root(opts) else [], _listed(outputs), opts)
 
-    def reduce_scatter(self, outputs: Any, inputs: Any, *args: Any, **kwargs: Any) -> Work:
+    def reduce_scatter(self, outputs: Any, inputs: Any, *args: Any, **kwargs: Any) -> Work:  # type: ignore[override]
         return self._post("reduce_scatter", self._blocks(inputs), _listed(outputs), _options(["op"], args, kwargs))
 
     def reduce_scatter_single(self, output: Tensor, input: Tensor, opts: Any = None) -> Work:

@@ -97,6 +97,7 @@ class Machine:
             if (real := getattr(module, name, None)) is not None:
                 substitute_everywhere(module, name, ByCaller(real, answer, is_outside_pytorch))
                 substitute({id(real): getattr(module, name)}, imported)
+        owner: Any
         for owner in (torch.cuda, torch):
             event = _timed(owner.Event if self._devices.gpus else without_gpu.Event, self._clock)
             owner.Event = event if owner is torch.cuda else constructor(owner.Event, event, event)

@@ -73,7 +73,7 @@ def inferred(leaves: dict[int, Tensor], updated: Sequence[list[Tensor]], module:
         updated: The parameters of each optimizer that has made a step.
         module: The outermost module of the latest forward pass.
     """
-    read = [one for one in leaves.values() if isinstance(one, nn.Parameter)]
+    read: list[Tensor] = [one for one in leaves.values() if isinstance(one, nn.Parameter)]
     # An outer optimizer doesn't use the step's gradients.
     lists = [ones for ones in updated if any(id(one) in leaves for one in ones)] or updated[:1]
     optimized = list({id(one): one for ones in lists for one in ones}.values())

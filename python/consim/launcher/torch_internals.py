@@ -125,14 +125,14 @@ class ProcessGroup(dist.ProcessGroup):
 
 def check_backend(backend: str) -> None:
     """Accepts the backends that PyTorch knows, whether or not it was built with them."""
-    known = [name for name in dist.Backend.backend_list if name not in ("fake", _BACKEND)]
+    known = [name for name in dist.Backend.backend_list if name not in ("fake", _BACKEND)]  # type: ignore[attr-defined]
     if any(one.rpartition(":")[2] not in known for one in backend.lower().split(",")):
         raise ValueError(f"consim launch doesn't simulate the backend {backend}; expected gloo, nccl, mpi or ucc")
 
 
 def name_backend(group: Any, backend: str) -> None:
     """Sets what `get_backend` and `get_backend_config` return."""
-    world = dist.distributed_c10d._world
+    world = dist.distributed_c10d._world  # type: ignore[attr-defined]
     world.pg_map[group] = dist.Backend(backend), world.pg_map[group][1]
     world.pg_backend_config[group] = str(dist.BackendConfig(dist.Backend(backend)))  # type: ignore[attr-defined]
 
@@ -259,7 +259,7 @@ def operator(overload: str) -> Any:
 
 
 def without_cpu_autocast() -> contextlib.AbstractContextManager[Any]:
-    keys: Any = torch._C.DispatchKeySet(torch._C.DispatchKey.AutocastCPU)  # type: ignore[attr-defined]
+    keys: Any = torch._C.DispatchKeySet(torch._C.DispatchKey.AutocastCPU)  # type: ignore[attr-defined,call-arg]
     guard: contextlib.AbstractContextManager[Any] = torch._C._ExcludeDispatchKeyGuard(keys)  # type: ignore[attr-defined]
     return guard
 
