@@ -6,10 +6,7 @@ import contextvars
 import dataclasses
 import functools
 import io
-from typing import TYPE_CHECKING, Any
-
-if TYPE_CHECKING:
-    from consim.launcher.program import Program
+from typing import Any
 
 
 @dataclasses.dataclass
@@ -28,5 +25,5 @@ class Function:
 
 
 launched_function: contextvars.ContextVar[Function | None] = contextvars.ContextVar("function", default=None)
-program: Program | None = None  # set in the processes of a launched program
+program: Any = None  # the `Program`, in the processes of a launch
 is_delegated = False  # whether this process was started by `interpreter`
