@@ -95,7 +95,7 @@ class _Evaluation(NamedTuple):
 
 
 class Table:
-    def __init__(self, run: _engine.ScriptRun, ranks: int, record_every: int) -> None:
+    def __init__(self, run: _engine.ScriptRun, ranks: int, record_every: int = 1) -> None:
         self._run, self._record_every = run, record_every
         self.steps = [0] * ranks
         self.parameters = 0
