@@ -101,7 +101,7 @@ def checksums(tensors: Iterable[Tensor]) -> dict[int, int]:
 
 
 def measure(parameters: Sequence[Tensor], is_declared: bool) -> Measure:
-    """Of a sharded model, it tells only whether the values are finite, unless its replicas are declared."""
+    """Summarizes the parameters. Shards without declared replicas are only checked for non-finite values."""
     shards = [torch_internals.local_shard(one).detach() for one in parameters]
     readable, sizes = list(filter(has_values, shards)), tuple(one.numel() for one in parameters)
     is_complete = bool(readable) and (
