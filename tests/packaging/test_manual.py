@@ -97,7 +97,8 @@ class Manual(unittest.TestCase):
         self.assertLessEqual(set(commands), set(parts))
         for command in commands:
             options = set(output(PROGRAM, "complete", "--", command, "--").split()) - {"--help"}
-            self.assertEqual(set(re.findall(r"\\fB(?:-\w, )?(--[\w-]+)\\fR", parts[command])), options, command)
+            bold = " ".join(re.findall(r"\\fB(.*?)\\fR", parts[command]))  # an option may have several names
+            self.assertEqual(set(re.findall(r"--[\w-]+", bold)), options, command)
 
     @unittest.skipUnless(shutil.which("mandoc"), "needs mandoc")
     def test_the_page_is_well_formed(self):
