@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import pathlib
 import re
 import subprocess
 import sys
@@ -12,7 +13,7 @@ import pytest
 import torch
 from environment import current
 from launched import libraries
-from numpy.testing import assert_allclose
+from numpy.testing import assert_allclose, assert_array_equal
 
 import consim
 
@@ -22,7 +23,8 @@ PACKAGES = (
     "torchtitan==0.2.2 torchdata tomli tyro docstring_parser typeguard datasets==5.2.0 dill==0.4.1 pyarrow "
     "multiprocess==0.70.19 aiohttp aiohappyeyeballs aiosignal attrs frozenlist multidict propcache yarl"
 )
-SHARDED = {"accelerate_fsdp", "trainer_fsdp", "zero_3"}
+NEED_GPUS = {"accelerate_fsdp", "trainer_fsdp"}  # with gloo, these silently use DDP
+SHARDED = {*NEED_GPUS, "zero_3"}
 
 
 @pytest.fixture(scope="module")
@@ -53,14 +55,34 @@ class Libraries(unittest.TestCase):
     def setUp(self):
         self.enterContext(contextlib.chdir(self.enterContext(tempfile.TemporaryDirectory())))
 
-    def test_each_equals_gradient_descent_on_the_global_batch(self):
+    def parameters(self):
+        """Returns and removes what the ranks have saved."""
+        files = [pathlib.Path(f"{rank}.pt") for rank in range(libraries.RANKS)]
+        rows = torch.stack([torch.load(one) for one in files])
+        for one in files:
+            one.unlink()
+        return rows
+
+    def with_gloo(self, name):
+        words = [sys.executable, "-m", "torch.distributed.run", "--standalone", "--local-addr=127.0.0.1"]
+        words += [f"--nproc-per-node={libraries.RANKS}", libraries.__file__, name]
+        on_cpu = {"CUDA_VISIBLE_DEVICES": "", "ACCELERATE_USE_CPU": "true", "DS_ACCELERATOR": "cpu"}
+        done = subprocess.run(words, env={**self.environment, **on_cpu}, capture_output=True, text=True, timeout=600)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return self.parameters()
+
+    def test_each_equals_gloo_and_gradient_descent_on_the_global_batch(self):
         for name in sorted(libraries.PROGRAMS.keys() - {"torchtitan"}):
             with self.subTest(name):
                 result, _ = self.launch(name)
-                for rank in range(libraries.RANKS):  # float32 sums in another order
-                    assert_allclose(torch.load(f"{rank}.pt"), libraries.reference(), atol=1e-6)
+                rows = self.parameters()
+                assert_allclose(rows, libraries.reference().expand_as(rows), atol=1e-6)  # sums in another order
+                if name not in NEED_GPUS:
+                    assert_array_equal(rows, self.with_gloo(name))  # a sum of two numbers has no order
+                distance = float((rows - rows.mean(0)).square().sum(1).mean().sqrt())
                 distances = result.steps.consensus_distance
-                self.assertEqual(list(distances.fillna(0) if name in SHARDED else distances), [0] * libraries.STEPS)
+                known = distances.fillna(distance) if name in SHARDED else distances
+                self.assertEqual(list(known), [distance] * libraries.STEPS)
                 self.assertEqual(any("sharded" in one for one in result.notes), name in SHARDED)
 
     def test_torchtitan_has_the_losses_that_it_logs(self):

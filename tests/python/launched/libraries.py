@@ -1,4 +1,6 @@
-"""Trains one small model with a library's usual GPU settings: libraries.py NAME. Each rank saves its parameters."""
+"""Trains one small model with a library's usual GPU settings: libraries.py NAME. Each rank saves its parameters.
+
+Under torchrun without a GPU, the libraries use gloo."""
 
 import os
 import sys
@@ -8,6 +10,7 @@ import torch.distributed as dist
 from torch import nn
 
 RANKS, STEPS, BATCH, RATE = 2, 3, 4, 0.1
+ACCELERATOR = "gpu" if torch.cuda.is_available() else "cpu"
 
 
 class Model(nn.Module):
@@ -61,7 +64,7 @@ def loop(model, optimizer, backward, device):
 def fabric():
     from lightning.fabric import Fabric
 
-    runner = Fabric(accelerator="gpu", devices=RANKS, strategy="ddp")
+    runner = Fabric(accelerator=ACCELERATOR, devices=RANKS, strategy="ddp")
     runner.launch()
     return loop(*runner.setup(model := Model(), sgd(model)), runner.backward, runner.device)
 
@@ -78,7 +81,8 @@ def lightning():
 
     module = Module()
     module.model = Model()
-    trainer = pytorch.Trainer(accelerator="gpu", max_epochs=STEPS, logger=False, enable_checkpointing=False)
+    options = {"max_epochs": STEPS, "logger": False, "enable_checkpointing": False}
+    trainer = pytorch.Trainer(accelerator=ACCELERATOR, devices=RANKS, **options)
     trainer.fit(module, torch.utils.data.DataLoader(samples(), BATCH))
     return module
 
@@ -94,6 +98,7 @@ def trainer(**options):
     from transformers import Trainer, TrainingArguments
 
     options.update(optim="sgd", learning_rate=RATE, lr_scheduler_type="constant", max_grad_norm=0, save_strategy="no")
+    options.update(use_cpu=ACCELERATOR == "cpu")
     arguments = TrainingArguments("out", per_device_train_batch_size=BATCH, max_steps=STEPS, **options)
     Trainer(model := Model(), arguments, train_dataset=samples()).train()
     return model
