@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -20,11 +21,12 @@ class StandInGpu(unittest.TestCase):
             subprocess.run(["cc", "-shared", "-fPIC", FOLDER / "runtime.c", "-o", library], check=True)
             os.symlink(library, os.path.join(folder, "libnvidia-ml.so.1"))
             environment = {**os.environ, "PRETEND_GPUS": "1", "LD_PRELOAD": library, "LD_LIBRARY_PATH": folder}
-            environment["PYTHONPATH"] = os.pathsep.join([str(FOLDER), *sys.path])
+            environment["PYTHONPATH"] = os.pathsep.join([str(FOLDER), str(FOLDER.parent), *sys.path])
             environment.pop("CUDA_VISIBLE_DEVICES", None)
             words = [sys.executable, "-B", FOLDER / "cases.py", *cases]
             done = subprocess.run(words, cwd=folder, env=environment, capture_output=True, text=True, timeout=900)
-        self.assertEqual(done.stdout.splitlines(), [f"{name} passed" for name in cases], done.stderr)
+        outcomes = re.findall(r"(?m)^\w+ (?:passed|failed)$", done.stdout)
+        self.assertEqual(outcomes, [f"{name} passed" for name in cases], done.stderr)
 
     def test_launched_programs_find_the_same_machine_as_without_a_gpu(self):
         self.check(
@@ -36,6 +38,9 @@ class StandInGpu(unittest.TestCase):
 
     def test_a_function_may_bring_and_return_cuda_tensors(self):
         self.check("launch_after_cuda_was_used")
+
+    def test_the_examples_of_the_readme_and_the_tutorials(self):
+        self.check("examples_run_one_after_the_other")
 
     def test_runs_and_sweeps(self):
         self.check(

@@ -6,9 +6,9 @@ engine only if its next action depends on time.
 
     in the launching process    coordinator, exchange (tensors), table (result rows), processes, interpreter
     in a rank                   program, rank, backend, clock, seeds, callers
-      what it records           steps, measured, compute, declarations
+      what it records           steps, losses, measurer (when), measured (what), compute, declarations
       what hardware it finds    machine, devices; on a CPU also without_gpu, autocast, shard_seeds
-    in both                     context, wire, sketch
+    in both                     context, wire, sketch, replicas
     private parts of PyTorch    torch_internals
 """
 

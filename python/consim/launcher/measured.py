@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 import zlib
 from collections.abc import Iterable, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 import torch
 import torch.distributed as dist
@@ -13,10 +13,19 @@ from torch import Tensor, nn
 
 from consim import _engine
 from consim.launcher import sketch, torch_internals
-from consim.launcher.table import Measure
 from consim.launcher.wire import Block
 
+DECLARE = "; consim.declare can name the model and its replicas"
 _SHARDED = "the model is sharded; if other ranks hold the same shards, name them with consim.declare(replicas=...)"
+
+
+class Measure(NamedTuple):
+    """A rank's parameters after a step. Only recorded steps and the last one are reported."""
+
+    sizes: tuple[int, ...]
+    model: Block | None  # their `sketch.summary`
+    is_finite: bool = True
+    obstacle: str = ""  # why there is no summary
 
 
 @dataclasses.dataclass

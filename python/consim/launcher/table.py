@@ -15,13 +15,13 @@ import torch
 
 from consim import _engine
 from consim._output import metric_names
-from consim.launcher import sketch
+from consim.launcher import replicas, sketch
+from consim.launcher.measured import DECLARE, Measure
 from consim.launcher.wire import Block, Failure
 
 MAX_NAMES = 100
 OPEN_NUMBERS = 1 << 25  # in the means of all unfinished rows; further rows use narrow sketches
 NARROW_WIDTH = 1 << 10
-_DECLARE = "; consim.declare can name the model and its replicas"
 
 
 class StepReport(NamedTuple):
@@ -30,19 +30,8 @@ class StepReport(NamedTuple):
     step: int
     loss: float | None
     learning_rate: float
-    replicas: tuple[int, ...] | None  # the declared ones, which are all ranks if it is empty
-    origin: int | None  # a checksum of the parameters before the first step
-    sends_activations: bool
+    evidence: replicas.Evidence
     idle_seconds: float = 0.0  # since the step really ended
-
-
-class Measure(NamedTuple):
-    """A rank's parameters after a step. Only recorded steps and the last one are reported."""
-
-    sizes: tuple[int, ...]
-    model: Block | None  # their `sketch.summary`
-    is_finite: bool = True
-    obstacle: str = ""  # why there is no summary
 
 
 @dataclasses.dataclass
@@ -71,22 +60,6 @@ class _Step:
     groups: dict[Any, _Replicas] = dataclasses.field(default_factory=dict)
     is_comparable: bool = True
     is_finite: bool = True
-
-
-def _doubt(reports: dict[int, StepReport]) -> str:
-    """Returns why these ranks may not hold replicas of one model, or "" if there is evidence that they do."""
-    ones = list(reports.values())
-    if any(one.replicas is not None for one in ones):
-        for rank, one in reports.items():
-            for other in (one.replicas or reports) if one.replicas is not None else ():
-                if other in reports and reports[other].replicas != one.replicas:
-                    return f"ranks {min(rank, other)} and {max(rank, other)} declare different replicas"
-        return "" if all(one.replicas is not None for one in ones) else "only some ranks declare their replicas"
-    if len({one.loss is None for one in ones}) > 1:
-        return "only some ranks compute a loss, as in a pipeline"
-    if any(one.sends_activations for one in ones) and len({one.origin for one in ones}) > 1:
-        return "ranks start from different parameters and exchange activations, as in tensor parallelism"
-    return ""
 
 
 class _Evaluation(NamedTuple):
@@ -143,11 +116,11 @@ class Table:
         if measure.model is None:
             return self._give_up(row, measure.obstacle)
         if row.is_comparable:
-            if report.replicas not in row.groups:
-                row.groups[report.replicas] = self._begin(measure.sizes, measure.model)
-            if measure.sizes != row.groups[report.replicas].sizes:
-                return self._give_up(row, "the model's shapes differ between ranks")
-            row.groups[report.replicas].add(measure.model.flat())
+            if (members := report.evidence.declared) not in row.groups:
+                row.groups[members] = self._begin(measure.sizes, measure.model)
+            if measure.sizes != row.groups[members].sizes:
+                return self._give_up(row, f"the model's shapes differ between ranks{DECLARE}")
+            row.groups[members].add(measure.model.flat())
 
     def _begin(self, sizes: tuple[int, ...], model: Block) -> _Replicas:
         width, cause = model.spec.shape.numel(), "the model is large"
@@ -163,11 +136,13 @@ class Table:
 
     def _give_up(self, row: _Step, cause: str) -> None:
         if cause:
-            self.note(
-                f"there is no consensus distance where {cause}{'' if 'declare' in cause or ';' in cause else _DECLARE}"
-            )
+            self.note(f"there is no consensus distance where {cause}")
+        self._free(row)
+        row.is_comparable = False
+
+    def _free(self, row: _Step) -> None:
         self._open_numbers -= sum(len(one.mean) for one in row.groups.values())
-        row.groups, row.is_comparable = {}, False
+        row.groups = {}
 
     def update(self, rank: int) -> None:
         self._furthest = max(self._furthest, self.steps[rank] + 1)
@@ -226,7 +201,8 @@ class Table:
         rates = [one.learning_rate for one in row.reports.values()]
         values = {"step": step, "train_loss": _mean(losses), "learning_rate": _mean(rates)}
         growing, self.has_diverged = dict(row.progress), not row.is_finite
-        if row.is_comparable and (doubt := _doubt(row.reports)):
+        evidence = {rank: one.evidence for rank, one in row.reports.items()}
+        if row.is_comparable and (doubt := replicas.doubt(evidence)):
             self._give_up(row, doubt)
         if row.is_comparable:
             distance = math.sqrt(sum(one.squares / one.count for one in row.groups.values()))
@@ -234,7 +210,7 @@ class Table:
             values["parameter_norm"] = math.hypot(*(float(one.mean.norm()) for one in row.groups.values()))
         self._latest.update({name: max(new, self._latest[name]) for name, new in growing.items() if new == new})
         self._run.append_step({**values, **self._latest})
-        self._give_up(row, "")
+        self._free(row)
 
     def _write_evaluation(self, step: int) -> None:
         del self._repeats[step]

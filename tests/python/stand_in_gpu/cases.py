@@ -1,9 +1,11 @@
 """Programs for a machine with one GPU: cases.py NAME... runs each in a fork that hasn't used CUDA yet."""
 
+import contextlib
 import functools
 import multiprocessing
 import os
 import sys
+import tempfile
 import time
 import warnings
 from concurrent.futures import ProcessPoolExecutor
@@ -165,6 +167,23 @@ def sweeps_run_in_forked_pools():
         assert "CUDA_VISIBLE_DEVICES" in str(refusal)
     else:
         raise AssertionError("forks can't train")
+
+
+def examples_run_one_after_the_other():
+    """They run as written, and then again with device="cuda"."""
+    from test_documentation import DOCS, run_examples
+
+    sys.argv[1:] = []
+    for is_on_gpu in (False, True):
+        with contextlib.chdir(tempfile.mkdtemp(dir=".")):
+            for page in (DOCS.parent / "README.md", DOCS / "tutorial-python.md"):
+                names = run_examples(page, {})
+                assert names["result"].evaluations.test_accuracy.iloc[-1] > 0.9
+            assert len(names["table"]) == 4 and not names["sweep"].failures
+            assert torch.cuda.is_initialized() == is_on_gpu
+            launched = consim.launch(lambda: run_examples(DOCS / "tutorial-launch.md", {}) and None, PAIR)
+            assert len(launched.steps) == 60 and launched.steps.consensus_distance.max() == 0
+        consim.run, consim.sweep = (functools.partial(one, device="cuda") for one in (consim.run, consim.sweep))
 
 
 if __name__ == "__main__":
