@@ -1,6 +1,7 @@
 """Training libraries under `consim.launch`, with their GPU settings: the table in docs/launch.md."""
 
 import contextlib
+import math
 import os
 import pathlib
 import re
@@ -81,8 +82,9 @@ class Libraries(unittest.TestCase):
                     assert_array_equal(rows, self.with_gloo(name))  # a sum of two numbers has no order
                 distance = float((rows - rows.mean(0)).square().sum(1).mean().sqrt())
                 distances = result.steps.consensus_distance
-                known = distances.fillna(distance) if name in SHARDED else distances
-                self.assertEqual(list(known), [distance] * libraries.STEPS)
+                if name == "zero_3":  # whose parameters are whole after some forward passes
+                    distances = distances.fillna(distance)
+                assert_array_equal(distances, [math.nan if name in NEED_GPUS else distance] * libraries.STEPS)
                 self.assertEqual(any("sharded" in one for one in result.notes), name in SHARDED)
 
     def test_torchtitan_has_the_losses_that_it_logs(self):

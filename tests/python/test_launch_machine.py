@@ -64,6 +64,18 @@ class Machine(unittest.TestCase):
         self.assertEqual(dtype, torch.float16)
         self.assertAlmostEqual(seconds, LATENCY + 2000 / BANDWIDTH, delta=2e-6)  # a reading takes a microsecond
 
+    def test_a_device_is_selected_for_a_block_and_returned_tensors_may_share_memory(self):
+        def body(rank):
+            found, second = [], torch.cuda.device(1)
+            for block in (second, second, torch.accelerator.device_index(1)):
+                with block:
+                    found.append(torch.cuda.current_device())
+                found.append(torch.cuda.current_device())
+            return found, (x := torch.ones(1)), x.view(torch.int32)
+
+        found, number, bits = returned(body, nodes=2)[0]
+        self.assertEqual((found, number.item(), bits.item()), ([1, 0] * 3, 1, 127 << 23))
+
     def test_autocast_changes_neither_the_counted_time_nor_the_gradient_much(self):
         def body(rank, enabled):
             torch.manual_seed(0)

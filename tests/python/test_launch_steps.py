@@ -111,6 +111,38 @@ class Inferred(unittest.TestCase):
         assert_allclose(result.steps.consensus_distance, [*distances(result)[:2], math.nan], rtol=EXACT)
         self.assertIn("may be those of an evaluation", notes(result))
 
+    def test_an_average_that_only_the_last_evaluation_reads_is_not_measured(self):
+        def body(rank):
+            def evaluate(model):
+                history.append(flat(model))
+                if len(history) == 3:
+                    average(model)
+                with torch.no_grad():
+                    model(torch.ones(4))
+                nn.utils.vector_to_parameters(history[-1].clone(), model.parameters())
+
+            history = []
+            train(nn.Linear(4, 2), 3, evaluate)
+            return history
+
+        result = launch(body, nodes=2)
+        assert_allclose(result.steps.consensus_distance, [*distances(result)[:2], math.nan], rtol=EXACT)
+        self.assertIn("may be those of an evaluation", notes(result))
+
+    def test_frozen_and_empty_parameters_do_not_count(self):
+        def body(rank):
+            model, history = nn.Sequential(nn.Linear(4, 4).requires_grad_(False), nn.Linear(4, 2)), []
+            model.placeholder = nn.Parameter(torch.empty(0))
+            optimizer = torch.optim.SGD(model.parameters(), 0.1)
+            for _ in range(2):
+                model(torch.ones(4)).square().sum().backward()
+                optimizer.step()
+                history.append(flat(model[1]))
+            return history
+
+        result = launch(body, nodes=2)
+        assert_allclose(result.steps.consensus_distance, distances(result), rtol=EXACT)
+
     def test_neither_mixing_after_the_forward_pass_nor_an_attack_in_an_evaluation_counts(self):
         def body(rank):
             model, history, losses = nn.Linear(4, 2), [], []
@@ -159,15 +191,17 @@ class Inferred(unittest.TestCase):
         assert_allclose(result.steps.parameter_norm.iloc[-1], result.summary["return_values"][0], rtol=EXACT)
 
     def test_parts_of_one_model_are_not_replicas(self):
-        def tensor_parallel(rank):
+        def tensor_parallel(rank, has_one_seed=False):
+            torch.manual_seed(0 if has_one_seed else rank)
             layer = nn.Linear(3, 3)
-            SumOverRanks.apply(layer(torch.ones(3))).sum().backward()
+            SumOverRanks.apply(layer(torch.ones(3) + rank)).sum().backward()
             torch.optim.SGD(layer.parameters(), 0.1).step()
 
         for cause, body in {"pipeline": pipeline, "tensor parallelism": tensor_parallel}.items():
             result = launch(body, nodes=2)
             self.assertTrue(result.steps.consensus_distance.isna().all())
             self.assertIn(cause, notes(result))
+        self.assertIn("parts of one model", notes(launch(lambda rank: tensor_parallel(rank, True), nodes=2)))
 
     def test_a_sharded_model_can_diverge(self):
         def body(rank):
@@ -228,13 +262,16 @@ class Declared(unittest.TestCase):
             from torch.distributed.fsdp import fully_shard
 
             mesh = dist.init_device_mesh("cuda", (2, 2), mesh_dim_names=("replica", "shard"))
-            model = fully_shard(nn.Linear(4, 3).cuda(), mesh=mesh["shard"])
-            consim.declare(model, replicas=mesh["replica"].get_group())
-            optimizer, history = torch.optim.SGD(model.parameters(), 0.1), []
+            model = fully_shard(nn.Sequential(nn.Linear(4, 3)).cuda(), mesh=mesh["shard"])
+            consim.declare(model, replicas=mesh["replica"].get_group(), manual_steps=True)
+            optimizer, history = torch.optim.SGD(shards := list(model.parameters()), 0.1), []
             for _ in range(2):
                 model(torch.randn(2, 4)).square().sum().backward()
                 optimizer.step()
-                history.append(torch.cat([one.full_tensor().detach().flatten() for one in model.parameters()]))
+                history.append(torch.cat([one.full_tensor().detach().flatten() for one in shards]))
+                with torch.no_grad():
+                    model(torch.ones(2, 4))  # which leaves its parameters whole
+                consim.end_step()
             return history
 
         result = launch(body)

@@ -176,17 +176,35 @@ def _set(restoring: contextlib.ExitStack, owner: Any, name: str, value: Any) -> 
     setattr(owner, name, value)
 
 
-def _set_tf32(restoring: contextlib.ExitStack, backend: Any, is_allowed: bool) -> None:
-    """PyTorch 2.9 added `fp32_precision`, and refuses to read `allow_tf32` where the two disagree."""
-    for part in (backend, getattr(backend, "conv", None), getattr(backend, "rnn", None)):
-        if hasattr(part, "fp32_precision"):
-            restoring.callback(setattr, part, "fp32_precision", part.fp32_precision)  # type: ignore[union-attr]
+def _keep_precisions(restoring: contextlib.ExitStack, backend: Any, *names: str) -> list[Any]:
+    """PyTorch 2.9 added `fp32_precision`, and refuses to read the older settings where the two disagree."""
+    parts = [one for one in (getattr(backend, name, None) for name in names) if hasattr(one, "fp32_precision")]
+    for part in parts:
+        restoring.callback(setattr, part, "fp32_precision", part.fp32_precision)  # type: ignore[union-attr]
+    return parts
+
+
+def _set_cudnn_tf32(restoring: contextlib.ExitStack, is_allowed: bool) -> None:
+    import torch
+
+    parts = _keep_precisions(restoring, cudnn := torch.backends.cudnn, "conv", "rnn")
     with contextlib.suppress(RuntimeError):
-        restoring.callback(setattr, backend, "allow_tf32", backend.allow_tf32)
-    backend.allow_tf32 = is_allowed
-    for part in (getattr(backend, "conv", None), getattr(backend, "rnn", None)):
-        if hasattr(part, "fp32_precision"):
-            part.fp32_precision = "tf32" if is_allowed else "ieee"  # type: ignore[union-attr]
+        restoring.callback(setattr, cudnn, "allow_tf32", cudnn.allow_tf32)
+    cudnn.allow_tf32 = is_allowed
+    for part in parts:
+        part.fp32_precision = "tf32" if is_allowed else "ieee"
+
+
+def _set_matmul_tf32(restoring: contextlib.ExitStack, is_allowed: bool) -> None:
+    import torch
+
+    for backend in (torch.backends.cuda, torch.backends.mkldnn):
+        _keep_precisions(restoring, backend, "matmul")
+    before = "highest"
+    with contextlib.suppress(RuntimeError):
+        before = torch.get_float32_matmul_precision()
+    restoring.callback(torch.set_float32_matmul_precision, before)
+    torch.set_float32_matmul_precision("high" if is_allowed else "highest")
 
 
 @contextlib.contextmanager
@@ -207,9 +225,9 @@ def _exact(on_gpu: bool) -> Iterator[None]:
                 enable(False)
         _set(restoring, torch.backends.cudnn, "deterministic", True)
         _set(restoring, torch.backends.cudnn, "benchmark", False)
-        _set_tf32(restoring, torch.backends.cudnn, False)
+        _set_cudnn_tf32(restoring, False)
         if on_gpu:
-            _set_tf32(restoring, torch.backends.cuda.matmul, False)
+            _set_matmul_tf32(restoring, False)
             torch.cuda.init()
             restoring.callback(torch.cuda.set_rng_state_all, torch.cuda.get_rng_state_all())
         yield
@@ -322,8 +340,8 @@ class _State:
 
         with self.lock:
             assert self.of_gpus is not None
-            _set_tf32(self.of_gpus, torch.backends.cudnn, True)
-            _set_tf32(self.of_gpus, torch.backends.cuda.matmul, True)
+            _set_cudnn_tf32(self.of_gpus, True)
+            _set_matmul_tf32(self.of_gpus, True)
 
     def _take_one_thread(self) -> None:
         """Limits PyTorch to one thread: the engine has its own, and a fork would wait forever for the parent's pool."""

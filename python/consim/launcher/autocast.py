@@ -5,6 +5,7 @@ https://pytorch.org/docs/stable/amp.html#cuda-op-specific-behavior"""
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import inspect
 import warnings
@@ -76,14 +77,14 @@ def _register_rules() -> Any:
     """Returns the library of kernels, which the cache keeps alive."""
     library = torch.library.Library("aten", "IMPL")
     on_cpu, on_gpu = (torch_internals.operators_with(f"Autocast{device}") for device in ("CPU", "CUDA"))
+    composites = torch_internals.operators_with("CompositeImplicitAutograd")
     on_gpu.update({name: name.partition(".")[0] for one in _RECURRENT for name in (f"{one}.input", f"{one}.data")})
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")  # that kernels are overridden
         for overload, name in {**on_cpu, **on_gpu}.items():
             if overload not in on_gpu:
-                library.impl(
-                    overload, functools.partial(_run_as_given, torch_internals.operator(overload)), "AutocastCPU"
-                )
+                kernel = functools.partial(_run_as_given, torch_internals.operator(overload), overload in composites)
+                library.impl(overload, kernel, "AutocastCPU", with_keyset=True)  # type: ignore[call-arg]
             elif not (name in _IN_LOWER_PRECISION and overload in on_cpu):  # which also caches the casts of weights
                 kernel = functools.partial(_run, torch_internals.operator(overload), name)
                 library.impl(overload, kernel, "AutocastCPU")
@@ -118,15 +119,18 @@ def _run(operator: Any, name: str, *args: Any, **kwargs: Any) -> Any:
         return operator(*args, **kwargs)
 
 
-def _run_as_given(operator: Any, *args: Any, **kwargs: Any) -> Any:
-    """Runs an operator that only the CPU's autocast would cast, usually for lack of a kernel in half precision."""
+def _run_as_given(operator: Any, is_composite: bool, keys: Any, *args: Any, **kwargs: Any) -> Any:
+    """Runs an operator that only the CPU's autocast would cast, usually for lack of a kernel in half precision.
+
+    The parts of a composite operator, such as `nll_loss` in `cross_entropy`, still follow their own rules."""
+    try:
+        with contextlib.nullcontext() if is_composite else torch_internals.without_cpu_autocast():
+            return operator.redispatch(torch_internals.after_cpu_autocast(keys), *args, **kwargs)
+    except RuntimeError as error:
+        if "Half" not in str(error) and "BFloat16" not in str(error):
+            raise
     dtype = torch.get_autocast_dtype("cpu")  # type: ignore[attr-defined]
     with torch_internals.without_cpu_autocast():
-        try:
-            return operator(*args, **kwargs)
-        except RuntimeError as error:
-            if "Half" not in str(error) and "BFloat16" not in str(error):
-                raise
         result = operator(*_cast(args, torch.float32), **kwargs)
         return _cast([result], dtype)[0] if isinstance(result, Tensor) else tuple(_cast(result, dtype))
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import os
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 import torch
@@ -101,7 +101,8 @@ class Machine:
         for owner in (torch.cuda, torch):
             event = _timed(owner.Event if self._devices.gpus else without_gpu.Event, self._clock)
             owner.Event = event if owner is torch.cuda else constructor(owner.Event, event, event)
-        torch.cuda.device = constructor(torch.cuda.device, self._selected(torch.cuda.device))  # type: ignore[misc,assignment]
+        for owner, name in ((torch.cuda, "device"), (torch.accelerator, "device_index")):  # type: ignore[attr-defined]
+            setattr(owner, name, self._selected(getattr(owner, name)))
 
     def _answers(self) -> dict[tuple[Any, str], Callable[..., Any]]:
         cuda, accelerator = torch.cuda, torch.accelerator  # type: ignore[attr-defined]
@@ -151,20 +152,25 @@ class Machine:
             if self._devices.gpus:
                 original(index)
 
-    def _selected(self, real: Any) -> Callable[[Any], Any]:
-        """Returns the replacement of `torch.cuda.device`."""
+    def _selected(self, real: Any) -> type:
+        """Returns the replacement of a context manager that selects a GPU, such as `torch.cuda.device`."""
+        machine = self
 
-        @contextlib.contextmanager
-        def select(device: Any) -> Iterator[None]:
-            before, index = self._current, self._index(device)
-            self._current = before if index < 0 else index
-            try:
-                with real(device) if self._devices.gpus else contextlib.nullcontext():
-                    yield
-            finally:
-                self._current = before
+        class Selected:
+            def __init__(self, device: Any) -> None:
+                self.idx = machine._index(device)
+                self._real = real(device) if machine._devices.gpus else contextlib.nullcontext()
 
-        return select
+            def __enter__(self) -> None:
+                self._real.__enter__()
+                self.prev_idx = machine._current
+                machine._current = self.prev_idx if self.idx < 0 else self.idx
+
+            def __exit__(self, *error: Any) -> None:
+                machine._current = self.prev_idx
+                self._real.__exit__(*error)
+
+        return constructor(real, Selected, Selected)
 
     def _synchronize(self, original: Callable[..., Any], device: Any = None) -> None:
         if (rank := self._clock.rank) and rank.is_its_thread():

@@ -35,10 +35,12 @@ class Declared:
     model: nn.Module | list[Tensor] | None = None
     replicas: tuple[int, ...] | None = None  # empty for all ranks
     has_manual_steps: bool = False
+    _shards: dict[str, Tensor] = dataclasses.field(default_factory=dict)  # by name
 
     def update(self, model: Any, replicas: Any, manual_steps: bool) -> None:
         if model is not None:
             self.model = model if isinstance(model, nn.Module) else _tensors(model)
+            self._shards = {}
             if not self.parameters():
                 raise _engine.InputError("consim.declare: model has no parameters that require gradients")
             self.replicas = self.replicas or ()
@@ -47,7 +49,12 @@ class Declared:
         self.has_manual_steps |= bool(manual_steps)
 
     def parameters(self) -> list[Tensor]:
-        return _trainable(self.model) if isinstance(self.model, nn.Module) else self.model or []
+        """A module may hold whole parameters for a while, as FSDP does after a forward pass. Its shards count."""
+        if not isinstance(self.model, nn.Module):
+            return self.model or []
+        named = {name: one for name, one in self.model.named_parameters() if one.requires_grad}
+        self._shards.update({name: one for name, one in named.items() if torch_internals.is_sharded(one)})
+        return [self._shards.get(name, one) for name, one in named.items()]
 
 
 def _tensors(given: Any) -> list[Tensor]:
@@ -84,7 +91,8 @@ def inferred(leaves: dict[int, Tensor], updated: Sequence[list[Tensor]], module:
     """
     read: list[Tensor] = [one for one in leaves.values() if isinstance(one, nn.Parameter)]
     # An outer optimizer doesn't use the step's gradients.
-    lists = [ones for ones in updated if any(id(one) in leaves for one in ones)] or updated[:1]
+    inner = [ones for ones in updated if any(id(one) in leaves for one in ones)]
+    lists = [[one for one in ones if one.requires_grad] for ones in inner] or updated[:1]
     optimized = list({id(one): one for ones in lists for one in ones}.values())
     if any(map(torch_internals.is_sharded, optimized)):
         return optimized
@@ -95,6 +103,11 @@ def inferred(leaves: dict[int, Tensor], updated: Sequence[list[Tensor]], module:
             return ordered
     is_copy = sorted(one.numel() for one in read) == sorted(one.numel() for one in optimized)
     return optimized if is_copy else read  # a copy for one forward pass doesn't get the update
+
+
+def without_placeholders(parameters: list[Tensor], leaves: dict[int, Tensor]) -> list[Tensor]:
+    """Drops empty parameters, except those that the step has differentiated, which a library has emptied since."""
+    return [one for one in parameters if one.numel() or id(one) in leaves or torch_internals.is_sharded(one)]
 
 
 def has_values(tensor: Tensor) -> bool:

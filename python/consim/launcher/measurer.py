@@ -16,7 +16,7 @@ from consim.launcher import measured, torch_internals
 from consim.launcher.measured import Measure
 from consim.launcher.rank import Rank
 
-_EVALUATED = "the parameters after the last step may be those of an evaluation; call consim.end_step before it"
+_EVALUATED = "the parameters after the last step may be those of an evaluation; call consim.end_step after each step"
 
 
 @contextlib.contextmanager
@@ -36,7 +36,7 @@ class _Ended:
 
     step: int
     parameters: list[Tensor]
-    evaluated: tuple[dict[int, int], Measure] | None = None  # their checksums and measure when an evaluation began
+    evaluated: dict[int, int] | None = None  # their checksums when an evaluation began
 
 
 class Measurer:
@@ -45,7 +45,7 @@ class Measurer:
         self._ended: _Ended | None = None
         self._sizes: tuple[int, ...] = ()
         self._unreported: Measure | None = None
-        self._swaps: bool | None = None  # whether evaluations use other parameters than training; None before the first
+        self._swaps = False  # whether evaluations use other parameters than training
 
     def is_due(self) -> bool:
         return self._ended is not None
@@ -55,21 +55,18 @@ class Measurer:
 
     def before_evaluation(self) -> None:
         if self._ended:
-            self._ended.evaluated = self._checksums(self._ended.parameters), self._measure(self._ended.parameters)
+            self._ended.evaluated = self._checksums(self._ended.parameters)
 
     def report(self, is_last: bool = False) -> None:
         """Measures the step that has ended, if there is one."""
         if (ended := self._ended) is None:
             return
         self._ended, measure = None, self._measure(ended.parameters)
-        if ended.evaluated:
-            has_changed = self._checksums(ended.parameters) != ended.evaluated[0]
-            if not is_last:
-                self._swaps = bool(self._swaps) or has_changed
-            elif self._swaps is False:  # the program has gone on to other things, such as loading its best model
-                measure = ended.evaluated[1]
-            elif has_changed != bool(self._swaps):
+        if ended.evaluated is not None:
+            has_changed = self._checksums(ended.parameters) != ended.evaluated
+            if is_last and has_changed != self._swaps:
                 measure = measure._replace(model=None, obstacle=_EVALUATED)
+            self._swaps |= has_changed
         if self._sizes and measure.sizes and measure.sizes != self._sizes:
             self._rank.note("the steps update different parameters; each row describes those of its own step")
         self._sizes = measure.sizes

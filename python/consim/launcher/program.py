@@ -294,4 +294,16 @@ def _pickled(value: Any) -> bytes:
         torch.save(value, stream := io.BytesIO(), pickle_protocol=pickle.HIGHEST_PROTOCOL)
     except (pickle.PicklingError, AttributeError):
         torch.save(value, stream := io.BytesIO(), importlib.import_module("cloudpickle"), pickle.HIGHEST_PROTOCOL)
+    except RuntimeError:  # torch.save rejects views of one tensor with different types
+        torch.save(_Nested(value), stream := io.BytesIO(), pickle_protocol=pickle.HIGHEST_PROTOCOL)
     return stream.getvalue()
+
+
+class _Nested:
+    """A value that is pickled on its own."""
+
+    def __init__(self, value: Any) -> None:
+        self._data = pickle.dumps(value)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return pickle.loads, (self._data,)

@@ -44,6 +44,16 @@ class Witness:
         return Evidence(declared, has_loss, self._origin, self._sends_activations)
 
 
+def caveat(by_rank: Mapping[int, Evidence]) -> str:
+    """Returns the note for a distance above 0 between ranks that nothing proves to be replicas, or ""."""
+    if not any(one.declared is None and one.sends_activations for one in by_rank.values()):
+        return ""
+    return (
+        "the ranks exchange activations, and count as replicas only because they start from the same parameters; if "
+        f"they hold parts of one model, the consensus distance has no meaning{measured.DECLARE}"
+    )
+
+
 def doubt(by_rank: Mapping[int, Evidence]) -> str:
     """Returns why these ranks may not hold replicas of one model, or "" if there is evidence that they do."""
     ones = by_rank.values()

@@ -210,6 +210,7 @@ class Steps:
         parameters: list[Tensor] = []
         with unobserved(self._rank):
             parameters = self._declared.parameters() or measured.inferred(self._leaves, self._updated, self._model)
+            parameters = measured.without_placeholders(parameters, self._leaves)
         self._measurer.end_step(self._done, parameters)
         self._sleeps.update(place for place, _ in self._rank.sleeps)
         evidence = self._witness.end_step(self._declared.replicas, loss is not None)

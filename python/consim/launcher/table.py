@@ -207,6 +207,8 @@ class Table:
         if row.is_comparable:
             distance = math.sqrt(sum(one.squares / one.count for one in row.groups.values()))
             values["consensus_distance"] = growing["max_consensus_distance"] = distance
+            if distance > 0 and (caveat := replicas.caveat(evidence)):
+                self.note(caveat)
             values["parameter_norm"] = math.hypot(*(float(one.mean.norm()) for one in row.groups.values()))
         self._latest.update({name: max(new, self._latest[name]) for name, new in growing.items() if new == new})
         self._run.append_step({**values, **self._latest})

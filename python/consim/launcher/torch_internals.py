@@ -199,10 +199,12 @@ def is_in_custom_function() -> bool:
 
 def scalar_divisors(node: Any) -> list[float]:
     """Returns the numbers by which a scalar was divided after its last reduction, given its `grad_fn`."""
-    if node is None or any(len(one.shape) for one in node._input_metadata):
-        return []
-    own = [float(node._saved_other)] if node.name().startswith("DivBackward") else []
-    return own + scalar_divisors(node.next_functions[0][0] if node.next_functions else None)
+    divisors = []
+    while node is not None and not any(len(one.shape) for one in node._input_metadata):
+        if node.name().startswith("DivBackward"):
+            divisors.append(float(node._saved_other))
+        node = node.next_functions[0][0] if node.next_functions else None
+    return divisors
 
 
 def is_inferring_shapes() -> bool:
@@ -256,6 +258,10 @@ def operators_with(key: str) -> dict[str, str]:
 def operator(overload: str) -> Any:
     name, _, variant = overload.partition(".")
     return getattr(getattr(torch.ops.aten, name), variant or "default")
+
+
+def after_cpu_autocast(keys: Any) -> Any:
+    return keys.remove(torch._C.DispatchKey.AutocastCPU)  # type: ignore[attr-defined]
 
 
 def without_cpu_autocast() -> contextlib.AbstractContextManager[Any]:

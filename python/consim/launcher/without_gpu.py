@@ -121,7 +121,7 @@ class Event:
 class _Stream(contextlib.nullcontext):  # type: ignore[type-arg]
     """The only stream of the device, so there is nothing to wait for."""
 
-    device = torch.device("cuda")
+    device, cuda_stream = torch.device("cuda"), 0
 
     def __init__(self, clock: Clock) -> None:
         super().__init__(self)

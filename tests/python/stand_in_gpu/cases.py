@@ -98,6 +98,9 @@ def under_autocast():
         outputs += [F.layer_norm(half, [4]), F.mse_loss(half, half), F.max_pool1d(half, 2), torch.einsum("ij,jk", w, w)]
         outputs += [F.pad(half, [1, 1], "reflect"), half.sum(dtype=torch.bfloat16), F.linear(x, w), torch.mv(w, w[0])]
         outputs += [F.interpolate(half, scale_factor=2), half[0].trace(), *(one(half) for one in unary)]
+        labels, logits = torch.zeros(4, dtype=torch.long, device="cuda"), half[0]
+        outputs += [F.cross_entropy(logits, labels), F.cross_entropy(logits, labels, w[0], label_smoothing=0.1)]
+        outputs += [F.conv1d(x, x[..., :1], padding="same"), torch.linalg.matrix_power(w, 2), half.prod()]
     start = time.perf_counter()
     with torch.autocast("cuda", torch.bfloat16):
         loss = model(x).square().mean()
@@ -116,15 +119,19 @@ def autocast_is_the_same_without_the_gpu():
 
 def a_run_keeps_the_callers_seed_and_settings():
     def loss(outputs, targets):
-        precisions.add(torch.backends.cuda.matmul.fp32_precision)
+        precisions.add((torch.backends.cuda.matmul.fp32_precision, torch.get_float32_matmul_precision()))
         return F.cross_entropy(outputs, targets)
 
     precisions = set()
     torch.manual_seed(7)
-    torch.set_float32_matmul_precision("high")
+    for precision in ("high", "medium", "highest"):
+        torch.set_float32_matmul_precision(precision)
+        consim.run(RING, model=nn.Linear(16, 2), device="cuda", **{**WORK, "loss": loss})
+        assert (torch.initial_seed(), torch.cuda.initial_seed()) == (7, 7)
+        assert torch.get_float32_matmul_precision() == precision
+    torch.backends.cuda.matmul.fp32_precision = "tf32"
     consim.run(RING, model=nn.Linear(16, 2), device="cuda", **{**WORK, "loss": loss})
-    assert (torch.initial_seed(), torch.cuda.initial_seed()) == (7, 7)
-    assert "tf32" not in precisions and torch.get_float32_matmul_precision() == "high"
+    assert precisions == {("ieee", "highest")} and torch.backends.cuda.matmul.fp32_precision == "tf32"
 
 
 def attention_is_deterministic():
