@@ -248,12 +248,14 @@ class Training(unittest.TestCase):
         def body(rank):
             ones = torch.ones(1, device="cuda")
             offloaded = ones.cpu()
-            ones.cuda().add_(1), offloaded.to(ones.device).add_(5)
-            return (ones.item(), offloaded.item()), normalized(nn.SyncBatchNorm(2).cuda(), x.split(3)[rank].cuda())
+            anchor = ones.to(torch.device("cpu"))
+            ones.cuda().add_(1), offloaded.to(ones.device).add_(5), ones.to(ones.device).add_(2)
+            values = ones.item(), offloaded.item(), anchor.item()
+            return values, normalized(nn.SyncBatchNorm(2).cuda(), x.split(3)[rank].cuda())
 
         x = torch.randn(5, 2, 4)
         values, found = returned(body, nodes=2)[0]
-        self.assertEqual(values, (2, 1))
+        self.assertEqual(values, (4, 1, 1))
         torch.testing.assert_close(found, normalized(nn.BatchNorm1d(2), x))
 
     def test_large_models_are_sketched_and_say_so(self):

@@ -129,6 +129,18 @@ class Inferred(unittest.TestCase):
         assert_allclose(result.steps.consensus_distance, [*distances(result)[:2], math.nan], rtol=EXACT)
         self.assertIn("may be those of an evaluation", notes(result))
 
+    def test_an_averaging_after_an_evaluation_belongs_to_its_step(self):
+        def evaluate(model):
+            with torch.no_grad():
+                model(torch.ones(4))
+
+        plain, evaluated = (
+            launch(lambda rank, after=after: train(nn.Linear(4, 2), 3, after), nodes=2).steps
+            for after in (average, lambda model: (evaluate(model), average(model)))
+        )
+        for column in ("bytes_sent", "simulated_time", "consensus_distance"):
+            self.assertEqual(list(evaluated[column]), list(plain[column]))
+
     def test_frozen_and_empty_parameters_do_not_count(self):
         def body(rank):
             model, history = nn.Sequential(nn.Linear(4, 4).requires_grad_(False), nn.Linear(4, 2)), []
@@ -231,7 +243,7 @@ class Inferred(unittest.TestCase):
 
     def test_a_skipped_update_ends_its_step(self):
         def body(rank):
-            model, scaler = nn.Linear(1, 1), torch.amp.GradScaler("cuda")
+            model, scaler = nn.Linear(1, 1), torch.amp.GradScaler()
             optimizer = torch.optim.SGD(model.parameters(), 0.1)
             for x in (1e38, 1.0):
                 optimizer.zero_grad()
@@ -276,6 +288,24 @@ class Declared(unittest.TestCase):
 
         result = launch(body)
         assert_allclose(result.steps.consensus_distance, distances(result), rtol=EXACT)
+
+    def test_a_parameter_that_tensor_parallelism_replicates_counts_once(self):
+        def body(rank, has_norm):
+            from torch.distributed.tensor import parallel
+
+            mesh = dist.init_device_mesh("cuda", (2, 2), mesh_dim_names=("replica", "tensor"))
+            model = nn.Sequential(nn.Linear(4, 4), nn.Linear(4, 4), nn.LayerNorm(4, elementwise_affine=has_norm)).cuda()
+            plan = {"0": parallel.ColwiseParallel(), "1": parallel.RowwiseParallel()}
+            parallel.parallelize_module(model, mesh["tensor"], plan)
+            consim.declare(model, replicas=mesh["replica"].get_group())
+            model(torch.ones(2, 4))[:, 0].sum().backward()
+            torch.optim.SGD(model.parameters(), 0.1, foreach=False).step()
+            return [torch.cat([one.full_tensor().detach().flatten() for one in model[:2].parameters()])]
+
+        result = launch(lambda rank: body(rank, False))
+        assert_allclose(result.steps.consensus_distance, distances(result), rtol=EXACT)
+        self.assertNotIn("once in each group", notes(result))
+        self.assertIn("once in each group", notes(launch(lambda rank: body(rank, True))))
 
     def test_shards_are_not_replicas_unless_they_are_declared(self):
         def body(rank):

@@ -59,7 +59,7 @@ def install(replaces_cuda: Callable[[], bool]) -> None:
         original(**given)
 
     wrap(torch.autocast, "__init__", make)
-    wrap(torch.amp.GradScaler, "__init__", changing(device=on_cpu))  # type: ignore[attr-defined]
+    wrap(torch.amp.GradScaler, "__init__", changing(device=lambda device: on_cpu(device or "cuda")))  # type: ignore[attr-defined]
     for name in ("custom_fwd", "custom_bwd"):
         wrap_everywhere(torch.amp, name, changing(device_type=on_cpu))
     wrap(torch, "is_autocast_enabled", lambda original, device_type="cuda": original(on_cpu(device_type)))

@@ -246,6 +246,9 @@ class Coordinator:
         rank.step += 1
         return functools.partial(self._table.end_step, rank.number, report)
 
+    def on_prolong(self, rank: _Rank, idle_seconds: float) -> Any:
+        return functools.partial(self._table.prolong_step, rank.number, idle_seconds)
+
     def on_measure(self, rank: _Rank, measure: Measure | None) -> Any:
         return lambda progress: self._table.measure(rank.number, measure)
 

@@ -47,7 +47,7 @@ def declare(
         replicas: The ranks, including this one, that hold copies of the same parameters: a process group or a list of
             global ranks. By default, a declared model that isn't sharded is replicated on all ranks. If there are
             several groups, each has one part of the model, such as a pipeline stage, and their squared distances
-            add up.
+            add up, so a plain tensor that they all hold should be in the `model` of only one.
         manual_steps: Only `consim.end_step` ends a step. This is needed if the first step has several updates, as in a
             GAN.
 

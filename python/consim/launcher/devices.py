@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import sys
 from collections.abc import Callable
 from typing import Any
 
@@ -11,13 +12,15 @@ from torch import Tensor
 from torch.distributed import fsdp
 
 from consim.launcher import torch_internals
-from consim.launcher.callers import constructor
+from consim.launcher.callers import constructor, is_outside_pytorch
 from consim.launcher.torch_internals import MOVES, changing, has_memory, without_dispatch_modes, wrap
 
 _ON_CPU = (
     "the program asks for CUDA and runs on the CPU: memory statistics are placeholders, and .cuda() copies only what "
     "came from .cpu()"
 )
+# What `tensor.device` returns. Moving a tensor to this very object leaves it on the GPU, unlike any other "cpu".
+_OF_TENSORS, _GET_DEVICE = torch.device("cpu"), Tensor.device.__get__  # type: ignore[attr-defined]
 
 
 class Devices(torch.overrides.TorchFunctionMode):
@@ -49,8 +52,12 @@ class Devices(torch.overrides.TorchFunctionMode):
 
     def __torch_function__(self, function: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
         kwargs, target = kwargs or {}, None
+        if function == _GET_DEVICE:
+            return _OF_TENSORS if (device := function(*args)) == _OF_TENSORS else device
         if function is Tensor.to or function is Tensor.cpu:
             target = "cpu" if function is Tensor.cpu else kwargs.get("device", args[1] if len(args) > 1 else None)
+            if isinstance(target, torch.device) and target is not _OF_TENSORS and is_outside_pytorch(sys._getframe(1)):
+                target = target.type
         if "device" in kwargs:
             kwargs = {**kwargs, "device": self.actual(kwargs["device"])}
         if "pin_memory" in kwargs and not self.gpus:
@@ -94,7 +101,7 @@ class Devices(torch.overrides.TorchFunctionMode):
         original(*call.args, **call.kwargs)
 
     def _transfer(self, result: Tensor, tensor: Tensor, target: Any) -> Tensor:
-        """Copies where a GPU would. Memory counts as the GPU's unless it has come from `.cpu()` or `.to("cpu")`."""
+        """Copies where a GPU would. Memory counts as the GPU's unless it was explicitly moved to the CPU."""
         if result is not tensor or type(tensor) not in (Tensor, torch.nn.Parameter) or not has_memory(tensor):
             return result
         is_to_host = isinstance(target, str) and target == "cpu"

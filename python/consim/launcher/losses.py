@@ -13,6 +13,7 @@ from consim.launcher import torch_internals
 from consim.launcher.measurer import unobserved
 from consim.launcher.rank import Rank
 
+ADVICE = "; consim.end_step(loss) can declare the end of each step and its loss"
 _SCALE = "consim.loss_scale"
 _DIVIDED = (
     "the loss is divided by a sum over the ranks, so train_loss, which is their mean, may be too small by their "
@@ -59,7 +60,7 @@ class Losses:
         if not self._values:
             return None
         if len(self._values) > 1:
-            self._rank.note("train_loss is the sum of the losses of all backward passes in a step")
+            self._rank.note("train_loss is the sum of the losses of all backward passes in a step" + ADVICE)
         if self._is_divided:
             self._rank.note(_DIVIDED)
         return sum(self._values)

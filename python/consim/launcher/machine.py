@@ -45,7 +45,7 @@ class _Properties:
     major: int
     minor: int
     total_memory: int
-    _real: int | None  # its index
+    _real: int | None = dataclasses.field(repr=False)  # its index
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_") or self._real is None:
@@ -113,6 +113,7 @@ class Machine:
             **dict.fromkeys([(cuda, "mem_get_info"), (accelerator, "get_memory_info")], self._free_memory),
             (accelerator, "current_accelerator"): lambda check_available=False: torch.device("cuda"),
             (dist, "is_nccl_available"): lambda: True,
+            (cuda, "get_rng_state_all"): lambda: [cuda.get_rng_state(one) for one in range(self._per_server)],
             (cuda, "get_device_properties"): self._properties,
             (cuda, "get_device_name"): lambda device=None: self._gpu(device)[0],
             (cuda, "get_device_capability"): self._capability,

@@ -56,6 +56,15 @@ class Declared:
         self._shards.update({name: one for name, one in named.items() if torch_internals.is_sharded(one)})
         return [self._shards.get(name, one) for name, one in named.items()]
 
+    def caveat(self) -> str:
+        """Returns a note if several groups of replicas may hold the same parameters of a module, or ""."""
+        if not (self.replicas and self._shards and len(self._shards) < len(self.parameters())):
+            return ""
+        return (
+            "only some of the model's parameters are sharded, and the others count once in each group of replicas; if "
+            "the groups hold copies of them, pass consim.declare a list of tensors that has them in only one group"
+        )
+
 
 def _tensors(given: Any) -> list[Tensor]:
     tensors = list(given) if isinstance(given, Iterable) and not isinstance(given, Tensor) else [given]
@@ -122,13 +131,25 @@ def checksums(tensors: Iterable[Tensor]) -> dict[int, int]:
     return {key: zlib.crc32(Block.of(shard).data) for key, shard in shards.items() if has_values(shard)}
 
 
-def measure(parameters: Sequence[Tensor], is_declared: bool) -> Measure:
+def _is_repeated(parameter: Any, replicas: Sequence[int]) -> bool:
+    """Whether an earlier rank of another group of replicas holds the same part of a DTensor."""
+    for dimension, placement in enumerate(getattr(parameter, "placements", ())):
+        if placement.is_replicate() and parameter.device_mesh.get_local_rank(dimension) > 0:
+            holders = dist.get_process_group_ranks(parameter.device_mesh.get_group(dimension))
+            if len(set(holders).intersection(replicas)) == 1:
+                return True
+    return False
+
+
+def measure(parameters: Sequence[Tensor], replicas: Sequence[int] | None) -> Measure:
     """Summarizes the parameters. Shards without declared replicas are only checked for non-finite values."""
     shards = [torch_internals.local_shard(one).detach() for one in parameters]
+    if replicas:  # the groups' squared distances add up, so only one of them may count each part
+        shards = [one * 0 if _is_repeated(whole, replicas) else one for whole, one in zip(parameters, shards)]
     readable, sizes = list(filter(has_values, shards)), tuple(one.numel() for one in parameters)
     is_complete = bool(readable) and (
         all(has_values(one) or one.numel() == 0 for one in shards)
-        if is_declared
+        if replicas
         else len(readable) == len(shards) and not any(map(torch_internals.is_sharded, parameters))
     )
     if not is_complete:

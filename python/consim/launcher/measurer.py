@@ -57,13 +57,17 @@ class Measurer:
         if self._ended:
             self._ended.evaluated = self._checksums(self._ended.parameters)
 
+    def has_changed(self) -> bool:
+        """Whether the parameters have changed since an evaluation began."""
+        ended = self._ended
+        return bool(ended and ended.evaluated is not None and ended.evaluated != self._checksums(ended.parameters))
+
     def report(self, is_last: bool = False) -> None:
         """Measures the step that has ended, if there is one."""
         if (ended := self._ended) is None:
             return
-        self._ended, measure = None, self._measure(ended.parameters)
+        has_changed, self._ended, measure = self.has_changed(), None, self._measure(ended.parameters)
         if ended.evaluated is not None:
-            has_changed = self._checksums(ended.parameters) != ended.evaluated
             if is_last and has_changed != self._swaps:
                 measure = measure._replace(model=None, obstacle=_EVALUATED)
             self._swaps |= has_changed
@@ -87,5 +91,7 @@ class Measurer:
         if not parameters:
             return Measure((), None, obstacle=f"a step has no known parameters{measured.DECLARE}")
         with unobserved(self._rank):
-            return measured.measure(parameters, bool(self._declared.replicas))
+            if caveat := self._declared.caveat():
+                self._rank.note(caveat)
+            return measured.measure(parameters, self._declared.replicas)
         return Measure((), None)

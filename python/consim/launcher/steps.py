@@ -20,7 +20,7 @@ from torch.optim.optimizer import register_optimizer_step_post_hook, register_op
 from consim import _engine
 from consim._output import metric_names
 from consim.launcher import measured, torch_internals
-from consim.launcher.losses import Losses
+from consim.launcher.losses import ADVICE, Losses
 from consim.launcher.measurer import Measurer, unobserved
 from consim.launcher.rank import Rank
 from consim.launcher.replicas import Witness
@@ -148,7 +148,9 @@ class Steps:
                 self._learning_rate = math.nan if rate is None else float(rate)
         self._updated.append([one for group in optimizer.param_groups for one in group["params"]])
         if self._done == 1 and self._has_inferred and not self._uses_optimizer:
-            self._rank.note("a change of the parameters before the first Optimizer.step counts as an extra step")
+            self._rank.note(
+                "a change of the parameters before the first Optimizer.step counts as an extra step" + ADVICE
+            )
         self._uses_optimizer |= self._done <= 1  # otherwise it is the outer optimizer of manual steps
         self._rank.meter.update()
         self._rank.tell("update")
@@ -178,6 +180,7 @@ class Steps:
             if not is_training:
                 self._measurer.before_evaluation()
         if self._measurer.is_due() and is_training:  # the module itself may restore or receive its parameters
+            self._prolong_if_changed()
             self._training_hook = nn.modules.module.register_module_forward_hook(
                 lambda finished, *_: self._measure_ended() if finished is module else None
             )
@@ -192,6 +195,11 @@ class Steps:
         if not self._declared.has_manual_steps and self._is_updated():
             self._has_inferred = True
             self._end(None, idle_seconds)
+
+    def _prolong_if_changed(self, idle_seconds: float = 0.0) -> None:
+        """A step whose parameters have changed after an evaluation ends now, so that it includes their gossip."""
+        if self._measurer.has_changed():
+            self._rank.tell("prolong", idle_seconds)
 
     def end_declared(self, loss: Any) -> None:
         if self._has_inferred:
@@ -235,7 +243,9 @@ class Steps:
 
     def finish(self) -> None:
         trailing = itertools.takewhile(lambda sleep: sleep[0] not in self._sleeps, reversed(self._rank.sleeps))
-        self._end_if_updated(0.0 if self._rank.meter.due() else sum(seconds for _, seconds in trailing))
+        idle_seconds = 0.0 if self._rank.meter.due() else sum(seconds for _, seconds in trailing)
+        self._end_if_updated(idle_seconds)
+        self._prolong_if_changed(idle_seconds)
         self._measure_ended(is_last=True)
         self._measurer.finish()
         if self._losses.passes and self._declared.has_manual_steps:

@@ -95,6 +95,9 @@ class Table:
         self._furthest = max(self._furthest, report.step)
         self._ended[rank] = report, {**progress, "simulated_time": progress["simulated_time"] - report.idle_seconds}
 
+    def prolong_step(self, rank: int, idle_seconds: float, progress: dict[str, float]) -> None:
+        self.end_step(rank, self._ended[rank][0]._replace(idle_seconds=idle_seconds), progress)
+
     def measure(self, rank: int, measure: Measure | None) -> None:
         """Completes the step that the rank has ended. `measure` is None for a step that isn't recorded."""
         self.steps[rank] += 1
@@ -197,9 +200,11 @@ class Table:
                 self._write_step(self._final, self._open.pop(self._final))
 
     def _write_step(self, step: int, row: _Step) -> None:
-        losses = [one.loss for one in row.reports.values() if one.loss is not None] or [math.nan]
+        losses = [one.loss for one in row.reports.values() if one.loss is not None]
+        if not losses:
+            self.note("train_loss is NaN where no rank calls backward on a scalar; pass the loss to consim.end_step")
         rates = [one.learning_rate for one in row.reports.values()]
-        values = {"step": step, "train_loss": _mean(losses), "learning_rate": _mean(rates)}
+        values = {"step": step, "train_loss": _mean(losses or [math.nan]), "learning_rate": _mean(rates)}
         growing, self.has_diverged = dict(row.progress), not row.is_finite
         evidence = {rank: one.evidence for rank, one in row.reports.items()}
         if row.is_comparable and (doubt := replicas.doubt(evidence)):
