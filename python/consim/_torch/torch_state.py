@@ -187,7 +187,8 @@ def _keep_precisions(restoring: contextlib.ExitStack, backend: Any, *names: str)
 def _set_cudnn_tf32(restoring: contextlib.ExitStack, is_allowed: bool) -> None:
     import torch
 
-    parts = _keep_precisions(restoring, cudnn := torch.backends.cudnn, "conv", "rnn")
+    cudnn: Any = torch.backends.cudnn
+    parts = _keep_precisions(restoring, cudnn, "conv", "rnn")
     with contextlib.suppress(RuntimeError):
         restoring.callback(setattr, cudnn, "allow_tf32", cudnn.allow_tf32)
     cudnn.allow_tf32 = is_allowed
@@ -336,8 +337,6 @@ class _State:
 
     def allow_tf32(self) -> None:
         """Allows TF32 until the last run ends. Requires `make_deterministic`."""
-        import torch
-
         with self.lock:
             assert self.of_gpus is not None
             _set_cudnn_tf32(self.of_gpus, True)
