@@ -6,7 +6,7 @@ import unittest
 
 import torch
 import torch.distributed as dist
-from environment import launches
+from environment import current, launches
 from launching import BANDWIDTH, LATENCY, launch, returned, train
 from numpy.testing import assert_allclose
 from torch import nn
@@ -113,6 +113,7 @@ class Machine(unittest.TestCase):
             self.assertEqual((weights[0], len(set(map(tuple, weights[0])))), (weights[3], 4))
             self.assertEqual(len(set(draws)), 1 if has_one_seed else 4)
 
+    @current  # PyTorch 2.8 rejects it under any dispatch mode
     def test_flex_attention_has_a_backward_pass(self):
         def body(rank):
             from torch.nn.attention.flex_attention import flex_attention
