@@ -20,10 +20,9 @@ from consim import _engine
 from consim.launcher import wire
 from consim.launcher.context import Function
 from consim.launcher.exchange import ANY_SOURCE, Caller, Exchange
-from consim.launcher.measured import Measure
 from consim.launcher.processes import Processes, ending
 from consim.launcher.program import Program
-from consim.launcher.table import StepReport, Table
+from consim.launcher.table import Measure, StepReport, Table
 from consim.launcher.wire import Block, Collective, Failure, Group, Spec
 
 # A rank is held back while its messages that the engine hasn't reached exceed one of these.

@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 import zlib
 from collections.abc import Iterable, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 import torch
 import torch.distributed as dist
@@ -13,19 +13,11 @@ from torch import Tensor, nn
 
 from consim import _engine
 from consim.launcher import sketch, torch_internals
+from consim.launcher.replicas import Evidence
+from consim.launcher.table import Measure
 from consim.launcher.wire import Block
 
-DECLARE = "; consim.declare can name the model and its replicas"
 _SHARDED = "the model is sharded; if other ranks hold the same shards, name them with consim.declare(replicas=...)"
-
-
-class Measure(NamedTuple):
-    """A rank's parameters after a step. Only recorded steps and the last one are reported."""
-
-    sizes: tuple[int, ...]
-    model: Block | None  # their `sketch.summary`
-    is_finite: bool = True
-    obstacle: str = ""  # why there is no summary
 
 
 @dataclasses.dataclass
@@ -156,3 +148,27 @@ def measure(parameters: Sequence[Tensor], replicas: Sequence[int] | None) -> Mea
         return Measure(sizes, None, all(bool(one.isfinite().all()) for one in readable), _SHARDED)
     summary = sketch.summary(readable)
     return Measure(tuple(one.numel() for one in shards), Block.of(summary), bool(summary.double().sum().isfinite()))
+
+
+class Witness:
+    """Watches a rank's first step for signs that the ranks compute one loss together."""
+
+    def __init__(self) -> None:
+        self._origin: int | None = None
+        self._sends_activations = False
+        self._sent: list[Any] = []  # the autograd nodes of the latest tensors that were sent
+
+    def on_send(self, tensors: Sequence[Tensor]) -> None:
+        large = [one for one in tensors if one.numel() > 1]
+        self._sends_activations |= bool(large) and torch_internals.is_in_custom_function()
+        self._sent = [*self._sent[-100:], *(one.grad_fn for one in large if one.grad_fn is not None)]
+
+    def on_backward(self, leaves: Iterable[Tensor], nodes: Sequence[Any]) -> None:
+        if self._origin is None:
+            read = [one for one in leaves if isinstance(one, nn.Parameter)]
+            self._origin = zlib.crc32(repr(sorted(checksums(read).values())).encode())
+        self._sends_activations |= not set(self._sent).isdisjoint(nodes)
+
+    def end_step(self, declared: tuple[int, ...] | None, has_loss: bool) -> Evidence:
+        self._sent = []
+        return Evidence(declared, has_loss, self._origin, self._sends_activations)

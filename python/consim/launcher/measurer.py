@@ -13,8 +13,9 @@ from collections.abc import Iterator
 from torch import Tensor
 
 from consim.launcher import measured, torch_internals
-from consim.launcher.measured import Measure
 from consim.launcher.rank import Rank
+from consim.launcher.replicas import DECLARE
+from consim.launcher.table import Measure
 
 _EVALUATED = "the parameters after the last step may be those of an evaluation; call consim.end_step after each step"
 
@@ -89,7 +90,7 @@ class Measurer:
 
     def _measure(self, parameters: list[Tensor]) -> Measure:
         if not parameters:
-            return Measure((), None, obstacle=f"a step has no known parameters{measured.DECLARE}")
+            return Measure((), None, obstacle=f"a step has no known parameters{DECLARE}")
         with unobserved(self._rank):
             if caveat := self._declared.caveat():
                 self._rank.note(caveat)

@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import zlib
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Mapping
+from typing import NamedTuple
 
-from torch import Tensor, nn
-
-from consim.launcher import measured, torch_internals
+DECLARE = "; consim.declare can name the model and its replicas"
 
 
 class Evidence(NamedTuple):
@@ -20,37 +17,13 @@ class Evidence(NamedTuple):
     sends_activations: bool
 
 
-class Witness:
-    """Watches a rank's first step for signs that the ranks compute one loss together."""
-
-    def __init__(self) -> None:
-        self._origin: int | None = None
-        self._sends_activations = False
-        self._sent: list[Any] = []  # the autograd nodes of the latest tensors that were sent
-
-    def on_send(self, tensors: Sequence[Tensor]) -> None:
-        large = [one for one in tensors if one.numel() > 1]
-        self._sends_activations |= bool(large) and torch_internals.is_in_custom_function()
-        self._sent = [*self._sent[-100:], *(one.grad_fn for one in large if one.grad_fn is not None)]
-
-    def on_backward(self, leaves: Iterable[Tensor], nodes: Sequence[Any]) -> None:
-        if self._origin is None:
-            read = [one for one in leaves if isinstance(one, nn.Parameter)]
-            self._origin = zlib.crc32(repr(sorted(measured.checksums(read).values())).encode())
-        self._sends_activations |= not set(self._sent).isdisjoint(nodes)
-
-    def end_step(self, declared: tuple[int, ...] | None, has_loss: bool) -> Evidence:
-        self._sent = []
-        return Evidence(declared, has_loss, self._origin, self._sends_activations)
-
-
 def caveat(by_rank: Mapping[int, Evidence]) -> str:
     """Returns the note for a distance above 0 between ranks that nothing proves to be replicas, or ""."""
     if not any(one.declared is None and one.sends_activations for one in by_rank.values()):
         return ""
     return (
         "the ranks exchange activations, and count as replicas only because they start from the same parameters; if "
-        f"they hold parts of one model, the consensus distance has no meaning{measured.DECLARE}"
+        f"they hold parts of one model, the consensus distance has no meaning{DECLARE}"
     )
 
 
@@ -64,8 +37,8 @@ def doubt(by_rank: Mapping[int, Evidence]) -> str:
                     return f"ranks {min(rank, other)} and {max(rank, other)} declare different replicas"
         return "" if all(one.declared is not None for one in ones) else "only some ranks declare their replicas"
     if len({one.has_loss for one in ones}) > 1:
-        return f"only some ranks compute a loss, as in a pipeline{measured.DECLARE}"
+        return f"only some ranks compute a loss, as in a pipeline{DECLARE}"
     if any(one.sends_activations for one in ones) and len({one.origin for one in ones}) > 1:
         cause = "ranks start from different parameters and exchange activations, as in tensor parallelism"
-        return cause + measured.DECLARE
+        return cause + DECLARE
     return ""

@@ -23,7 +23,6 @@ from consim.launcher import measured, torch_internals
 from consim.launcher.losses import ADVICE, Losses
 from consim.launcher.measurer import Measurer, unobserved
 from consim.launcher.rank import Rank
-from consim.launcher.replicas import Witness
 from consim.launcher.table import StepReport
 
 RESERVED_NAMES = ("step", "simulated_time", "bytes_sent")
@@ -32,7 +31,8 @@ RESERVED_NAMES = ("step", "simulated_time", "bytes_sent")
 class Steps:
     def __init__(self, rank: Rank, record_every: int, declared: measured.Declared) -> None:
         self._rank, self._declared = rank, declared
-        self._losses, self._witness, self._measurer = Losses(rank), Witness(), Measurer(rank, record_every, declared)
+        self._losses, self._witness = Losses(rank), measured.Witness()
+        self._measurer = Measurer(rank, record_every, declared)
         self.is_active = True  # False in a forked child
         self._done = 0
         self._uses_optimizer = self._has_inferred = self._awaits_forward = False

@@ -16,7 +16,6 @@ import torch
 from consim import _engine
 from consim._output import metric_names
 from consim.launcher import replicas, sketch
-from consim.launcher.measured import DECLARE, Measure
 from consim.launcher.wire import Block, Failure
 
 MAX_NAMES = 100
@@ -32,6 +31,15 @@ class StepReport(NamedTuple):
     learning_rate: float
     evidence: replicas.Evidence
     idle_seconds: float = 0.0  # since the step really ended
+
+
+class Measure(NamedTuple):
+    """A rank's parameters after a step. Only recorded steps and the last one are reported."""
+
+    sizes: tuple[int, ...]
+    model: Block | None  # their `sketch.summary`
+    is_finite: bool = True
+    obstacle: str = ""  # why there is no summary
 
 
 @dataclasses.dataclass
@@ -122,7 +130,7 @@ class Table:
             if (members := report.evidence.declared) not in row.groups:
                 row.groups[members] = self._begin(measure.sizes, measure.model)
             if measure.sizes != row.groups[members].sizes:
-                return self._give_up(row, f"the model's shapes differ between ranks{DECLARE}")
+                return self._give_up(row, f"the model's shapes differ between ranks{replicas.DECLARE}")
             row.groups[members].add(measure.model.flat())
 
     def _begin(self, sizes: tuple[int, ...], model: Block) -> _Replicas:
