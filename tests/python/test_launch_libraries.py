@@ -77,7 +77,8 @@ class Libraries(unittest.TestCase):
             with self.subTest(name):
                 result, _ = self.launch(name)
                 rows = self.parameters()
-                assert_allclose(rows, libraries.reference().expand_as(rows), atol=1e-6)  # sums in another order
+                # Float32 sums in another order: each of three steps may round a parameter below 1 by about 1e-7.
+                assert_allclose(rows, libraries.reference().expand_as(rows), atol=1e-6)
                 if name not in NEED_GPUS:
                     assert_array_equal(rows, self.with_gloo(name))  # a sum of two numbers has no order
                 distance = float((rows - rows.mean(0)).square().sum(1).mean().sqrt())
