@@ -122,7 +122,8 @@ void expand_profiles(Scenario& scenario, const std::vector<std::string>& changes
   network.latency = link.latency;
   network.bandwidth = link.bandwidth;
   if (network.sharing == sim::Sharing::kFlows && !network.port && link.port)
-    network.port = {*link.port};
+    network.port = {base::Bandwidth{link.port->bytes_per_second *
+                                    (network.servers ? network.servers->ports : 1)}};
   network.link.reset();
 }
 

@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cmath>
 #include <filesystem>
 #include <memory>
 #include <optional>
@@ -59,6 +60,13 @@ std::string traffic(const ResultFile& file, int nodes) {
                      analysis::bytes_text(sent / nodes));
 }
 
+std::string device_memory(const std::vector<results::NodeRow>& nodes) {
+  const auto most = std::ranges::max_element(nodes, {}, &results::NodeRow::peak_memory);
+  if (most == nodes.end() || std::isnan(most->peak_memory)) return "";
+  return fmt::format("device memory      up to {:.3g} GiB, on node {}\n",
+                     most->peak_memory / (1 << 30), most->node);
+}
+
 std::string notes_text(const ResultFile& file) {
   std::string text;
   for (const std::string& note : file.notes)
@@ -74,7 +82,8 @@ std::string summary_text(const ResultFile& file, const Scenario& scenario) {
   return fmt::format("run                {}\n", run_headline(file, scenario)) + describe(summary) +
          metric_lines(file) +
          (others.empty() ? "" : fmt::format("continued by       {}\n", others)) +
-         time_of_nodes(file.nodes) + traffic(file, summary.nodes) + notes_text(file);
+         time_of_nodes(file.nodes) + traffic(file, summary.nodes) + device_memory(file.nodes) +
+         notes_text(file);
 }
 
 struct AttributeJson {

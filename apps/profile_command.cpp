@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 
 #include <memory>
+#include <utility>
 
 #include "analysis/aligned_text.h"
 #include "apps/command.h"
@@ -120,12 +121,14 @@ run::Machine machine_of(const ProfileOptions& options, const scenarios::Scenario
 
 int profile(const ProfileOptions& options) {
   scenarios::Scenario scenario = profiled(options);
-  scenario.run.timing_only = false;  // timing-only runs may skip counting the work
+  scenario.run.timing_only = true;
+  // With a step time, a timing-only run wouldn't count the work.
+  const bool has_step_time = std::exchange(scenario.cluster.step_time, {}).has_value();
   const run::Machine machine = machine_of(options, scenario);
   print_profile(run::device_of(scenario.cluster), machine.work);
   if (scenario.cluster.device.size() > 1)
     print_note("consim: the nodes have different devices; showing that of node 0");
-  if (scenario.cluster.step_time)
+  if (has_step_time)
     print_note("consim: runs of this scenario use cluster.step_time, not this time");
   return kDone;
 }

@@ -110,6 +110,7 @@ struct NetworkLearnerConfig {
   /// Samples per forward and backward pass, below batch_size. Default: no gradient accumulation.
   std::optional<std::int64_t> micro_batch_size = {};
   int threads_per_gradient = 1;  ///< a request; see sim::Learner::threads_per_gradient()
+  bool is_timing_only = false;   ///< only the layout and the work are needed, and no worker
 
   std::int64_t samples_per_pass() const { return micro_batch_size.value_or(batch_size); }
 };

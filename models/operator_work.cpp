@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cmath>
 #include <iterator>
+#include <optional>
+#include <span>
 #include <utility>
 
 namespace consim::models {
@@ -112,11 +114,23 @@ sim::OperatorWork grouped_mm(const OperatorCall& call) {
   return one_kernel(call, 2 * elements(left) * size(right, 1));
 }
 
+// Returns the fraction of the scores that a causal kernel computes. Query i needs i + 1 keys, and
+// the kernel rounds that up to whole blocks, which adds half a block on average.
+double causal_share(double queries, double keys) {
+  constexpr double kBlock = 128;
+  const double masked = std::clamp(keys - kBlock / 2, 0.0, queries);  // queries that skip any
+  if (masked == 0) return 1;
+  const double scores = masked * (masked + kBlock) / 2 + (queries - masked) * keys;
+  return keys <= kBlock ? 1 : scores / (queries * keys);
+}
+
 // Returns the FLOP of the two products: query × key, and weights × value.
 std::pair<double, double> attention_flops(const OperatorCall& call) {
   const TensorShape& key = input(call, 1);
   const double queries = elements(output(call)) / std::max(size(output(call), -1), 1.0);
-  return {2 * queries * size(key, -2) * size(key, -1), 2 * elements(output(call)) * size(key, -2)};
+  const double keys =
+      size(key, -2) * (call.causal ? causal_share(size(output(call), -2), size(key, -2)) : 1);
+  return {2 * queries * keys * size(key, -1), 2 * elements(output(call)) * keys};
 }
 
 sim::OperatorWork attention(const OperatorCall& call) {
@@ -127,7 +141,7 @@ sim::OperatorWork attention(const OperatorCall& call) {
 sim::OperatorWork attention_backward(const OperatorCall& call) {
   const auto [scores, mixing] = attention_flops(call);
   const auto [query, key, value] = call.output_mask;
-  auto work = one_kernel(call, (query + key) * scores + ((query || key) + value) * mixing);
+  auto work = one_kernel(call, (1 + query + key) * scores + ((query || key) + value) * mixing);
   work.bytes += bytes(output(call));  // gradient of the output
   for (std::size_t i = 0; i < 3; ++i)
     if (call.output_mask[i]) work.bytes += elements(input(call, i)) * element_bytes(output(call));
@@ -217,6 +231,15 @@ sim::OperatorWork batch_norm(const OperatorCall& call) {
 }
 sim::OperatorWork group_norm(const OperatorCall& call) { return per_operand_element(call, 7); }
 sim::OperatorWork norm_backward(const OperatorCall& call) { return per_operand_element(call, 9); }
+sim::OperatorWork rms_norm(const OperatorCall& call) { return per_operand_element(call, 4); }
+sim::OperatorWork rms_norm_backward(const OperatorCall& call) {
+  auto work = per_operand_element(call, 7);
+  work.bytes += bytes(output(call));  // gradient of the output
+  return work;
+}
+sim::OperatorWork transfer(const OperatorCall& call) {
+  return {.kind = call.name, .kernels = 1, .calls = 1, .host_bytes = bytes(input(call, 0))};
+}
 sim::OperatorWork softmax(const OperatorCall& call) { return per_operand_element(call, 5); }
 sim::OperatorWork softmax_backward(const OperatorCall& call) {
   return per_operand_element(call, 4);
@@ -239,23 +262,25 @@ sim::OperatorWork sum_with_product(const OperatorCall& call) {
 struct Rule {
   std::string_view name;
   sim::OperatorWork (*work)(const OperatorCall& call);
-  bool multiplies_matrices = false;
+  std::optional<sim::MatrixKernel> matrix_kernel = {};  ///< empty: it doesn't use tensor cores
 };
 
+using enum sim::MatrixKernel;
+
 constexpr Rule kRules[] = {
-    {"aten::convolution", convolution, true},
-    {"aten::convolution_backward", convolution_backward, true},
-    {"aten::addmm", addmm, true},
-    {"aten::mm", mm, true},
-    {"aten::baddbmm", addmm, true},
-    {"aten::bmm", mm, true},
-    {"aten::addmm_", addmm, true},
-    {"aten::baddbmm_", addmm, true},
-    {"aten::addbmm", addbmm, true},
-    {"aten::addbmm_", addbmm, true},
-    {"aten::_int_mm", mm, true},
-    {"aten::_scaled_mm", mm, true},
-    {"aten::_grouped_mm", grouped_mm, true},
+    {"aten::convolution", convolution, kOther},
+    {"aten::convolution_backward", convolution_backward, kOther},
+    {"aten::addmm", addmm, kProduct},
+    {"aten::mm", mm, kProduct},
+    {"aten::baddbmm", addmm, kProduct},
+    {"aten::bmm", mm, kProduct},
+    {"aten::addmm_", addmm, kProduct},
+    {"aten::baddbmm_", addmm, kProduct},
+    {"aten::addbmm", addbmm, kProduct},
+    {"aten::addbmm_", addbmm, kProduct},
+    {"aten::_int_mm", mm, kProduct},
+    {"aten::_scaled_mm", mm, kProduct},
+    {"aten::_grouped_mm", grouped_mm, kProduct},
     {"aten::mv", mm},
     {"aten::dot", mm},
     {"aten::addmv", addmm},
@@ -263,22 +288,24 @@ constexpr Rule kRules[] = {
     {"aten::_sparse_addmm", addmm},
     {"aten::_sparse_mm_reduce_impl", mm},
     {"aten::sparse_sampled_addmm", addmm},
-    {"aten::scaled_dot_product_attention", attention, true},
-    {"aten::scaled_dot_product_attention_backward", attention_backward, true},
-    {"aten::lstm", recurrent, true},
-    {"aten::lstm_backward", recurrent_backward, true},
-    {"aten::gru", recurrent, true},
-    {"aten::gru_backward", recurrent_backward, true},
-    {"aten::rnn_tanh", recurrent, true},
-    {"aten::rnn_tanh_backward", recurrent_backward, true},
-    {"aten::rnn_relu", recurrent, true},
-    {"aten::rnn_relu_backward", recurrent_backward, true},
+    {"aten::scaled_dot_product_attention", attention, kAttention},
+    {"aten::scaled_dot_product_attention_backward", attention_backward, kAttention},
+    {"aten::lstm", recurrent, kOther},
+    {"aten::lstm_backward", recurrent_backward, kOther},
+    {"aten::gru", recurrent, kOther},
+    {"aten::gru_backward", recurrent_backward, kOther},
+    {"aten::rnn_tanh", recurrent, kOther},
+    {"aten::rnn_tanh_backward", recurrent_backward, kOther},
+    {"aten::rnn_relu", recurrent, kOther},
+    {"aten::rnn_relu_backward", recurrent_backward, kOther},
     {"aten::native_batch_norm", batch_norm},
     {"aten::native_batch_norm_backward", norm_backward},
     {"aten::native_group_norm", group_norm},
     {"aten::native_group_norm_backward", norm_backward},
     {"aten::native_layer_norm", group_norm},
     {"aten::native_layer_norm_backward", norm_backward},
+    {"aten::rms_norm", rms_norm},
+    {"aten::rms_norm_backward", rms_norm_backward},
     {"aten::_log_softmax", softmax},
     {"aten::_log_softmax_backward_data", softmax_backward},
     {"aten::_softmax", softmax},
@@ -318,12 +345,42 @@ constexpr Rule kRules[] = {
     {"aten::zeros_like", movement},
     {"aten::copy_", movement},
     {"aten::clone", movement},
+    {"consim::transfer", transfer},
 };
 
 const Rule* find(std::string_view name) {
   const auto* rule = std::find_if(std::begin(kRules), std::end(kRules),
                                   [&](const Rule& r) { return r.name == name; });
   return rule == std::end(kRules) ? nullptr : rule;
+}
+
+// These use only the shape of their first input, or overwrite it.
+constexpr std::string_view kNotReading[] = {
+    "aten::copy_",     "aten::fill_",      "aten::zero_",     "aten::normal_",   "aten::uniform_",
+    "aten::ones_like", "aten::zeros_like", "aten::full_like", "aten::rand_like", "aten::randn_like",
+    "aten::new_ones",  "aten::new_zeros",  "aten::new_full"};
+constexpr std::string_view kLookups[] = {"aten::embedding", "aten::index", "aten::index_select",
+                                         "aten::gather", "aten::take"};
+constexpr std::string_view kScatters[] = {"aten::index_put_", "aten::_index_put_impl_",
+                                          "aten::index_add_", "aten::index_copy_",
+                                          "aten::scatter_",   "aten::scatter_add_"};
+
+// Returns the bytes of the call's tensors that its kernel doesn't access.
+double untouched_bytes(const OperatorCall& call) {
+  const auto is_among = [&](std::span<const std::string_view> names) {
+    return std::ranges::find(names, call.name) != names.end();
+  };
+  if (call.inputs.empty()) return 0;
+  const TensorShape& first = input(call, 0);
+  const auto beyond = [&](double used) {
+    return std::max(0.0, bytes(first) - used * element_bytes(first));
+  };
+  if (is_among(kNotReading)) return bytes(first);
+  if (is_among(kLookups)) return beyond(elements(output(call)));
+  if (call.name == "aten::nll_loss_forward") return beyond(elements(input(call, 1)));
+  if (call.name == "aten::nll_loss_backward") return bytes(input(call, 1));
+  if (!is_among(kScatters) || call.inputs.size() < 2) return 0;
+  return 2 * beyond(elements(std::ranges::max(std::span(call.inputs).subspan(1), {}, elements)));
 }
 
 }  // namespace
@@ -337,13 +394,14 @@ bool is_recurrent(std::string_view name) {
 
 sim::OperatorWork operator_work(const OperatorCall& call) {
   const Rule* rule = find(call.name);
-  if (rule == nullptr) return elementwise(call);
-  sim::OperatorWork work = rule->work(call);
+  sim::OperatorWork work = rule == nullptr ? elementwise(call) : rule->work(call);
+  work.bytes -= untouched_bytes(call);
+  work.mode = call.mode;
+  if (rule == nullptr || !rule->matrix_kernel) return work;
+  work.matrix_kernel = *rule->matrix_kernel;
   // Sparse products don't run on tensor cores.
-  work.multiplies_matrices =
-      rule->multiplies_matrices && std::ranges::all_of(call.inputs, [](const TensorShape& tensor) {
-        return density(tensor) == 1;
-      });
+  work.multiplies_matrices = std::ranges::all_of(
+      call.inputs, [](const TensorShape& tensor) { return density(tensor) == 1; });
   return work;
 }
 

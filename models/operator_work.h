@@ -22,14 +22,20 @@
 //   add, sub                 1 per output element, 2 with a factor; other elementwise operators 1
 //   addcmul, addcdiv         3 per element
 //   sum, mean                1 per input element
+//   rms_norm                 4 per element, 7 backward
 //   fills and copies         0
+//
+// Fills and copies don't read their destination. Lookups (embedding, index, gather, nll_loss) read
+// only the elements that they select, and in-place scatters touch only those that they change.
+// "consim::transfer" copies its input between the device and the host.
 //
 // Attention and recurrent layers are one call each, forward and backward (name + "_backward", with
 // the same tensors), as on a GPU. Backward, only the gradients in `output_mask` count.
 //
 //   scaled_dot_product_attention   One kernel, which never writes the L × S scores to memory. It
-//       has the FLOP of the unfused products, 2·L·S·(E + E_v) for each head, and twice that
-//       backward: masked and recomputed scores make no difference.
+//       has the FLOP of the two products, 2·L·S·(E + E_v) for each head. The backward kernel also
+//       recomputes the scores, and has 2.5 times as many. Causal attention skips the blocks of
+//       128 × 128 scores that are completely masked (dao2023flashattention2).
 //   lstm, gru, rnn_tanh, rnn_relu  For each layer and direction, one product with the inputs of all
 //       time steps. Then, in each time step, a product with the state (and with the projection) and
 //       a pointwise kernel, 4 FLOP per gate. Backward, the same kernels in reverse, and one product
@@ -64,6 +70,8 @@ struct OperatorCall {
   bool training = true;     ///< for native_batch_norm
   bool scaled = false;      ///< for add and sub: whether `alpha` differs from 1
   bool transposed = false;  ///< for convolution and convolution_backward
+  bool causal = false;      ///< for attention
+  sim::OperatorMode mode = {};
 };
 
 /// Whether the operator is canonical, meaning that its cost includes all operators that it calls.

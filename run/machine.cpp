@@ -11,6 +11,7 @@
 #include "models/module_file.h"
 #include "models/quadratic.h"
 #include "run/memory.h"
+#include "run/network.h"
 #include "run/run_notes.h"
 #include "scenarios/scenario.h"
 #include "sim/cluster/profiles.h"
@@ -89,18 +90,6 @@ Task network_task(const Scenario& scenario, const NetworkWorkload& workload,
           .leaves_out_tests = leaves_out_tests};
 }
 
-sim::LinkModel make_link(const NetworkConfig& network) {
-  sim::LinkModel link{.overhead = network.overhead, .sharing = network.sharing};
-  if (network.link) {
-    const sim::LinkProfile profile = sim::load_link(*network.link);
-    link.latency = profile.latency;
-    link.bandwidth = profile.bandwidth;
-  }
-  link.latency = network.latency.value_or(link.latency);
-  link.bandwidth = network.bandwidth.value_or(link.bandwidth);
-  return link;
-}
-
 void slow_down(std::vector<base::Duration>& times, const Scenario& scenario) {
   const int n = nodes(scenario.topology);
   if (times.size() == 1) times.assign(static_cast<std::size_t>(n), times[0]);
@@ -160,20 +149,6 @@ void require_custom_parts(const Scenario& scenario, const sim::Learner& learner)
                                   : fmt::format("expected one of {}", fmt::join(names, ", "))});
 }
 
-sim::Fabric fabric_of(const NetworkConfig& network, int nodes) {
-  const sim::LinkModel link = make_link(network);
-  std::vector<base::Bandwidth> ports = {link.bandwidth};
-  if (network.port)
-    ports = *network.port;
-  else if (const auto port = network.link ? sim::load_link(*network.link).port : std::nullopt)
-    ports = {*port};
-  sim::Fabric fabric =
-      make_fabric(network.fabric, host_count(network, nodes),
-                  {link.latency, link.bandwidth, std::ranges::max(ports), network.window});
-  if (network.port) limit_ports(fabric, ports);
-  return fabric;
-}
-
 }  // namespace
 
 models::NetworkLearnerConfig network_learner_config(const Scenario& scenario,
@@ -186,6 +161,7 @@ models::NetworkLearnerConfig network_learner_config(const Scenario& scenario,
     config.micro_batch_size = workload.micro_batch_size;
   config.threads_per_gradient = workload.threads_per_gradient;
   config.precision = workload.precision;
+  config.is_timing_only = scenario.run.timing_only;
   config.dataset = workload.dataset;
   config.network = workload.model;
   config.loss = workload.loss;
@@ -275,17 +251,8 @@ sim::Cluster make_cluster(const Scenario& scenario, const sim::StepWork& work,
   const bool spread = given && !std::holds_alternative<sim::Constant>(given->spread);
   cluster.jitter = spread ? given->spread : scenario.cluster.jitter;
   cluster.outages = scenario.cluster.outages;
-  cluster.link = make_link(scenario.cluster.network);
-  cluster.loss = scenario.cluster.network.loss;
-  cluster.all_reduce = scenario.cluster.network.collective;
-  cluster.server_bandwidth = scenario.cluster.network.server_bandwidth;
-  cluster.bucket = scenario.cluster.network.bucket;
   cluster.last_micro_batch = share_of_last_micro_batch(scenario.workload);
-  if (cluster.link.sharing == sim::Sharing::kFlows) {
-    cluster.hosts = scenario.cluster.network.hosts;
-    cluster.fabric = fabric_of(scenario.cluster.network, cluster.nodes);
-    cluster.group = server_size(scenario.cluster.network, cluster.nodes);
-  }
+  connect(cluster, scenario.cluster.network);
   return cluster;
 }
 

@@ -51,12 +51,20 @@ constexpr std::array kChanges = {
     Change{9,
            "launched scripts find the scenario's GPU on every host, and their consensus distance "
            "covers the parameters that training reads"},
+    Change{10, "modeled compute times and the times of NCCL's collectives are more accurate"},
 };
 
 bool trains_custom_model(const Scenario& scenario) {
   const auto* workload = std::get_if<NetworkWorkload>(&scenario.workload);
   return workload != nullptr && !scenario.run.timing_only &&
          std::holds_alternative<models::GivenNetwork>(workload->model);
+}
+
+// Whether version 10 may have changed the run's simulated times.
+bool has_refined_times(const Scenario& scenario) {
+  return scenario.cluster.network.collective == sim::AllReduce::kPipelinedRing ||
+         (std::holds_alternative<NetworkWorkload>(scenario.workload) &&
+          !scenario.cluster.step_time);
 }
 
 // Whether version 7 may have changed the run.
@@ -171,6 +179,7 @@ NumericsText::NumericsText(std::string_view text)
 }
 
 std::int64_t calculations(const Scenario& scenario, const Assembly& parts, std::int64_t program) {
+  if (program >= 10 && has_refined_times(scenario)) return 10;
   if (program >= 8 && trains_custom_model(scenario)) return 8;
   if (program >= 7 && has_quorum_and_outages(scenario, parts)) return 7;
   if (program >= 6 && is_corrected(scenario, parts)) return 6;

@@ -141,10 +141,29 @@ std::optional<std::string> ScriptRun::check_output() {
   return writer().failure();
 }
 
+std::vector<std::string> ScriptRun::closing_notes() const {
+  std::vector<std::string> notes;
+  const auto gib = [](base::Bytes size) { return static_cast<double>(size.count) / (1 << 30); };
+  for (const auto& [node, peak] : peaks_)
+    if (const auto memory = device(node).memory; memory && peak > *memory && notes.empty())
+      notes.push_back(fmt::format(
+          "rank {} would run out of memory: its tensors take up to {:.3g} GiB, and its device ({}) "
+          "has {:.3g} GiB",
+          node, gib(peak), device(node).description, gib(*memory)));
+  if (replay_.unpipelined_time() > (replay_.engine().now() - base::kStart) / 10)
+    notes.push_back(fmt::format(
+        "cluster.network.collective: the script uses NCCL, but \"ring\" isn't pipelined; with "
+        "\"pipelined_ring\", its all-reduces would take {:.3g} s less",
+        base::seconds(replay_.unpipelined_time())));
+  return notes;
+}
+
 void ScriptRun::close(results::Status status, const std::string& reason,
                       const std::vector<std::int64_t>& steps, std::int64_t parameters) {
   if (!writer_) return;  // rewrite() has thrown
   header_.work.parameters = parameters;
+  if (has_ended(status))
+    for (const std::string& text : closing_notes()) note(text);
   if (parameters > 0 && has_ended(status)) rewrite();
   record::Closing end{.status = status, .reason = reason, .totals = totals()};
   phase_.simulated_seconds = end.totals.simulated_seconds;
@@ -152,6 +171,8 @@ void ScriptRun::close(results::Status status, const std::string& reason,
   end.phases = {phase_};
   end.nodes = node_rows(replay_.engine(), cluster_.nodes);
   for (std::size_t i = 0; i < end.nodes.size(); ++i) end.nodes[i].steps = steps.at(i);
+  for (const auto& [node, peak] : peaks_)
+    end.nodes.at(static_cast<std::size_t>(node)).peak_memory = static_cast<double>(peak.count);
   if (board_) board_->flush();
   if (board_ && board_->failed()) writer().add_notes({kLostCurves});
   const bool is_closed = writer().close(end);
@@ -168,6 +189,13 @@ RunSummary ScriptRun::summary() {
   summary.messages = replay_.engine().messages();
   summary.lost_curves = board_ && board_->failed();
   return summary;
+}
+
+int ranks_per_server(const scenarios::Scenario& scenario) {
+  const int ranks = nodes(scenario.topology);
+  const auto& servers = scenario.cluster.network.servers;
+  const bool are_full = servers && ranks % servers->gpus == 0;
+  return scenario.script.value().ranks_per_server.value_or(are_full ? servers->gpus : ranks);
 }
 
 std::function<void(ScriptRun&)>& script_launcher() {
@@ -187,7 +215,7 @@ Findings script_findings(const scenarios::Scenario& scenario) {
         "cluster.device only sets the GPU that the script finds, since cluster.step_time replaces "
         "the modeled compute time");
   if (const int together = sim::hosts_together(cluster.network.fabric);
-      together > 1 && together < nodes(scenario.topology) &&
+      together > 1 && !cluster.network.servers && together < nodes(scenario.topology) &&
       !scenario.script.value().ranks_per_server)
     found.notes.push_back(fmt::format(
         "the fabric has groups of {0} nodes, but the script finds all ranks on one server "

@@ -63,6 +63,10 @@ class ScriptRun final : public record::RowSink {
   void note(const std::string& text);
   /// Flushes if that is due. Returns why the file can't be written, if that is so.
   std::optional<std::string> check_output();
+  /// Sets the peak of a rank's device memory. `close` warns if it exceeds the device's.
+  void set_peak_memory(sim::NodeId node, base::Bytes peak) { peaks_[node] = peak; }
+  /// Sets the size of a message with all parameters.
+  void set_message_size(base::Bytes size) { header_.work.message_bytes = size.count; }
   /// `steps` are the ranks' numbers of steps, and `parameters` is the size of the model.
   void close(results::Status status, const std::string& reason,
              const std::vector<std::int64_t>& steps, std::int64_t parameters);
@@ -73,6 +77,7 @@ class ScriptRun final : public record::RowSink {
   record::ResultWriter& writer() { return writer_.value(); }
   results::Totals totals() const;
   void rewrite();
+  std::vector<std::string> closing_notes() const;
 
   const scenarios::Scenario& scenario_;
   const RunOptions& options_;
@@ -86,10 +91,14 @@ class ScriptRun final : public record::RowSink {
   std::optional<record::ResultWriter> writer_;
   std::optional<record::TensorBoardLog> board_;
   results::PhaseRow phase_{.algorithm = "script"};
+  std::map<sim::NodeId, base::Bytes> peaks_;
   base::Hash64 hash_;
   std::string reason_;
   std::chrono::steady_clock::time_point begin_ = std::chrono::steady_clock::now();
 };
+
+/// Returns the number of ranks that the script finds in its server.
+int ranks_per_server(const scenarios::Scenario& scenario);
 
 /// Returns the function that runs the ranks; empty in the native build.
 std::function<void(ScriptRun&)>& script_launcher();

@@ -91,6 +91,8 @@ struct NetworkConfig {
   std::vector<int> hosts = {};  ///< host of each node; empty: node i on host i
   /// Bandwidth of a server through which exact averages go instead of an all-reduce.
   std::optional<base::Bandwidth> server_bandwidth = {};
+  std::optional<sim::Servers> servers = {};  ///< needs Sharing::kFlows
+  std::optional<sim::NcclRates> nccl = {};   ///< default: from the link profile
   bool operator==(const NetworkConfig&) const = default;
 };
 
@@ -98,6 +100,7 @@ struct NetworkConfig {
 inline int host_count(const NetworkConfig& network, int nodes) {
   if (const auto* direct = std::get_if<sim::DirectFabric>(&network.fabric))
     return topologies::nodes(direct->graph);
+  if (network.servers) return (nodes - 1) / network.servers->gpus + 1;
   return network.hosts.empty() ? nodes : std::ranges::max(network.hosts) + 1;
 }
 
@@ -105,7 +108,8 @@ inline int host_count(const NetworkConfig& network, int nodes) {
 /// groups, or if the last one isn't full.
 inline int server_size(const NetworkConfig& network, int nodes) {
   if (network.sharing != sim::Sharing::kFlows || !network.hosts.empty()) return 1;
-  const int size = std::min(nodes, sim::hosts_together(network.fabric));
+  const int size = std::min(
+      nodes, network.servers ? network.servers->gpus : sim::hosts_together(network.fabric));
   return nodes % size == 0 ? size : 1;
 }
 
@@ -302,6 +306,7 @@ struct ScriptConfig {
   std::vector<std::string> arguments;
   std::map<std::string, Option> options;
   std::optional<int> ranks_per_server = {};  ///< default: all ranks are on one server
+  bool identical_ranks = false;              ///< whether rank 0 runs for all
   bool operator==(const ScriptConfig&) const = default;
 
   std::string name() const { return path.value_or(module.value_or(function.value_or(""))); }

@@ -75,6 +75,7 @@ nav:
       - tutorial.md
       - tutorial-python.md
       - tutorial-launch.md
+      - tutorial-large.md
       - first-steps.md
       - gallery.md
   - How-to guides:
@@ -89,6 +90,7 @@ nav:
           - large-models.md
       - The simulated cluster:
           - cost.md
+          - timing.md
           - clusters.md
           - topologies.md
           - faults.md

@@ -17,6 +17,7 @@ from consim._data import batches
 from consim._data.given_data import samples_of
 from consim._data.samples import NO_TARGET, Inputs, Place, Samples
 from consim._loss.built_in_loss import Loss
+from consim._state import skeleton
 from consim._task.task import Options, Task
 from consim._task.training import Runner
 from consim._torch import torch_state
@@ -176,18 +177,29 @@ def task(
     augment: bool,
     device: str,
     options: Options,
+    is_timing_only: bool = False,
 ) -> Runner:
     """Creates the task for a scenario's built-in model, with initial parameters drawn from `initial_seed`."""
     train, test = Split(data, True, augment), Split(data, False, False)
     try:
         with torch_state.seeded(initial_seed):
-            made = _make(data.shape, data.outputs, model)
+            made = _large_on_meta(data, model) if is_timing_only else None
+            made = _make(data.shape, data.outputs, model) if made is None else made
             if "file" in model and (problem := _problem_of_script(made, train)):
                 raise _engine.InputError(f"model: {model['file']} {problem}")
     except _engine.InputError as error:
         raise _engine.InputError(f"workload.{error}") from None
     train.vectors = test.vectors = label_smoothing is None
     return BuiltInRunner(Task(made, Loss(label_smoothing), batches.Data(train, test), device), options)
+
+
+def _large_on_meta(data: _engine.Data, keys: Mapping[str, Any]) -> nn.Module | None:
+    """Returns the model without its weights, unless it is small or comes from a file."""
+    if not skeleton.IS_AVAILABLE or "file" in keys:
+        return None
+    with torch.device("meta"):  # type: ignore[attr-defined]
+        made = _make(data.shape, data.outputs, keys)
+    return made if skeleton.is_large(made) else None
 
 
 def _problem_of_script(model: nn.Module, data: Split) -> str:

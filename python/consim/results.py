@@ -148,6 +148,34 @@ class Result:
         """The duration of the run on the simulated cluster, in seconds."""
         return float(self.attributes["simulated_seconds"])
 
+    def proxy_keys(self) -> dict[str, str]:
+        """Returns the keys with which a small model takes this run's time per step and sends messages of its size.
+
+        For a launched script, all its ranks together stand for one node of the proxy. Its step time then includes
+        their communication, and is the median over all steps but the first. Otherwise it is the mean compute time.
+
+        Returns:
+            `cluster.step_time` and `cluster.message_size`, for the argument `set` of `run` or `launch`.
+
+        Raises:
+            InputError: The run has too few steps, or doesn't know the size of its model.
+
+        Example:
+            >>> cluster = {"cluster.step_time": "3 s", "cluster.message_size": "16 GB"}
+            >>> timed = consim.run("quadratic-ring", set={**cluster, "run.timing_only": True})
+            >>> timed.proxy_keys()
+            {'cluster.step_time': '3 s', 'cluster.message_size': '16000000000 B'}
+        """
+        nodes, steps = self.table("nodes"), self.steps
+        size = int(self._read(lambda file: file["work"].attrs["message_bytes"]))
+        if "script" in set(self.table("phases")["algorithm"]):
+            seconds = (steps["simulated_time"].diff() / steps["step"].diff())[1:].to_numpy()
+        else:
+            seconds = numpy.array([nodes["compute_seconds"].sum() / max(1, nodes["steps"].sum())])
+        if not (size and len(seconds) and seconds.all()):
+            raise _engine.InputError(f"{self.path}: expected a finished run that has recorded two steps of a model")
+        return {"cluster.step_time": f"{numpy.median(seconds):.9g} s", "cluster.message_size": f"{size} B"}
+
     def table(self, name: str) -> pandas.DataFrame:
         """Reads a table of the result file.
 

@@ -26,6 +26,12 @@ std::vector<models::TensorShape> shapes_of(nb::handle tensors) {
   return shapes;
 }
 
+sim::OperatorMode mode_of(nb::handle mode) {
+  return {.precision = static_cast<sim::Precision>(nb::cast<int>(mode[0])),
+          .has_autocast = nb::cast<bool>(mode[1]),
+          .is_compiled = nb::cast<bool>(mode[2])};
+}
+
 }  // namespace
 
 std::vector<sim::OperatorWork> counted_work(nb::handle calls) {
@@ -38,7 +44,9 @@ std::vector<sim::OperatorWork> counted_work(nb::handle calls) {
         .output_mask = nb::cast<std::array<bool, 3>>(call.attr("output_mask")),
         .training = nb::cast<bool>(call.attr("training")),
         .scaled = nb::cast<bool>(call.attr("scaled")),
-        .transposed = nb::cast<bool>(call.attr("transposed"))};
+        .transposed = nb::cast<bool>(call.attr("transposed")),
+        .causal = nb::cast<bool>(call.attr("causal")),
+        .mode = mode_of(call.attr("mode"))};
     work.push_back(models::operator_work(one));
     work.back().layer = nb::cast<std::string>(call.attr("layer"));
   }

@@ -141,7 +141,8 @@ std::unique_ptr<sim::Learner> make_built_in(const nb::object& make_task,
   const nb::object task = make_task(
       loaded, network, "initial_seed"_a = random.bits64(),
       "label_smoothing"_a = entropy == nullptr ? nb::none() : nb::cast(entropy->label_smoothing),
-      "augment"_a = config.augmentation.has_value(), "device"_a = config.device);
+      "augment"_a = config.augmentation.has_value(), "device"_a = config.device,
+      "is_timing_only"_a = config.is_timing_only && config.start.tensors.empty());
   return std::make_unique<PythonLearner>(task, config, &nb::cast<const Data&>(loaded).all());
 }
 

@@ -58,6 +58,7 @@ nb::dict python_keys(const models::NetworkLearnerConfig& config) {
   if (config.micro_batch_size) settings["micro_batch_size"] = *config.micro_batch_size;
   settings["threads_per_gradient"] = config.threads_per_gradient;
   settings["precision"] = to_python(models::precision_format().write(config.precision));
+  settings["is_timing_only"] = config.is_timing_only;
   settings["augment"] = config.augmentation.has_value();
   settings["flipped_nodes"] = config.flipped_labels;
   settings["needs_classes"] =

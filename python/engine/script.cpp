@@ -5,6 +5,7 @@
 #include <nanobind/stl/optional.h>
 #include <nanobind/stl/pair.h>
 #include <nanobind/stl/string.h>
+#include <nanobind/stl/tuple.h>
 #include <nanobind/stl/variant.h>
 #include <nanobind/stl/vector.h>
 
@@ -57,7 +58,10 @@ nb::dict settings(const ScriptRun& run) {
   all["arguments"] = script.arguments;
   all["options"] = script.options;
   all["ranks"] = nodes(scenario.topology);
-  all["ranks_per_server"] = script.ranks_per_server.value_or(nodes(scenario.topology));
+  all["ranks_per_server"] = run::ranks_per_server(scenario);
+  all["identical_ranks"] = script.identical_ranks;
+  all["timing_only"] = scenario.run.timing_only;
+  all["message_size"] = scenario.cluster.message_size.value_or(base::Bytes{}).count;
   all["seed"] = scenario.seed;
   all["counts_operators"] = !scenario.cluster.step_time;
   all["is_mixed_precision"] = scenario.cluster.precision == sim::Precision::kMixed;
@@ -93,11 +97,13 @@ void bind_calls(nb::class_<ScriptRun>& type) {
            })
       .def("receive", &submit<Replay::PostReceive, Request, int, int>)
       .def("collective",
-           [](ScriptRun& run, int rank, Request request, int group,
-              const std::pair<std::string, int>& rooted, const std::vector<std::int64_t>& bytes) {
+           [](ScriptRun& run, int rank, Request request, int group, const nb::tuple& call) {
+             const auto [name, root, bytes, is_nccl, lead] =
+                 nb::cast<std::tuple<std::string, int, std::vector<std::int64_t>, bool, double>>(
+                     call);
              submit<Replay::PostCollective>(run, rank, request, group,
-                                            named<sim::GroupOperation>(kOperations, rooted.first),
-                                            rooted.second, bytes);
+                                            named<sim::GroupOperation>(kOperations, name), root,
+                                            bytes, is_nccl, base::round_seconds(lead));
            })
       .def("wait", &submit<Replay::Wait, Request>)
       .def("poll", &submit<Replay::Poll, Request>)
@@ -117,6 +123,10 @@ void bind_output(nb::class_<ScriptRun>& type) {
              run.append(row);
            })
       .def("note", &ScriptRun::note)
+      .def("set_peak_memory",
+           [](ScriptRun& run, int rank, std::int64_t peak) { run.set_peak_memory(rank, {peak}); })
+      .def("set_message_size",
+           [](ScriptRun& run, std::int64_t size) { run.set_message_size({size}); })
       .def("check_output", &ScriptRun::check_output)
       .def("close", [](ScriptRun& run, const std::string& status, const std::string& reason,
                        const std::vector<std::int64_t>& steps, std::int64_t parameters) {

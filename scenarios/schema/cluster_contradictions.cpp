@@ -208,7 +208,8 @@ class ClusterContradictions : private Inspection {
         {"fabric", !std::holds_alternative<sim::StarFabric>(network.fabric)},
         {"port", network.port.has_value()},
         {"window", network.window.count > 0},
-        {"hosts", !network.hosts.empty()}};
+        {"hosts", !network.hosts.empty()},
+        {"servers", network.servers.has_value()}};
     for (const auto& [key, changed] : keys)
       if (changed)
         add(fmt::format("cluster.network.{}", key),
@@ -226,9 +227,13 @@ class ClusterContradictions : private Inspection {
       add("cluster.network.hosts",
           fmt::format("a list of {} for {} nodes", network.hosts.size(), nodes()),
           "expected one for each node");
+    if (network.servers &&
+        (!network.hosts.empty() || std::holds_alternative<sim::Dgx1>(network.fabric)))
+      return add("cluster.network.servers", "given together with hosts or the fabric \"dgx1\"",
+                 "expected only one way to group the nodes");
     check_ports(network);
     if (const auto* direct = std::get_if<sim::DirectFabric>(&network.fabric))
-      check_direct(direct->graph, network.hosts);
+      check_direct(direct->graph, network);
     if (const auto* regions = std::get_if<sim::RegionFabric>(&network.fabric))
       check_placement(*regions, host_count(network, static_cast<int>(nodes())));
     if (const auto* file = std::get_if<sim::FabricFile>(&network.fabric)) {
@@ -263,9 +268,11 @@ class ClusterContradictions : private Inspection {
           "expected one for each host");
   }
 
-  void check_direct(const topologies::TopologySpec& graph, const std::vector<int>& hosts) const {
+  void check_direct(const topologies::TopologySpec& graph, const NetworkConfig& network) const {
     const std::string key = "cluster.network.fabric.graph";
-    const std::int64_t last = hosts.empty() ? nodes() - 1 : std::ranges::max(hosts);
+    const std::int64_t last = network.hosts.empty()
+                                  ? (nodes() - 1) / (network.servers ? network.servers->gpus : 1)
+                                  : std::ranges::max(network.hosts);
     if (last >= topologies::nodes(graph))
       return add(key, fmt::format("{} nodes, and none for host {}", topologies::nodes(graph), last),
                  "expected one for each host");

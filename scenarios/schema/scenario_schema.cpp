@@ -180,7 +180,9 @@ void resolve_profiles(ClusterConfig& cluster, Report& report) {
   network.latency = link.latency;
   network.bandwidth = link.bandwidth;
   if (network.sharing == sim::Sharing::kFlows && !network.port && link.port)
-    network.port = {*link.port};
+    network.port = {base::Bandwidth{link.port->bytes_per_second *
+                                    (network.servers ? network.servers->ports : 1)}};
+  if (!network.nccl) network.nccl = link.nccl;
   network.link.reset();
 }
 
@@ -359,7 +361,19 @@ Format<NetworkConfig> network() {
             .doc = "with `flows`: index of each node's host (an endpoint of the fabric), from 0; "
                    "messages "
                    "between nodes on the same host take no time",
-            .default_text = "node i is host i"});
+            .default_text = "node i is host i"})
+      .add(&NetworkConfig::servers, optional(table(sim::Servers::keys()), "each node is a host"),
+           {.name = "servers",
+            .doc = "puts consecutive nodes into servers, which are the hosts of the fabric; it "
+                   "makes `flows` the default of `sharing`"})
+      .add(&NetworkConfig::nccl, optional(table(sim::NcclRates::keys()), with_link),
+           {.name = "nccl",
+            .doc = "performance of `pipelined_ring` and of a script's NCCL collectives, if it "
+                   "differs from that of single messages"})
+      .check([](NetworkConfig& network, const Given& given) {
+        if (network.servers && !given.has("sharing")) network.sharing = sim::Sharing::kFlows;
+        return true;
+      });
   return table(fields, {.section = true});
 }
 
@@ -375,13 +389,15 @@ Format<ClusterConfig> cluster_format() {
                                    {"tf32", sim::Precision::kTf32},
                                    {"mixed", sim::Precision::kMixed}}),
            {.name = "precision",
-            .doc = "precision of matrix products on the simulated device; `mixed`: mixed precision "
-                   "(AMP) with 16 bits, which also halves memory traffic. Affects only simulated "
-                   "time; the actual training follows `workload.precision`"})
+            .doc = "precision in which the simulated device runs float32 matrix products; `mixed`: "
+                   "mixed precision (AMP) with 16 bits, which also halves memory traffic. Affects "
+                   "only simulated time; the actual training follows `workload.precision`"})
       .add(&ClusterConfig::step_time, optional(step_time(), "modeled from counted work and device"),
            {.name = "step_time", .doc = "compute time of a local step; overrides the modeled time"})
       .add(&ClusterConfig::message_size, optional(message_size(), "all parameters"),
-           {.name = "message_size", .doc = "size of a message to a neighbor"})
+           {.name = "message_size",
+            .doc = "size of a message to a neighbor; a script's messages grow by the ratio of this "
+                   "size to that of its parameters"})
       .add(&ClusterConfig::jitter,
            all_parts<sim::Distribution>("kind",
                                         "distribution of the factor, sampled per node and step")

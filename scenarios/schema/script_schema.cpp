@@ -28,7 +28,6 @@ const char* why_not_for_scripts(std::string_view key) {
        {"algorithm", "does its own communication"},
        {"phase", "has its own training loop"},
        {"params", "takes script.options"},
-       {"cluster.message_size", "sends tensors of its own sizes"},
        {"cluster.members", "has a fixed set of ranks"},
        {"cluster.attackers", "decides what its ranks send"},
        {"cluster.clients", "samples its own clients"},
@@ -39,8 +38,8 @@ const char* why_not_for_scripts(std::string_view key) {
        {"output.extendable", "saves its own checkpoints"}});
   for (const auto& [name, reason] : kReasons)
     if (key == name) return reason;
-  return key.starts_with("run.") && key != "run.record_every_steps" ? "has its own training loop"
-                                                                    : nullptr;
+  const bool applies = key == "run.record_every_steps" || key == "run.timing_only";
+  return key.starts_with("run.") && !applies ? "has its own training loop" : nullptr;
 }
 
 // Removes these keys, and reports them if `report` isn't null.
@@ -99,10 +98,16 @@ Format<ScriptConfig> script_format() {
            {.name = "options",
             .doc = "further arguments, which a sweep can vary by name: `lr = 0.1` appends "
                    "`--lr=0.1`, `amp = true` appends `--amp`, and `false` appends nothing"})
-      .add(&ScriptConfig::ranks_per_server, optional(integer<int>(1, kMaxRanks), "all ranks"),
-           {.name = "ranks_per_server",
-            .doc = "the number of GPUs that the script finds in its server, like "
-                   "`--nproc-per-node` of `torchrun`; it doesn't change the network"})
+      .add(
+          &ScriptConfig::ranks_per_server,
+          optional(integer<int>(1, kMaxRanks), "`cluster.network.servers.gpus`, or else all ranks"),
+          {.name = "ranks_per_server",
+           .doc = "the number of GPUs that the script finds in its server, like "
+                  "`--nproc-per-node` of `torchrun`; it doesn't change the network"})
+      .add(&ScriptConfig::identical_ranks, flag(),
+           {.name = "identical_ranks",
+            .doc = "with `run.timing_only`: declares that all ranks compute and communicate alike, "
+                   "so that only rank 0 runs"})
       .check([](ScriptConfig& script, const Given& given) {
         const int count =
             script.path.has_value() + script.module.has_value() + script.function.has_value();
@@ -137,6 +142,13 @@ void check_script_cluster(const Scenario& scenario, const Value& root, Report& r
       ranks % scenario.script.value().ranks_per_server.value_or(1) != 0)
     reject("script.ranks_per_server", "leaves the last server incomplete",
            "expected a divisor of topology.nodes, which is " + std::to_string(ranks));
+  const bool are_identical = scenario.script.value().identical_ranks;
+  if (are_identical && !scenario.run.timing_only)
+    reject("script.identical_ranks", "only one rank runs, so the script can't train",
+           "expected run.timing_only = true");
+  if (are_identical && scenario.cluster.device.size() > 1)
+    reject("script.identical_ranks", "the nodes have different devices",
+           "expected one cluster.device for all");
   if (scenario.cluster.network.loss.is_final())
     reject("cluster.network.loss.kind", "torch.distributed never drops a message",
            "expected the default, which retransmits them");

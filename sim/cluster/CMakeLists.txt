@@ -7,7 +7,7 @@ consim_embed(devices consim::sim::embedded_devices sim/cluster/embedded_profiles
 consim_embed(links consim::sim::embedded_links sim/cluster/embedded_profiles.h
   profiles/links/aws-tcp-25g.toml profiles/links/ethernet-10g.toml profiles/links/ethernet-1g.toml
   profiles/links/ethernet-25g.toml profiles/links/infiniband-edr.toml profiles/links/infiniband-hdr.toml
-  profiles/links/infiniband-ndr.toml profiles/links/nvlink2.toml profiles/links/nvlink4.toml
+  profiles/links/infiniband-ndr.toml profiles/links/nvlink2.toml profiles/links/nvlink3.toml profiles/links/nvlink4.toml
   profiles/links/pcie3-x16.toml profiles/links/roce-100g.toml profiles/links/roce-400g.toml profiles/links/wan.toml)
 
 consim_add_module(cluster

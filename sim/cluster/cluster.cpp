@@ -32,6 +32,13 @@ Cluster subcluster(const Cluster& cluster, const std::vector<base::NodeId>& node
   return some;
 }
 
+Cluster as_nccl(Cluster cluster) {
+  if (!cluster.nccl) return cluster;
+  cluster.link = cluster.nccl->link;
+  cluster.fabric = cluster.nccl->fabric;
+  return cluster;
+}
+
 CollectiveCost server_cost(const Cluster& cluster, base::Bytes size) {
   const LinkModel& link = cluster.link;
   const double share = cluster.server_bandwidth.value().bytes_per_second / cluster.nodes;

@@ -18,6 +18,15 @@
 
 namespace consim::sim {
 
+/// The network as NCCL's collectives find it. They use all ports of a server for one connection,
+/// and may have rates of their own (NcclRates).
+struct NcclNetwork {
+  LinkModel link = {};
+  Fabric fabric = {};
+  std::optional<base::Bandwidth> switch_reduction = {};
+  int switch_hosts = 1;  ///< consecutive hosts that share such a switch
+};
+
 struct Cluster {
   int nodes = 1;
   std::uint64_t seed = 0;
@@ -42,7 +51,11 @@ struct Cluster {
   double last_micro_batch = 1;
   /// Bandwidth of a server that replaces the all-reduce in exact averages (server_cost).
   std::optional<base::Bandwidth> server_bandwidth = {};
+  std::optional<NcclNetwork> nccl = {};  ///< empty if it equals `link` and `fabric`
 };
+
+/// Returns the cluster with the link and the fabric of NCCL's collectives.
+Cluster as_nccl(Cluster cluster);
 
 /// Returns the compute time of local step `step` on `node`: round(nominal · factor(seed, node,
 /// step)), capped at the clock's range (base::kEndOfTime).

@@ -86,9 +86,16 @@ bool Routes::are_joined(HostPair hosts) {
 const Route& Routes::between(HostPair hosts) {
   if (routes_.size() >= kMaxCachedRoutes) routes_.clear();
   const auto [found, is_new] = routes_.try_emplace(key_of(hosts));
-  if (is_new && hosts.from != hosts.to)
-    found->second = fabric_.region_of.empty() ? walk(hosts) : across_regions(hosts);
-  return found->second;
+  if (!is_new || hosts.from == hosts.to) return found->second;
+  const HostPair servers{hosts.from / fabric_.gpus, hosts.to / fabric_.gpus};
+  if (servers.from == servers.to) return found->second = within_server(hosts);
+  return found->second = fabric_.region_of.empty() ? walk(servers) : across_regions(servers);
+}
+
+Route Routes::within_server(HostPair gpus) const {
+  const int first = static_cast<int>(fabric_.cables.size()) - fabric_.hosts * fabric_.gpus;
+  return {.channels = {2 * (first + gpus.from), 2 * (first + gpus.to) + 1},
+          .latency = fabric_.cables.back().latency};
 }
 
 Route Routes::walk(HostPair hosts) {

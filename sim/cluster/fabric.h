@@ -46,6 +46,9 @@ struct Fabric {
   int regions = 0;
   /// Whether messages share the link between two regions. Otherwise it limits each by itself.
   bool regions_share = false;
+  /// If above 1, each host is a server with this many GPUs, and messages go from GPU to GPU. The
+  /// last hosts · gpus links then connect the GPUs to the switches inside their servers.
+  int gpus = 1;
   bool operator==(const Fabric&) const = default;
 
   int vertices() const { return hosts + switches; }
@@ -103,6 +106,7 @@ class Routes {
     return fabric_.cables[static_cast<std::size_t>(channel.number / 2)];
   }
   Cost cost_of(const Channel& channel) const;
+  Route within_server(HostPair gpus) const;
   Route walk(HostPair hosts);
   Route across_regions(HostPair hosts) const;
   void apply_port_limits(Route& route) const;

@@ -240,6 +240,23 @@ Part<FabricFile> FabricFile::part() {
               })};
 }
 
+Fields<Servers> Servers::keys() {
+  Fields<Servers> fields;
+  fields.add(&Servers::gpus, integer<int>(1, 1024), {.name = "gpus", .doc = "GPUs per server"})
+      .add(&Servers::link, any_text(),
+           {.name = "link", .doc = "built-in profile of the link between the GPUs of a server"})
+      .add(&Servers::ports, integer<int>(1, 1024),
+           {.name = "ports",
+            .doc = "network ports per server, each with the bandwidth B. A message uses one of "
+                   "them, and NCCL's collectives use all"})
+      .check([](Servers& servers, const Given& given) {
+        const std::vector<std::string> names = link_names();
+        return std::ranges::count(names, servers.link) > 0 ||
+               given.refuse("link", '"' + servers.link + '"', "expected " + one_of_text(names));
+      });
+  return fields;
+}
+
 int hosts_together(const FabricConfig& config) {
   return std::visit(
       [](const auto& fabric) {
@@ -267,6 +284,16 @@ void limit_ports(Fabric& fabric, const std::vector<base::Bandwidth>& ports) {
     for (const int end : {cable.one, cable.other})
       if (cable.port && end < fabric.hosts)
         cable.bandwidth = std::min(cable.bandwidth, ports[all ? 0 : static_cast<std::size_t>(end)]);
+}
+
+// Routes finds these links by their numbers, so they join two switches that lead nowhere.
+void add_gpus(Fabric& fabric, int gpus, base::Duration latency, base::Bandwidth bandwidth) {
+  if (gpus == 1) return;
+  const Cable cable{fabric.vertices(), fabric.vertices() + 1, bandwidth, latency};
+  fabric.switches += 2;
+  fabric.gpus = gpus;
+  const int all = fabric.hosts * gpus;
+  fabric.cables.insert(fabric.cables.end(), static_cast<std::size_t>(all), cable);
 }
 
 }  // namespace consim::sim

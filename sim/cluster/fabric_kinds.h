@@ -81,6 +81,16 @@ struct FabricFile {
 using FabricConfig =
     std::variant<StarFabric, FatTree, Dragonfly, Dgx1, DirectFabric, FabricFile, RegionFabric>;
 
+/// Servers whose GPUs are joined by a switch, such as NVSwitch. Consecutive nodes fill a server,
+/// which is one host of the fabric.
+struct Servers {
+  int gpus = 8;
+  std::string link = "nvlink4";  ///< a built-in profile
+  int ports = 1;                 ///< network ports, each with the bandwidth of the network's link
+  bool operator==(const Servers&) const = default;
+  static description::Fields<Servers> keys();
+};
+
 /// Latency and bandwidth of a host's network connection.
 struct HostLink {
   base::Duration latency{};
@@ -99,5 +109,8 @@ Fabric make_fabric(const FabricConfig& config, int hosts, const HostLink& link);
 
 /// Caps the bandwidth of the hosts' ports. `ports` holds one value for all hosts, or one per host.
 void limit_ports(Fabric& fabric, const std::vector<base::Bandwidth>& ports);
+
+/// Turns each host into a server. A message between two of its GPUs takes latency + m / bandwidth.
+void add_gpus(Fabric& fabric, int gpus, base::Duration latency, base::Bandwidth bandwidth);
 
 }  // namespace consim::sim

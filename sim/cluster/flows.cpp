@@ -232,7 +232,7 @@ void Flows::rebuild() {
       free_.push_back(id);
       continue;
     }
-    const int hosts = routes_.fabric().hosts;
+    const int hosts = routes_.fabric().hosts * routes_.fabric().gpus;
     base::require_loaded(flow.from >= 0 && flow.from < hosts && flow.to >= 0 && flow.to < hosts &&
                              flow.since <= now_ && flow.end >= now_,
                          "invalid message in flight");

@@ -24,9 +24,23 @@ class Rounds {
   }
   // Node i starts with block i − `lag`, and then forwards the block that it has just received.
   GroupCost ring(int lag) && {
-    for (int k = 0; k < n_ - 1; ++k, end_round())
+    for (int k = 0; k < n_ - 1; ++k) {
       for (int i = 0; i < n_; ++i) send(i, i + 1, block(i + n_ - lag - k));
-    return cost_;
+      call_.is_nccl ? round_.clear() : end_round();
+    }
+    if (!call_.is_nccl || n_ == 1) return cost_;
+    const base::Bytes largest{std::ranges::max(call_.bytes).at(0)};
+    return lasting(ring_pass(n_ - 1, largest, ring_hops(group_, largest)));
+  }
+  GroupCost chain(bool to_root) && {
+    if (n_ == 1) return cost_;
+    const std::vector<RingHop> ring = ring_hops(group_, block(0));
+    std::vector<RingHop> hops;
+    for (int i = call_.root + to_root; std::ssize(hops) < n_ - 1; ++i) {
+      send(i, i + 1, block(0));
+      hops.push_back(ring[index(i) % ring.size()]);
+    }
+    return lasting(chain_pass(block(0), hops));
   }
   GroupCost tree(bool to_root) && {
     for (int span = 1; span < n_; span *= 2, end_round())
@@ -55,6 +69,10 @@ class Rounds {
   std::size_t index(int node) const { return static_cast<std::size_t>(node % n_); }
   base::Bytes block(int of, int to = 0) const { return {call_.bytes.at(index(of)).at(index(to))}; }
 
+  GroupCost lasting(base::Duration duration) {
+    cost_.duration = std::min(duration, base::kMaxModeledDuration);
+    return cost_;
+  }
   void send(int from, int to, base::Bytes size, bool is_reversed = false) {
     if (is_reversed) std::swap(from, to);
     cost_.sent[index(from)].count += size.count;
@@ -93,8 +111,10 @@ class Rounds {
 
 }  // namespace
 
-GroupCost group_cost(const Cluster& group, const GroupCall& call) {
+GroupCost group_cost(const Cluster& cluster, const GroupCall& call) {
   using enum GroupOperation;
+  // The all-reduce algorithm decides by itself whether it is NCCL's.
+  const Cluster group = call.is_nccl && call.operation != kAllReduce ? as_nccl(cluster) : cluster;
   switch (call.operation) {
     case kAllReduce:
       return Rounds(group, call).all_reduce();
@@ -103,6 +123,7 @@ GroupCost group_cost(const Cluster& group, const GroupCall& call) {
       return Rounds(group, call).ring(call.operation == kAllGather ? 0 : 1);
     case kBroadcast:
     case kReduce:
+      if (call.is_nccl) return Rounds(group, call).chain(call.operation == kReduce);
       return Rounds(group, call).tree(call.operation == kReduce);
     case kScatter:
     case kGather:

@@ -13,6 +13,9 @@
 // Each round lasts as long as its slowest message, so blocks may differ in size. On a fabric, the
 // messages of a round share the links. With Sharing::kNone, scatter and gather take t(m).
 //
+// NCCL pipelines all-gather and reduce-scatter along a ring, and broadcast and reduce along a chain
+// from or to the root (pipelined_ring.h). The largest block sets their time.
+//
 //   group_cost(subcluster(cluster, {0, 2}), {GroupOperation::kBroadcast, 0, {{1024}, {1024}}});
 //
 // Complexity: O(n²) messages at most. Source: thakur2005optimization.
@@ -42,6 +45,7 @@ struct GroupCall {
   int root = 0;
   /// For each node, the bytes of its block; in an all-to-all, of its block for each node.
   std::vector<std::vector<std::int64_t>> bytes = {};
+  bool is_nccl = false;
   auto operator<=>(const GroupCall&) const = default;
 };
 
@@ -50,7 +54,7 @@ struct GroupCost {
   std::vector<base::Bytes> sent = {}, received = {};  ///< by node
 };
 
-/// Returns the cost of a collective among all nodes of `group`.
-GroupCost group_cost(const Cluster& group, const GroupCall& call);
+/// Returns the cost of a collective among all nodes of the cluster.
+GroupCost group_cost(const Cluster& cluster, const GroupCall& call);
 
 }  // namespace consim::sim

@@ -39,8 +39,31 @@ base::Duration port_time(const LinkModel& link, int nodes, std::vector<HostPair>
   return end - base::kStart;
 }
 
+bool shares_switch(const Cluster& cluster, const NcclNetwork& nccl) {
+  const int hosts = nccl.switch_hosts;
+  for (base::NodeId i = 1; i < cluster.nodes; ++i)
+    if (host_of(cluster, i) / hosts != host_of(cluster, 0) / hosts) return false;
+  return true;
+}
+
+CollectiveCost nccl_all_reduce(const Cluster& cluster, CollectiveSize size) {
+  if (size.nodes == 1) return {};
+  CollectiveCost cost =
+      pipelined_ring_cost(size, ring_hops(cluster, ring_chunk(size)), cluster.reduction);
+  if (cluster.nccl && cluster.nccl->switch_reduction && shares_switch(cluster, *cluster.nccl))
+    cost.duration =
+        std::min(cost.duration, switch_all_reduce(size, *cluster.nccl->switch_reduction));
+  return cost;
+}
+
+}  // namespace
+
 // In a full pipeline all nodes send at once, so their chunks share the links of the fabric.
-std::vector<RingHop> ring_hops(const Cluster& cluster, Flows& idle, base::Bytes chunk) {
+std::vector<RingHop> ring_hops(const Cluster& cluster, base::Bytes chunk) {
+  const LinkModel& link = cluster.link;
+  if (link.sharing != Sharing::kFlows)
+    return {{link.latency, link.overhead + base::transfer_time(chunk, link.bandwidth)}};
+  Flows idle(cluster.fabric);
   std::vector<RingHop> hops;
   std::map<Flows::Id, std::size_t> senders;
   const base::Time start = idle.now();
@@ -55,8 +78,6 @@ std::vector<RingHop> ring_hops(const Cluster& cluster, Flows& idle, base::Bytes 
   }
   return hops;
 }
-
-}  // namespace
 
 double round_seconds(const Cluster& cluster, const topologies::MixingMatrix& w,
                      base::Bytes message) {
@@ -120,12 +141,10 @@ CollectiveCost gradient_cost(const Cluster& cluster, AllReduce kind, base::Bytes
 
 CollectiveCost all_reduce_cost(const Cluster& cluster, AllReduce kind, base::Bytes size) {
   const CollectiveSize what{cluster.nodes, size, cluster.group};
+  if (kind == AllReduce::kPipelinedRing) return nccl_all_reduce(as_nccl(cluster), what);
   if (cluster.link.sharing != Sharing::kFlows)
     return all_reduce_cost(kind, what, cluster.link, cluster.reduction);
   Flows flows(cluster.fabric);
-  if (kind == AllReduce::kPipelinedRing && cluster.nodes > 1)
-    return pipelined_ring_cost(what, ring_hops(cluster, flows, ring_chunk(what)),
-                               cluster.reduction);
   const auto time = [&](const CollectiveExchange& exchange) {
     std::vector<HostPair> messages;
     for (base::NodeId i = 0; i < cluster.nodes; ++i)

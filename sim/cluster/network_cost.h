@@ -17,6 +17,7 @@
 
 #include "sim/cluster/cluster.h"
 #include "sim/cluster/flows.h"
+#include "sim/cluster/pipelined_ring.h"
 #include "topologies/mixing_matrix.h"
 
 namespace consim::sim {
@@ -51,5 +52,9 @@ CollectiveCost all_reduce_cost(const Cluster& cluster, AllReduce kind, base::Byt
 /// Cluster::bucket, the all-reduce starts only after the pass. With gradient accumulation, c is the
 /// time of the last micro-batch. Source: li2020pytorch.
 CollectiveCost gradient_cost(const Cluster& cluster, AllReduce kind, base::Bytes size);
+
+/// Returns the hops of a ring through all nodes, for chunks of this size: one per node on a fabric,
+/// and otherwise one for all. Requires at least two nodes.
+std::vector<RingHop> ring_hops(const Cluster& cluster, base::Bytes chunk);
 
 }  // namespace consim::sim

@@ -10,6 +10,7 @@ namespace consim::sim {
 namespace {
 
 constexpr std::int64_t kMinSliceBytes = 32 << 10, kMaxSliceBytes = 1 << 20;
+constexpr base::Duration kSimpleHop{4500};
 
 struct RingPipeline {
   std::int64_t chunks = 0;  ///< per node
@@ -54,7 +55,45 @@ std::int64_t slices_of(base::Bytes chunk) {
   return std::max<std::int64_t>(2, base::divide_up(chunk.count, kMaxSliceBytes));
 }
 
+// Returns the time with the faster protocol. `time` returns the nanoseconds for given hops.
+template <class Time>
+base::Duration faster_protocol(std::int64_t crossed, std::vector<RingHop> hops, const Time& time) {
+  double delay = 0;
+  for (const RingHop& hop : hops)
+    delay += static_cast<double>(std::max(kSimpleHop - hop.latency, base::Duration{}).count());
+  const double simple =
+      time(hops) + delay * static_cast<double>(crossed) / static_cast<double>(hops.size());
+  for (RingHop& hop : hops) hop.sending *= 2;
+  const double faster = delay == 0 ? simple : std::min(simple, time(hops));
+  return base::Duration{std::llround(faster)};
+}
+
 }  // namespace
+
+base::Duration ring_pass(std::int64_t chunks, base::Bytes chunk, const std::vector<RingHop>& hops) {
+  const RingPipeline pipeline{chunks, slices_of(chunk)};
+  const bool are_equal = std::ranges::adjacent_find(hops, std::not_equal_to{}) == hops.end();
+  return faster_protocol(chunks, hops, [&](const std::vector<RingHop>& used) {
+    return are_equal ? pipeline.longest_chain(used[0]) : pipeline.longest_chain(used);
+  });
+}
+
+base::Duration chain_pass(base::Bytes message, const std::vector<RingHop>& hops) {
+  const RingPipeline pipeline{1, slices_of(message)};
+  return faster_protocol(std::ssize(hops), hops, [&](const std::vector<RingHop>& used) {
+    double crossing = 0, slowest = 0;
+    for (const RingHop& hop : used) {
+      crossing += pipeline.crossing_time(hop);
+      slowest = std::max(slowest, pipeline.slice_time(hop));
+    }
+    return crossing + pipeline.queued(1) * slowest;
+  });
+}
+
+base::Duration switch_all_reduce(CollectiveSize size, base::Bandwidth rate) {
+  return 2 * (size.nodes - 1) * kSimpleHop +
+         base::transfer_time({size.bytes.count + ring_chunk(size).count}, rate);
+}
 
 base::Bytes ring_chunk(CollectiveSize size) {
   return {base::divide_up(size.bytes.count, size.nodes)};
@@ -66,12 +105,10 @@ CollectiveCost pipelined_ring_cost(CollectiveSize size, const std::vector<RingHo
   if (size.nodes == 1) return cost;
   CONSIM_ASSERT(hops.size() == 1 || std::ssize(hops) == size.nodes, hops.size(), size.nodes);
   const base::Bytes chunk = ring_chunk(size);
-  const RingPipeline pipeline{2 * (std::int64_t{size.nodes} - 1), slices_of(chunk)};
-  const bool are_equal = std::ranges::adjacent_find(hops, std::not_equal_to{}) == hops.end();
-  const double time = are_equal ? pipeline.longest_chain(hops[0]) : pipeline.longest_chain(hops);
+  const std::int64_t chunks = 2 * (std::int64_t{size.nodes} - 1);
   cost.duration =
-      base::Duration{std::llround(time)} + (size.nodes - 1) * base::transfer_time(chunk, reduction);
-  cost.bytes_sent.count = pipeline.chunks * chunk.count;
+      ring_pass(chunks, chunk, hops) + (size.nodes - 1) * base::transfer_time(chunk, reduction);
+  cost.bytes_sent.count = chunks * chunk.count;
   return cost;
 }
 

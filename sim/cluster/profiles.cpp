@@ -37,6 +37,14 @@ description::Fields<Device> Device::keys() {
       .add(&Device::matrix_efficiency, fraction,
            {.name = "matrix_efficiency",
             .doc = "fraction of `peak_tf32` and `peak_half` that kernels reach"})
+      .add(&Device::product_efficiency, optional(fraction, "`matrix_efficiency` applies"),
+           {.name = "product_efficiency",
+            .doc = "the same for matrix products, whose memory time is then added"})
+      .add(&Device::attention_efficiency, optional(fraction, "`matrix_efficiency` applies"),
+           {.name = "attention_efficiency",
+            .doc = "the same for fused attention, whose memory time is then added"})
+      .add(&Device::host_bandwidth, bandwidth(),
+           {.name = "host_bandwidth", .doc = "bandwidth of copies to and from the host's memory"})
       .add(&Device::kernel_time, duration(Zero::kAllowed),
            {.name = "kernel_time",
             .doc = "minimum duration of a kernel on the device",
@@ -46,8 +54,9 @@ description::Fields<Device> Device::keys() {
             .doc = "time that the node's CPU takes to dispatch one operator",
             .former = {{"operator_overhead",
                         "host and device time now overlap instead of adding up"}}})
-      .add(&Device::memory, optional(bytes(), "unknown"),
-           {.name = "memory", .doc = "GPU memory that `torch.cuda` reports to a launched script"})
+      .add(
+          &Device::memory, optional(bytes(), "unknown"),
+          {.name = "memory", .doc = "GPU memory; a launched script that needs more gets a warning"})
       .add(&Device::compute_capability, optional(number({.least = 1, .below = 100}), "unknown"),
            {.name = "compute_capability",
             .doc = "compute capability that `torch.cuda` reports to a launched script"})
@@ -63,35 +72,59 @@ bool Device::supports(Precision wanted) const {
 
 namespace {
 
-// Returns the achieved FLOP/s of an operator.
-double reached_peak(const Device& device, const OperatorWork& work) {
-  if (device.precision == Precision::kFloat32 || !work.multiplies_matrices)
-    return device.flop_efficiency * device.peak_fp32.flop_per_second;
-  const auto& peak = device.precision == Precision::kTf32 ? device.peak_tf32 : device.peak_half;
-  return device.matrix_efficiency * peak.value().flop_per_second;
+constexpr double kLeftByCompiler = 0.4;
+
+Precision precision_of(const Device& device, const OperatorMode& mode) {
+  const bool is_replaced = mode.has_autocast && device.precision == Precision::kMixed;
+  return is_replaced ? mode.precision : std::max(mode.precision, device.precision);
+}
+
+double memory_seconds(const Device& device, const OperatorWork& work) {
+  const bool is_halved = precision_of(device, work.mode) == Precision::kMixed &&
+                         work.mode.precision != Precision::kMixed && work.layer != kOptimizerLayer;
+  return (is_halved ? work.bytes / 2 : work.bytes) /
+             (device.memory_efficiency * device.memory_bandwidth.bytes_per_second) +
+         work.host_bytes / device.host_bandwidth.bytes_per_second;
+}
+
+// Returns the peak FLOP/s of the tensor cores, if the operator runs on them.
+std::optional<base::FlopRate> tensor_peak(const Device& device, const OperatorWork& work) {
+  const Precision precision = precision_of(device, work.mode);
+  if (!work.multiplies_matrices || precision == Precision::kFloat32) return std::nullopt;
+  return precision == Precision::kTf32 ? device.peak_tf32 : device.peak_half;
+}
+
+std::optional<double> own_efficiency(const Device& device, MatrixKernel kernel) {
+  if (kernel == MatrixKernel::kOther) return std::nullopt;
+  return kernel == MatrixKernel::kProduct ? device.product_efficiency : device.attention_efficiency;
 }
 
 }  // namespace
 
 OperatorTime operator_time(const Device& device, const OperatorWork& work) {
-  const bool half = device.precision == Precision::kMixed && work.layer != kOptimizerLayer;
-  const double bytes = half ? work.bytes / 2 : work.bytes;
+  const auto peak = tensor_peak(device, work);
+  const auto own = peak ? own_efficiency(device, work.matrix_kernel) : std::nullopt;
+  const double rate = peak ? own.value_or(device.matrix_efficiency) * peak->flop_per_second
+                           : device.flop_efficiency * device.peak_fp32.flop_per_second;
+  const double arithmetic = work.flops / rate, memory = memory_seconds(device, work);
   const OperatorTime limits[] = {
       {static_cast<double>(work.kernels) * base::seconds(device.kernel_time), Limit::kKernels},
-      {work.flops / reached_peak(device, work), Limit::kFlops},
-      {bytes / (device.memory_efficiency * device.memory_bandwidth.bytes_per_second),
-       Limit::kMemory}};
-  return *std::ranges::max_element(limits, {}, &OperatorTime::seconds);
+      {arithmetic, Limit::kFlops},
+      {memory, Limit::kMemory}};
+  OperatorTime time = *std::ranges::max_element(limits, {}, &OperatorTime::seconds);
+  if (own) time.seconds = std::max(time.seconds, arithmetic + memory);
+  if (work.mode.is_compiled && !work.multiplies_matrices) time.seconds *= kLeftByCompiler;
+  return time;
 }
 
 StepParts step_parts(const Device& device, const StepWork& work) {
   StepParts parts;
-  std::int64_t calls = 0;
+  double calls = 0;
   for (const OperatorWork& one : work.operators) {
     parts.device += operator_time(device, one).seconds;
-    calls += one.calls;
+    calls += static_cast<double>(one.calls) * (one.mode.is_compiled ? kLeftByCompiler : 1);
   }
-  parts.host = static_cast<double>(calls) * base::seconds(device.call_time);
+  parts.host = calls * base::seconds(device.call_time);
   return parts;
 }
 
@@ -162,6 +195,19 @@ bool is_profile_path(std::string_view name) {
   return name.find('/') != std::string_view::npos || name.ends_with(".toml");
 }
 
+Fields<NcclRates> NcclRates::keys() {
+  Fields<NcclRates> fields;
+  fields
+      .add(&NcclRates::latency, duration(Zero::kAllowed),
+           {.name = "latency", .doc = "latency of one hop of a ring", .required = true})
+      .add(&NcclRates::bandwidth, description::bandwidth(),
+           {.name = "bandwidth", .doc = "bus bandwidth of a large all-gather", .required = true})
+      .add(&NcclRates::switch_reduction, optional(description::bandwidth(), "not supported"),
+           {.name = "switch_reduction",
+            .doc = "rate at which the switch sums and returns data (NVLink SHARP)"});
+  return fields;
+}
+
 Fields<LinkProfile> LinkProfile::keys() {
   Fields<LinkProfile> fields;
   fields
@@ -175,6 +221,8 @@ Fields<LinkProfile> LinkProfile::keys() {
             .required = true})
       .add(&LinkProfile::port, optional(description::bandwidth(), "equal to `bandwidth`"),
            {.name = "port", .doc = "total bandwidth of a node's port over concurrent messages"})
+      .add(&LinkProfile::nccl, optional(table(NcclRates::keys()), "as for single messages"),
+           {.name = "nccl", .doc = "performance of NCCL's collectives"})
       .add(&LinkProfile::sources, list_of(any_text()),
            {.name = "sources", .doc = "sources of the values", .required = true});
   return fields;

@@ -29,20 +29,23 @@ namespace consim::sim {
 //
 //   t = max(C·h, Σ_o max(K_o·k, F_o / (e_f·peak), Q_o / (e_m·bandwidth)))
 //
-// In mixed precision, all operators except the optimizer's move half as many bytes. In mixed
-// precision and TF32, matrix products (including convolutions) run on tensor cores and reach
-// `matrix_efficiency` of their peak rate.
-//
 // C is the number of operator calls and h the host time per call. Operator o launches K_o kernels
 // of at least k each, performs F_o floating-point operations and moves Q_o bytes. e_f and e_m are
 // the fractions of the peak rates that kernels reach (williams2009roofline). The result is rounded
 // once to the nearest nanosecond.
 //
+// Matrix operators run on tensor cores if their tensors have 16 bits or TF32 is allowed, and then
+// reach `matrix_efficiency` of that peak. If the profile has an efficiency for products or for
+// attention, these kernels take the sum of their arithmetic and memory time instead of the maximum.
+//
+// `Device::precision` converts float32 operators. In mixed precision, all of them except the
+// optimizer's also move half as many bytes, unless the program has its own autocast.
+//
+// torch.compile leaves 0.4 of the calls, and of the time of all but matrix operators. That factor
+// is fitted to torchtitan's Llama-8B. Copies to and from the host take bytes / `host_bandwidth`.
+//
 //   Duration step = step_time(device, learner.work());
 //   operator_time(device, work.operators[0]).limit;   // Limit::kMemory
-
-/// The precision of matrix products on a device.
-enum class Precision : std::uint8_t { kFloat32, kTf32, kMixed };
 
 struct Device {
   std::string description;
@@ -62,6 +65,9 @@ struct Device {
   /// The GPU's memory and its compute capability, such as 8.6. Launched scripts can query both.
   std::optional<base::Bytes> memory = {};
   std::optional<double> compute_capability = {};
+  /// Efficiencies of two kinds of MatrixKernel; empty: `matrix_efficiency` applies.
+  std::optional<double> product_efficiency = {}, attention_efficiency = {};
+  base::Bandwidth host_bandwidth{12e9};
   bool operator==(const Device&) const = default;
 
   /// Whether the device supports the precision.
@@ -105,6 +111,16 @@ struct LayerTime {
 /// Returns the layers in order of first appearance. Their times sum to the device time of a step.
 std::vector<LayerTime> layer_times(const Device& device, const StepWork& work);
 
+/// The performance of NCCL's collectives on a link, if it differs from that of single messages.
+struct NcclRates {
+  base::Duration latency{};  ///< of one hop of a ring
+  base::Bandwidth bandwidth;
+  /// Rate at which the switch sums and returns data (NVLink SHARP), if it can.
+  std::optional<base::Bandwidth> switch_reduction = {};
+  bool operator==(const NcclRates&) const = default;
+  static description::Fields<NcclRates> keys();
+};
+
 /// A message of m bytes takes latency + m / bandwidth between two nodes.
 struct LinkProfile {
   std::string description;
@@ -112,6 +128,7 @@ struct LinkProfile {
   base::Bandwidth bandwidth;
   std::optional<base::Bandwidth> port;  ///< total over concurrent messages; default: `bandwidth`
   std::vector<std::string> sources;     ///< see Device::sources
+  std::optional<NcclRates> nccl = {};
   bool operator==(const LinkProfile&) const = default;
   static description::Fields<LinkProfile> keys();
 };

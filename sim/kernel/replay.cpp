@@ -134,32 +134,57 @@ void Replay::start_messages() {
 
 bool Replay::execute(NodeId node, const PostCollective& call) {
   Group& group = groups_.at(static_cast<std::size_t>(call.group));
-  group.posted[node].emplace_back(at(node).step, call);
+  group.posted[node].push_back({at(node).step, engine_.now() - call.lead, call});
   if (group.posted.size() == group.members.size()) start_collective(group);
   return true;
+}
+
+const Replay::Cost& Replay::cost_of(Group& group, const GroupCall& call) const {
+  if (group.costs.size() == kCachedCosts) group.costs.clear();
+  const auto [found, is_new] = group.costs.try_emplace(call);
+  Cost& cost = found->second;
+  if (!is_new) return cost;
+  Cluster members = subcluster(cluster_, group.members);
+  cost = {group_cost(members, call)};
+  if (call.is_nccl && call.operation == GroupOperation::kAllReduce &&
+      std::exchange(members.all_reduce, AllReduce::kPipelinedRing) == AllReduce::kRing)
+    cost.unpipelined = cost.duration - group_cost(members, call).duration;
+  return cost;
 }
 
 void Replay::start_collective(Group& group) {
   GroupCall call;
   std::vector<Tag> tags;
+  base::Time start = group.free_at;
   for (const NodeId member : group.members) {
     auto& posted = group.posted.at(member);
-    auto& [step, own] = posted.front();
+    auto& [step, ready, own] = posted.front();
     call.operation = own.operation;
     call.root = own.root;
+    call.is_nccl = own.is_nccl;
     call.bytes.push_back(std::move(own.bytes));
     tags.push_back({step, own.request});
+    start = std::max(start, ready);
     posted.pop_front();
     if (posted.empty()) group.posted.erase(member);
   }
-  if (group.costs.size() == kCachedCosts) group.costs.clear();
-  const auto [cost, is_new] = group.costs.try_emplace(call);
-  if (is_new) cost->second = group_cost(subcluster(cluster_, group.members), call);
-  group.free_at = engine_.run_collective(group.members, tags, cost->second, group.free_at);
+  Cost left = cost_of(group, call);
+  group.unpipelined += left.unpipelined;
+  const base::Duration past =
+      std::min(std::max(engine_.now() - start, base::Duration{}), left.duration);
+  left.duration -= past;
+  const base::Time end = engine_.run_collective(group.members, tags, left, start);
+  group.free_at = past.count() > 0 && left.duration.count() == 0 ? start + past : end;
   for (std::size_t i = 0; i < tags.size(); ++i) {
-    at(group.members[i]).completions[tags[i].round] = {group.free_at};
+    at(group.members[i]).completions[tags[i].round] = {end};
     look_ahead(group.members[i]);
   }
+}
+
+base::Duration Replay::unpipelined_time() const {
+  base::Duration most{};
+  for (const Group& group : groups_) most = std::max(most, group.unpipelined);
+  return most;
 }
 
 bool Replay::is_complete(NodeId node, Request request) {

@@ -16,6 +16,10 @@
 // has arrived. As in MPI, it matches the earliest receive on its channel that accepts the sender.
 // A collective starts when all members have posted it and the group's previous one has ended.
 //
+// A GPU's host runs ahead of its device, and may have enqueued a collective on another stream while
+// earlier work was still running. Such a collective counts as posted `lead` earlier. It still can't
+// end before its last member reaches the call, and activities show only the part after that.
+//
 // Requires valid nodes, no permanent message loss, and that the members of a group post the same
 // collectives in the same order. Complexity: O(log pending) per call, plus O(unmatched requests of
 // the channel) per message.
@@ -61,6 +65,8 @@ class Replay final : private Algorithm, private Observer {
     GroupOperation operation = GroupOperation::kBarrier;
     int root = 0;                          ///< index in the group
     std::vector<std::int64_t> bytes = {};  ///< the node's row of GroupCall::bytes
+    bool is_nccl = false;
+    base::Duration lead = {};
   };
   struct Wait {
     Request request = 0;
@@ -104,6 +110,8 @@ class Replay final : private Algorithm, private Observer {
 
   /// Returns the request that the node is blocked on, if any.
   std::optional<Request> awaited(NodeId node) { return at(node).awaited; }
+  /// Returns the most that AllReduce::kPipelinedRing would have saved in one group's NCCL calls.
+  base::Duration unpipelined_time() const;
   const Engine& engine() const { return engine_; }
 
  private:
@@ -129,12 +137,21 @@ class Replay final : private Algorithm, private Observer {
     std::deque<Message> sends;
     std::deque<PostReceive> receives;
   };
+  /// A member's call of a collective that hasn't started.
+  struct Posted {
+    std::uint32_t step = 0;
+    base::Time ready;
+    PostCollective call;
+  };
+  struct Cost : GroupCost {
+    base::Duration unpipelined = {};
+  };
   struct Group {
     std::vector<NodeId> members;
-    /// For each member, the step and the call of the collectives that haven't started.
-    std::map<NodeId, std::deque<std::pair<std::uint32_t, PostCollective>>> posted = {};
-    std::map<GroupCall, GroupCost> costs = {};  ///< a cache
+    std::map<NodeId, std::deque<Posted>> posted = {};
+    std::map<GroupCall, Cost> costs = {};  ///< a cache
     base::Time free_at = base::kStart;
+    base::Duration unpipelined = {};
   };
 
   // These return whether the node continues with its next call at once.
@@ -150,6 +167,7 @@ class Replay final : private Algorithm, private Observer {
   bool execute(NodeId node, const Exit& call);
   void match(const Message& message, const PostReceive& receive);
   void start_messages();
+  const Cost& cost_of(Group& group, const GroupCall& call) const;
   void start_collective(Group& group);
   void complete(NodeId node, Request request);
   bool is_complete(NodeId node, Request request);

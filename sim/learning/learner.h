@@ -37,6 +37,24 @@ namespace consim::sim {
 
 inline constexpr const char* kOptimizerLayer = "optimizer";
 
+/// The precision of matrix products on a device, from slowest to fastest.
+enum class Precision : std::uint8_t { kFloat32, kTf32, kMixed };
+
+/// The kinds of matrix operators, whose kernels differ in efficiency.
+enum class MatrixKernel : std::uint8_t {
+  kOther,  ///< convolutions and recurrent layers
+  kProduct,
+  kAttention
+};
+
+/// How the program runs an operator.
+struct OperatorMode {
+  /// kMixed if its tensors have 16 bits, and kTf32 if PyTorch's settings allow that.
+  Precision precision = Precision::kFloat32;
+  bool has_autocast = false;  ///< whether the program chooses between 16 and 32 bits itself
+  bool is_compiled = false;   ///< by torch.compile
+};
+
 /// One operator's work in one training step of one node (its whole mini-batch).
 struct OperatorWork {
   std::string layer = {};            ///< "layer1.0.conv1" or kOptimizerLayer
@@ -46,6 +64,9 @@ struct OperatorWork {
   std::int64_t kernels = 0;          ///< device kernels launched
   bool multiplies_matrices = false;  ///< devices may run it faster in lower precision
   std::int64_t calls = 0;  ///< number of operator calls in this entry; 1 unless entries were merged
+  MatrixKernel matrix_kernel = MatrixKernel::kOther;  ///< if it multiplies matrices
+  double host_bytes = 0;                              ///< bytes copied to or from the host
+  OperatorMode mode = {};
 
   void add(const OperatorWork& other) {
     flops += other.flops;

@@ -303,6 +303,7 @@ struct NodeRow {
   std::int64_t node = 0;
   double compute_seconds = 0, communication_seconds = 0, idle_seconds = 0;
   std::int64_t bytes_sent = 0, bytes_received = 0, steps = 0;
+  double peak_memory = kNone;
 };
 template <>
 inline constexpr auto kColumns<NodeRow> = std::to_array<Column<NodeRow>>({
@@ -314,6 +315,9 @@ inline constexpr auto kColumns<NodeRow> = std::to_array<Column<NodeRow>>({
     {"bytes_sent", "B", "bytes sent by the node", &NodeRow::bytes_sent},
     {"bytes_received", "B", "bytes received by the node", &NodeRow::bytes_received},
     {"steps", "1", "local steps that the node finished", &NodeRow::steps},
+    {"peak_memory", "B",
+     "peak of the tensors on the node's device; only for scripts whose operators are counted",
+     &NodeRow::peak_memory},
 });
 
 /// A row of /events: one activity of one node. Recorded only if the run is traced.

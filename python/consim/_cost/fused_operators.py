@@ -1,7 +1,7 @@
 """Intercepts the operators that a GPU runs fused, before PyTorch picks the host's kernels for them.
 
-Attention and recurrent layers are composite operators. A dispatch mode sees only what they decompose into, and that
-depends on the device, on dropout and on PyTorch's version. So for the duration of a count they get a kernel at the
+Attention, RMSNorm and recurrent layers are composite operators. A dispatch mode sees only what they decompose into, and
+that depends on the device, on dropout and on PyTorch's version. So for the duration of a count they get a kernel at the
 autograd level, which reports the call and then runs PyTorch's own implementation.
 """
 
@@ -22,7 +22,7 @@ from consim._torch import compat
 
 ATTENTION = "aten::scaled_dot_product_attention"
 _RECURRENT = ("lstm", "gru", "rnn_tanh", "rnn_relu")
-_DEVICES = ("CPU", "CUDA", "MPS", "XPU", "PrivateUse1")
+_DEVICES = ("CPU", "CUDA", "MPS", "XPU", "PrivateUse1", "Meta")
 _registration = threading.Lock()  # PyTorch has one table of kernels for all threads
 
 
@@ -34,18 +34,22 @@ class Signature:
     gradients: list[bool]  # the `output_mask` of models/operator_work.h
     # A GPU keeps the output and the operands' gradients in memory with these two dimensions swapped.
     swapped: tuple[int, int] | None
+    causal: bool = False
 
 
-def signature(operator: Any, args: Any) -> Signature:
-    """Describes a call of attention or of a recurrent operator."""
+def signature(operator: Any, args: Any, kwargs: Any) -> Signature:
+    """Describes a call of a fused operator."""
+    given = {**dict(zip((argument.name for argument in operator._schema.arguments), args)), **kwargs}
+    if operator._schema.name == "aten::rms_norm":
+        return Signature(list(args[0].shape), [True] * 3, None)
     if operator._schema.name == ATTENTION:
         query, key, value = args[:3]
         # Leading dimensions are broadcast, and grouped-query attention has fewer heads in key and value.
         leading = itertools.zip_longest(*(reversed(one.shape[:-2]) for one in (query, key, value)), fillvalue=1)
         rows = [max(sizes) for sizes in leading][::-1]
         gradients = [tensor.requires_grad for tensor in (query, key, value)]
-        return Signature([*rows, query.shape[-2], value.shape[-1]], gradients, (1, 2) if query.dim() == 4 else None)
-    given = dict(zip((argument.name for argument in operator._schema.arguments), args))
+        sizes, swapped = [*rows, query.shape[-2], value.shape[-1]], (1, 2) if query.dim() == 4 else None
+        return Signature(sizes, gradients, swapped, given.get("is_causal", False))
     states = [given["hx"]] if isinstance(given["hx"], Tensor) else given["hx"]
     width = states[0].shape[-1] * (2 if given["bidirectional"] else 1)
     gradients = [any(tensor.requires_grad for tensor in group) for group in (args[:1], states, given["params"])]
@@ -60,11 +64,10 @@ def arranged(tensor: Tensor, swapped: tuple[int, int] | None) -> Tensor:
 
 
 def operators() -> list[Any]:
-    """The overloads that are fused. PyTorch 1.13 has no fused attention."""
+    """The overloads that are fused. PyTorch 1.13 has only the recurrent ones."""
     found = [getattr(getattr(torch.ops.aten, name), overload) for name in _RECURRENT for overload in ("input", "data")]
-    if hasattr(torch.ops.aten, "scaled_dot_product_attention"):
-        found.append(torch.ops.aten.scaled_dot_product_attention.default)
-    return found
+    newer = [name for name in ("scaled_dot_product_attention", "rms_norm") if hasattr(torch.ops.aten, name)]
+    return found + [getattr(torch.ops.aten, name).default for name in newer]
 
 
 @contextlib.contextmanager
@@ -76,8 +79,6 @@ def intercepted(kernel: Callable[..., Any]) -> Iterator[None]:
             for operator in operators():
                 for device in _DEVICES:
                     library.impl(operator, functools.partial(kernel, operator), f"Autograd{device}")
-            if norm := getattr(torch.ops.aten, "_fused_rms_norm", None):  # it counts as its parts, as on a CPU
-                library.impl(norm.default, functools.partial(compat.decompose, norm.default), "AutogradCUDA")
             yield
         finally:
             compat.unregister(library)

@@ -39,7 +39,7 @@ _MOVEMENTS = """
     sparse_mask stack to to_dense to_sparse to_sparse_csr tril triu unfold unsafe_index upsample_bicubic
     upsample_bilinear upsample_linear upsample_nearest upsample_nearest_exact upsample_trilinear
 """
-_OF_OPTIMIZERS = ("_foreach_", "_fused_ada", "_fused_sgd")
+_OF_OPTIMIZERS = ("_foreach_", "_fused_ada", "_fused_sgd", "_amp_")
 _KNOWN = frozenset(f"{_POINTWISE} {_REDUCTIONS} {_LOSSES} {_FILLS} {_MOVEMENTS}".split())
 
 

@@ -11,7 +11,7 @@ import functools
 import math
 from collections.abc import Iterator, Sequence
 from types import MethodType
-from typing import Any
+from typing import Any, NamedTuple
 
 import torch
 from torch import Tensor, nn
@@ -29,6 +29,16 @@ _BATCH_NORMS_BACKWARD = {"aten::cudnn_batch_norm_backward", "aten::miopen_batch_
 # A GPU draws dropout's mask within the kernel that applies it. The others only change or wrap metadata.
 _FREE = {"aten::bernoulli_", "aten::_coalesced_", "aten::_sparse_coo_tensor_with_dims_and_tensors", "aten::set_"}
 
+FLOAT32, TF32, HALF = range(3)
+
+
+class Mode(NamedTuple):
+    """How the program runs an operator: the `OperatorMode` of sim/learning/learner.h."""
+
+    precision: int = FLOAT32
+    has_autocast: bool = False
+    is_compiled: bool = False
+
 
 @dataclasses.dataclass
 class Call:
@@ -42,6 +52,8 @@ class Call:
     training: bool = True
     scaled: bool = False
     transposed: bool = False
+    causal: bool = False
+    mode: Mode = Mode()
 
 
 class Counter(compat.DispatchMode):
@@ -50,6 +62,7 @@ class Counter(compat.DispatchMode):
     Attributes:
         calls: The operators that do work, in order of execution.
         notes: One sentence for each operator whose work is unknown.
+        has_autocast: Whether the program chooses the precision of each operator itself.
     """
 
     supports_higher_order_operators = True
@@ -59,14 +72,15 @@ class Counter(compat.DispatchMode):
         """Returns False. Otherwise newer PyTorch spends seconds importing its compiler for __torch_dispatch__."""
         return False
 
-    def __init__(self, model: nn.Module) -> None:
+    def __init__(self, model: nn.Module, has_autocast: bool = False) -> None:
         super().__init__()
+        self.has_autocast = has_autocast
         self.calls: list[Call] = []
         self.notes: list[str] = []
         self._layers = {_address(p): name.rpartition(".")[0] for name, p in model.named_parameters()}
         self._layer = "input"
         self._paused = False
-        self._in_fused_backward = False
+        self._in_fused_backward = self._has_run_kernel = False
         self._contexts = contextlib.ExitStack()
 
     def __enter__(self) -> Counter:
@@ -87,6 +101,7 @@ class Counter(compat.DispatchMode):
         kwargs = kwargs or {}
         # Activation checkpointing may recompute its forward pass, with gradients, inside a fused backward operator.
         if self._paused or (self._in_fused_backward and not torch.is_grad_enabled()):
+            self._has_run_kernel |= not getattr(function, "is_view", False)
             return function(*args, **kwargs)
         if isinstance(function, compat.Operator) and torch.is_inference_mode_enabled() and not types:
             if compat.is_composite(function):  # autograd, which is off, would have decomposed it
@@ -123,9 +138,9 @@ class Counter(compat.DispatchMode):
         elif name.startswith("aten::native_dropout"):
             self.calls.extend(_unfused_dropout(call))
         elif _does_work(function, inputs, outputs):
-            written = outputs or list(_tensors(args[:1])) or inputs  # some in-place operators return nothing
+            written = outputs or compat.written_arguments(function, args, kwargs)  # some return nothing
             if written:
-                self.calls.append(dataclasses.replace(call, outputs=list(map(self._shape, written))))
+                self.calls.append(dataclasses.replace(call, outputs=list(map(_shape, written))))
             if not is_limited_by_memory(function):
                 self._note(name)
 
@@ -134,17 +149,18 @@ class Counter(compat.DispatchMode):
         self._layer = next((self._layers[one] for one in addresses if one in self._layers), self._layer)
         read: set[int] = set()
         shapes = []
-        for address, (sizes, elements, size) in zip(addresses, map(self._shape, inputs)):
+        for address, (sizes, elements, size) in zip(addresses, map(_shape, inputs)):
             shapes.append((sizes, elements, 0 if address in read else size))  # a tensor given twice is read once
             read.add(address)
-        return Call(name, self._layer, shapes, list(map(self._shape, outputs)))
+        return Call(name, self._layer, shapes, list(map(_shape, outputs)), mode=self._mode(name, inputs + outputs))
 
-    def _element_size(self, tensor: Tensor) -> int:
-        return tensor.element_size()
+    def _mode(self, name: str, tensors: list[Tensor]) -> Mode:
+        is_half = name == "aten::_int_mm" or any(one.is_floating_point() and one.element_size() < 4 for one in tensors)
+        return Mode(HALF if is_half else FLOAT32, self.has_autocast)
 
-    def _shape(self, tensor: Tensor) -> Shape:
-        sizes, elements, size = _shape(tensor)
-        return sizes, elements, size * self._element_size(tensor) // tensor.element_size()
+    def _saved(self, tensors: list[Tensor]) -> list[Any]:
+        """Returns objects to keep from a fused operator's forward pass until its backward pass."""
+        return []
 
     def _note(self, name: str) -> None:
         note = (
@@ -171,18 +187,23 @@ class Counter(compat.DispatchMode):
         if self._paused or self not in compat.dispatch_modes():  # another thread's call
             return compat.decompose(operator, *args, **kwargs)
         with self._pause():
-            signature = fused_operators.signature(operator, args)
-            call = self._call(operator._schema.name, list(_tensors(args)), [])
+            signature, inputs = fused_operators.signature(operator, args, kwargs), list(_tensors(args))
+            call = self._call(operator._schema.name, inputs, [])
             elements = math.prod(signature.output_sizes)
-            call.outputs = [(signature.output_sizes, elements, elements * self._element_size(args[0]))]
-            self.calls.append(call)
+            call.outputs = [(signature.output_sizes, elements, elements * args[0].element_size())]
+            call.causal = signature.causal
             backward = dataclasses.replace(call, name=f"{call.name}_backward", output_mask=signature.gradients)
+            begin = functools.partial(self._begin_backward, backward, self._saved(inputs))
             operands = 3 if call.name == fused_operators.ATTENTION else 1
             aliases = [self._alias(one, signature.swapped if i < operands else None) for i, one in enumerate(args)]
-            result = compat.decompose(operator, *aliases, **kwargs)
+            self._has_run_kernel = False
+            try:
+                result = compat.decompose(operator, *aliases, **kwargs)
+            finally:  # checkpointing stops with an exception, and may have kept the result instead of running a kernel
+                self.calls.extend([call] * self._has_run_kernel)
             if isinstance(result, Tensor):
-                return self._copy(result, signature.swapped, backward)
-            return tuple(self._copy(one, None if i else signature.swapped, backward) for i, one in enumerate(result))
+                return self._copy(result, signature.swapped, begin)
+            return tuple(self._copy(one, None if i else signature.swapped, begin) for i, one in enumerate(result))
 
     def _alias(self, value: Any, swapped: tuple[int, int] | None) -> Any:
         if isinstance(value, (tuple, list)):
@@ -193,14 +214,15 @@ class Counter(compat.DispatchMode):
         alias.register_hook(functools.partial(self._end_backward, swapped))
         return alias
 
-    def _copy(self, output: Tensor, swapped: tuple[int, int] | None, backward: Call) -> Tensor:
+    def _copy(self, output: Tensor, swapped: tuple[int, int] | None, begin_backward: Any) -> Tensor:
         copy = fused_operators.arranged(output, swapped)
         if copy.requires_grad:  # a view would lose its hook if it were changed in place
             base = copy if copy._base is None else copy._base
-            base.register_hook(functools.partial(self._begin_backward, backward))
+            base.register_hook(begin_backward)
         return copy
 
-    def _begin_backward(self, backward: Call, gradient: Tensor | None) -> None:
+    def _begin_backward(self, backward: Call, saved: list[Any], gradient: Tensor | None) -> None:
+        saved.clear()
         # A backward pass that is itself differentiated is not fused.
         if not self._in_fused_backward and not torch.is_grad_enabled():
             self.calls.append(backward)
@@ -210,6 +232,11 @@ class Counter(compat.DispatchMode):
         self._in_fused_backward = False
         with self._pause():
             return None if gradient is None else fused_operators.arranged(gradient, swapped)
+
+
+def without_counters(calls: list[Call]) -> list[Call]:
+    """Drops the operators on single numbers, since an optimizer's step counters stay on the host."""
+    return [call for call in calls if any(sizes for sizes, _, _ in call.inputs + call.outputs)]
 
 
 @contextlib.contextmanager
@@ -242,8 +269,9 @@ def _with_options(call: Call, args: Any, kwargs: Any) -> Call:
 def _unfused_dropout(call: Call) -> list[Call]:
     """CUDA's dropout as the native build and every CPU count it: the mask is scaled, and then applied."""
     x = call.outputs[0]
-    product = Call("aten::mul", call.layer, [x, x], [x])
-    return [product] if call.name.endswith("backward") else [Call("aten::div_", call.layer, [x], [x]), product]
+    product = Call("aten::mul", call.layer, [x, x], [x], mode=call.mode)
+    scaling = Call("aten::div_", call.layer, [x], [x], mode=call.mode)
+    return [product] if call.name.endswith("backward") else [scaling, product]
 
 
 def _does_work(function: Any, inputs: list[Tensor], outputs: list[Tensor]) -> bool:

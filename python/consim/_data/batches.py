@@ -57,6 +57,7 @@ class Settings:
     loss: tuple[str, float] | None = None  # its name and label smoothing
     micro_batch_size: int | None = None  # below batch_size
     threads_per_gradient: int = 1
+    is_timing_only: bool = False
     nodes: int = 1  # or clients
     local_samples: int | None = None  # the first so many of a node's test set are used
 

@@ -226,7 +226,7 @@ class Worker:
             batch, size, objective = self._batches.plain(samples), self._micro_batch_size, self.objective(replica)
             parts = [self._pair(objective, one) for one in ([batch] if size is None else batch.split(size))]
             parts = each(parts, _contiguous)
-            with Counter(replica.model) as counter:
+            with Counter(replica.model, self.precision.has_autocast) as counter:
                 for inputs, targets in parts:
                     with self.precision.forward(is_counted=True):
                         loss = objective.loss(objective.outputs(inputs), targets)

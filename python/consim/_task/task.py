@@ -93,9 +93,9 @@ def _check_parameters(model: Any) -> None:
                 f"model: {name} is {tensor.dtype}; expected float32, as model.float() makes it; for mixed precision, "
                 "set workload.precision"
             )
-        if tensor.is_meta or tensor.layout != torch.strided:
-            raise _engine.InputError(f"model: {name} is sparse or on the meta device; expected a dense tensor")
-        if tensor.numel() > 0 and addresses.setdefault(tensor.data_ptr(), name) != name:
+        if tensor.layout != torch.strided:
+            raise _engine.InputError(f"model: {name} is sparse; expected a dense tensor")
+        if tensor.numel() > 0 and addresses.setdefault(tensor.data_ptr() or id(tensor), name) != name:
             raise _engine.InputError(
                 f"model: {name} and {addresses[tensor.data_ptr()]} are different parameters in the same memory; to tie "
                 "them, assign the parameter itself: b.weight = a.weight"

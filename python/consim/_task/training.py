@@ -5,6 +5,7 @@ rejected with the cause. The parts that keep it:
 
     Task              the model with its loss and data (task.py)
     Runner, Training  the runs of one call, and one of them, which starts with trial steps (trial.py)
+    Timing            replaces Training in a timing-only run of a large model (timing.py)
     Replicas          makes copies of the model (_state/)
     Nodes             each node's own copy and optimizer (_gradients/nodes.py)
     Attributes        copies, averages and stores what they hold besides parameters and buffers (_state/attributes.py)
@@ -43,7 +44,7 @@ from consim._state.findings import Findings, RepeatTrial
 from consim._state.frozen import size_of
 from consim._state.replica import Rows
 from consim._state.replicas import Replicas
-from consim._task import trial
+from consim._task import timing, trial
 from consim._task.task import Options, Task
 from consim._torch import torch_state
 from consim._torch.precision import Precision
@@ -94,7 +95,9 @@ class Runner:
     def in_processes(self) -> bool:
         return bool(self.plan and self.plan.in_processes)
 
-    def start(self, **settings: Any) -> Training:
+    def start(self, **settings: Any) -> Training | timing.Timing:
+        if timed := timing.timing_of(self.task, Settings(**settings), self.findings, self):
+            return timed
         while True:
             try:
                 return Training(self, Settings(**settings))
@@ -131,7 +134,9 @@ class Runner:
     @contextlib.contextmanager
     def callback(self, seed: int, with_model: bool) -> Iterator[nn.Module | None]:
         """Pauses the steps for callbacks. `with_model` yields a copy of the model that was evaluated last."""
-        assert self.replicas is not None
+        if self.replicas is None:  # it is only timed
+            yield None
+            return
         with contextlib.ExitStack() as stack:
             model = None
             stack.enter_context(self.replicas.watching_callers_model())

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import collections
 import contextlib
+import functools
 import sys
 from collections.abc import Callable
 from typing import Any
@@ -26,6 +27,8 @@ OutOfMemory: type[Exception] = getattr(torch, "OutOfMemoryError", MemoryError)
 DispatchMode = _python_dispatch.TorchDispatchMode
 Operator = torch._ops.OpOverload
 dispatch_modes = _python_dispatch._get_current_dispatch_mode_stack
+has_storage = torch._C._has_storage
+without_function_modes = torch._C.DisableTorchFunction
 _saved_tensor_hooks: Any = getattr(torch._C._autograd, "_top_saved_tensors_default_hooks", None)
 SHOWS_AUTOGRAD_MODES = _saved_tensor_hooks is not None
 
@@ -137,6 +140,39 @@ def decompose(operator: Any, *args: Any, **kwargs: Any) -> Any:
 
 def is_composite(operator: Any) -> bool:
     return torch._C._dispatch_has_kernel_for_dispatch_key(operator.name(), "CompositeImplicitAutograd")
+
+
+def has_subclass(types: Any) -> bool:
+    """Whether a tensor subclass, such as DTensor, turns a dispatched call into calls on plain tensors."""
+    return bool(types) and any(one.__torch_dispatch__ is not Tensor.__torch_dispatch__ for one in types)
+
+
+def is_inferring_shapes() -> bool:
+    """Whether operators run on fake tensors, as when a DTensor plans its sharding. Requires PyTorch 2.1."""
+    return torch._C._get_dispatch_mode(torch._C._TorchDispatchModeKey.FAKE) is not None  # type: ignore[attr-defined]
+
+
+def is_checkpointing() -> bool:
+    """Whether hooks decide what autograd saves. Requires `SHOWS_AUTOGRAD_MODES`."""
+    return bool(_saved_tensor_hooks(False))
+
+
+@functools.cache
+def _written(operator: Any) -> list[tuple[int, Any]]:
+    return [(i, one) for i, one in enumerate(operator._schema.arguments) if one.alias_info and one.alias_info.is_write]
+
+
+def written_arguments(operator: Any, args: Any, kwargs: Any) -> list[Tensor]:
+    """Returns the tensors that a call changes in place, according to the operator's schema."""
+    given = [args[i] if i < len(args) else kwargs.get(one.name) for i, one in _written(operator)]
+    listed = [one if isinstance(one, (list, tuple)) else [one] for one in given]
+    return [one for ones in listed for one in ones if isinstance(one, Tensor)]
+
+
+def aliased_argument(operator: Any, result: Any, args: Any, kwargs: Any) -> Any:
+    """Returns the argument that an in-place operator returns as this result of its schema."""
+    i, one = next(pair for pair in _written(operator) if pair[1].alias_info.before_set == result.alias_info.before_set)
+    return args[i] if i < len(args) else kwargs[one.name]
 
 
 def unregister(library: Any) -> None:

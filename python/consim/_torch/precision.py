@@ -26,6 +26,7 @@ class Precision:
     def __init__(self, name: str, device: torch.device, note: Callable[[str], None]) -> None:
         self._device = device.type
         self._around = compat.autocast_type(device.type)
+        self.has_autocast = self._around is not None
         self._type = _TYPES.get(name, self._around)
         self.loss_scales = [1024.0 / 4**k for k in range(6)] if self._type == torch.float16 else [1.0]
         self.is_float32 = self._type is None

@@ -16,7 +16,7 @@ import torch
 from torch import nn
 
 from consim import _engine
-from consim._cost.operators import Counter
+from consim._cost.operators import Counter, without_counters
 from consim._state import reach
 from consim._state.archive import memory_of
 from consim._state.findings import RepeatTrial
@@ -144,13 +144,10 @@ class Optimizer:
 
     def try_update(self, replica: Replica, rows: Rows, is_last: bool) -> None:
         """Follows a trial step. The last update is counted, with a gradient for all parameters."""
-        own, groups = replica.optimizers[_UNUSED], groups_of(replica.optimizers[_UNUSED].optimizers)
+        own = replica.optimizers[_UNUSED]
         if not is_last:
             self._check(replica, own)
-            is_batched = all("foreach" in group and group["foreach"] is not False for group in groups)
-            self.kernels = "fused" if all(one.get("fused") for one in groups) else "foreach" if is_batched else "loop"
-            for group in groups:  # the count doesn't depend on the host's kernels
-                group.update({key: False for key in ("foreach", "fused") if key in group})
+            self.kernels = count_by_loop(own.optimizers)
         if not replica.parameters.sparse:
             noise = numpy.random.default_rng(0).standard_normal(65521, numpy.float32)
             rows.out[:] = numpy.resize(noise, len(rows.out))
@@ -160,8 +157,8 @@ class Optimizer:
             with self._explained(replica, own):
                 self._step(replica, own, rows, (), counter)
             self._draws |= torch_state.generator_states() != before
-        if counter:  # step counters stay on the host
-            self.calls = [call for call in counter.calls if any(sizes for sizes, _, _ in call.inputs + call.outputs)]
+        if counter:
+            self.calls = without_counters(counter.calls)
             self.unknown = counter.notes
             state = filter(is_dense, tensors_in([list(one.state.values()) for one in own.optimizers]))
             self.state_bytes = sum({one.data_ptr(): len(one) for one in map(memory_of, state)}.values())
@@ -332,3 +329,13 @@ def _skeleton(module: nn.Module, copies: dict[int, Any]) -> nn.Module:
         }
     result: nn.Module = copies[id(module)]
     return result
+
+
+def count_by_loop(optimizers: list[Any]) -> str:
+    """Makes the count of a step independent of the host's kernels. Returns the kind that a GPU would use."""
+    groups = groups_of(optimizers)
+    is_batched = all("foreach" in group and group["foreach"] is not False for group in groups)
+    kernels = "fused" if all(one.get("fused") for one in groups) else "foreach" if is_batched else "loop"
+    for group in groups:
+        group.update({key: False for key in ("foreach", "fused") if key in group})
+    return kernels

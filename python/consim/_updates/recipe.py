@@ -17,6 +17,7 @@ from consim import _engine
 from consim._state.findings import Findings
 from consim._state.replica import Replica
 from consim._state.replicas import Replicas
+from consim._state.skeleton import is_meta, skeleton
 from consim._torch import torch_state
 from consim.context import Params, keyword
 
@@ -63,6 +64,10 @@ class Recipe:
     @contextlib.contextmanager
     def example(self, rate: float, fill: float | None = None) -> Iterator[tuple[Replica, list[Any]]]:
         """Yields node 0's optimizers for a replica of their own. `fill` replaces the values of its parameters."""
+        if is_meta(self.model):
+            with skeleton(self.model, self._loss, self.params) as replica:
+                yield replica, self.make(replica, replica.model, rate)
+            return
         with torch.inference_mode(False):
             replicas = Replicas(self.model, self._loss, torch.device("cpu"), Findings(), self.params, self.optimizer)
             with contextlib.closing(replicas), self.example_of(replicas, rate, fill) as found:

@@ -4,10 +4,10 @@ Each rank is a process. It reports its computation and communication to the coor
 as they exist, while the engine replays the same calls in simulated order (sim/kernel/replay.h). A rank waits for the
 engine only if its next action depends on time.
 
-    in the launching process    coordinator, exchange (tensors), table (result rows), processes, interpreter
-    in a rank                   program, rank, backend, clock, seeds, callers
-      what it records           steps, losses, measurer (when), measured (what), compute, declarations
-      what hardware it finds    machine, devices; on a CPU also without_gpu, autocast, shard_seeds
+    in the launching process    coordinator, exchange (tensors), table (result rows), copies, processes, interpreter
+    in a rank                   program, rank, backend, proxy, clock, seeds, callers
+      what it records           steps, losses, measurer (when), measured (what), compute, memory, declarations
+      what hardware it finds    machine, devices, streams; on a CPU also without_gpu, autocast, shard_seeds
     in both                     context, wire, sketch, replicas
     private parts of PyTorch    torch_internals
 """

@@ -2,31 +2,51 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Callable, Sequence
 from types import SimpleNamespace
-from typing import Any
+from typing import Any, NamedTuple
 
 import torch.distributed as dist
 from torch import Tensor
 
 from consim.launcher import torch_internals
 from consim.launcher.exchange import ANY_SOURCE
+from consim.launcher.proxy import Proxy
 from consim.launcher.rank import Rank, Work
-from consim.launcher.wire import Block, Collective, Group, Spec
+from consim.launcher.wire import Block, Collective, Group, Spec, Timing
 
 Tensors = Sequence[Tensor]
+
+
+class Member(NamedTuple):
+    """What the groups of a rank share."""
+
+    rank: Rank
+    on_send: Callable[[Tensors, Tensors], None]  # sees all tensors that leave the rank, and the result of a sum
+    proxy: Proxy
+    has_default_backend: bool  # which is NCCL for tensors on a GPU
 
 
 class SimulatedGroup(torch_internals.ProcessGroup):
     """Expresses each collective by the blocks that the rank contributes and receives (`exchange._sources`).
 
     As in PyTorch, a collective takes either lists and options, or single tensors followed by `root`, `op` and
-    `timeout`. `on_send(tensors, reduced)` sees all tensors that leave the rank; `reduced` is the result of a sum.
+    `timeout`.
     """
 
-    def __init__(self, rank: Rank, group: Group, store: Any, on_send: Callable[[Tensors, Tensors], None]) -> None:
-        super().__init__(store, group.ranks.index(rank.number), len(group.ranks), group.name)
-        self._own, self._group, self._on_send = rank, group, on_send
+    def __init__(self, member: Member, group: Group, store: Any) -> None:
+        super().__init__(store, group.ranks.index(member.rank.number), len(group.ranks), group.name)
+        self._member, self._own, self._group, self._on_send = member, member.rank, group, member.on_send
+
+    @functools.cached_property
+    def _is_nccl(self) -> bool:
+        name = torch_internals.backend_of(self)
+        return "nccl" in name or (name == "gloo" and self._member.has_default_backend)
+
+    def _timing(self, tensors: Tensors) -> Timing:
+        lead = self._own.streams.lead() if self._is_nccl else 0.0
+        return Timing(self._member.proxy.factor(tensors, self._own.note), self._is_nccl, lead)
 
     def _post(self, operation: str, inputs: Tensors, outputs: Tensors, opts: Any, value: Tensors = ()) -> Work:
         root = getattr(opts, "rootRank", 0)
@@ -38,10 +58,11 @@ class SimulatedGroup(torch_internals.ProcessGroup):
         with self._own.meter.paused():
             if name == "PREMUL_SUM":
                 name, inputs = "SUM", [one.detach() * torch_internals.premultiplier(reduction) for one in inputs]
-            blocks = [Block.of(one) for one in inputs]
-        call = Collective(operation, root, name, blocks, [Spec(one.dtype, one.shape) for one in outputs])
+            blocks = [self._own.block_of(one) for one in inputs]
+        specs = [Spec(one.dtype, one.shape) for one in outputs]
+        call = Collective(operation, root, name, blocks, specs, self._timing(inputs or outputs))
         work = self._own.post("collective", self._group, outputs, self._group, call)
-        work.value = list(value or outputs)
+        work.value, work.is_nccl = list(value or outputs), self._is_nccl
         return work
 
     def _peer(self, index: int) -> int:
@@ -131,24 +152,25 @@ class SimulatedGroup(torch_internals.ProcessGroup):
         if self.rank() not in new_ranks:
             return None
         group = Group(group_name, tuple(map(self._peer, new_ranks)))
-        made = SimulatedGroup(self._own, group, dist.PrefixStore(f"{group_name}/", self._store), self._on_send)
+        made = SimulatedGroup(self._member, group, dist.PrefixStore(f"{group_name}/", self._store))
+        made._is_nccl = self._is_nccl
         made.setGroupDesc(group_desc or f"{self.getGroupDesc()}:split")
         return made
 
     def send(self, tensors: Tensors, to: int, tag: int = 0) -> Work:
         self._on_send(tensors, ())
         with self._own.meter.paused():
-            block = Block.of(tensors[0])
-        return self._message("send", [], self._peer(to), tag, block)
+            block = self._own.block_of(tensors[0])
+        return self._message("send", [], self._peer(to), tag, block, self._timing(tensors))
 
     def recv(self, tensors: Tensors, source: int | None, tag: int = 0) -> Work:
         peer, spec = ANY_SOURCE if source is None else self._peer(source), Spec(tensors[0].dtype, tensors[0].shape)
         return self._message("receive", tensors, peer, tag, spec)
 
-    def _message(self, kind: str, outputs: Tensors, peer: int, tag: int, content: Block | Spec) -> Work:
-        work = self._own.post(kind, self._group, outputs, peer, (self._group, tag), content)
+    def _message(self, kind: str, outputs: Tensors, peer: int, tag: int, *content: Block | Spec | Timing) -> Work:
+        work = self._own.post(kind, self._group, outputs, peer, (self._group, tag), *content)
         if dist.get_backend(self) == "nccl":  # it sends and receives on a stream of the GPU
-            self._own.on_device[work.caller.request] = work
+            self._own.on_device[work.caller.request], work.is_nccl = work, True
         return work
 
     def recv_anysource(self, tensors: Tensors, tag: int = 0) -> Work:

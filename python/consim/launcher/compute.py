@@ -2,29 +2,42 @@
 
 from __future__ import annotations
 
+import bisect
 import contextlib
 import functools
+import math
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from typing import Any
 
 import torch
 from torch import Tensor
 
+from consim import _engine
 from consim._cost import operators
+from consim._cost.unwritten import Unwritten
+from consim._torch import compat
 from consim.launcher import torch_internals
+from consim.launcher.memory import Memory, is_on_host
 
 CACHED_CALLS = 1 << 16
 
+TimeOf = Callable[[list[operators.Call]], tuple[float, float]]  # the seconds of the host and of the device
+
 
 class Meter:
-    """Collects computation until the rank's next message takes it along."""
+    """Collects computation until the rank's next message takes it along.
+
+    Attributes:
+        on_kernels: Called with the device time of each operator.
+    """
 
     def __init__(self) -> None:
         self._taken = 0.0
-        self.is_in_optimizer = self.uses_autocast = False
+        self.is_in_optimizer = False
+        self.on_kernels: Callable[[float], None] | None = None
 
     def total(self) -> float:
-        """Returns the computation of the current step so far."""
+        """Returns the computation so far."""
         raise NotImplementedError
 
     def due(self) -> float:
@@ -42,12 +55,31 @@ class Meter:
         """Surrounds a backward pass."""
         return contextlib.nullcontext()
 
+    def compiled(self) -> contextlib.AbstractContextManager[Any]:
+        """Surrounds code that `torch.compile` would have compiled."""
+        return contextlib.nullcontext()
+
+    def use_autocast(self) -> None:
+        """Reports that the program chooses the precision of its operators."""
+
+    def count(self, name: str, inputs: list[Tensor], outputs: list[Tensor]) -> None:
+        """Reports an operator that a GPU would run in place of paused ones."""
+
+    def transfer(self, size: int) -> None:
+        """Reports a copy of so many bytes between the device and the host."""
+
+    def synchronize(self, time: float = math.inf) -> None:
+        """Makes the host wait until the device has reached this reading of `total`."""
+
+    def lead(self, time: float) -> float:
+        """Returns how many seconds before `total` the host can start work that depends on this earlier reading."""
+        return 0.0
+
     def update(self) -> None:
         """Reports that the step's gradients are complete."""
 
     def begin_step(self, passes: int) -> None:
         """`passes` is the number of backward passes in the previous step, whose computation must have been taken."""
-        self._taken = 0.0
 
     def notes(self) -> list[str]:
         return []
@@ -87,93 +119,171 @@ class GivenTime(Meter):
         self._done = 1.0
 
     def begin_step(self, passes: int) -> None:
-        super().begin_step(passes)
-        self._done, self._share = 0.0, 1 / passes
+        self._taken, self._done, self._share = 0.0, 0.0, 1 / passes
 
 
 class CountedTime(Meter):
-    """A step takes the longer of the host's and the device's time, as in sim/cluster/profiles.h."""
+    """The host enqueues operators, and the device runs each as soon as it is enqueued and the previous one has ended.
 
-    def __init__(self, time_of: Callable[[list[operators.Call]], tuple[float, float]]) -> None:
+    So the host can run ahead, until it waits for a value. Without such waits, the time approaches the longer of their
+    two sums, as in sim/cluster/profiles.h.
+    """
+
+    def __init__(self, time_of: TimeOf, memory: Memory, unwritten: Unwritten | None) -> None:
         super().__init__()
+        self._unwritten = unwritten
+        self._host = self._device = 0.0
         torch_internals.use_foreach_on_cpu()
-        self._counter = _Counter(self, time_of)
+        memory.install()
+        self._counter = _Counter(self, time_of, memory)
         self._counter.__enter__()  # until the process ends
 
-    def total(self) -> float:
-        return self._counter.seconds()
+    def add(self, host: float, device: float) -> None:
+        self._device = max(self._device, self._host) + device
+        self._host += host
+        if self.on_kernels:
+            self.on_kernels(device)
 
-    def paused(self) -> contextlib.AbstractContextManager[Any]:
-        return torch_internals.without_dispatch_modes()
+    def total(self) -> float:
+        self._counter.flush()
+        return max(self._host, self._device)
+
+    def synchronize(self, time: float = math.inf) -> None:
+        self._host = max(min(time, self.total()), self._host)
+
+    def lead(self, time: float) -> float:
+        return max(0.0, self.total() - max(time, self._host))
+
+    def count(self, name: str, inputs: list[Tensor], outputs: list[Tensor]) -> None:
+        self._counter.calls.append(self._counter._call(name, inputs, outputs))
+
+    def transfer(self, size: int) -> None:
+        if self._counter in compat.dispatch_modes():
+            self._counter.calls.append(_transfer(size))
+
+    def use_autocast(self) -> None:
+        self._counter.has_autocast = True
+
+    @contextlib.contextmanager
+    def paused(self) -> Iterator[None]:
+        with torch_internals.without_dispatch_modes(), self._unwritten or contextlib.nullcontext():
+            yield
+
+    def compiled(self) -> contextlib.AbstractContextManager[Any]:
+        return self._counter.compiled.region()
 
     def begin_step(self, passes: int) -> None:
-        super().begin_step(passes)
-        self._counter.host = self._counter.device = 0.0
+        self._counter.compiled.forget_earlier()
 
     def notes(self) -> list[str]:
         return self._counter.notes
 
 
-_BUCKET_COPIES = {torch.ops.aten.mul.out, torch.ops.aten.div.out, torch.ops.aten.copy_.default}
+class _Compiled:
+    """Tells which operators belong to compiled code. Those of a backward pass do if their forward operators did."""
 
-_CAST, _HALVES = torch.ops.aten._to_copy.default, (torch.float16, torch.bfloat16)
+    def __init__(self) -> None:
+        self._depth = 0
+        self._bounds: list[int] = []  # the first autograd node of each region, and the one after its last
+
+    @contextlib.contextmanager
+    def region(self) -> Iterator[None]:
+        first, self._depth = torch_internals.next_node_number(), self._depth + 1
+        try:
+            yield
+        finally:
+            self._depth -= 1
+            last = torch_internals.next_node_number()
+            if self._depth == 0 and last > first and not torch_internals.is_in_backward():
+                self._bounds += first, last
+
+    def is_active(self) -> bool:
+        if self._depth or not self._bounds:
+            return self._depth > 0
+        return bisect.bisect(self._bounds, torch_internals.node_number()) % 2 == 1
+
+    def forget_earlier(self) -> None:
+        """Keeps enough for a forward pass that has preceded the end of a step."""
+        del self._bounds[:-CACHED_CALLS]
+
+
+_COPY = torch.ops.aten.copy_.default
+_BUCKET_COPIES = {torch.ops.aten.mul.out, torch.ops.aten.div.out, _COPY}
 
 
 class _Counter(operators.Counter):
-    """Adds up the times of operators, which it caches by their shapes."""
+    """Adds up the times of operators, which it caches by their shapes, and tracks their tensors."""
 
-    def __init__(self, meter: Meter, time_of: Callable[[list[operators.Call]], tuple[float, float]]) -> None:
+    def __init__(self, meter: CountedTime, time_of: TimeOf, memory: Memory) -> None:
         super().__init__(torch.nn.Module())
-        self._meter, self._time_of = meter, time_of
+        self._meter, self._time_of, self._memory = meter, time_of, memory
         self._times: dict[Hashable, tuple[float, float]] = {}
-        self.host = self.device = 0.0
+        self.compiled = _Compiled()
 
-    def seconds(self) -> float:
-        if self.calls:  # of fused operators
-            self._add(self._time_of(self.calls))
-            self.calls.clear()
-        return max(self.host, self.device)
+    def flush(self) -> None:
+        """Adds the fused operators and the transfers."""
+        calls, self.calls = self.calls, []
+        if calls:
+            self._meter.add(*self._time_of(calls))
 
-    def _element_size(self, tensor: Tensor) -> int:
-        """The work under autocast is counted in float32, since `cluster.precision` models the lower precision."""
-        return 4 if self._meter.uses_autocast and tensor.dtype in _HALVES else tensor.element_size()
+    def _mode(self, name: str, tensors: list[Tensor]) -> operators.Mode:
+        precision = max(super()._mode(name, tensors).precision, operators.TF32 * torch_internals.allows_tf32(name))
+        return operators.Mode(precision, self.has_autocast, self.compiled.is_active())
 
-    def _add(self, times: tuple[float, float]) -> None:
-        self.host += times[0]
-        self.device += times[1]
+    def _saved(self, tensors: list[Tensor]) -> list[Any]:
+        """A GPU's kernel saves its inputs, whereas the host's may save other tensors, which aren't tracked."""
+        for tensor in tensors:
+            self._memory.hold(tensor)
+        is_saved = torch.is_grad_enabled() and not compat.is_checkpointing()
+        return [compat.storage_of(one) for one in tensors if is_saved and compat.has_storage(one)]
 
     def __torch_dispatch__(self, function: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
-        if torch_internals.is_inferring_shapes():
+        if compat.is_inferring_shapes():
             return function(*args, **kwargs or {})
-        if types and any(one.__torch_dispatch__ is not Tensor.__torch_dispatch__ for one in types):
+        if compat.has_subclass(types):
             return NotImplemented  # a DTensor, for example, calls operators on its local shard
         return super().__torch_dispatch__(function, types, args, kwargs)
 
     def _count(self, function: Any, args: Any, kwargs: Any, result: Any) -> None:
         if _is_free(function) or (function in _BUCKET_COPIES and torch_internals.is_moving_gradients()):
             return
+        self.flush()
         with torch_internals.without_function_modes():
-            if self._meter.uses_autocast and function is _CAST and _is_between_floats(args[0], result):
-                return
-            is_squared = len(args) > 1 and args[0] is args[1]
-            modes = self._meter.is_in_optimizer, self._meter.uses_autocast
-            key = function, modes, is_squared, _signature((*args, *kwargs, result))
+            if function is _COPY and is_on_host(args[0]) != is_on_host(args[1]):
+                return self.calls.append(_transfer(args[0].nbytes))
+            is_squared, is_in_optimizer = len(args) > 1 and args[0] is args[1], self._meter.is_in_optimizer
+            modes = is_in_optimizer, self.has_autocast, self.compiled.is_active(), _allows_tf32(function)()
+            key = function, modes, is_squared, _signature((*args, *kwargs, result), self._memory.hold)
         if (times := self._times.get(key)) is None:
-            self.seconds()
             super()._count(function, args, kwargs, result)
             calls, self.calls = self.calls, []
-            if self._meter.is_in_optimizer:  # its step counters stay on the host
-                calls = [call for call in calls if any(sizes for sizes, _, _ in call.inputs + call.outputs)]
+            if is_in_optimizer:
+                calls = operators.without_counters(calls)
                 for call in calls:
                     call.layer = "optimizer"
             if len(self._times) == CACHED_CALLS:
                 self._times.clear()
             times = self._times[key] = self._time_of(calls)
-        self._add(times)
+        self._meter.add(*times)
+        if not is_in_optimizer and _returns_to_host(function):
+            self._meter.synchronize()
 
 
-def _is_between_floats(given: Tensor, result: Tensor) -> bool:
-    return given.dtype != result.dtype and {given.dtype, result.dtype} <= {torch.float32, *_HALVES}
+def _transfer(size: int) -> operators.Call:
+    return operators.Call("consim::transfer", "", [([size], size, size)], [])
+
+
+@functools.cache
+def _allows_tf32(function: Any) -> Callable[[], bool]:
+    name = function.name().partition(".")[0]
+    return functools.partial(torch_internals.allows_tf32, name) if _engine.is_canonical(name) else bool
+
+
+@functools.cache
+def _returns_to_host(function: Any) -> bool:
+    """Whether the host needs a value, or a shape that depends on values. Indexing with integers doesn't."""
+    tags = {tag.name for tag in getattr(function, "tags", ())}
+    return bool(tags & {"data_dependent_output", "dynamic_output_shape"}) and function.name() != "aten::index.Tensor"
 
 
 @functools.cache
@@ -181,18 +291,19 @@ def _is_free(function: Any) -> bool:
     return getattr(function, "is_view", False) or "c10d" in function.namespace or function.namespace == "profiler"
 
 
-def _signature(values: Sequence[Any]) -> Hashable:
-    """Returns what the time of an operator depends on. Scalars such as the learning rate don't matter."""
+def _signature(values: Sequence[Any], visit: Callable[[Tensor], None]) -> Hashable:
+    """Returns what the time of an operator depends on, and visits its tensors. Scalars such as rates don't matter."""
     parts: list[Hashable] = []
     for value in values:
         if isinstance(value, Tensor):
+            visit(value)
             parts += (
                 (value.shape, value.stride(), value.dtype)
                 if value.layout is torch.strided and not value.is_nested
                 else [object()]
             )
         elif isinstance(value, (list, tuple)):
-            parts.append(_signature(value))
+            parts.append(_signature(value, visit))
         elif isinstance(value, (bool, str)):
             parts.append(value)
     return tuple(parts)

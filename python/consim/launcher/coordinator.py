@@ -19,11 +19,12 @@ import torch
 from consim import _engine
 from consim.launcher import wire
 from consim.launcher.context import Function
-from consim.launcher.exchange import ANY_SOURCE, Caller, Exchange
+from consim.launcher.copies import Copies
+from consim.launcher.exchange import ANY_SOURCE, AmongCopies, Caller, Exchange
 from consim.launcher.processes import Processes, ending
 from consim.launcher.program import Program
 from consim.launcher.table import Measure, StepReport, Table
-from consim.launcher.wire import Block, Collective, Failure, Group, Spec
+from consim.launcher.wire import Block, Collective, Failure, Group, Spec, Timing
 
 # A rank is held back while its messages that the engine hasn't reached exceed one of these.
 MAX_BYTES_AHEAD, MAX_MESSAGES_AHEAD = 32 << 20, 4096
@@ -44,6 +45,9 @@ class _Rank:
     step: int = 0
     has_exited: bool = False
     wanted: int | None = None  # the request whose tensors it is waiting for
+    is_fetching: bool = False  # whether it waits only for these, and not in simulated time
+    is_asking: bool = False  # whether it waits for any reply
+    charged: set[int] = dataclasses.field(default_factory=set)  # fetched requests whose time `_unblock` has charged
     posted: dict[int, _Posted] = dataclasses.field(default_factory=dict)
     # What to do when the engine reaches each mark, and the size of each message that it hasn't passed:
     marks: collections.deque[Callable[[dict[str, float]], Any]] = dataclasses.field(default_factory=collections.deque)
@@ -54,6 +58,7 @@ class _Rank:
         return len(self.ahead) > MAX_MESSAGES_AHEAD or (self.bytes_ahead > MAX_BYTES_AHEAD and len(self.ahead) > 1)
 
     def reply(self, value: Any) -> None:
+        self.is_asking = self.is_fetching = False
         with contextlib.suppress(ConnectionError):  # the next read finds out why
             wire.send(self.connection, value)
 
@@ -62,12 +67,16 @@ class Coordinator:
     """The methods `on_NAME` handle the calls that `Rank.tell(NAME, ...)` sends."""
 
     def __init__(self, run: _engine.ScriptRun, function: Function | None) -> None:
-        self._run, self._function, self._size = run, function, run.settings()["ranks"]
-        self._exchange, self._table = Exchange(), Table(run, self._size, run.settings()["record_every"])
+        settings = run.settings()
+        self._has_copies = settings["identical_ranks"]
+        self._run: Any = Copies(run) if self._has_copies else run
+        self._function, self._size = function, 1 if self._has_copies else settings["ranks"]
+        self._exchange = AmongCopies() if self._has_copies else Exchange()
+        self._table = Table(run, self._size, settings["record_every"], settings["timing_only"])
         self._ranks: dict[int, _Rank] = {}
         self._connected: dict[int, _Rank] = {}  # by file descriptor
         self._channels: dict[tuple[Group, int], int] = collections.defaultdict(lambda: len(self._channels))
-        self._group_id = functools.cache(lambda group: run.add_group(group.ranks))
+        self._group_id = functools.cache(lambda group: self._run.add_group(group.ranks))
         self._reached: dict[tuple[Group, int], int] = {}  # by group and rank: the last collective in simulated time
         self._reminder = math.inf  # host time at which to mention missing ranks
         self._spawns = False  # whether the first process starts the ranks itself
@@ -90,6 +99,7 @@ class Coordinator:
             status, reason = "failed", str(failure)
         finally:
             reason = reason.encode(errors="replace").decode()
+            self._run.set_message_size(self._run.settings()["message_size"] or self._table.model_bytes)
             self._run.close(status, reason, self._table.steps, self._table.parameters)
 
     def _disconnect(self) -> None:
@@ -134,7 +144,10 @@ class Coordinator:
     def _read(self, timeout: float) -> bool:
         """Handles one message of each process that has sent one. Returns whether there were any."""
         sockets = select.poll()
-        for one in [self._listener, *(rank.connection for rank in self._connected.values() if not rank.is_held_back())]:
+        # The engine can't pass a rank that is fetching, so holding back the sender of its tensors would never end.
+        reads_all = any(rank.is_fetching for rank in self._connected.values())
+        heard = [rank.connection for rank in self._connected.values() if reads_all or not rank.is_held_back()]
+        for one in [self._listener, *heard]:
             sockets.register(one, select.POLLIN)
         ready = sockets.poll(1000 * timeout)
         for descriptor, _ in ready:
@@ -153,6 +166,7 @@ class Coordinator:
             raise Failure(f"rank {rank.number} {how}") from None
         if computed:
             self._run.compute(rank.number, rank.step, computed)
+        rank.is_asking = name in ("wait", "fetch", "poll", "clock")
         action = getattr(self, f"on_{name}")(rank, *arguments)
         rank.marks.append(action or (lambda progress: None))
         rank.ahead.append(size)
@@ -180,7 +194,21 @@ class Coordinator:
             raise Failure(self._deadlock())
         if state == "exhausted":
             raise Failure("simulated time has reached its limit of 146 years")
-        return state == "finished"
+        return self._advance() if self._unblock() else state == "finished"
+
+    def _unblock(self) -> bool:
+        """If no rank can continue, those that are fetching wait in simulated time too. Returns whether any do."""
+        fetching = [rank for rank in self._ranks.values() if rank.is_fetching]
+        if not fetching or len(self._ranks) < self._size:
+            return False
+        if not all(rank.is_asking or rank.has_exited for rank in self._ranks.values()):
+            return False
+        for rank in fetching:
+            assert rank.wanted is not None
+            rank.is_fetching = False
+            rank.charged.add(rank.wanted)
+            self._run.wait(rank.number, rank.wanted)
+        return True
 
     def _deadlock(self) -> str:
         awaited = {number: self._run.awaited(number) for number in range(self._size)}
@@ -200,6 +228,8 @@ class Coordinator:
     def on_join(self, rank: _Rank, number: int, is_spawned: bool) -> None:
         if number in self._ranks:
             raise Failure(f"a second process calls init_process_group as rank {number}; launch one job at a time")
+        if is_spawned and self._has_copies:
+            raise Failure("script.identical_ranks: the script starts its ranks itself; let the launcher start them")
         rank.number, self._ranks[number] = number, rank
         rank.reply(None)
         self._reminder = time.monotonic() + 20
@@ -208,10 +238,10 @@ class Coordinator:
             for other in () if is_spawned else range(1, self._size):
                 self._processes.start(functools.partial(self._program.main, other))
 
-    def on_send(self, rank: _Rank, caller: Caller, to: int, channel: tuple[Group, int], block: Block) -> None:
+    def on_send(self, rank: _Rank, caller: Caller, to: int, channel: Any, block: Block, timing: Timing) -> None:
         rank.posted[caller.request] = _Posted(f"send with tag {channel[1]} ({caller.place})", [to])
         self._exchange.send(caller, to, self._channels[channel], block)
-        self._run.send(rank.number, caller.request, to, self._channels[channel], block.spec.bytes)
+        self._run.send(rank.number, caller.request, to, self._channels[channel], timing.bytes(block.spec))
 
     def on_receive(self, rank: _Rank, caller: Caller, source: int, channel: tuple[Group, int], spec: Spec) -> None:
         peers = [] if source == ANY_SOURCE else [source]
@@ -223,16 +253,26 @@ class Coordinator:
         number = self._exchange.join(caller, group, call)
         rank.posted[caller.request] = _Posted(f"{call.operation} ({caller.place})", group.ranks, (group, number))
         own = call.outputs if "scatter" in call.operation or not call.inputs else [one.spec for one in call.inputs]
-        sizes = [spec.bytes for spec in own]
-        self._run.collective(rank.number, caller.request, self._group_id(group), (call.operation, call.root), sizes)
+        timed = call.operation, call.root, list(map(call.timing.bytes, own)), call.timing.is_nccl, call.timing.lead
+        self._run.collective(rank.number, caller.request, self._group_id(group), timed)
         return lambda progress: self._reached.update({(group, rank.number): number})
 
     def on_wait(self, rank: _Rank, request: int) -> Any:
         rank.wanted = request
-        self._run.wait(rank.number, request)
+        return self.on_charge(rank, request)
+
+    def on_fetch(self, rank: _Rank, request: int) -> None:
+        rank.wanted, rank.is_fetching = request, True
+
+    def on_charge(self, rank: _Rank, request: int) -> Any:
+        if request not in rank.charged:
+            self._run.wait(rank.number, request)
+        rank.charged.discard(request)
         return lambda progress: rank.posted.pop(request)
 
     def on_poll(self, rank: _Rank, request: int) -> None:
+        if request in rank.charged:
+            return rank.reply(True)
         self._run.poll(rank.number, request)
 
     def on_clock(self, rank: _Rank) -> None:
@@ -262,6 +302,9 @@ class Coordinator:
 
     def on_note(self, rank: _Rank, text: str) -> Any:
         return lambda progress: self._table.note(text)
+
+    def on_memory(self, rank: _Rank, peak: int) -> None:
+        self._run.set_peak_memory(rank.number, peak)
 
     def on_exit(self, rank: _Rank, returned: bytes) -> Any:
         if self._function:

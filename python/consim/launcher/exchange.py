@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import collections
+import copy
 import dataclasses
 from collections.abc import Callable, Iterable
 from typing import NamedTuple
@@ -126,6 +127,21 @@ class Exchange:
         yield from (caller for joined in self._open.values() for caller, _ in joined.values())
 
 
+class AmongCopies(Exchange):
+    """The exchange of `script.identical_ranks`, in which all members contribute what rank 0 does."""
+
+    def join(self, caller: Caller, group: Group, call: Collective) -> int:
+        results = []
+        for j, spec in enumerate(call.outputs):
+            senders, k = _sources(call, len(group.ranks), group.ranks.index(caller.rank), j)
+            own = call.inputs[k] if call.inputs else Block(spec, None)  # another rank is the root
+            _require_fit(call.operation, caller, own.spec, caller, spec)
+            blocks = [copy.deepcopy(own) if len(senders) > 1 else own] + [own] * (len(senders) - 1)
+            results.append(_reduced(blocks, call.reduction, caller))
+        self.delivered[caller.rank, caller.request] = results, ANY_SOURCE
+        return 0
+
+
 def _sources(call: Collective, size: int, i: int, j: int) -> tuple[range, int]:
     """Returns the members whose inputs make output j of member i, and the index of these inputs."""
     everyone, root, peer = range(size), range(call.root, call.root + 1), range(j, j + 1)
@@ -143,6 +159,8 @@ def _sources(call: Collective, size: int, i: int, j: int) -> tuple[range, int]:
 
 def _reduced(blocks: list[Block], reduction: str, caller: Caller) -> Block:
     """Reduces into the first block."""
+    if any(block.data is None for block in blocks):
+        return Block(blocks[0].spec, None)
     if len(blocks) > 1:
         total = blocks[0].flat()
         try:

@@ -46,7 +46,7 @@ class Losses:
 
     def on_backward(self, roots: Sequence[Tensor], nodes: Sequence[Any]) -> None:
         self.passes += 1
-        if len(roots) != 1 or roots[0].numel() != 1:
+        if len(roots) != 1 or roots[0].numel() != 1 or self._rank.is_timing_only:
             return
         with unobserved(self._rank):
             scales = (node.metadata.get(_SCALE) for node in nodes if self._uses_scaler)

@@ -5,6 +5,7 @@ PyTorch's own code gets the real answers."""
 
 from __future__ import annotations
 
+import collections
 import contextlib
 import dataclasses
 import os
@@ -14,7 +15,7 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
-from consim.launcher import without_gpu
+from consim.launcher import streams, without_gpu
 from consim.launcher.callers import (
     ByCaller,
     Globals,
@@ -25,6 +26,7 @@ from consim.launcher.callers import (
 )
 from consim.launcher.clock import Clock
 from consim.launcher.devices import Devices
+from consim.launcher.memory import Memory
 from consim.launcher.torch_internals import wrap_everywhere
 
 Gpu = tuple[str, Any, Any]  # name, bytes and compute capability; the profile may lack the last two
@@ -34,6 +36,7 @@ _UNKNOWN_GPU = (
     "the program asks for the properties of its GPU, but cluster.device lacks memory or compute_capability; the "
     "defaults are 16 GiB and 8.0"
 )
+_NO_MEMORY = "the program asks for its GPU's memory statistics, which are 0 with cluster.step_time"
 _real_properties = torch.cuda.get_device_properties
 
 
@@ -58,6 +61,7 @@ class Machine:
 
     Attributes:
         notes: Caveats on what the program has been told.
+        has_gpus: Whether the program finds the simulated GPUs.
     """
 
     def __init__(self, settings: Mapping[str, Any], gpu_of: Callable[[int], Gpu], clock: Clock) -> None:
@@ -65,7 +69,12 @@ class Machine:
         self._gpu_of, self._clock = gpu_of, clock
         self._server = self._current = 0
         self.notes: dict[str, None] = {}
-        self._devices = Devices(self.notes)
+        self.memory, self.streams = Memory(), streams.Streams()
+        self.has_gpus = os.environ.get("CUDA_VISIBLE_DEVICES") not in ("", "-1")
+        self._tracks_memory = settings["counts_operators"]
+        if settings["timing_only"] and torch.cuda.device_count():  # only the host's memory can stay unwritten
+            os.environ["CUDA_VISIBLE_DEVICES"] = ""
+        self._devices = Devices(self.notes, clock, not settings["timing_only"])
 
     def place(self, rank: int) -> None:
         """Puts this process on the server of a rank."""
@@ -86,14 +95,19 @@ class Machine:
 
     def install(self, imported: Globals) -> None:
         """`imported` holds the globals of code that belongs to no module."""
-        if os.environ.get("CUDA_VISIBLE_DEVICES") in ("", "-1"):
+        if not self.has_gpus:
             return
         self._devices.install()
-        answers = {} if self._devices.gpus else without_gpu.install(self._clock, self._devices)
+        answers = {} if self._devices.gpus else without_gpu.install(self._devices)
+        if self._devices.gpus:
+            current = torch.cuda.current_stream
+            self.streams.install(torch.cuda.Stream, torch.cuda.Event, lambda: torch.cuda.is_initialized() and current())
+        else:
+            self.streams.install(without_gpu.Stream, without_gpu.Event, without_gpu.current_stream)
         for module, suffix in ((torch.cuda, "device"), (torch.accelerator, "device_index")):  # type: ignore[attr-defined]
             wrap_everywhere(module, f"set_{suffix}", self._set_device)
             wrap_everywhere(module, "synchronize", self._synchronize)
-        for (module, name), answer in {**answers, **self._answers()}.items():
+        for (module, name), answer in {**answers, **self._answers(), **self._memory_answers()}.items():
             if (real := getattr(module, name, None)) is not None:
                 substitute_everywhere(module, name, ByCaller(real, answer, is_outside_pytorch))
                 substitute({id(real): getattr(module, name)}, imported)
@@ -121,6 +135,35 @@ class Machine:
             (cuda, "is_tf32_supported"): self._is_ampere,
         }
 
+    def _memory_answers(self) -> dict[tuple[Any, str], Callable[..., Any]]:
+        """The simulated allocator has no cache, so it reserves what it allocates."""
+        answers: dict[str, Callable[..., Any]] = {
+            **dict.fromkeys(["memory_allocated", "memory_reserved"], lambda *a, **k: self._tracked().allocated),
+            **dict.fromkeys(
+                ["max_memory_allocated", "max_memory_reserved"], lambda *a, **k: self._tracked().recent_peak
+            ),
+            **dict.fromkeys(["reset_peak_memory_stats", "reset_max_memory_allocated"], self.memory.reset_peak),
+            "reset_max_memory_cached": self.memory.reset_peak,
+            "reset_accumulated_memory_stats": lambda *args, **kwargs: None,
+            "memory_stats": self._memory_stats,
+            "memory_summary": self._memory_summary,
+        }
+        return {(module, name): one for module in (torch.cuda, torch.accelerator) for name, one in answers.items()}  # type: ignore[attr-defined]
+
+    def _tracked(self) -> Memory:
+        if not self._tracks_memory:
+            self.notes[_NO_MEMORY] = None
+        return self.memory
+
+    def _memory_stats(self, *device: Any, **named: Any) -> dict[str, int]:
+        values = {"current": self._tracked().allocated, "peak": self.memory.recent_peak}
+        kinds = ("allocated", "reserved", "active", "requested")
+        stats = {f"{kind}_bytes.all.{name}": value for kind in kinds for name, value in values.items()}
+        return collections.defaultdict(int, stats)
+
+    def _memory_summary(self, *device: Any, **named: Any) -> str:
+        return f"simulated GPU memory: {self._tracked().allocated} bytes, with a peak of {self.memory.recent_peak}"
+
     def _index(self, device: Any) -> int:
         index = device if device is None or isinstance(device, int) else torch.device(device).index
         return self._current if index is None else index
@@ -145,7 +188,7 @@ class Machine:
 
     def _free_memory(self, device: Any = None) -> tuple[int, int]:
         total = self._properties(device).total_memory
-        return max(0, total - torch.cuda.memory_reserved(self._index(device))), total
+        return max(0, total - self._tracked().allocated), total
 
     def _set_device(self, original: Callable[..., Any], device: Any) -> None:
         if (index := self._index(device)) >= 0:
@@ -192,6 +235,7 @@ def _timed(base: Any, clock: Clock) -> type:
         def record(self, stream: Any = None) -> None:
             base.record(self, stream)
             if self.is_timed:  # reading the clock makes the rank wait for the others
+                streams.charge(getattr(self, "progress", None))
                 self.time = clock.read()
 
         def elapsed_time(self, end_event: Any) -> float:

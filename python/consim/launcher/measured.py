@@ -12,6 +12,7 @@ import torch.distributed as dist
 from torch import Tensor, nn
 
 from consim import _engine
+from consim._cost import unwritten
 from consim.launcher import sketch, torch_internals
 from consim.launcher.replicas import Evidence
 from consim.launcher.table import Measure
@@ -120,7 +121,13 @@ def has_values(tensor: Tensor) -> bool:
 def checksums(tensors: Iterable[Tensor]) -> dict[int, int]:
     """Returns a checksum of each readable tensor by its id, since updates through `.data` leave no other trace."""
     shards = {id(one): torch_internals.local_shard(one) for one in tensors}
-    return {key: zlib.crc32(Block.of(shard).data) for key, shard in shards.items() if has_values(shard)}
+    readable = {key: shard for key, shard in shards.items() if has_values(shard)}
+    return {key: unwritten.last_write(shard) or zlib.crc32(Block.of(shard).data) for key, shard in readable.items()}
+
+
+def size_of(tensors: Iterable[Tensor]) -> int:
+    """Returns the bytes of the tensors, with all shards of a DTensor."""
+    return sum(one.numel() * one.element_size() for one in tensors)
 
 
 def _is_repeated(parameter: Any, replicas: Sequence[int]) -> bool:

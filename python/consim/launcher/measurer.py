@@ -69,7 +69,7 @@ class Measurer:
             return
         has_changed, self._ended, measure = self.has_changed(), None, self._measure(ended.parameters)
         if ended.evaluated is not None:
-            if is_last and has_changed != self._swaps:
+            if is_last and has_changed != self._swaps and not self._rank.is_timing_only:
                 measure = measure._replace(model=None, obstacle=_EVALUATED)
             self._swaps |= has_changed
         if self._sizes and measure.sizes and measure.sizes != self._sizes:
@@ -89,10 +89,13 @@ class Measurer:
         return {}
 
     def _measure(self, parameters: list[Tensor]) -> Measure:
+        size = measured.size_of(parameters)
+        if self._rank.is_timing_only:
+            return Measure(tuple(one.numel() for one in parameters), None, bytes=size)
         if not parameters:
             return Measure((), None, obstacle=f"a step has no known parameters{DECLARE}")
         with unobserved(self._rank):
             if caveat := self._declared.caveat():
                 self._rank.note(caveat)
-            return measured.measure(parameters, self._declared.replicas)
+            return measured.measure(parameters, self._declared.replicas)._replace(bytes=size)
         return Measure((), None)

@@ -29,16 +29,23 @@ import torch
 import torch.distributed as dist
 
 from consim import _engine
+from consim._cost import unwritten
 from consim.launcher import context, measured, torch_internals, wire
-from consim.launcher.backend import SimulatedGroup
-from consim.launcher.callers import find_imports, is_own, own_globals, own_packages
+from consim.launcher.backend import Member, SimulatedGroup
+from consim.launcher.callers import find_imports, is_own, own_globals, own_packages, place
 from consim.launcher.clock import Clock
-from consim.launcher.compute import CountedTime, GivenTime
+from consim.launcher.compute import CountedTime, GivenTime, Meter
 from consim.launcher.machine import Machine
+from consim.launcher.proxy import Proxy
 from consim.launcher.rank import Rank, fail
 from consim.launcher.seeds import Seeds
 from consim.launcher.steps import Steps
 from consim.launcher.torch_internals import wrap
+
+_DECISION = (
+    "reads an integer or a Boolean that run.timing_only doesn't compute, and gets 0; the times are wrong if it decides "
+    "on a shape or a branch"
+)
 
 
 class Program:
@@ -49,7 +56,8 @@ class Program:
         self._clock = Clock(self._size)
         self._rank: Rank | None = None
         self._is_spawned = self._uses_autocast = False
-        self._notes: list[str] = []
+        self._notes: dict[str, None] = {}
+        self._unwritten = unwritten.Unwritten(self._on_decision) if self._settings["timing_only"] else None
         call = inspect.unwrap(function.call.func) if function else None
         self._package = (self._settings["module"] or getattr(call, "__module__", None) or "").partition(".")[0]
         self._of_function, self._own_globals = getattr(call, "__globals__", {}), own_globals(self._package)
@@ -91,7 +99,11 @@ class Program:
             torch_internals.wrap_everywhere(dist, "shrink_group", _reject_shrinking)
         wrap(torch, "compile", self._compile)
         torch.compiler.set_stance("force_eager")  # type: ignore[attr-defined]
-        wrap(torch.autocast, "__init__", self._autocast)
+        wrap(torch.autocast, "__enter__", self._autocast)
+        if self._unwritten:
+            self._unwritten.__enter__()  # until the process ends
+            for name in ("tolist", "numpy"):
+                wrap(torch.Tensor, name, self._read_values)
         wrap(torch_internals.DataLoaderIterator, "__next__", self._uncounted)
         wrap(torch_internals.Future, "wait", self._wait_for_future)
         wrap(torch_internals.Future, "done", self._poll_future)
@@ -124,16 +136,21 @@ class Program:
             atexit._run_exitfuncs()
         _flush_files()
         if rank := self._rank:
+            for work in [one for request, one in rank.on_device.items() if request not in rank.pending]:
+                if work.kind != "send":  # another stream has waited for it
+                    work.charge()
             self._steps.finish()
             if work := next(iter(rank.pending.values()), None):
                 rank.note(f"a {work.kind} ({work.caller.place}) was never waited for, so its tensors didn't change")
             for text in [*self._notes, *rank.meter.notes(), *self._machine.notes]:
                 rank.note(text)
+            if self._settings["counts_operators"]:
+                rank.tell("memory", self._machine.memory.peak)
             if self._is_spawned:
                 self._clock.publish_end(rank)
             with rank.meter.paused():
                 rank.tell("exit", _pickled(returned))
-            self._rank = self._clock.rank = None
+            self._rank = self._clock.rank = self._machine.streams.meter = None
 
     def _fail(self, error: BaseException) -> NoReturn:
         if self._is_spawned and isinstance(error, SystemExit) and error.__context__:  # mp.spawn has caught it
@@ -168,27 +185,31 @@ class Program:
         if number != self._number and (self._rank or not self._is_spawned):
             raise ValueError(f"init_process_group has rank {number}, but RANK is {self._number}")
         if self._rank is None:
-            self._join(number)
+            self._join(number, not given.get("backend") and self._machine.has_gpus)
         original("gloo", store=dist.FileStore(os.path.join(self._folder, "store"), -1), rank=number, world_size=size)
         torch_internals.name_backend(dist.group.WORLD, backend)
 
-    def _join(self, number: int) -> None:
-        counts = self._settings["counts_operators"]
-        meter = CountedTime(functools.partial(self._time_of, number)) if counts else GivenTime()
-        rank = Rank(number, self._folder, meter, self._is_spawned)
-        self._number, self._rank, self._clock.rank = number, rank, rank
-        meter.uses_autocast = self._uses_autocast
-        self._machine.place(number)
-        self._steps = steps = Steps(rank, self._settings["record_every"], self.declared)
+    def _join(self, number: int, has_default_backend: bool) -> None:
+        settings, machine, time_of = self._settings, self._machine, functools.partial(self._time_of, number)
+        meter = CountedTime(time_of, machine.memory, self._unwritten) if settings["counts_operators"] else GivenTime()
+        rank = Rank(number, self._folder, meter, machine.streams, settings["timing_only"])
+        rank.ask("join", number, self._is_spawned)
+        self._number, self._rank, self._clock.rank, machine.streams.meter = number, rank, rank, meter
+        if self._uses_autocast:
+            meter.use_autocast()
+        machine.place(number)
+        proxy = Proxy(settings["message_size"], self.declared)
+        self._steps = Steps(rank, settings["record_every"], self.declared, proxy)
+        member = Member(rank, self._steps.on_send, proxy, has_default_backend)
         torch_internals.register_backends(
-            lambda name, ranks, store: SimulatedGroup(rank, wire.Group(name, ranks), store, steps.on_send)
+            lambda name, ranks, store: SimulatedGroup(member, wire.Group(name, ranks), store)
         )
 
     def _after_fork(self) -> None:
         self._is_spawned = True
         if self._rank:  # a helper of a rank, such as a worker of a DataLoader
             self._rank.connection.close()
-            self._rank = self._clock.rank = None
+            self._rank = self._clock.rank = self._machine.streams.meter = None
             self._steps.is_active = False
             torch_internals.leave_modes()
 
@@ -218,26 +239,43 @@ class Program:
             raise _engine.InputError(f"consim.{caller}: call it in a rank, after init_process_group")
         return self._steps
 
-    def _note(self, text: str) -> None:
-        if self._settings["counts_operators"] and text not in self._notes:
-            self._notes.append(text)
+    def meter(self) -> Meter:
+        """Returns the rank's meter, or one without effect in other processes."""
+        return self._rank.meter if self._rank else Meter()
+
+    def _on_decision(self) -> None:
+        if not any(_DECISION in text for text in self._notes):
+            self._notes[f"the program ({place()}) {_DECISION}"] = None
+
+    def _read_values(self, original: Callable[..., Any], tensor: torch.Tensor, *args: Any, **kwargs: Any) -> Any:
+        if unwritten.last_write(tensor) and not tensor.is_floating_point():
+            self._on_decision()
+        return original(tensor, *args, **kwargs)
 
     def _compile(self, original: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
+        """Compiled code runs eagerly, and the meter credits what the compiler would save."""
         warnings.filterwarnings("ignore", ".*when there are global hooks on modules")  # see Steps
-        self._note("torch.compile is off, so compute times are those of eager mode; set cluster.step_time instead")
-        return original(*args, **kwargs)
+        compiled, given = original(*args, **kwargs), args[0] if args else kwargs.get("model")
+        if given is None or kwargs.get("disable") or kwargs.get("backend", "inductor") != "inductor":
+            return compiled
+        if isinstance(compiled, torch.nn.Module):
+            wrap(compiled, "forward", self._run_compiled)
+            return compiled
+        return compiled if isinstance(compiled, type) else torch_internals.wrapped(compiled, self._run_compiled)
 
-    def _autocast(self, original: Callable[..., None], *args: Any, **kwargs: Any) -> None:
-        if kwargs.get("enabled", args[3] if len(args) > 3 else True):
+    def _run_compiled(self, original: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
+        with self.meter().compiled():
+            return original(*args, **kwargs)
+
+    def _autocast(self, original: Callable[..., Any], autocast: Any) -> Any:
+        entered = original(autocast)
+        if not self._uses_autocast and torch.is_autocast_enabled(autocast.device):  # type: ignore[call-arg]
             self._uses_autocast = True
-            if self._rank:
-                self._rank.meter.uses_autocast = True
-            if not self._settings["is_mixed_precision"]:
-                self._note('the program uses autocast, but the simulated device needs cluster.precision = "mixed"')
-        original(*args, **kwargs)
+            self.meter().use_autocast()
+        return entered
 
     def _uncounted(self, original: Callable[..., Any], *args: Any) -> Any:
-        with self._rank.meter.paused() if self._rank else contextlib.nullcontext():
+        with self.meter().paused():
             return original(*args)
 
     def _wait_for_future(self, original: Callable[..., Any], future: Any) -> Any:

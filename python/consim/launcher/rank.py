@@ -12,19 +12,22 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 import torch
 
+from consim._cost import unwritten
 from consim.launcher import torch_internals, wire
 from consim.launcher.callers import place
 from consim.launcher.exchange import ANY_SOURCE, Caller
 
 if TYPE_CHECKING:
     from consim.launcher.compute import Meter
+    from consim.launcher.streams import Streams
 
 MAX_BUSY_WAIT = 100 * 3600  # simulated seconds
 
 
 class Rank:
-    def __init__(self, number: int, folder: str, meter: Meter, is_spawned: bool) -> None:
+    def __init__(self, number: int, folder: str, meter: Meter, streams: Streams, is_timing_only: bool) -> None:
         self.number, self.meter, self._folder = number, meter, folder
+        self.streams, self.is_timing_only = streams, is_timing_only
         self.connection = wire.connect(folder)
         self.pending: dict[int, Work] = {}  # the requests that haven't been waited for, in order
         self.on_device: dict[int, Work] = {}  # those that a GPU waits for: collectives, and all of NCCL's
@@ -37,7 +40,6 @@ class Rank:
         self._notes: set[str] = set()
         self._polled: set[Hashable] = set()  # what was polled in vain since time last passed
         self._busy_wait = 0.0
-        self.ask("join", number, is_spawned)
 
     def is_its_thread(self) -> bool:
         return threading.get_ident() == self._thread or torch_internals.is_in_backward()
@@ -48,9 +50,9 @@ class Rank:
             reason = f"rank {self.number} ({place()}) communicates from a second thread, which can't be simulated"
             fail(wire.connect(self._folder), reason)
         computed = self.meter.take()
-        if computed or name == "wait":
+        if computed or name in ("wait", "charge"):
             self.sleeps.clear()
-        if computed or name in ("wait", "sleep"):
+        if computed or name in ("wait", "charge", "sleep"):
             self._is_time_current, self._busy_wait = False, 0.0
             self._polled.clear()
         try:
@@ -95,6 +97,12 @@ class Rank:
             self._busy_wait = waited + pause
         self._polled.add(what)
 
+    def block_of(self, tensor: torch.Tensor) -> wire.Block:
+        """Requires a paused meter."""
+        if self.is_timing_only and (unwritten.lacks_values(tensor) or unwritten.is_large(tensor)):
+            return wire.Block(wire.Spec(tensor.dtype, tensor.shape), None)
+        return wire.Block.of(tensor)
+
     def post(self, name: str, group: wire.Group, outputs: Sequence[torch.Tensor], *arguments: Any) -> Work:
         """Starts a send, receive or collective, whose results will be copied to `outputs`."""
         caller = Caller(self.number, next(self._requests), place())
@@ -124,6 +132,8 @@ class Rank:
     def synchronize(self) -> None:
         for work in list(self.on_device.values()):
             work.wait()
+            work.charge()
+        self.meter.synchronize()
 
 
 def _leave() -> NoReturn:
@@ -134,14 +144,17 @@ def _leave() -> NoReturn:
 
 def _span(tensor: torch.Tensor) -> tuple[int, int]:
     """Returns the range of addresses that holds a dense tensor."""
-    if tensor.layout != torch.strided or tensor.numel() == 0:
+    if tensor.layout != torch.strided or tensor.numel() == 0 or tensor.is_meta:
         return 0, 0
     extent = 1 + sum((size - 1) * stride for size, stride in zip(tensor.shape, tensor.stride()))
     return tensor.data_ptr(), tensor.data_ptr() + extent * tensor.element_size()
 
 
-def _fill(output: torch.Tensor, values: torch.Tensor) -> None:
+def _fill(output: torch.Tensor, block: wire.Block) -> None:
     """Copies received values. A longer buffer keeps its other elements."""
+    if block.data is None:
+        return unwritten.skip_write(output)
+    values = block.flat()
     if len(values) < output.numel():
         values = torch.cat([values, output.cpu().flatten()[len(values) :]])
     output.copy_(values.view(output.shape))
@@ -157,7 +170,12 @@ def fail(connection: Any, reason: str, traceback: str = "") -> NoReturn:
 
 
 class Work(torch_internals.Work):
-    """The handle of a request. Its outputs change when it is waited for, or when a poll succeeds."""
+    """The handle of a request. Its outputs change when it is waited for, or when a poll succeeds.
+
+    Attributes:
+        is_nccl: Whether only the current stream waits for it, and not the host.
+        is_charged: Whether the rank has waited for it in simulated time.
+    """
 
     def __init__(self, rank: Rank, caller: Caller, kind: str, group: wire.Group, outputs: Sequence[Any]) -> None:
         super().__init__()
@@ -165,6 +183,7 @@ class Work(torch_internals.Work):
         self.value = list(outputs)  # of its future
         self.spans = [_span(one) for one in outputs] if kind == "collective" else []
         self.future: Any = None
+        self.is_nccl = self.is_charged = False
         self._is_done, self._source = False, ANY_SOURCE
 
     def wait(self, timeout: Any = None) -> bool:
@@ -178,23 +197,39 @@ class Work(torch_internals.Work):
         return True
 
     def _complete(self) -> None:
+        is_deferred = self.is_nccl and not self.is_charged and self._rank.streams.defer(self)
         if self._is_done:
-            return
+            return None if is_deferred else self.charge()
         self._is_done = True
         self._rank.pending.pop(self.caller.request, None)
-        self._rank.on_device.pop(self.caller.request, None)
-        blocks, self._source = self._rank.ask("wait", self.caller.request)
+        if not is_deferred:
+            self._mark_charged()
+        blocks, self._source = self._rank.ask("fetch" if is_deferred else "wait", self.caller.request)
         with self._rank.meter.paused(), torch.inference_mode():
             for output, block in zip(self._outputs, blocks):
-                _fill(output.data, block.flat())
+                _fill(output.data, block)
+        self._outputs = ()
         if self.future is not None:
             self.future.set_result(self.value)
 
-    def is_completed(self) -> bool:
-        if self._is_done or self._rank.ask("poll", self.caller.request):
-            return self.wait()
+    def charge(self) -> None:
+        """Waits in simulated time for a request whose values another stream has received."""
+        if not self.is_charged:
+            self._mark_charged()
+            self._rank.tell("charge", self.caller.request)
+
+    def _mark_charged(self) -> None:
+        self.is_charged = True
+        self._rank.on_device.pop(self.caller.request, None)
+
+    def has_ended(self) -> bool:
+        if self.is_charged or self._rank.ask("poll", self.caller.request):
+            return True
         self._rank.poll_failed(self.caller.request)
         return False
+
+    def is_completed(self) -> bool:
+        return self.has_ended() and self.wait()
 
     def get_future(self) -> Any:
         if self.future is None:

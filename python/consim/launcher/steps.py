@@ -22,6 +22,7 @@ from consim._output import metric_names
 from consim.launcher import measured, torch_internals
 from consim.launcher.losses import ADVICE, Losses
 from consim.launcher.measurer import Measurer, unobserved
+from consim.launcher.proxy import Proxy
 from consim.launcher.rank import Rank
 from consim.launcher.table import StepReport
 
@@ -29,8 +30,8 @@ RESERVED_NAMES = ("step", "simulated_time", "bytes_sent")
 
 
 class Steps:
-    def __init__(self, rank: Rank, record_every: int, declared: measured.Declared) -> None:
-        self._rank, self._declared = rank, declared
+    def __init__(self, rank: Rank, record_every: int, declared: measured.Declared, proxy: Proxy) -> None:
+        self._rank, self._declared, self._proxy = rank, declared, proxy
         self._losses, self._witness = Losses(rank), measured.Witness()
         self._measurer = Measurer(rank, record_every, declared)
         self.is_active = True  # False in a forked child
@@ -86,6 +87,9 @@ class Steps:
         leaves = [node.variable for node in nodes if hasattr(node, "variable") and node.variable.requires_grad]
         self._leaves.update({id(leaf): leaf for leaf in leaves})
         self._losses.on_backward(roots, nodes)
+        self._proxy.on_backward(leaves)
+        if leaves and leaves[0].is_meta:
+            self._rank.note("tensors on the meta device take no device memory and ignore autocast; call to_empty first")
         if self._done == 0:
             with unobserved(self._rank):
                 self._witness.on_backward(self._leaves.values(), nodes)
@@ -209,7 +213,7 @@ class Steps:
         self._declared.has_manual_steps = True
         with self._rank.meter.paused():
             number = None if loss is None else _as_number("consim.end_step: loss", loss)
-        self._end(number)
+        self._end(None if self._rank.is_timing_only else number)
         self._measure_ended()
 
     def _end(self, loss: float | None, idle_seconds: float = 0.0) -> None:

@@ -40,6 +40,7 @@ class Measure(NamedTuple):
     model: Block | None  # their `sketch.summary`
     is_finite: bool = True
     obstacle: str = ""  # why there is no summary
+    bytes: int = 0  # of the parameters
 
 
 @dataclasses.dataclass
@@ -76,10 +77,10 @@ class _Evaluation(NamedTuple):
 
 
 class Table:
-    def __init__(self, run: _engine.ScriptRun, ranks: int, record_every: int = 1) -> None:
-        self._run, self._record_every = run, record_every
+    def __init__(self, run: _engine.ScriptRun, ranks: int, record_every: int = 1, is_timing_only: bool = False) -> None:
+        self._run, self._record_every, self._is_timing_only = run, record_every, is_timing_only
         self.steps = [0] * ranks
-        self.parameters = 0
+        self.parameters = self.model_bytes = 0
         self.has_diverged = False
         self._running = set(range(ranks))
         self._open: dict[int, _Step] = {}
@@ -124,6 +125,7 @@ class Table:
         row.reports[rank] = report
         row.is_finite &= measure.is_finite
         self.parameters = max(self.parameters, sum(measure.sizes))
+        self.model_bytes = max(self.model_bytes, measure.bytes)
         if measure.model is None:
             return self._give_up(row, measure.obstacle)
         if row.is_comparable:
@@ -160,6 +162,8 @@ class Table:
 
     def log(self, rank: int, step: int | None, values: dict[str, float], progress: dict[str, float]) -> None:
         """`step` is None for a server, which logs at the step of the fastest rank. A repeated name starts a row."""
+        if self._is_timing_only:
+            return self.note("consim.log has no effect, since a timing-only run skips the arithmetic")
         for name in sorted(values.keys() - self._names):
             if metric_names.is_built_in(name) and name not in _engine.columns["evaluations"]:
                 self.note(f"consim.log: {name} is also a built-in metric; in tables, yours is logged[{name}]")
@@ -209,7 +213,7 @@ class Table:
 
     def _write_step(self, step: int, row: _Step) -> None:
         losses = [one.loss for one in row.reports.values() if one.loss is not None]
-        if not losses:
+        if not (losses or self._is_timing_only):
             self.note("train_loss is NaN where no rank calls backward on a scalar; pass the loss to consim.end_step")
         rates = [one.learning_rate for one in row.reports.values()]
         values = {"step": step, "train_loss": _mean(losses or [math.nan]), "learning_rate": _mean(rates)}

@@ -18,6 +18,7 @@ import torch._dynamo  # optimizers import it; doing so before the fork saves eac
 import torch.distributed as dist
 from torch.distributed.tensor import _random as tensor_random
 from torch.nn.attention import flex_attention
+from torch.utils import checkpoint
 from torch.utils._python_dispatch import _disable_current_modes  # type: ignore[attr-defined]
 from torch.utils.data.dataloader import _BaseDataLoaderIter
 
@@ -40,26 +41,27 @@ DataLoaderIterator = _BaseDataLoaderIter
 Future = torch._C.Future  # the class of all futures, including those that `then` returns
 has_memory = torch._C._has_storage
 is_done = Future.done
+next_node_number = torch._C._autograd._get_sequence_nr  # type: ignore[attr-defined]
 without_dispatch_modes = _disable_current_modes
 without_function_modes = torch._C.DisableTorchFunction
 
 
-def _wrapped(original: Any, wrapper: Callable[..., Any]) -> Any:
+def wrapped(original: Any, wrapper: Callable[..., Any]) -> Any:
     @functools.wraps(original)
-    def wrapped(*args: Any, **kwargs: Any) -> Any:
+    def replacement(*args: Any, **kwargs: Any) -> Any:
         return wrapper(original, *args, **kwargs)
 
-    return wrapped
+    return replacement
 
 
 def wrap(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
     """Replaces a function by `wrapper(original, *args, **kwargs)`."""
-    setattr(owner, name, _wrapped(getattr(owner, name), wrapper))
+    setattr(owner, name, wrapped(getattr(owner, name), wrapper))
 
 
 def wrap_everywhere(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
     """Like `wrap`, and also in the modules that have imported the function by name."""
-    substitute_everywhere(owner, name, _wrapped(getattr(owner, name), wrapper))
+    substitute_everywhere(owner, name, wrapped(getattr(owner, name), wrapper))
 
 
 def changing(**changes: Callable[[Any], Any]) -> Callable[..., Any]:
@@ -137,6 +139,11 @@ def name_backend(group: Any, backend: str) -> None:
     world.pg_backend_config[group] = str(dist.BackendConfig(dist.Backend(backend)))  # type: ignore[attr-defined]
 
 
+def backend_of(group: Any) -> str:
+    """Returns the name that `name_backend` has set, or "" for a group that was made in C++."""
+    return str(dist.distributed_c10d._world.pg_map.get(group, [""])[0])  # type: ignore[attr-defined]
+
+
 def register_backends(make: Callable[[str, tuple[int, ...], Any], ProcessGroup]) -> None:
     """Makes new groups with `make(group name, global ranks, store)`."""
     c10d: Any = dist.distributed_c10d
@@ -207,9 +214,48 @@ def scalar_divisors(node: Any) -> list[float]:
     return divisors
 
 
-def is_inferring_shapes() -> bool:
-    """Whether operators run on fake tensors, as when a DTensor plans its sharding."""
-    return torch._C._get_dispatch_mode(torch._C._TorchDispatchModeKey.FAKE) is not None  # type: ignore[attr-defined]
+def node_number() -> int:
+    """Returns the number of the autograd node that is running, or −1."""
+    node = torch._C._current_autograd_node()  # type: ignore[attr-defined]
+    return -1 if node is None else int(node._sequence_nr())
+
+
+def allows_tf32(operator: str) -> bool:
+    """Whether PyTorch's settings let a GPU run this float32 operator in TF32. By default, only cuDNN may."""
+    backends: Any = torch.backends
+    if "convolution" in operator:
+        settings = getattr(backends.cudnn, "conv", backends.cudnn)
+    elif operator.startswith(("aten::lstm", "aten::gru", "aten::rnn_")):
+        settings = getattr(backends.cudnn, "rnn", backends.cudnn)
+    elif operator.endswith(("mm", "mm_")):
+        settings = backends.cuda.matmul
+    else:
+        return False
+    return bool(settings.fp32_precision == "tf32" if hasattr(backends, "fp32_precision") else settings.allow_tf32)
+
+
+def use_streams_on_cpu(stream: type, event: type, default: Any) -> None:
+    """Gives `torch.cpu` these classes in place of its own, which do nothing. FSDP uses them on a CPU."""
+    vars(torch.cpu).update(Stream=stream, Event=event, _default_cpu_stream=default, _current_stream=default)  # type: ignore[attr-defined]
+
+
+def set_cpu_stream(stream: Any) -> None:
+    vars(torch.cpu)["_current_stream"] = stream  # type: ignore[attr-defined]
+
+
+def checkpoint_as_on_gpu(is_wanted: Callable[[], bool]) -> None:
+    """Shows the policies of selective checkpointing the GPU's attention operator instead of the CPU's."""
+    aten = torch.ops.aten
+    on_cpu, on_gpu = aten._scaled_dot_product_flash_attention_for_cpu, aten._scaled_dot_product_flash_attention
+
+    def translated(policy: Any) -> Any:
+        if not is_wanted():
+            return policy
+        if isinstance(policy, list):
+            return policy + [on_cpu.default] * (on_gpu.default in policy)
+        return lambda context, op, *a, **k: policy(context, on_gpu.default if op is on_cpu.default else op, *a, **k)
+
+    wrap_everywhere(checkpoint, "create_selective_checkpoint_contexts", changing(policy_fn_or_list=translated))
 
 
 def is_preparing_pipeline() -> bool:

@@ -38,7 +38,7 @@ class Block(NamedTuple):
     """A tensor in transit. It shares the tensor's memory if it can."""
 
     spec: Spec
-    data: Any  # a NumPy array of bytes
+    data: Any  # a NumPy array of bytes, or None if a timing-only run has skipped the values
 
     @staticmethod
     def of(tensor: torch.Tensor) -> Block:
@@ -60,6 +60,17 @@ def _bytes_of(flat: torch.Tensor) -> Any:
     return numpy.asarray(SimpleNamespace(__array_interface__=interface, owner=flat))
 
 
+class Timing(NamedTuple):
+    """What the time of a message or a collective depends on, besides its tensors."""
+
+    factor: float = 1.0  # on their sizes
+    is_nccl: bool = False
+    lead: float = 0.0  # as in sim/kernel/replay.h
+
+    def bytes(self, spec: Spec) -> int:
+        return round(spec.bytes * self.factor)
+
+
 class Collective(NamedTuple):
     """One rank's call of a collective."""
 
@@ -68,6 +79,7 @@ class Collective(NamedTuple):
     reduction: str  # the name of a ReduceOp, or ""
     inputs: list[Block]
     outputs: list[Spec]
+    timing: Timing = Timing()
 
 
 class Group(NamedTuple):

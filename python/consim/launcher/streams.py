@@ -1,0 +1,104 @@
+"""Lets NCCL's calls on other CUDA streams overlap with computation, as FSDP's do.
+
+All kernels share one device, whatever their stream. But waiting for communication only holds up the stream that waits.
+The values arrive at once, and the time is charged when the default stream or the host waits for that stream. Since the
+host runs ahead, a stream's collective can also start before the kernels that were enqueued earlier have finished.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from consim.launcher.torch_internals import wrap
+
+if TYPE_CHECKING:
+    from consim.launcher.compute import Meter
+    from consim.launcher.rank import Work
+
+
+@dataclasses.dataclass(frozen=True)
+class Progress:
+    """What a stream or an event has to wait for."""
+
+    time: float  # on the rank's meter
+    requests: tuple[Work, ...] = ()
+
+
+class Streams:
+    """A stream is known by its `stream_id`, which is 0 for the default stream.
+
+    Attributes:
+        meter: The rank's meter, once it has joined.
+    """
+
+    def __init__(self) -> None:
+        self.meter: Meter | None = None
+        self._current: Callable[[], Any] = lambda: None
+        self._progress: dict[int, Progress] = {}
+
+    def install(self, stream: type, event: type, current: Callable[[], Any]) -> None:
+        """Observes these classes. As in PyTorch, streams must wait for each other through events."""
+        self._current = current
+        wrap(event, "record", self._record)
+        wrap(event, "wait", self._wait)
+        wrap(event, "synchronize", lambda original, one: self._block(getattr(one, "progress", None)) or original(one))
+        wrap(stream, "synchronize", lambda original, one: self._block(self._progress_of(one)) or original(one))
+        wrap(event, "query", lambda original, one: _is_reached(getattr(one, "progress", None)) and original(one))
+        wrap(stream, "query", lambda original, one: _is_reached(self._progress_of(one)) and original(one))
+
+    def lead(self) -> float:
+        """Returns how many seconds before the end of the rank's computation the current stream is free."""
+        progress = self._progress.get(self._id(None))
+        return self.meter.lead(progress.time) if self.meter and progress else 0.0
+
+    def defer(self, work: Work) -> bool:
+        """Makes the current stream wait for a request. Returns False for the default stream, which must do so now."""
+        if not (number := self._id(None)) or not self.meter:
+            return False
+        self._extend(number, Progress(self._progress.get(number, Progress(self.meter.total())).time, (work,)))
+        return True
+
+    def _id(self, stream: Any) -> int:
+        return int(getattr(self._current() if stream is None else stream, "stream_id", 0))
+
+    def _progress_of(self, stream: Any) -> Progress | None:
+        return self.meter and (self._progress.get(self._id(stream)) or Progress(self.meter.total()))
+
+    def _extend(self, number: int, more: Progress) -> None:
+        assert self.meter is not None
+        self.meter.on_kernels = self._on_kernels
+        known = self._progress.get(number, more)
+        requests = dict.fromkeys(one for one in known.requests + more.requests if not one.is_charged)
+        self._progress[number] = Progress(max(known.time, more.time), tuple(requests))
+
+    def _on_kernels(self, seconds: float) -> None:
+        if progress := self._progress.get(number := self._id(None)):
+            self._progress[number] = Progress(progress.time + seconds, progress.requests)
+
+    def _record(self, original: Callable[..., Any], event: Any, stream: Any = None) -> Any:
+        event.progress = self._progress_of(stream)
+        return original(event, stream)
+
+    def _wait(self, original: Callable[..., Any], event: Any, stream: Any = None) -> Any:
+        if self.meter and (progress := getattr(event, "progress", None)):
+            if number := self._id(stream):
+                self._extend(number, progress)
+            else:
+                charge(progress)
+        return original(event, stream)
+
+    def _block(self, progress: Progress | None) -> None:
+        if self.meter and progress:
+            charge(progress)
+            self.meter.synchronize(progress.time)
+
+
+def charge(progress: Progress | None) -> None:
+    for work in progress.requests if progress else ():
+        work.charge()
+
+
+def _is_reached(progress: Progress | None) -> bool:
+    return progress is None or all(work.has_ended() for work in progress.requests)

@@ -1,0 +1,266 @@
+"""The simulated time and device memory of launched programs, against closed forms and data sheets."""
+
+import time
+import unittest
+import warnings
+
+import torch
+import torch.distributed as dist
+from environment import launches
+from numpy.testing import assert_allclose
+from torch import nn
+from torch.nn import functional as F
+
+import consim
+
+# On these devices, only arithmetic or only memory traffic matters, even for tiny tensors.
+EXACT = dict(description="test", sources=["test"], kernel_time="1 ns", call_time="1 ns")
+ARITHMETIC = dict(
+    EXACT, peak_fp32="1 MFLOP/s", peak_tf32="4 MFLOP/s", peak_half="16 MFLOP/s", memory_bandwidth="1 TB/s"
+)
+TRAFFIC = dict(EXACT, peak_fp32="1 TFLOP/s", peak_half="16 TFLOP/s", memory_bandwidth="1 MB/s")
+# Clock readings are a microsecond apart at least, and each operator adds a nanosecond.
+CLOSE = dict(rtol=1e-3)
+
+
+def run(body, nodes=1, backend="nccl", keys=None, **cluster):
+    def main():
+        dist.init_process_group(backend)
+        return body()
+
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore")
+        return consim.launch(main, {"topology": {"nodes": nodes}, "cluster": cluster}, set=keys)
+
+
+def value(body, *args, **keys):
+    return run(body, *args, **keys).summary["return_values"][0]
+
+
+def timed(action):
+    start = time.perf_counter()
+    action()
+    return time.perf_counter() - start
+
+
+@launches
+class Operators(unittest.TestCase):
+    def test_products_run_at_the_rate_of_their_type_and_of_pytorchs_settings(self):
+        def body():
+            full, half = torch.ones(50, 50), torch.ones(50, 50, dtype=torch.bfloat16)
+            image, weight = torch.ones(1, 50, 5, 10), torch.ones(50, 50, 1, 1)
+            times = [timed(lambda: full @ full), timed(lambda: half @ half), timed(lambda: F.conv2d(image, weight))]
+            torch.set_float32_matmul_precision("high")
+            return [*times, timed(lambda: full @ full)]
+
+        seconds = 2 * 50**3 / 1e6
+        assert_allclose(value(body, device=ARITHMETIC), [seconds / k for k in (1, 16, 4, 4)], **CLOSE)
+        assert_allclose(value(body, device=ARITHMETIC, precision="mixed"), [seconds / 16] * 4, **CLOSE)
+
+    def test_the_key_precision_halves_only_float32_and_yields_to_autocast(self):
+        def body():
+            a, b, c, d = (torch.ones(10_000, dtype=one) for one in [torch.bfloat16] * 2 + [torch.float32] * 2)
+            times = [timed(lambda: a + b), timed(lambda: c + d)]
+            with torch.autocast("cuda", torch.bfloat16):
+                return [*times, timed(lambda: c + d), timed(c.bfloat16)]
+
+        assert_allclose(value(body, device=TRAFFIC, precision="mixed"), [0.06, 0.06, 0.12, 0.06], **CLOSE)
+
+    def test_lookups_and_fills_touch_only_what_they_need(self):
+        def body():
+            rows, table, other = torch.arange(10), torch.ones(1000, 100), torch.ones(10, 100)
+            actions = [lambda: F.embedding(rows, table), lambda: table[rows], lambda: table.index_add_(0, rows, other)]
+            return list(map(timed, [*actions, table.zero_, lambda: other.copy_(table[:10])]))
+
+        sizes = [8080, 8080, 12080, 400_000, 8000]
+        assert_allclose(value(body, device=TRAFFIC), [size / 1e6 for size in sizes], **CLOSE)
+
+    def test_attention_has_the_flop_of_flash_attention(self):
+        def body():
+            q = torch.randn(1, 1, 1024, 64, requires_grad=True)
+            times = []
+            for is_causal in (False, True):
+                attend = lambda c=is_causal: torch.autograd.grad(
+                    F.scaled_dot_product_attention(q, q, q, is_causal=c), q, q
+                )  # noqa: E731
+                times.append(timed(attend))
+            return times
+
+        # 36 of the 64 blocks of 128 × 128 scores aren't masked. Adding the three gradients takes 0.01 %.
+        full = 3.5 * 4 * 1024**2 * 64 / 1e6
+        assert_allclose(value(body, device=ARITHMETIC), [full, full * 36 / 64], rtol=5e-3)
+
+    def test_checkpointing_is_charged_for_what_it_recomputes(self):
+        def body():
+            from torch.utils import checkpoint
+
+            q = torch.randn(1, 1, 512, 32, requires_grad=True, device="cuda")
+            block = lambda x: F.scaled_dot_product_attention(x, x, x).sin().sum()  # noqa: E731
+            times = [timed(lambda: block(q).backward())]
+            for kept in ([torch.ops.aten._scaled_dot_product_flash_attention.default], []):
+                policy = lambda kept=kept: checkpoint.create_selective_checkpoint_contexts(kept)  # noqa: E731
+                times.append(
+                    timed(
+                        lambda p=policy: checkpoint.checkpoint(block, q, use_reentrant=False, context_fn=p).backward()
+                    )
+                )
+            return times
+
+        plain, kept, recomputed = value(body, device=ARITHMETIC)
+        assert_allclose([kept / plain, recomputed / plain], [1, 4.5 / 3.5], rtol=5e-3)  # besides elementwise kernels
+
+    def test_compiled_code_saves_elementwise_traffic_in_both_passes(self):
+        def body():
+            x, layer = torch.ones(10_000, requires_grad=True), nn.Tanh()
+            passes = (
+                layer,
+                torch.compile(layer),
+                torch.compile(torch.tanh),
+                torch.compile(layer, backend="eager"),
+                layer,
+            )
+            return [timed(lambda one=one: torch.autograd.grad(one(x), x, x)) for one in passes]
+
+        assert_allclose(value(body, device=TRAFFIC), [0.2, 0.08, 0.08, 0.2, 0.2], **CLOSE)
+
+    def test_an_a100_multiplies_as_fast_as_published(self):
+        def body():
+            a, b = (torch.ones(shape, dtype=torch.bfloat16) for shape in [(8192, 1024), (1024, 4096)])
+            return timed(lambda: a @ b)
+
+        # ai-dynamo/aiconfigurator measures 0.289 ms in a short benchmark, which is faster than training sustains.
+        self.assertTrue(1 < value(body, keys={"run.timing_only": True}, device="a100-sxm4-80gb") / 0.289e-3 < 1.3)
+
+    def test_sync_batch_norm_costs_a_batch_norm_and_two_all_reduces(self):
+        def body():
+            x = torch.randn(4, 8, 16, 16, device="cuda", requires_grad=True)
+            layers = nn.BatchNorm2d(8), nn.SyncBatchNorm(8)
+            return [timed(lambda one=one: torch.autograd.grad(one(x), x, x)) for one in layers]
+
+        plain, synchronized = value(body, 2, device=TRAFFIC, network={"latency": "1 ms", "bandwidth": "1 TB/s"})
+        assert_allclose(synchronized, plain + 4e-3, rtol=1e-2)  # the statistics themselves are 0.4 % of the bytes
+
+
+@launches
+class HostAndDevice(unittest.TestCase):
+    def test_the_host_runs_ahead_until_it_needs_a_value(self):
+        def body():
+            large, tiny = torch.ones(100, 100), torch.ones(1)
+            small = lambda: [tiny.add_(1) for _ in range(100)]  # noqa: E731
+            torch.cuda.synchronize()
+            waits = [lambda: None, torch.cuda.synchronize, tiny.item]
+            times = [timed(lambda w=wait: (large @ large, w(), small(), torch.cuda.synchronize())) for wait in waits]
+            return [*times, timed(lambda: (small(), large @ large))]
+
+        # The product takes 2 s, and enqueuing the small operators 1 s. An idle device can't make up for that.
+        assert_allclose(value(body, device={**ARITHMETIC, "call_time": "10 ms"}), [2, 3, 3, 3], **CLOSE)
+
+    def test_copies_to_and_from_the_host_cross_its_link(self):
+        def body():
+            tensor = torch.ones(250_000, device="cuda")
+            there, buffer = tensor.cpu(), torch.empty(250_000, device="cpu", pin_memory=True)
+            copies = [tensor.cpu, there.cuda, lambda: buffer.copy_(tensor), lambda: tensor.copy_(there)]
+            return [*map(timed, copies), round(timed(there.cpu), 3)]
+
+        assert_allclose(value(body, device={**ARITHMETIC, "host_bandwidth": "1 MB/s"}), [1, 1, 1, 1, 0], **CLOSE)
+
+    def test_memory_follows_the_live_tensors_on_the_device(self):
+        def body():
+            tensor = torch.ones(1 << 20, device="cuda")
+            view, kept = tensor[:5], tensor.cpu()
+            found = [torch.cuda.memory_allocated()]
+            del tensor
+            (torch.ones(1 << 21) + 1).sum()
+            found += [torch.cuda.memory_allocated(), torch.cuda.max_memory_allocated()]
+            view.untyped_storage().resize_(0)
+            torch.cuda.reset_peak_memory_stats()
+            return [*found, torch.cuda.max_memory_allocated(), kept.nbytes, torch.cuda.mem_get_info()[0]]
+
+        result = run(body, device={**ARITHMETIC, "memory": "16 MiB", "compute_capability": 8.0})
+        self.assertEqual(result.summary["return_values"][0], [size << 20 for size in (4, 4, 20, 0, 4, 16)])
+        self.assertEqual(result.table("nodes").peak_memory[0], 20 << 20)
+        self.assertEqual(sum("would run out of memory" in note for note in result.notes), 1)
+
+
+@launches
+class Nccl(unittest.TestCase):
+    SLOW = {"latency": "10 us", "bandwidth": "100 MB/s"}
+
+    def test_it_pipelines_broadcast_and_reduce_and_gloo_does_not(self):
+        def body():
+            tensor = torch.ones(4 << 20)
+            return [timed(lambda one=one: one(tensor, 1)) for one in (dist.broadcast, dist.reduce)]
+
+        whole = (16 << 20) / 1e8  # it is sent in 16 slices, across three hops
+        assert_allclose(value(body, 4, network=self.SLOW), [whole * 18 / 16] * 2, **CLOSE)
+        assert_allclose(value(body, 4, "gloo", network=self.SLOW), [2 * whole] * 2, **CLOSE)
+
+    def test_it_uses_all_ports_of_a_server_and_a_message_uses_one(self):
+        def body():
+            rank, whole = dist.get_rank(), torch.empty(1 << 28, device="meta")
+            times = [timed(lambda: dist.all_gather_into_tensor(whole, whole[: 1 << 26]))]
+            times.append(timed(lambda: dist.all_reduce(whole)))
+            for peer in (1, 2):
+                dist.barrier()
+                exchange = {0: lambda p=peer: dist.send(whole, p), peer: lambda: dist.recv(whole, 0)}
+                times.append(timed(exchange.get(rank, list)))
+            return [*times, torch.cuda.device_count()]
+
+        network = {**self.SLOW, "collective": "pipelined_ring", "servers": {"gpus": 2, "ports": 2, "link": "nvlink3"}}
+        found, size = value(body, 4, keys={"run.timing_only": True}, network=network), 1 << 30
+        assert_allclose(found, [0.75 * size / 2e8, 1.5 * size / 2e8, size / 215e9, size / 1e8, 2], **CLOSE)
+
+    def test_a_note_says_when_the_plain_ring_matters(self):
+        def notes(backend, collective):
+            network = {"latency": "50 ms", "bandwidth": "10 MB/s", "collective": collective}
+            return run(lambda: dist.all_reduce(torch.ones(1 << 19)), 4, backend, network=network).notes
+
+        self.assertIn("isn't pipelined", notes("nccl", "ring")[0])
+        self.assertEqual(notes("gloo", "ring") + notes("nccl", "pipelined_ring"), [])
+
+    def test_only_the_stream_that_waits_is_held_up(self):
+        def body():
+            side, message, factor = torch.cuda.Stream(), torch.ones(250_000, device="cuda"), torch.ones(100, 100)
+
+            def step(waits_first):
+                side.wait_stream(torch.cuda.current_stream())
+                factor @ factor
+                if waits_first:
+                    side.wait_stream(torch.cuda.current_stream())
+                with torch.cuda.stream(side):
+                    dist.all_reduce(message)
+                torch.cuda.current_stream().wait_stream(side)
+
+            return [timed(lambda: step(False)), timed(lambda: step(True)), message[0].item()]
+
+        # The product takes 2 s, and the all-reduce 1 s.
+        network = {"latency": "1 us", "bandwidth": "1 MB/s"}
+        assert_allclose(value(body, 2, device=ARITHMETIC, network=network), [2, 3, 4], **CLOSE)
+        assert_allclose(value(body, 2, "gloo", device=ARITHMETIC, network=network), [3, 3, 4], **CLOSE)
+
+    def test_a_collective_on_another_stream_can_still_deadlock(self):
+        def body():
+            with torch.cuda.stream(torch.cuda.Stream()):
+                if dist.get_rank() == 0:
+                    dist.all_reduce(torch.ones(2))
+
+        with self.assertRaisesRegex(consim.LaunchError, "deadlock: rank 0 waits in all_reduce"):
+            run(body, 2)
+
+    def test_fsdp_hides_all_but_the_first_gather_and_the_last_reduction(self):
+        def body():
+            from torch.distributed.fsdp import fully_shard
+
+            model = nn.Sequential(*(nn.Linear(64, 64, bias=False) for _ in range(12)))
+            for part in (*model, model):
+                fully_shard(part)
+            optimizer = torch.optim.SGD(model.parameters(), lr=0.01)
+            step = lambda: (model(torch.ones(32, 64, requires_grad=True)).sum().backward(), optimizer.step())  # noqa: E731
+            return [timed(step) for _ in range(2)][-1]
+
+        fast, slow = (
+            value(body, 2, device=ARITHMETIC, network={"latency": "1 us", "bandwidth": one})
+            for one in ("1 TB/s", "1 MB/s")
+        )
+        # Of 36 collectives, the first gather of each pass and the last reduction have nothing to hide behind.
+        self.assertTrue(2 <= round((slow - fast) / (64 * 64 * 2 / 1e6)) <= 3, (fast, slow))
