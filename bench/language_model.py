@@ -134,7 +134,7 @@ class Model(nn.Module):
         return F.linear(self.norm(x), (self.output or self.tokens).weight)
 
 
-def make_model(row: Row) -> nn.Module:
+def make_model(row: Row) -> Model:
     with torch.device("meta"):  # type: ignore[attr-defined]
         model = Model(row).to(torch.bfloat16 if row["precision"] == "pure_bf16" else torch.float32)
     if row["parallel"] != "none":
@@ -150,7 +150,11 @@ def train(row: Row) -> float:
     dist.init_process_group("nccl")
     torch.backends.cuda.matmul.allow_tf32 = row["precision"] == "tf32"
     model = make_model(row)
-    optimizer = torch.optim.AdamW(model.parameters(), fused=row["optimizer"] == "adamw_fused" or None)  # type: ignore[call-arg]
+    # DTensor plans an operator on a list in quadratic time. Lists of one layer have the same traffic, and share a plan.
+    in_layers = [list(layer.parameters()) for layer in model.layers]
+    groups = [*in_layers, [one for name, one in model.named_parameters() if not name.startswith("layers.")]]
+    is_fused = row["optimizer"] == "adamw_fused"
+    optimizer = torch.optim.AdamW([{"params": group} for group in groups], fused=is_fused or None)  # type: ignore[call-arg]
     tokens = torch.zeros(row["micro_batch"], row["sequence"], dtype=torch.long, device="cuda")
     angles = torch.ones(row["sequence"], 1, row["width"] // row["heads"] // 2, dtype=torch.complex64, device="cuda")
     for passes in (1, row["accumulation"]):
@@ -162,8 +166,8 @@ def train(row: Row) -> float:
             loss = F.cross_entropy(logits.float() if row["family"] == "llama" else logits, tokens.flatten())
             del logits
             loss.backward()
-        if row["parallel"] != "none":
-            nn.utils.clip_grad_norm_(model.parameters(), 1.0)
+        for group in groups if row["parallel"] != "none" else []:
+            nn.utils.clip_grad_norm_(group, 1.0)
         optimizer.step()
     torch.cuda.synchronize()
     return time.perf_counter() - start

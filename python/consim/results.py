@@ -167,7 +167,7 @@ class Result:
             {'cluster.step_time': '3 s', 'cluster.message_size': '16000000000 B'}
         """
         nodes, steps = self.table("nodes"), self.steps
-        size = int(self._read(lambda file: file["work"].attrs["message_bytes"]))
+        size = int(self._read(lambda file: file["work/message_bytes"][()]))
         if "script" in set(self.table("phases")["algorithm"]):
             seconds = (steps["simulated_time"].diff() / steps["step"].diff())[1:].to_numpy()
         else:

@@ -57,7 +57,12 @@ class Rounds {
   GroupCost all_to_all() && {
     for (int k = 1; k < n_; ++k, end_round())
       for (int i = 0; i < n_; ++i) send(i, i + k, block(i, i + k));
-    return cost_;
+    if (!call_.is_nccl || n_ == 1) return cost_;
+    const base::Duration once = cost_.duration;
+    for (int k = 1; k < n_; ++k, end_round())
+      for (int i = 0; i < n_; ++i) send(i, i + k, {});
+    const base::Duration latency = cost_.duration - once;
+    return lasting(faster_protocol(latency, once, 2 * once - latency));
   }
   GroupCost barrier() && {
     for (int span = 1; span < n_; span *= 2, end_round())

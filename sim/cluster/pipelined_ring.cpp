@@ -10,7 +10,7 @@ namespace consim::sim {
 namespace {
 
 constexpr std::int64_t kMinSliceBytes = 32 << 10, kMaxSliceBytes = 1 << 20;
-constexpr base::Duration kSimpleHop{4500};
+constexpr base::Duration kSimpleStart{50'000}, kLowLatencyStart{7'000};
 
 struct RingPipeline {
   std::int64_t chunks = 0;  ///< per node
@@ -55,32 +55,38 @@ std::int64_t slices_of(base::Bytes chunk) {
   return std::max<std::int64_t>(2, base::divide_up(chunk.count, kMaxSliceBytes));
 }
 
-// Returns the time with the faster protocol. `time` returns the nanoseconds for given hops.
+// `time` returns the nanoseconds for given hops, of which the data cross `crossed`.
 template <class Time>
-base::Duration faster_protocol(std::int64_t crossed, std::vector<RingHop> hops, const Time& time) {
-  double delay = 0;
-  for (const RingHop& hop : hops)
-    delay += static_cast<double>(std::max(kSimpleHop - hop.latency, base::Duration{}).count());
-  const double simple =
-      time(hops) + delay * static_cast<double>(crossed) / static_cast<double>(hops.size());
+base::Duration with_protocols(std::int64_t crossed, std::vector<RingHop> hops, const Time& time) {
+  double latency = 0;
+  for (const RingHop& hop : hops) latency += static_cast<double>(hop.latency.count());
+  latency *= static_cast<double>(crossed) / static_cast<double>(hops.size());
+  const base::Duration once{std::llround(time(hops))};
+  if (latency >= static_cast<double>(kSimpleStart.count())) return once;
   for (RingHop& hop : hops) hop.sending *= 2;
-  const double faster = delay == 0 ? simple : std::min(simple, time(hops));
-  return base::Duration{std::llround(faster)};
+  const double twice = std::min(time(hops), static_cast<double>((once + kSimpleStart).count()));
+  return faster_protocol(base::Duration{std::llround(latency)}, once,
+                         base::Duration{std::llround(twice)});
 }
 
 }  // namespace
 
+base::Duration faster_protocol(base::Duration latency, base::Duration once, base::Duration twice) {
+  return std::min(once + std::max(kSimpleStart - latency, base::Duration{}),
+                  twice + std::max(kLowLatencyStart - latency, base::Duration{}));
+}
+
 base::Duration ring_pass(std::int64_t chunks, base::Bytes chunk, const std::vector<RingHop>& hops) {
   const RingPipeline pipeline{chunks, slices_of(chunk)};
   const bool are_equal = std::ranges::adjacent_find(hops, std::not_equal_to{}) == hops.end();
-  return faster_protocol(chunks, hops, [&](const std::vector<RingHop>& used) {
+  return with_protocols(chunks, hops, [&](const std::vector<RingHop>& used) {
     return are_equal ? pipeline.longest_chain(used[0]) : pipeline.longest_chain(used);
   });
 }
 
 base::Duration chain_pass(base::Bytes message, const std::vector<RingHop>& hops) {
   const RingPipeline pipeline{1, slices_of(message)};
-  return faster_protocol(std::ssize(hops), hops, [&](const std::vector<RingHop>& used) {
+  return with_protocols(std::ssize(hops), hops, [&](const std::vector<RingHop>& used) {
     double crossing = 0, slowest = 0;
     for (const RingHop& hop : used) {
       crossing += pipeline.crossing_time(hop);
@@ -91,8 +97,7 @@ base::Duration chain_pass(base::Bytes message, const std::vector<RingHop>& hops)
 }
 
 base::Duration switch_all_reduce(CollectiveSize size, base::Bandwidth rate) {
-  return 2 * (size.nodes - 1) * kSimpleHop +
-         base::transfer_time({size.bytes.count + ring_chunk(size).count}, rate);
+  return kSimpleStart + base::transfer_time({size.bytes.count + ring_chunk(size).count}, rate);
 }
 
 base::Bytes ring_chunk(CollectiveSize size) {

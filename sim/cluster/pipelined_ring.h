@@ -12,14 +12,12 @@
 //
 //   max over 1 ≤ k ≤ H and the first hop of  Σ_i (α_i + t_i/s) + ((H − k + 1)·s − 1) · max_i t_i/s
 //
-// On fast links, the choice between two protocols matters. Simple needs 4.5 µs for a hop, so each
-// chunk takes 4.5 µs − α longer if α is lower than that. LL doesn't, but sends twice the bytes. The
-// faster one counts. An all-gather or reduce-scatter is the same with H = n − 1.
+// On fast links, the choice between two protocols matters (faster_protocol). An all-gather or a
+// reduce-scatter is the same with H = n − 1.
 //
-// Source: NVIDIA/nccl, src/device/all_reduce.h, prims_simple.h and src/graph/tuning.cc. Simple
-// sends two slices per chunk, of 32 KiB to 1 MiB with the default buffers. The 4.5 µs are fitted to
-// nccl-tests on A100 and H100 servers. We assume enough channels that the buffers never stall a
-// link, and don't model LL128 or NCCL's trees.
+// Source: NVIDIA/nccl, src/device/all_reduce.h and prims_simple.h. Its protocol Simple sends two
+// slices per chunk, of 32 KiB to 1 MiB with the default buffers. We assume enough channels that
+// the buffers never stall a link, and don't model LL128 or NCCL's trees.
 //
 //   pipelined_ring_cost({32, Bytes{128 << 20}}, {{.latency = 10ms, .sending = 33ms}}, reduction);
 //
@@ -42,6 +40,12 @@ struct RingHop {
 /// Returns the size of the chunks, ⌈m/n⌉.
 base::Bytes ring_chunk(CollectiveSize size);
 
+/// Returns the time of a collective with the faster of NCCL's protocols. Simple needs 50 µs to
+/// start, and LL needs 7 µs but sends twice the bytes; both values are fitted to nccl-tests on A100
+/// and H100 servers. The start overlaps with `latency`, the sum over the hops that the data cross.
+/// `once` and `twice` are the times without a start, for the bytes of each protocol.
+base::Duration faster_protocol(base::Duration latency, base::Duration once, base::Duration twice);
+
 /// Returns the time in which each node passes on `chunks` chunks. `hops` holds one entry for all
 /// nodes, or one per node.
 base::Duration ring_pass(std::int64_t chunks, base::Bytes chunk, const std::vector<RingHop>& hops);
@@ -51,7 +55,7 @@ base::Duration ring_pass(std::int64_t chunks, base::Bytes chunk, const std::vect
 base::Duration chain_pass(base::Bytes message, const std::vector<RingHop>& hops);
 
 /// Returns the time of an all-reduce within a switch (NVLink SHARP), where each link carries
-/// m(1 + 1/n) bytes. It starts as slowly as a ring with the protocol Simple.
+/// m(1 + 1/n) bytes. It starts as slowly as the protocol Simple.
 base::Duration switch_all_reduce(CollectiveSize size, base::Bandwidth rate);
 
 /// Returns the cost of the all-reduce. `hops` holds one entry for all nodes, or one per node. The

@@ -45,11 +45,18 @@ def played(size, hops):
     return max(times[-1] for times in arrived)
 
 
-def nccl_output(layout, ranks=8, factor=2):
+def with_protocols(size, hops):
+    """On fast links, NCCL's faster protocol counts: one starts slowly, and the other has half the bandwidth."""
+    latency = 2 * (len(hops) - 1) * hops[0][0]
+    halved = [(one, bandwidth / 2) for one, bandwidth in hops]
+    return min(played(size, hops) + max(0, 50e-6 - latency), played(size, halved) + max(0, 7e-6 - latency))
+
+
+def nccl_output(layout, ranks=8, factor=2, time_of=None):
     header, row, unit = layout
     lines = [f"#  Rank {rank} Pid 7 on host device 0 [0x07] GPU" for rank in range(ranks)] + ["# " + header]
     for size in (2**k for k in range(3, 30, 2)):
-        time = played(size, [(20e-6, 5e9)] * ranks)
+        time = time_of(size) if time_of else with_protocols(size, [(20e-6, 5e9)] * ranks)
         rate = size / time / 1e9
         lines += [
             row.format(size, f"{time / unit:.4f} {rate:.2f} {rate * factor * (ranks - 1) / ranks:.2f}"),
@@ -84,6 +91,26 @@ class PipelinedRing(program.ProgramTest):
                     f"cluster.message_size={size} B",
                     f"{NETWORK}sharing={sharing}",
                 )
+
+    def test_on_fast_links_the_faster_protocol_counts(self):
+        for nodes, size in [(2, 1000), (8, 2**20), (8, 2**28)]:
+            self.check(
+                with_protocols(size, [(1e-6, 2e11)] * nodes),
+                f"topology.nodes={nodes}",
+                f"cluster.message_size={size} B",
+                NETWORK + "latency=1 us",
+                NETWORK + "bandwidth=200 GB/s",
+            )
+
+    def test_a_fit_reaches_both_ends_of_nccls_own_cost_model(self):
+        def time_of(size):  # latency + size / bandwidth for each protocol, as in src/graph/tuning.cc
+            return min(15e-6 + 1.75 * size / 100e9, 56e-6 + 1.75 * size / 200e9)
+
+        log = self.file("nccl.txt", nccl_output(LAYOUTS[2], time_of=time_of))
+        keys = options("--fit", [NETWORK + "latency", NETWORK + "bandwidth"])
+        done = self.run_ok("calibrate", self.scenario(SCENARIO), "--measured", log, "--json", *keys)
+        differences = json.loads(done.stdout)["differences"]
+        self.assertLess(max(abs(differences[0]), abs(differences[-1])), 0.1)
 
     def test_hops_of_a_fabric_may_differ(self):
         fabric = self.file(

@@ -162,6 +162,9 @@ class Counter(compat.DispatchMode):
         """Returns objects to keep from a fused operator's forward pass until its backward pass."""
         return []
 
+    def _stands_for(self, copy: Tensor, output: Tensor) -> None:
+        """Reports that a GPU would have only one of these two tensors."""
+
     def _note(self, name: str) -> None:
         note = (
             f"the work of the operator {name} is unknown and is counted as one elementwise kernel, so the simulated "
@@ -216,6 +219,7 @@ class Counter(compat.DispatchMode):
 
     def _copy(self, output: Tensor, swapped: tuple[int, int] | None, begin_backward: Any) -> Tensor:
         copy = fused_operators.arranged(output, swapped)
+        self._stands_for(copy, output)
         if copy.requires_grad:  # a view would lose its hook if it were changed in place
             base = copy if copy._base is None else copy._base
             base.register_hook(begin_backward)

@@ -18,7 +18,6 @@ import torch
 from torch import Tensor
 
 from consim._torch import compat
-from consim._torch.nested import tensors_in
 
 LARGE = 1 << 16  # elements
 _LARGE_MASK = 1 << 22
@@ -59,6 +58,7 @@ class _Form(NamedTuple):
     shape: torch.Size
     strides: tuple[int, ...]
     dtype: torch.dtype
+    within: tuple[int, int] | None = None  # the input whose memory it shares without declaring it, and its offset
 
     @staticmethod
     def of(tensor: Tensor) -> _Form:
@@ -115,7 +115,7 @@ class Unwritten(compat.DispatchMode):
         if is_operator and _moves_no_data(function):
             return function(*args, **kwargs)
         with compat.without_function_modes():
-            inputs = list(tensors_in((args, kwargs)))
+            inputs = _flat((*args, *kwargs.values()), Tensor)
             if not is_operator or not all(one.layout == torch.strided and not one.is_nested for one in inputs):
                 return _run_anyway(function, args, kwargs, inputs)
             return self._run(function, args, kwargs, inputs)
@@ -143,7 +143,7 @@ class Unwritten(compat.DispatchMode):
             if is_unknown and not isinstance(error, NotImplementedError):
                 raise
             return _run_anyway(function, args, kwargs, inputs) if is_unknown else function(*args, **kwargs)
-        if not (is_skipped or any(map(is_large, _flat(forms)))):
+        if not (is_skipped or any(map(is_large, _flat([forms], _Form)))):
             return function(*args, **kwargs)
         for tensor in written:
             skip_write(tensor)
@@ -166,10 +166,7 @@ class Unwritten(compat.DispatchMode):
         if key not in self._forms:
             if len(self._forms) == _CACHED_CALLS:
                 self._forms.clear()
-            named = {name: _mapped(value, Tensor, _on_meta) for name, value in kwargs.items() if name != "pin_memory"}
-            if any(one.name == "device" and one.kwarg_only for one in function._schema.arguments):
-                named["device"] = torch.device("meta")
-            self._forms[key] = _mapped(function(*_mapped(args, Tensor, _on_meta), **named), Tensor, _Form.of)
+            self._forms[key] = _run_on_meta(function, args, kwargs)
         return self._forms[key]
 
 
@@ -182,6 +179,20 @@ def _tags(function: Any) -> frozenset[str]:
 def _moves_no_data(function: Any) -> bool:
     is_view = function.is_view or "inplace_view" in _tags(function) or function._schema.name in _VIEWS
     return is_view or "c10d" in function.namespace or function.namespace == "profiler"
+
+
+def _run_on_meta(function: Any, args: Any, kwargs: Any) -> Any:
+    given = _mapped(args, Tensor, _on_meta)
+    named = {name: _mapped(value, Tensor, _on_meta) for name, value in kwargs.items() if name != "pin_memory"}
+    if any(one.name == "device" and one.kwarg_only for one in function._schema.arguments):
+        named["device"] = torch.device("meta")
+    inputs = [compat.storage_of(one) for one in _flat(given, Tensor)]
+
+    def form_of(output: Tensor) -> _Form:
+        places = ((i, output.storage_offset()) for i, one in enumerate(inputs) if one is compat.storage_of(output))
+        return _Form.of(output)._replace(within=next(places, None))
+
+    return _mapped(function(*given, **named), Tensor, form_of)
 
 
 def _is_restored(inputs: list[Tensor]) -> bool:
@@ -198,18 +209,25 @@ def _run_anyway(function: Any, args: Any, kwargs: Any, inputs: list[Tensor]) -> 
     if any(is_large(one) and one.layout == torch.strided for one in inputs):
         raise NeedsValues(f"run.timing_only can't skip {function.name()}, since it has no meta kernel for its inputs")
     result = function(*args, **kwargs)
-    for tensor in tensors_in(result):
+    for tensor in _flat([result], Tensor):
         skip_write(tensor)
     return result
 
 
 def _results(function: Any, args: Any, kwargs: Any, forms: Any, device: Any) -> Any:
     """Returns the arguments that an operator returns again, and an unwritten tensor for each other output."""
+
+    def output(form: _Form) -> Tensor:
+        if form.within is None:
+            return form.unwritten(device)
+        skip_write(base := _flat(args, Tensor)[form.within[0]])
+        return base.as_strided(form.shape, form.strides, base.storage_offset() + form.within[1])
+
     schema, results = function._schema, []
     for i, declared in enumerate(schema.returns):
         form = forms if forms is None or len(schema.returns) == 1 else forms[i]
         if declared.alias_info is None:
-            results.append(_mapped(form, _Form, lambda one: one.unwritten(device)))
+            results.append(_mapped(form, _Form, output))
             continue
         given = compat.aliased_argument(function, declared, args, kwargs)
         results.append(given.resize_(form.shape) if isinstance(form, _Form) and form.shape != given.shape else given)
@@ -226,10 +244,15 @@ def _mapped(value: Any, kind: type, change: Callable[[Any], Any]) -> Any:
     return [_mapped(one, kind, change) for one in value] if isinstance(value, (list, tuple)) else value
 
 
-def _flat(forms: Any) -> Iterable[_Form]:
-    if isinstance(forms, _Form):
-        return [forms]
-    return [one for part in forms for one in _flat(part)] if isinstance(forms, list) else []
+def _flat(values: Any, kind: type) -> list[Any]:
+    """Returns the instances of a class within nested lists."""
+    found = []
+    for value in values:
+        if isinstance(value, kind):
+            found.append(value)
+        elif isinstance(value, (list, tuple)):
+            found += _flat(value, kind)
+    return found
 
 
 def _key(values: Iterable[Any], has_any_factor: bool) -> Hashable:

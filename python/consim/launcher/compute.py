@@ -237,6 +237,9 @@ class _Counter(operators.Counter):
         is_saved = torch.is_grad_enabled() and not compat.is_checkpointing()
         return [compat.storage_of(one) for one in tensors if is_saved and compat.has_storage(one)]
 
+    def _stands_for(self, copy: Tensor, output: Tensor) -> None:
+        self._memory.hold_as_one(output, copy)
+
     def __torch_dispatch__(self, function: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
         if compat.is_inferring_shapes():
             return function(*args, **kwargs or {})

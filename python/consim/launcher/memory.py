@@ -52,6 +52,14 @@ class Memory:
                 share = storage.consim_share = _Share(self)
             share.resize(storage.nbytes())
 
+    def hold_as_one(self, tensor: Tensor, copy: Tensor) -> None:
+        """Counts two tensors once, as long as either exists."""
+        if compat.has_storage(tensor) and compat.has_storage(copy) and not tensor.is_meta:
+            own, other = compat.storage_of(tensor), compat.storage_of(copy)
+            if own.nbytes() == other.nbytes():
+                self.hold(tensor)
+                other.consim_share = getattr(own, "consim_share", None)
+
     def _resize(self, original: Callable[..., Any], storage: Any, size: int) -> Any:
         result = original(storage, size)
         if share := getattr(storage, "consim_share", None):

@@ -58,6 +58,25 @@ BOOST_AUTO_TEST_CASE(times_do_not_depend_on_the_order_of_submission_or_on_lookin
   } while (std::ranges::next_permutation(order).found);
 }
 
+// Each broadcast takes 2 · 1500 ns, and the nodes reach both at 10 000 ns.
+BOOST_AUTO_TEST_CASE(collectives_with_a_lead_start_in_the_past_and_still_follow_each_other) {
+  for (const auto& [lead, end] : {std::pair(0, 16'000), {4000, 12'000}, {9000, 10'000}}) {
+    Replay replay(kThreeNodes);
+    replay.add_group({0, 1, 2});
+    for (NodeId node = 0; node < 3; ++node) {
+      replay.submit(node, Replay::Work{base::Duration{10'000}});
+      const base::Duration own{lead + 100 * node};  // the smallest lead counts
+      for (const Replay::Request request : {0u, 1u})
+        replay.submit(node, Replay::PostCollective{
+                                request, 0, GroupOperation::kBroadcast, 0, {500}, false, own});
+      replay.submit(node, Replay::Wait{1});
+      replay.submit(node, Replay::Exit{});
+    }
+    BOOST_CHECK(replay.advance() == Replay::State::kFinished);
+    BOOST_TEST((replay.engine().now() - base::kStart).count() == end);
+  }
+}
+
 BOOST_AUTO_TEST_CASE(a_cycle_of_blocking_sends_is_a_deadlock) {
   Replay replay(kThreeNodes);
   for (NodeId node = 0; node < 3; ++node) {
