@@ -44,6 +44,8 @@ PYTHON_BLOCKS = {
     "own-data": (1, "tests/apps/test_own_data.py"),
     "python": (8, "tests/python/test_documentation.py"),
     "result-file": (5, "tests/sim/record/test_reading.py"),
+    "timing": (2, "tests/python/test_documentation.py"),
+    "tutorial-large": (2, "tests/python/test_documentation.py"),
     "tutorial-launch": (1, "tests/python/test_launch_command.py"),
     "tutorial-python": (5, "tests/python/test_documentation.py"),
     "with-other-tools": (6, "tests/python/test_other_tools.py"),

@@ -8,6 +8,7 @@ import sys
 import tempfile
 import time
 import unittest
+import unittest.mock
 import warnings
 
 import torch
@@ -175,7 +176,8 @@ class Models(unittest.TestCase):
                 y = super().forward(x)[:, :2]
                 return y + y[y[:, 0] > 0].sum()
 
-        self.assertEqual(timed_run(Routed(8, (1 << 21) + 1)).status, "complete")
+        with unittest.mock.patch("consim._state.skeleton.LARGE_MODEL", 0):
+            self.assertEqual(timed_run(Routed(8, 1 << 14)).status, "complete")
         with self.assertRaisesRegex(consim.InputError, "depends on values"):
             timed_run(Routed(8, 2, device="meta"))
 

@@ -16,7 +16,7 @@ from consim._torch import compat, torch_state
 from consim._torch.nested import tensors_in
 from consim.context import Context, keyword
 
-LARGE_MODEL = 1 << 24  # parameters
+LARGE_MODEL = 1 << 26  # parameters
 IS_AVAILABLE = compat.VERSION >= (2, 1)
 
 

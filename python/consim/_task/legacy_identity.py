@@ -49,7 +49,7 @@ def fingerprint(task: Any) -> int:
 
     rest = 0
     for tensor in task.model.state_dict(keep_vars=True).values():
-        if isinstance(tensor, torch.Tensor) and not tensor.requires_grad:
+        if isinstance(tensor, torch.Tensor) and not (tensor.requires_grad or tensor.is_meta):
             rest = zlib.crc32(bytes_of(tensor), rest)
     return _of_samples(task.train) ^ (_of_samples(task.test) << 32) ^ rest
 
