@@ -110,9 +110,17 @@ void expand_profiles(Scenario& scenario, const std::vector<std::string>& changes
   const auto changes_any = [&](const std::string& begin) {
     return std::ranges::any_of(changes, [&](const auto& key) { return key.starts_with(begin); });
   };
-  if (changes_any("cluster.device."))
-    for (scenarios::DeviceChoice& device : scenario.cluster.device)
-      if (const auto* name = std::get_if<std::string>(&device)) device = sim::load_device(*name);
+  // On its own, matrix_efficiency applies to all matrix operators, as it does in a custom profile.
+  const bool has_one_efficiency = changes_any("cluster.device.matrix_efficiency") &&
+                                  !changes_any("cluster.device.product_efficiency") &&
+                                  !changes_any("cluster.device.attention_efficiency");
+  for (scenarios::DeviceChoice& device : scenario.cluster.device) {
+    const auto* name = std::get_if<std::string>(&device);
+    if (name == nullptr || !changes_any("cluster.device.")) continue;
+    sim::Device profile = sim::load_device(*name);
+    if (has_one_efficiency) profile.product_efficiency = profile.attention_efficiency = std::nullopt;
+    device = profile;
+  }
   scenarios::NetworkConfig& network = scenario.cluster.network;
   const bool opens_link = changes_any("cluster.network.latency") ||
                           changes_any("cluster.network.bandwidth") ||

@@ -8,6 +8,7 @@ import tempfile
 import unittest
 
 import matplotlib
+from environment import current
 
 matplotlib.use("Agg")
 
@@ -34,6 +35,16 @@ class Documentation(unittest.TestCase):
     def test_the_guide_to_large_models_estimates_a_run(self):
         needs = run_examples(DOCS / "large-models.md", {})["needs"]
         self.assertTrue(0 < needs.memory < needs.budget)
+
+    @current
+    def test_the_guide_to_timing_runs(self):
+        self.assertTrue(run_examples(DOCS / "timing.md", {})["proxy"].steps.train_loss.notna().all())
+
+    @current
+    def test_the_tutorial_on_a_large_model_shows_its_results(self):
+        page = DOCS / "tutorial-large.md"
+        for name, (days, traffic, busy) in run_examples(page, {})["table"].items():
+            self.assertIn(f"| {name} | {days:.1f} | {traffic:.0f} | {busy:.0%} |", page.read_text(encoding="utf-8"))
 
     def test_the_guide_to_step_functions_trains_a_language_model(self):
         names = run_examples(DOCS / "tutorial-python.md", {}, "1. Define a model and data")
