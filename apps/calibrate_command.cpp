@@ -118,7 +118,8 @@ void expand_profiles(Scenario& scenario, const std::vector<std::string>& changes
     const auto* name = std::get_if<std::string>(&device);
     if (name == nullptr || !changes_any("cluster.device.")) continue;
     sim::Device profile = sim::load_device(*name);
-    if (has_one_efficiency) profile.product_efficiency = profile.attention_efficiency = std::nullopt;
+    if (has_one_efficiency)
+      profile.product_efficiency = profile.attention_efficiency = std::nullopt;
     device = profile;
   }
   scenarios::NetworkConfig& network = scenario.cluster.network;

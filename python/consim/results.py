@@ -173,7 +173,8 @@ class Result:
         else:
             seconds = numpy.array([nodes["compute_seconds"].sum() / max(1, nodes["steps"].sum())])
         if not (size and len(seconds) and seconds.all()):
-            raise _engine.InputError(f"{self.path}: expected a finished run that has recorded two steps of a model")
+            expected = "a finished run of two or more steps" if size else "the whole model in each rank, or DTensors"
+            raise _engine.InputError(f"{self.path}: the step time or the model's size is unknown; expected {expected}")
         return {"cluster.step_time": f"{numpy.median(seconds):.9g} s", "cluster.message_size": f"{size} B"}
 
     def table(self, name: str) -> pandas.DataFrame:

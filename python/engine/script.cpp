@@ -98,12 +98,13 @@ void bind_calls(nb::class_<ScriptRun>& type) {
       .def("receive", &submit<Replay::PostReceive, Request, int, int>)
       .def("collective",
            [](ScriptRun& run, int rank, Request request, int group, const nb::tuple& call) {
-             const auto [name, root, bytes, is_nccl, lead] =
-                 nb::cast<std::tuple<std::string, int, std::vector<std::int64_t>, bool, double>>(
+             using Bytes = std::vector<std::int64_t>;
+             const auto [name, root, bytes, is_nccl, lead, after] =
+                 nb::cast<std::tuple<std::string, int, Bytes, bool, double, std::vector<Request>>>(
                      call);
              submit<Replay::PostCollective>(run, rank, request, group,
                                             named<sim::GroupOperation>(kOperations, name), root,
-                                            bytes, is_nccl, base::round_seconds(lead));
+                                            bytes, is_nccl, base::round_seconds(lead), after);
            })
       .def("wait", &submit<Replay::Wait, Request>)
       .def("poll", &submit<Replay::Poll, Request>)
@@ -165,6 +166,8 @@ void bind_script(nb::module_& module) {
       .def("add_group", [](ScriptRun& run,
                            const std::vector<int>& ranks) { return run.replay().add_group(ranks); })
       .def("advance", &advance)
+      .def("park_other_than",
+           [](ScriptRun& run, int rank) { return run.replay().park_other_than(rank); })
       .def("awaited", [](ScriptRun& run, int rank) { return run.replay().awaited(rank); });
   bind_calls(type);
   bind_output(type);

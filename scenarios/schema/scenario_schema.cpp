@@ -369,7 +369,8 @@ Format<NetworkConfig> network() {
       .add(&NetworkConfig::nccl, optional(table(sim::NcclRates::keys()), with_link),
            {.name = "nccl",
             .doc = "performance of `pipelined_ring` and of a script's NCCL collectives, if it "
-                   "differs from that of single messages"})
+                   "differs from that of single messages. Overriding a profile's `latency` or "
+                   "`bandwidth` also discards its values for this key"})
       .check([](NetworkConfig& network, const Given& given) {
         if (network.servers && !given.has("sharing")) network.sharing = sim::Sharing::kFlows;
         return true;

@@ -28,8 +28,20 @@ int Replay::add_group(std::vector<NodeId> members) {
 }
 
 void Replay::submit(NodeId node, Call call) {
+  if (std::exchange(at(node).is_parked, false)) {
+    ready_.push_back(node);
+    at(node).foreseen_end = engine_.now();
+  }
   at(node).calls.push_back(std::move(call));
   look_ahead(node);
+}
+
+bool Replay::park_other_than(NodeId needed) {
+  if (ready_.empty() || ready_.front() == needed) return false;
+  CONSIM_ASSERT(at(ready_.front()).calls.empty(), ready_.front());
+  at(ready_.front()).is_parked = true;
+  ready_.pop_front();
+  return true;
 }
 
 // At each time, all events come first, then the nodes' calls, and then the messages that these have
@@ -135,8 +147,30 @@ void Replay::start_messages() {
 bool Replay::execute(NodeId node, const PostCollective& call) {
   Group& group = groups_.at(static_cast<std::size_t>(call.group));
   group.posted[node].push_back({at(node).step, engine_.now() - call.lead, call});
-  if (group.posted.size() == group.members.size()) start_collective(group);
+  at(node).unstarted.insert(call.request);
+  if (group.posted.size() < group.members.size()) return true;
+  full_groups_.insert(static_cast<std::size_t>(call.group));
+  start_collectives();
   return true;
+}
+
+bool Replay::can_start(const Group& group) {
+  for (const auto& [member, posted] : group.posted)
+    for (const Request earlier : posted.front().call.after)
+      if (at(member).unstarted.contains(earlier)) return false;
+  return true;
+}
+
+// One collective may be all that another is waiting for.
+void Replay::start_collectives() {
+  while (true) {
+    const auto next =
+        std::ranges::find_if(full_groups_, [&](std::size_t i) { return can_start(groups_[i]); });
+    if (next == full_groups_.end()) return;
+    Group& group = groups_[*next];
+    start_collective(group);
+    if (group.posted.size() < group.members.size()) full_groups_.erase(next);
+  }
 }
 
 const Replay::Cost& Replay::cost_of(Group& group, const GroupCall& call) const {
@@ -165,6 +199,11 @@ void Replay::start_collective(Group& group) {
     call.bytes.push_back(std::move(own.bytes));
     tags.push_back({step, own.request});
     start = std::max(start, ready);
+    Program& program = at(member);
+    program.unstarted.erase(own.request);
+    for (const Request earlier : own.after)
+      if (const auto found = program.completions.find(earlier); found != program.completions.end())
+        start = std::max(start, found->second.time);
     posted.pop_front();
     if (posted.empty()) group.posted.erase(member);
   }

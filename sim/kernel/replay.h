@@ -29,6 +29,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -67,6 +68,7 @@ class Replay final : private Algorithm, private Observer {
     std::vector<std::int64_t> bytes = {};  ///< the node's row of GroupCall::bytes
     bool is_nccl = false;
     base::Duration lead = {};
+    std::vector<Request> after = {};  ///< the node's collectives in other groups that precede it
   };
   struct Wait {
     Request request = 0;
@@ -106,6 +108,10 @@ class Replay final : private Algorithm, private Observer {
   void submit(NodeId node, Call call);
   /// Simulates as far as the submitted calls allow.
   State advance();
+  /// After kNeedsCalls, lets the simulation continue without the node that lacks a call, unless
+  /// that is `needed`. The node idles until its next call is submitted. Returns whether there is
+  /// one.
+  bool park_other_than(NodeId needed);
   std::vector<Answer> take_answers() { return std::exchange(answers_, {}); }
 
   /// Returns the request that the node is blocked on, if any.
@@ -123,6 +129,8 @@ class Replay final : private Algorithm, private Observer {
     std::deque<Call> calls;
     std::map<Request, Completion> completions;  ///< known ends of requests not yet waited for
     std::optional<Request> awaited;
+    std::set<Request> unstarted;  ///< collectives
+    bool is_parked = false;
     std::uint32_t step = 0;
     std::size_t foreseen = 0;  ///< number of `calls` whose end is known: see look_ahead
     base::Time foreseen_end = base::kStart;
@@ -168,6 +176,8 @@ class Replay final : private Algorithm, private Observer {
   void match(const Message& message, const PostReceive& receive);
   void start_messages();
   const Cost& cost_of(Group& group, const GroupCall& call) const;
+  bool can_start(const Group& group);
+  void start_collectives();
   void start_collective(Group& group);
   void complete(NodeId node, Request request);
   bool is_complete(NodeId node, Request request);
@@ -192,6 +202,7 @@ class Replay final : private Algorithm, private Observer {
   std::vector<Message> matched_;                            ///< about to start
   std::map<std::pair<NodeId, Request>, Request> receives_;  ///< by the sender and its request
   std::vector<Group> groups_;
+  std::set<std::size_t> full_groups_;  ///< whose members have all posted their next collective
   std::vector<Answer> answers_;
 };
 

@@ -317,7 +317,7 @@ inline constexpr auto kColumns<NodeRow> = std::to_array<Column<NodeRow>>({
     {"steps", "1", "local steps that the node finished", &NodeRow::steps},
     {"peak_memory", "B",
      "peak of the tensors on the node's device; only for scripts whose operators are counted",
-     &NodeRow::peak_memory},
+     &NodeRow::peak_memory, Presence::kAdded},
 });
 
 /// A row of /events: one activity of one node. Recorded only if the run is traced.

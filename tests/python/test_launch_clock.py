@@ -238,6 +238,32 @@ class Nccl(unittest.TestCase):
         assert_allclose(value(body, 2, device=ARITHMETIC, network=network), [2, 3, 4], **CLOSE)
         assert_allclose(value(body, 2, "gloo", device=ARITHMETIC, network=network), [3, 3, 4], **CLOSE)
 
+    def test_a_stream_keeps_the_order_of_its_work_and_follows_the_host(self):
+        def body():
+            side, message, factor = torch.cuda.Stream(), torch.ones(250_000, device="cuda"), torch.ones(100, 100)
+            other = dist.new_group()
+            dist.barrier(other)
+
+            def on_side(*actions):
+                with torch.cuda.stream(side):
+                    for action in actions:
+                        action()
+
+            def step(*actions):
+                torch.cuda.synchronize()
+                side.wait_stream(torch.cuda.current_stream())
+                return timed(lambda: [action() for action in (*actions, torch.cuda.synchronize)])
+
+            reduce, multiply = lambda: dist.all_reduce(message), lambda: factor @ factor
+            return [
+                step(lambda: on_side(reduce, lambda: dist.all_reduce(message, group=other))),
+                step(lambda: on_side(reduce, message[0].item), multiply),
+                step(multiply, lambda: time.sleep(5), lambda: on_side(reduce)),
+            ]
+
+        network = {"latency": "1 us", "bandwidth": "1 MB/s"}
+        assert_allclose(value(body, 2, device=ARITHMETIC, network=network), [1 + 1, 1 + 2, 2 + 5 + 1], **CLOSE)
+
     def test_a_collective_on_another_stream_can_still_deadlock(self):
         def body():
             with torch.cuda.stream(torch.cuda.Stream()):

@@ -116,6 +116,30 @@ class Launch(unittest.TestCase):
         with self.assertRaisesRegex(consim.LaunchError, "don't cover all ranks"):
             launch(lambda: dist.barrier(dist.new_group([0, 1])), nodes=3, keys=COPIES)
 
+    def test_identical_ranks_may_jitter_while_rank_0_reads_the_clock(self):
+        def body():
+            pair, _ = dist.new_subgroups(2)
+            for _ in range(3):
+                torch.ones(4096, 4096) @ torch.ones(4096, 4096)
+                work = dist.all_reduce(torch.ones(1), group=pair, async_op=True)
+                work.is_completed(), work.wait()
+                seconds = time.perf_counter()
+            return seconds
+
+        jitter = {"kind": "lognormal", "sigma": 0.3}
+        every, copied = (launch(body, nodes=8, keys=keys, jitter=jitter) for keys in (TIMING, COPIES))
+        self.assertLessEqual(every.simulated_seconds, copied.simulated_seconds)
+        self.assertEqual(every.summary["return_values"][0], copied.summary["return_values"][0])
+        self.assertIn("faster ranks may wait", copied.notes[0])
+
+    def test_the_default_type_may_change(self):
+        def body():
+            first = torch.empty(512, 512)
+            torch.set_default_dtype(torch.bfloat16)
+            return first.dtype, torch.empty(512, 512).dtype
+
+        self.assertEqual(launch(body, keys=TIMING).summary["return_values"][0], (torch.float32, torch.bfloat16))
+
     def test_a_proxy_takes_the_step_time_and_the_message_size_of_a_timing_run(self):
         def local_sgd(width, averages):
             model = nn.Linear(width, width, bias=False)

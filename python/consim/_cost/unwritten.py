@@ -162,7 +162,7 @@ class Unwritten(compat.DispatchMode):
     def _forms_of(self, function: Any, args: Any, kwargs: Any) -> Any:
         """Returns the operator's result with a `_Form` in place of each tensor."""
         has_any_factor = "pointwise" in _tags(function) or function._schema.name.startswith("aten::_foreach")
-        key = function, _key((*args, *itertools.chain(*kwargs.items())), has_any_factor)
+        key = function, torch.get_default_dtype(), _key((*args, *itertools.chain(*kwargs.items())), has_any_factor)
         if key not in self._forms:
             if len(self._forms) == _CACHED_CALLS:
                 self._forms.clear()

@@ -25,7 +25,6 @@ class Member(NamedTuple):
     rank: Rank
     on_send: Callable[[Tensors, Tensors], None]  # sees all tensors that leave the rank, and the result of a sum
     proxy: Proxy
-    has_default_backend: bool  # which is NCCL for tensors on a GPU
 
 
 class SimulatedGroup(torch_internals.ProcessGroup):
@@ -41,12 +40,18 @@ class SimulatedGroup(torch_internals.ProcessGroup):
 
     @functools.cached_property
     def _is_nccl(self) -> bool:
-        name = torch_internals.backend_of(self)
-        return "nccl" in name or (name == "gloo" and self._member.has_default_backend)
+        return "nccl" in torch_internals.backend_of(self)
 
-    def _timing(self, tensors: Tensors) -> Timing:
-        lead = self._own.streams.lead() if self._is_nccl else 0.0
-        return Timing(self._member.proxy.factor(tensors, self._own.note), self._is_nccl, lead)
+    def _timing(self, tensors: Tensors, is_collective: bool = True) -> Timing:
+        """The engine can delay a collective until others have ended. For anything else, the rank itself waits."""
+        streams, after = self._own.streams, []
+        for work in streams.awaited():
+            if not (is_collective and self._is_nccl and work.kind == "collective"):
+                work.charge()
+            elif work.group != self._group:
+                after.append(work.caller.request)
+        factor = self._member.proxy.factor(tensors, self._own.note)
+        return Timing(factor, self._is_nccl, streams.lead() if self._is_nccl else 0.0, tuple(after))
 
     def _post(self, operation: str, inputs: Tensors, outputs: Tensors, opts: Any, value: Tensors = ()) -> Work:
         root = getattr(opts, "rootRank", 0)
@@ -62,7 +67,7 @@ class SimulatedGroup(torch_internals.ProcessGroup):
         specs = [Spec(one.dtype, one.shape) for one in outputs]
         call = Collective(operation, root, name, blocks, specs, self._timing(inputs or outputs))
         work = self._own.post("collective", self._group, outputs, self._group, call)
-        work.value, work.is_nccl = list(value or outputs), self._is_nccl
+        work.value, work.is_nccl = list(value or outputs), self._is_nccl and operation != "barrier"
         return work
 
     def _peer(self, index: int) -> int:
@@ -161,7 +166,7 @@ class SimulatedGroup(torch_internals.ProcessGroup):
         self._on_send(tensors, ())
         with self._own.meter.paused():
             block = self._own.block_of(tensors[0])
-        return self._message("send", [], self._peer(to), tag, block, self._timing(tensors))
+        return self._message("send", [], self._peer(to), tag, block, self._timing(tensors, is_collective=False))
 
     def recv(self, tensors: Tensors, source: int | None, tag: int = 0) -> Work:
         peer, spec = ANY_SOURCE if source is None else self._peer(source), Spec(tensors[0].dtype, tensors[0].shape)
@@ -169,7 +174,7 @@ class SimulatedGroup(torch_internals.ProcessGroup):
 
     def _message(self, kind: str, outputs: Tensors, peer: int, tag: int, *content: Block | Spec | Timing) -> Work:
         work = self._own.post(kind, self._group, outputs, peer, (self._group, tag), *content)
-        if dist.get_backend(self) == "nccl":  # it sends and receives on a stream of the GPU
+        if self._is_nccl:  # it sends and receives on a stream of the GPU
             self._own.on_device[work.caller.request], work.is_nccl = work, True
         return work
 

@@ -18,6 +18,7 @@ from consim._cost.unwritten import Unwritten
 from consim._torch import compat
 from consim.launcher import torch_internals
 from consim.launcher.memory import Memory, is_on_host
+from consim.launcher.streams import Streams
 
 CACHED_CALLS = 1 << 16
 
@@ -28,13 +29,13 @@ class Meter:
     """Collects computation until the rank's next message takes it along.
 
     Attributes:
-        on_kernels: Called with the device time of each operator.
+        streams: The rank's streams, once it uses more than one.
     """
 
     def __init__(self) -> None:
         self._taken = 0.0
         self.is_in_optimizer = False
-        self.on_kernels: Callable[[float], None] | None = None
+        self.streams: Streams | None = None
 
     def total(self) -> float:
         """Returns the computation so far."""
@@ -70,6 +71,12 @@ class Meter:
 
     def synchronize(self, time: float = math.inf) -> None:
         """Makes the host wait until the device has reached this reading of `total`."""
+
+    def wait_for_value(self) -> None:
+        """Makes the host wait for everything that precedes it on the current stream."""
+        for work in self.streams.awaited() if self.streams else ():
+            work.charge()
+        self.synchronize()
 
     def lead(self, time: float) -> float:
         """Returns how many seconds before `total` the host can start work that depends on this earlier reading."""
@@ -141,8 +148,8 @@ class CountedTime(Meter):
     def add(self, host: float, device: float) -> None:
         self._device = max(self._device, self._host) + device
         self._host += host
-        if self.on_kernels:
-            self.on_kernels(device)
+        if self.streams:
+            self.streams.add_kernels(device)
 
     def total(self) -> float:
         self._counter.flush()
@@ -269,7 +276,7 @@ class _Counter(operators.Counter):
             times = self._times[key] = self._time_of(calls)
         self._meter.add(*times)
         if not is_in_optimizer and _returns_to_host(function):
-            self._meter.synchronize()
+            self._meter.wait_for_value()
 
 
 def _transfer(size: int) -> operators.Call:

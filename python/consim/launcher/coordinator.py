@@ -176,6 +176,12 @@ class Coordinator:
             self._run.exit(rank.number)
 
     def _advance(self) -> bool:
+        """Simulates as far as the ranks' calls allow. Returns whether the run has finished."""
+        while not (is_finished := self._answer()) and self._unblock():
+            pass
+        return is_finished
+
+    def _answer(self) -> bool:
         state, answers = self._run.advance()
         for kind, number, nanoseconds, value, request in answers:
             rank = self._ranks[number]
@@ -194,20 +200,33 @@ class Coordinator:
             raise Failure(self._deadlock())
         if state == "exhausted":
             raise Failure("simulated time has reached its limit of 146 years")
-        return self._advance() if self._unblock() else state == "finished"
+        return bool(state == "finished")
 
     def _unblock(self) -> bool:
         """If no rank can continue, those that are fetching wait in simulated time too. Returns whether any do."""
+        if self._has_copies:
+            return self._leave_copies_behind()
         fetching = [rank for rank in self._ranks.values() if rank.is_fetching]
         if not fetching or len(self._ranks) < self._size:
             return False
         if not all(rank.is_asking or rank.has_exited for rank in self._ranks.values()):
             return False
+        self._table.note(
+            "a rank's poll or clock reading depends on a collective that others run on another CUDA stream, so that "
+            "collective doesn't overlap with their computation"
+        )
         for rank in fetching:
             assert rank.wanted is not None
             rank.is_fetching = False
             rank.charged.add(rank.wanted)
             self._run.wait(rank.number, rank.wanted)
+        return True
+
+    def _leave_copies_behind(self) -> bool:
+        """Rank 0 may ask for a time that a faster copy has passed, whose next calls aren't known yet."""
+        if not any(rank.is_asking for rank in self._ranks.values()) or not self._run.park_other_than(0):
+            return False
+        self._table.note("script.identical_ranks: when rank 0 polls or reads the clock, faster ranks may wait for it")
         return True
 
     def _deadlock(self) -> str:
@@ -253,7 +272,7 @@ class Coordinator:
         number = self._exchange.join(caller, group, call)
         rank.posted[caller.request] = _Posted(f"{call.operation} ({caller.place})", group.ranks, (group, number))
         own = call.outputs if "scatter" in call.operation or not call.inputs else [one.spec for one in call.inputs]
-        timed = call.operation, call.root, list(map(call.timing.bytes, own)), call.timing.is_nccl, call.timing.lead
+        timed = call.operation, call.root, list(map(call.timing.bytes, own)), *call.timing[1:]
         self._run.collective(rank.number, caller.request, self._group_id(group), timed)
         return lambda progress: self._reached.update({(group, rank.number): number})
 

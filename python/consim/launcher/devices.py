@@ -133,7 +133,7 @@ class Devices(torch.overrides.TorchFunctionMode):
         if (rank := self._clock.rank) and rank.is_its_thread():
             rank.meter.transfer(result.numel() * result.element_size())
             if not kwargs.get("non_blocking"):
-                rank.meter.synchronize()
+                rank.meter.wait_for_value()
         return result
 
 

@@ -126,8 +126,10 @@ def checksums(tensors: Iterable[Tensor]) -> dict[int, int]:
 
 
 def size_of(tensors: Iterable[Tensor]) -> int:
-    """Returns the bytes of the tensors, with all shards of a DTensor."""
-    return sum(one.numel() * one.element_size() for one in tensors)
+    """Returns the bytes of the tensors, with all shards of a DTensor, or 0 if some are shards of an unknown whole."""
+    tensors = list(tensors)
+    is_known = all(hasattr(one, "placements") or not torch_internals.is_sharded(one) for one in tensors)
+    return is_known * sum(one.numel() * one.element_size() for one in tensors)
 
 
 def _is_repeated(parameter: Any, replicas: Sequence[int]) -> bool:

@@ -42,6 +42,7 @@ from consim.launcher.seeds import Seeds
 from consim.launcher.steps import Steps
 from consim.launcher.torch_internals import wrap
 
+_MAX_DECISIONS = 10
 _DECISION = (
     "reads an integer or a Boolean that run.timing_only doesn't compute, and gets 0; the times are wrong if it decides "
     "on a shape or a branch"
@@ -170,7 +171,7 @@ class Program:
 
     def _init_process_group(self, original: Callable[..., None], *args: Any, **kwargs: Any) -> None:
         given = inspect.signature(original).bind(*args, **kwargs).arguments
-        backend = str(given.get("backend") or "gloo").lower()
+        backend = str(given.get("backend") or ("nccl" if self._machine.has_gpus else "gloo")).lower()
         torch_internals.check_backend(backend)
         if backend == "mpi":  # PyTorch ignores these arguments for it
             given.update(rank=-1, world_size=-1)
@@ -185,11 +186,11 @@ class Program:
         if number != self._number and (self._rank or not self._is_spawned):
             raise ValueError(f"init_process_group has rank {number}, but RANK is {self._number}")
         if self._rank is None:
-            self._join(number, not given.get("backend") and self._machine.has_gpus)
+            self._join(number)
         original("gloo", store=dist.FileStore(os.path.join(self._folder, "store"), -1), rank=number, world_size=size)
         torch_internals.name_backend(dist.group.WORLD, backend)
 
-    def _join(self, number: int, has_default_backend: bool) -> None:
+    def _join(self, number: int) -> None:
         settings, machine, time_of = self._settings, self._machine, functools.partial(self._time_of, number)
         meter = CountedTime(time_of, machine.memory, self._unwritten) if settings["counts_operators"] else GivenTime()
         rank = Rank(number, self._folder, meter, machine.streams, settings["timing_only"])
@@ -200,7 +201,7 @@ class Program:
         machine.place(number)
         proxy = Proxy(settings["message_size"], self.declared)
         self._steps = Steps(rank, settings["record_every"], self.declared, proxy)
-        member = Member(rank, self._steps.on_send, proxy, has_default_backend)
+        member = Member(rank, self._steps.on_send, proxy)
         torch_internals.register_backends(
             lambda name, ranks, store: SimulatedGroup(member, wire.Group(name, ranks), store)
         )
@@ -244,7 +245,7 @@ class Program:
         return self._rank.meter if self._rank else Meter()
 
     def _on_decision(self) -> None:
-        if not any(_DECISION in text for text in self._notes):
+        if len(self._notes) < _MAX_DECISIONS:
             self._notes[f"the program ({place()}) {_DECISION}"] = None
 
     def _read_values(self, original: Callable[..., Any], tensor: torch.Tensor, *args: Any, **kwargs: Any) -> Any:

@@ -16,7 +16,7 @@ _OBJECT_CALLS = (
 )
 _TOO_EARLY = (
     "cluster.message_size doesn't apply to messages before a rank's first backward pass, such as DDP's initial "
-    "broadcast; call consim.declare(model) before them"
+    "broadcast, or to a model in FSDP1's flat shards; call consim.declare(model) before them"
 )
 
 

@@ -73,6 +73,7 @@ class Rank:
             self.tell("note", text)
 
     def sleep(self, seconds: float) -> None:
+        self.meter.synchronize()
         self.tell("sleep", seconds)
         where = place()
         before = self.sleeps.pop()[1] if self.sleeps and self.sleeps[-1][0] == where else 0.0
@@ -204,6 +205,8 @@ class Work(torch_internals.Work):
         self._rank.pending.pop(self.caller.request, None)
         if not is_deferred:
             self._mark_charged()
+        if not self.is_nccl:
+            self._rank.meter.synchronize()
         blocks, self._source = self._rank.ask("fetch" if is_deferred else "wait", self.caller.request)
         with self._rank.meter.paused(), torch.inference_mode():
             for output, block in zip(self._outputs, blocks):

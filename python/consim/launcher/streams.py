@@ -53,6 +53,15 @@ class Streams:
         progress = self._progress.get(self._id(None))
         return self.meter.lead(progress.time) if self.meter and progress else 0.0
 
+    def awaited(self) -> list[Work]:
+        """Returns the requests that the current stream has to wait for."""
+        progress = self._progress.get(self._id(None)) if self._progress else None
+        return [work for work in progress.requests if not work.is_charged] if progress else []
+
+    def add_kernels(self, seconds: float) -> None:
+        if progress := self._progress.get(number := self._id(None)):
+            self._progress[number] = Progress(progress.time + seconds, progress.requests)
+
     def defer(self, work: Work) -> bool:
         """Makes the current stream wait for a request. Returns False for the default stream, which must do so now."""
         if not (number := self._id(None)) or not self.meter:
@@ -68,14 +77,10 @@ class Streams:
 
     def _extend(self, number: int, more: Progress) -> None:
         assert self.meter is not None
-        self.meter.on_kernels = self._on_kernels
+        self.meter.streams = self
         known = self._progress.get(number, more)
         requests = dict.fromkeys(one for one in known.requests + more.requests if not one.is_charged)
         self._progress[number] = Progress(max(known.time, more.time), tuple(requests))
-
-    def _on_kernels(self, seconds: float) -> None:
-        if progress := self._progress.get(number := self._id(None)):
-            self._progress[number] = Progress(progress.time + seconds, progress.requests)
 
     def _record(self, original: Callable[..., Any], event: Any, stream: Any = None) -> Any:
         event.progress = self._progress_of(stream)

@@ -80,7 +80,8 @@ class Table:
     def __init__(self, run: _engine.ScriptRun, ranks: int, record_every: int = 1, is_timing_only: bool = False) -> None:
         self._run, self._record_every, self._is_timing_only = run, record_every, is_timing_only
         self.steps = [0] * ranks
-        self.parameters = self.model_bytes = 0
+        self.parameters = 0
+        self._model_bytes: dict[int, int] = {}  # by rank
         self.has_diverged = False
         self._running = set(range(ranks))
         self._open: dict[int, _Step] = {}
@@ -94,6 +95,12 @@ class Table:
         self._last: dict[int, Measure] = {}  # by rank
         self._final = 0  # rows up to this step are written
         self._latest = {"simulated_time": 0.0, "bytes_sent": 0, "max_consensus_distance": math.nan}
+
+    @property
+    def model_bytes(self) -> int:
+        """The size of the parameters, or 0 unless it is the same in all ranks."""
+        sizes = set(self._model_bytes.values())
+        return sizes.pop() if len(sizes) == 1 else 0
 
     def note(self, text: str) -> None:
         if text not in self._notes:
@@ -125,7 +132,7 @@ class Table:
         row.reports[rank] = report
         row.is_finite &= measure.is_finite
         self.parameters = max(self.parameters, sum(measure.sizes))
-        self.model_bytes = max(self.model_bytes, measure.bytes)
+        self._model_bytes[rank] = max(self._model_bytes.get(rank, 0), measure.bytes)
         if measure.model is None:
             return self._give_up(row, measure.obstacle)
         if row.is_comparable:

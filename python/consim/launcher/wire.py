@@ -65,7 +65,8 @@ class Timing(NamedTuple):
 
     factor: float = 1.0  # on their sizes
     is_nccl: bool = False
-    lead: float = 0.0  # as in sim/kernel/replay.h
+    lead: float = 0.0  # this and the following are as in sim/kernel/replay.h
+    after: tuple[int, ...] = ()
 
     def bytes(self, spec: Spec) -> int:
         return round(spec.bytes * self.factor)
