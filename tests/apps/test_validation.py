@@ -13,6 +13,7 @@ import program
 PAGE = pathlib.Path(os.environ["CONSIM_SOURCE_DIR"]) / "docs/validation.md"
 FOLDER = program.SCENARIOS / "validation"
 SLOW = "v100"  # its networks are run once, to count their operators
+TABLES = [one for one in FOLDER.glob("*/*.csv") if one.parent.name != "language-models"]  # bench/large_models.py has those
 
 
 def programs(measured):
@@ -37,7 +38,7 @@ class Validation(program.ProgramTest):
 
     def test_the_page_is_true(self):
         rows = re.findall(r"^\| \[`(.+?)`\].*?\| (\d+) \| (\d+) % \| (\d+) % \|", PAGE.read_text(), re.MULTILINE)
-        files = {str(file.relative_to(FOLDER)) for file in FOLDER.glob("*/*.csv")}
+        files = {str(file.relative_to(FOLDER)) for file in TABLES}
         self.assertEqual({name for name, *_ in rows}, files - {"study/hours.csv"})
         for name, count, half, most in rows:
             if name.startswith(SLOW):
@@ -50,7 +51,7 @@ class Validation(program.ProgramTest):
 
     def test_the_summary_is_true(self):
         every, others = [], []
-        for measured in FOLDER.glob("*/*.csv"):
+        for measured in TABLES:
             if measured.parent.name in (SLOW, "study"):
                 continue
             found = self.differences(measured)

@@ -78,13 +78,11 @@ class Operators(unittest.TestCase):
     def test_attention_has_the_flop_of_flash_attention(self):
         def body():
             q = torch.randn(1, 1, 1024, 64, requires_grad=True)
-            times = []
-            for is_causal in (False, True):
-                attend = lambda c=is_causal: torch.autograd.grad(
-                    F.scaled_dot_product_attention(q, q, q, is_causal=c), q, q
-                )  # noqa: E731
-                times.append(timed(attend))
-            return times
+
+            def attend(is_causal):
+                return torch.autograd.grad(F.scaled_dot_product_attention(q, q, q, is_causal=is_causal), q, q)
+
+            return [timed(lambda: attend(False)), timed(lambda: attend(True))]
 
         # 36 of the 64 blocks of 128 × 128 scores aren't masked. Adding the three gradients takes 0.01 %.
         full = 3.5 * 4 * 1024**2 * 64 / 1e6
