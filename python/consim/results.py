@@ -152,7 +152,8 @@ class Result:
         """Returns the keys with which a small model takes this run's time per step and sends messages of its size.
 
         For a launched script, all its ranks together stand for one node of the proxy. Its step time then includes
-        their communication, and is the median over all steps but the first. Otherwise it is the mean compute time.
+        their communication, and is the median over all steps but the first. The last step lasts until the ranks exit,
+        so it counts only in a run of two steps. For other runs, the step time is the mean compute time.
 
         Returns:
             `cluster.step_time` and `cluster.message_size`, for the argument `set` of `run` or `launch`.
@@ -168,13 +169,13 @@ class Result:
         """
         nodes, steps = self.table("nodes"), self.steps
         size = int(self._read(lambda file: file["work/message_bytes"][()]))
-        if "script" in set(self.table("phases")["algorithm"]):
-            seconds = (steps["simulated_time"].diff() / steps["step"].diff())[1:].to_numpy()
+        if "\n[script]\n" in self.scenario_text():
+            seconds = (steps["simulated_time"].diff() / steps["step"].diff()).to_numpy()[1 : max(2, len(steps) - 1)]
         else:
             seconds = numpy.array([nodes["compute_seconds"].sum() / max(1, nodes["steps"].sum())])
         if not (size and len(seconds) and seconds.all()):
-            expected = "a finished run of two or more steps" if size else "the whole model in each rank, or DTensors"
-            raise _engine.InputError(f"{self.path}: the step time or the model's size is unknown; expected {expected}")
+            cause = "it has fewer than two steps" if size else "its model is sharded without DTensors, as with FSDP1"
+            raise _engine.InputError(f"{self.path}: {cause}; set cluster.step_time and cluster.message_size yourself")
         return {"cluster.step_time": f"{numpy.median(seconds):.9g} s", "cluster.message_size": f"{size} B"}
 
     def table(self, name: str) -> pandas.DataFrame:

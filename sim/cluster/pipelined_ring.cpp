@@ -63,8 +63,11 @@ base::Duration with_protocols(std::int64_t crossed, std::vector<RingHop> hops, c
   latency *= static_cast<double>(crossed) / static_cast<double>(hops.size());
   const base::Duration once{std::llround(time(hops))};
   if (latency >= static_cast<double>(kSimpleStart.count())) return once;
-  for (RingHop& hop : hops) hop.sending *= 2;
-  const double twice = std::min(time(hops), static_cast<double>((once + kSimpleStart).count()));
+  for (RingHop& hop : hops) hop.latency = {};
+  // LL hides no latency. The bound changes no result, and keeps the number within the clock's
+  // range.
+  const double twice =
+      std::min(latency + 2 * time(hops), static_cast<double>((once + kSimpleStart).count()));
   return faster_protocol(base::Duration{std::llround(latency)}, once,
                          base::Duration{std::llround(twice)});
 }

@@ -19,6 +19,7 @@ Replay::Replay(const Cluster& cluster, ActivityObserver* activities)
       looks_ahead_(std::holds_alternative<NoOutages>(cluster.outages)),
       programs_(static_cast<std::size_t>(cluster.nodes)) {
   CONSIM_ASSERT(!cluster.loss.is_final());
+  if (cluster.link.sharing == Sharing::kFlows) links_.emplace(cluster);
   for (NodeId node = 0; node < cluster.nodes; ++node) engine_.wake(node, {});
 }
 
@@ -59,7 +60,10 @@ Replay::State Replay::advance() {
       if (looks_ahead_) --program.foreseen;
       continue;
     }
-    if (!engine_.has_event_now()) start_messages();
+    if (!engine_.has_event_now()) {
+      start_collectives();
+      start_messages();
+    }
     const Engine::Outcome outcome = engine_.run_one();
     if (outcome == Engine::Outcome::kTimeExhausted) return State::kTimeExhausted;
     if (outcome == Engine::Outcome::kFinished)
@@ -150,7 +154,7 @@ bool Replay::execute(NodeId node, const PostCollective& call) {
   at(node).unstarted.insert(call.request);
   if (group.posted.size() < group.members.size()) return true;
   full_groups_.insert(static_cast<std::size_t>(call.group));
-  start_collectives();
+  if (!links_) start_collectives();  // otherwise together with all others of this instant
   return true;
 }
 
@@ -161,32 +165,37 @@ bool Replay::can_start(const Group& group) {
   return true;
 }
 
-// One collective may be all that another is waiting for.
+// It takes several rounds if one collective is all that another is waiting for.
 void Replay::start_collectives() {
   while (true) {
-    const auto next =
-        std::ranges::find_if(full_groups_, [&](std::size_t i) { return can_start(groups_[i]); });
-    if (next == full_groups_.end()) return;
-    Group& group = groups_[*next];
-    start_collective(group);
-    if (group.posted.size() < group.members.size()) full_groups_.erase(next);
+    std::vector<Starting> round;
+    for (const std::size_t i : full_groups_)
+      if (can_start(groups_[i])) round.push_back(take_next(groups_[i]));
+    if (round.empty()) return;
+    for (const Starting& one : round)
+      if (links_) links_->reserve(one.cost.loads, one.time);
+    for (Starting& one : round) run(one);
+    std::erase_if(full_groups_, [&](std::size_t i) {
+      return groups_[i].posted.size() < groups_[i].members.size();
+    });
   }
 }
 
-const Replay::Cost& Replay::cost_of(Group& group, const GroupCall& call) const {
+const Replay::Cost& Replay::cost_of(Group& group, const GroupCall& call) {
   if (group.costs.size() == kCachedCosts) group.costs.clear();
   const auto [found, is_new] = group.costs.try_emplace(call);
   Cost& cost = found->second;
   if (!is_new) return cost;
   Cluster members = subcluster(cluster_, group.members);
   cost = {group_cost(members, call)};
+  if (links_) cost.loads = links_->loads(members, cost);
   if (call.is_nccl && call.operation == GroupOperation::kAllReduce &&
       std::exchange(members.all_reduce, AllReduce::kPipelinedRing) == AllReduce::kRing)
     cost.unpipelined = cost.duration - group_cost(members, call).duration;
   return cost;
 }
 
-void Replay::start_collective(Group& group) {
+Replay::Starting Replay::take_next(Group& group) {
   GroupCall call;
   std::vector<Tag> tags;
   base::Time start = group.free_at;
@@ -199,15 +208,20 @@ void Replay::start_collective(Group& group) {
     call.bytes.push_back(std::move(own.bytes));
     tags.push_back({step, own.request});
     start = std::max(start, ready);
-    Program& program = at(member);
-    program.unstarted.erase(own.request);
+    const Program& program = at(member);
     for (const Request earlier : own.after)
       if (const auto found = program.completions.find(earlier); found != program.completions.end())
         start = std::max(start, found->second.time);
     posted.pop_front();
     if (posted.empty()) group.posted.erase(member);
   }
-  Cost left = cost_of(group, call);
+  return {&group, std::move(tags), start, cost_of(group, call)};
+}
+
+void Replay::run(Starting& collective) {
+  auto& [owner, tags, start, left] = collective;
+  Group& group = *owner;
+  if (links_) left.duration = std::max(left.duration, links_->free_at(left.loads) - start);
   group.unpipelined += left.unpipelined;
   const base::Duration past =
       std::min(std::max(engine_.now() - start, base::Duration{}), left.duration);
@@ -215,6 +229,7 @@ void Replay::start_collective(Group& group) {
   const base::Time end = engine_.run_collective(group.members, tags, left, start);
   group.free_at = past.count() > 0 && left.duration.count() == 0 ? start + past : end;
   for (std::size_t i = 0; i < tags.size(); ++i) {
+    at(group.members[i]).unstarted.erase(tags[i].round);
     at(group.members[i]).completions[tags[i].round] = {end};
     look_ahead(group.members[i]);
   }

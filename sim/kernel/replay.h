@@ -15,6 +15,7 @@
 // once. A message starts when both its send and its receive are posted, and completes both when it
 // has arrived. As in MPI, it matches the earliest receive on its channel that accepts the sender.
 // A collective starts when all members have posted it and the group's previous one has ended.
+// On a fabric, the collectives of different groups share its links (link_schedule.h).
 //
 // A GPU's host runs ahead of its device, and may have enqueued a collective on another stream while
 // earlier work was still running. Such a collective counts as posted `lead` earlier. It still can't
@@ -34,6 +35,7 @@
 #include <variant>
 #include <vector>
 
+#include "sim/cluster/link_schedule.h"
 #include "sim/kernel/engine.h"
 
 namespace consim::sim {
@@ -153,6 +155,14 @@ class Replay final : private Algorithm, private Observer {
   };
   struct Cost : GroupCost {
     base::Duration unpipelined = {};
+    LinkLoads loads = {};
+  };
+  struct Group;
+  struct Starting {
+    Group* group = nullptr;
+    std::vector<Tag> tags = {};
+    base::Time time = {};
+    Cost cost = {};
   };
   struct Group {
     std::vector<NodeId> members;
@@ -175,10 +185,11 @@ class Replay final : private Algorithm, private Observer {
   bool execute(NodeId node, const Exit& call);
   void match(const Message& message, const PostReceive& receive);
   void start_messages();
-  const Cost& cost_of(Group& group, const GroupCall& call) const;
+  const Cost& cost_of(Group& group, const GroupCall& call);
   bool can_start(const Group& group);
   void start_collectives();
-  void start_collective(Group& group);
+  Starting take_next(Group& group);
+  void run(Starting& collective);
   void complete(NodeId node, Request request);
   bool is_complete(NodeId node, Request request);
   void look_ahead(NodeId node);
@@ -202,6 +213,7 @@ class Replay final : private Algorithm, private Observer {
   std::vector<Message> matched_;                            ///< about to start
   std::map<std::pair<NodeId, Request>, Request> receives_;  ///< by the sender and its request
   std::vector<Group> groups_;
+  std::optional<LinkSchedule> links_;  ///< with a fabric
   std::set<std::size_t> full_groups_;  ///< whose members have all posted their next collective
   std::vector<Answer> answers_;
 };

@@ -48,8 +48,8 @@ def played(size, hops):
 def with_protocols(size, hops):
     """On fast links, NCCL's faster protocol counts: one starts slowly, and the other has half the bandwidth."""
     latency = 2 * (len(hops) - 1) * hops[0][0]
-    halved = [(one, bandwidth / 2) for one, bandwidth in hops]
-    return min(played(size, hops) + max(0, 50e-6 - latency), played(size, halved) + max(0, 7e-6 - latency))
+    sending = played(size, [(0, bandwidth) for _, bandwidth in hops])
+    return min(played(size, hops) + max(0, 50e-6 - latency), 2 * sending + max(latency, 7e-6))
 
 
 def nccl_output(layout, ranks=8, factor=2, time_of=None):
@@ -93,7 +93,7 @@ class PipelinedRing(program.ProgramTest):
                 )
 
     def test_on_fast_links_the_faster_protocol_counts(self):
-        for nodes, size in [(2, 1000), (8, 2**20), (8, 2**28)]:
+        for nodes, size in [(2, 1000), (8, 10**6 + 1600), (8, 256 * 10**6)]:  # chunks of whole nanoseconds
             self.check(
                 with_protocols(size, [(1e-6, 2e11)] * nodes),
                 f"topology.nodes={nodes}",

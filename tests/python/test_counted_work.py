@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import math
 import copy
 import os
 import pathlib
@@ -27,13 +28,16 @@ torch.set_num_threads(1)
 
 
 def count(model, step):
-    """`products` are the FLOPs of the operators that multiply dense matrices."""
+    """`products` are the FLOPs of the operators that multiply dense matrices, without attention's recomputed scores."""
     model.zero_grad(set_to_none=True)
     with Counter(model) as counter:
         step()
     rows = _engine.counted_work(counter.calls)
     sums = (sum(row[i] for row in rows) for i in range(3))
-    return Work(*sums, sum(row[0] for row in rows if row[3]), [call.name for call in counter.calls], counter.notes)
+    backward_calls = [call for call in counter.calls if call.name == "aten::scaled_dot_product_attention_backward"]
+    scores = sum(2 * math.prod(one.outputs[0][0][:-1]) * math.prod(one.inputs[1][0][-2:]) for one in backward_calls)
+    products = sum(row[0] for row in rows if row[3]) - scores
+    return Work(*sums, products, [call.name for call in counter.calls], counter.notes)
 
 
 def backward(outputs):
@@ -139,7 +143,7 @@ class Attention(unittest.TestCase):
         work = count(
             nn.Identity(), lambda: functional.scaled_dot_product_attention(query, key, value).backward(gradient)
         )
-        self.assertEqual((work.flops, work.kernels), (6 * 2 * 2 * 3 * 40 * 56 * 8, 2))
+        self.assertEqual((work.flops, work.kernels), (7 * 2 * 2 * 3 * 40 * 56 * 8, 2))  # with recomputed scores
         # Operands and output: forward, backward, and their gradients.
         self.assertEqual(work.bytes, 3 * 4 * (2 * query.numel() + 2 * key.numel()))
 

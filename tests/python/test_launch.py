@@ -364,7 +364,7 @@ class Failures(unittest.TestCase):
                 consim.launch(main, {"topology": {"nodes": 2}})
 
     def test_keys_without_a_meaning_are_rejected(self):
-        for key in ("algorithm", "run.steps", "cluster.message_size", "cluster.network.bucket", "output.models"):
+        for key in ("algorithm", "run.steps", "cluster.clients", "cluster.network.bucket", "output.models"):
             with self.assertRaisesRegex(consim.InputError, f"{key}: has no meaning for a script"):
                 launch(print, **{key: 1})
         with warnings.catch_warnings(record=True) as caught:

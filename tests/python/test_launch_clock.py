@@ -208,6 +208,18 @@ class Nccl(unittest.TestCase):
         found, size = value(body, 4, keys={"run.timing_only": True}, network=network), 1 << 30
         assert_allclose(found, [0.75 * size / 2e8, 1.5 * size / 2e8, size / 215e9, size / 1e8, 2], **CLOSE)
 
+    def test_the_groups_of_a_mesh_share_the_port_of_their_server(self):
+        def body():
+            shards = dist.get_world_size() // 2
+            pairs = [dist.new_group([first, first + shards]) for first in range(shards)]
+            shard = torch.empty((1 << 28) // shards, device="meta")
+            return timed(lambda: dist.all_reduce(shard, group=pairs[dist.get_rank() % shards]))
+
+        for gpus, are_identical in ((1, False), (2, False), (8, True)):
+            keys = {"run.timing_only": True, "script.identical_ranks": are_identical}
+            found = value(body, 2 * gpus, keys=keys, network={**self.SLOW, "servers": {"gpus": gpus}})
+            assert_allclose(found, (1 << 30) / 1e8, **CLOSE)
+
     def test_a_note_says_when_the_plain_ring_matters(self):
         def notes(backend, collective):
             network = {"latency": "50 ms", "bandwidth": "10 MB/s", "collective": collective}

@@ -76,7 +76,7 @@ class Machine(unittest.TestCase):
         found, number, bits = returned(body, nodes=2)[0]
         self.assertEqual((found, number.item(), bits.item()), ([1, 0] * 3, 1, 127 << 23))
 
-    def test_autocast_changes_neither_the_counted_time_nor_the_gradient_much(self):
+    def test_autocast_saves_some_time_and_hardly_changes_the_gradient(self):
         def body(rank, enabled):
             torch.manual_seed(0)
             layers = nn.Conv1d(4, 8, 1), nn.TransformerEncoderLayer(16, 2, 16, 0.0, batch_first=True), nn.Flatten()
@@ -88,7 +88,7 @@ class Machine(unittest.TestCase):
         # Without the time of dispatching, which would hide that of the kernels.
         device = {"description": "", "sources": [], "peak_fp32": "1 GFLOP/s", "memory_bandwidth": "1 GB/s"}
         plain, mixed = (launch(lambda rank, on=on: body(rank, on), 1, {"device": device}) for on in (False, True))
-        assert_allclose(mixed.steps.simulated_time, plain.steps.simulated_time, rtol=1e-6)  # rounded to nanoseconds
+        self.assertTrue(0.5 < mixed.simulated_seconds / plain.simulated_seconds < 1)  # at best, half the bytes
         exact, rounded = (one.summary["return_values"][0] for one in (plain, mixed))
         self.assertTrue(1e-5 < (rounded - exact).norm() / exact.norm() < 0.03)  # float16 has 11 bits; ReLUs may flip
 

@@ -108,6 +108,14 @@ class Launch(unittest.TestCase):
         for how in ("list", "item"):
             self.assertIn("decides on a shape or a branch", launch(route, how, nodes=1, keys=TIMING).notes[0])
 
+    def test_a_mask_with_real_values_selects_from_a_skipped_tensor(self):
+        def body():
+            x, keep = torch.randn(256, 512, requires_grad=True), torch.arange(256) % 4 == 0
+            x[keep].sum().backward()
+            return x[keep].shape, x.T[:, keep].shape, x.masked_select(keep[:, None]).shape
+
+        self.assertEqual(launch(body, keys=TIMING).summary["return_values"][0], ((64, 512), (512, 64), (64 * 512,)))
+
     def test_identical_ranks_reject_what_they_cannot_copy(self):
         with self.assertRaisesRegex(consim.InputError, "expected run.timing_only = true"):
             launch(list, keys={"script.identical_ranks": True})
@@ -156,11 +164,12 @@ class Launch(unittest.TestCase):
         network = {"bandwidth": "1 GB/s", "latency": "1 us"}
         keys = launch(local_sgd, 32768, False, nodes=1, keys=TIMING).proxy_keys()
         large = launch(local_sgd, 32768, True, keys=TIMING, network=network)
+        assert_allclose(float(large.proxy_keys()["cluster.step_time"][:-2]), large.steps.simulated_time.diff()[1])
         proxy = launch(local_sgd, 8, True, keys=keys, network=network)
         self.assertEqual(keys["cluster.message_size"], f"{4 * 32768**2} B")
         assert_array_equal(proxy.steps.bytes_sent, large.steps.bytes_sent)
-        # The large model's initialization is in its first step, and its objects take a few operators.
-        assert_allclose(proxy.steps.simulated_time.diff()[1:], large.steps.simulated_time.diff()[1:], rtol=1e-4)
+        # Only the second step has all its work, and no more. Its objects take a few operators.
+        assert_allclose(proxy.steps.simulated_time.diff()[1], large.steps.simulated_time.diff()[1], rtol=1e-4)
         self.assertTrue(proxy.steps.train_loss.notna().all())
 
 

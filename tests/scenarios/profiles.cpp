@@ -48,7 +48,7 @@ BOOST_AUTO_TEST_CASE(every_profile_can_be_read_and_names_its_sources) {
   };
   BOOST_TEST(sim::device_names().size() == 12u);
   for (const std::string& name : sim::device_names()) check_sources(sim::load_device(name).sources);
-  BOOST_TEST(sim::link_names().size() == 13u);
+  BOOST_TEST(sim::link_names().size() == 14u);
   for (const std::string& name : sim::link_names()) {
     const sim::LinkProfile link = sim::load_link(name);
     check_sources(link.sources);
@@ -120,7 +120,8 @@ BOOST_AUTO_TEST_CASE(a_wrong_profile_file_is_reported_after_the_scenarios_own_pr
                  d + ":3:19: flop_efficiency: found 1.5; expected a number in (0, 1]\n" + d +
                  ":4:1: speed: unknown key; expected one of description, peak_fp32, "
                  "memory_bandwidth, flop_efficiency, "
-                 "memory_efficiency, peak_tf32, peak_half, matrix_efficiency, kernel_time, "
+                 "memory_efficiency, peak_tf32, peak_half, matrix_efficiency, "
+                 "product_efficiency, attention_efficiency, host_bandwidth, kernel_time, "
                  "call_time, memory, compute_capability, sources\n" +
                  d +
                  ":5:15: kernel_time: found \"-1 us\"; expected a number and a unit (ns, us, "

@@ -271,6 +271,8 @@ fabric = { kind = "star" }
 # port: from the link profile, or else B
 window = "0 B"
 hosts = []
+# servers: each node is a host
+# nccl: from the link profile
 
 [workload]
 dataset = "quadratic"

@@ -25,6 +25,7 @@ _CACHED_CALLS = 1 << 14
 _MAP_NORESERVE = 0x4000
 _OVERWRITING = ("aten::copy_", "aten::fill_", "aten::zero_")
 _VIEWS = ("aten::_unsafe_view", "aten::unsafe_split", "aten::unsafe_split_with_sizes", "aten::set_")
+_MASKING = ("aten::index", "aten::masked_select")
 _writes = itertools.count(1)
 
 
@@ -48,8 +49,8 @@ def lacks_values(tensor: Tensor) -> bool:
 
 
 def is_large(tensor: Tensor | _Form) -> bool:
-    """Integers are never too large to compute, since they are data or indices."""
-    if tensor.dtype == torch.bool:
+    """Apart from masks and quantized values, integers are data or indices, and are computed at any size."""
+    if tensor.dtype in (torch.bool, torch.int8):
         return tensor.shape.numel() > _LARGE_MASK
     return (tensor.dtype.is_floating_point or tensor.dtype.is_complex) and tensor.shape.numel() > LARGE
 
@@ -124,6 +125,8 @@ class Unwritten(compat.DispatchMode):
         if function._schema.name in _OVERWRITING and _is_restored(inputs):
             compat.storage_of(inputs[0]).consim_write = 0
         is_unknown = any(map(lacks_values, inputs))
+        if is_unknown and function._schema.name in _MASKING:
+            function, args = _with_indices(function, args)
         if "data_dependent_output" in _tags(function):
             return self._number(function, inputs[0]) if is_unknown else function(*args, **kwargs)
         written = compat.written_arguments(function, args, kwargs)
@@ -193,6 +196,20 @@ def _run_on_meta(function: Any, args: Any, kwargs: Any) -> Any:
         return _Form.of(output)._replace(within=next(places, None))
 
     return _mapped(function(*given, **named), Tensor, form_of)
+
+
+def _with_indices(function: Any, args: Any) -> tuple[Any, Any]:
+    """Replaces the masks that have values by indices, from which a meta kernel can tell the shape of the result."""
+    source, given = args
+    if isinstance(given, Tensor):  # masked_select
+        if lacks_values(given):
+            return function, args
+        source, *given = torch.broadcast_tensors(source, given)
+    indices = []
+    for one in given:
+        is_mask = one is not None and one.dtype == torch.bool and not lacks_values(one)
+        indices += one.nonzero().unbind(1) if is_mask else [one]
+    return torch.ops.aten.index.Tensor, (source, indices)
 
 
 def _is_restored(inputs: list[Tensor]) -> bool:

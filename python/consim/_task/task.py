@@ -91,7 +91,7 @@ def _check_parameters(model: Any) -> None:
         if tensor.dtype != torch.float32:
             raise _engine.InputError(
                 f"model: {name} is {tensor.dtype}; expected float32, as model.float() makes it; for mixed precision, "
-                "set workload.precision"
+                f"set {'cluster' if tensor.is_meta else 'workload'}.precision"
             )
         if tensor.layout != torch.strided:
             raise _engine.InputError(f"model: {name} is sparse; expected a dense tensor")

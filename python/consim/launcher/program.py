@@ -163,6 +163,8 @@ class Program:
         who = f"rank {self._number}" + (f" ({os.path.basename(own[-1][0])}:{own[-1][1]})" if own else "")
         lines = traceback.format_exception(type(error), error, trace or error.__traceback__)
         reason = f"{who} raised {type(error).__name__}: {error}".splitlines()[0]
+        if self._notes:
+            reason += f"; before that, {next(reversed(self._notes))}"
         _flush_files()
         if isinstance(error, KeyboardInterrupt):
             os._exit(130)

@@ -110,7 +110,7 @@ class Rank:
         self.tell(name, caller, *arguments)
         self.has_communicated = True
         if name == "collective" and any(one.kind == name and one.group != group for one in self.pending.values()):
-            self.note("collectives of different groups overlap, and each of them gets the full bandwidth")
+            self.note('collectives of different groups overlap, and share bandwidth only with sharing = "flows"')
         work = Work(self, caller, name, group, outputs)
         if name != "send":
             self.pending[caller.request] = work

@@ -9,13 +9,22 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from consim.launcher.torch_internals import wrap
 
-if TYPE_CHECKING:
-    from consim.launcher.compute import Meter
-    from consim.launcher.rank import Work
+
+class Work(Protocol):
+    """What a stream needs of a request (rank.py)."""
+
+    kind: str
+    group: Any
+    caller: Any
+    is_charged: bool
+
+    def charge(self) -> None: ...
+
+    def has_ended(self) -> bool: ...
 
 
 @dataclasses.dataclass(frozen=True)
@@ -30,11 +39,11 @@ class Streams:
     """A stream is known by its `stream_id`, which is 0 for the default stream.
 
     Attributes:
-        meter: The rank's meter, once it has joined.
+        meter: The rank's `Meter`, once it has joined.
     """
 
     def __init__(self) -> None:
-        self.meter: Meter | None = None
+        self.meter: Any = None
         self._current: Callable[[], Any] = lambda: None
         self._progress: dict[int, Progress] = {}
 
@@ -73,10 +82,9 @@ class Streams:
         return int(getattr(self._current() if stream is None else stream, "stream_id", 0))
 
     def _progress_of(self, stream: Any) -> Progress | None:
-        return self.meter and (self._progress.get(self._id(stream)) or Progress(self.meter.total()))
+        return (self._progress.get(self._id(stream)) or Progress(self.meter.total())) if self.meter else None
 
     def _extend(self, number: int, more: Progress) -> None:
-        assert self.meter is not None
         self.meter.streams = self
         known = self._progress.get(number, more)
         requests = dict.fromkeys(one for one in known.requests + more.requests if not one.is_charged)
