@@ -85,12 +85,13 @@ def time_collectives(rows: list[dict[str, Any]]) -> list[float]:
     for row in rows:
         whole = torch.empty(row["bytes"], dtype=torch.uint8, device="meta")
         part = whole[: len(whole) // row["gpus"]]
-        call, *tensors = {
+        calls: dict[str, Any] = {
             "all_gather": (dist.all_gather_into_tensor, whole, part),  # type: ignore[attr-defined]
             "reduce_scatter": (dist.reduce_scatter_tensor, part, whole),  # type: ignore[attr-defined]
             "alltoall": (dist.all_to_all_single, whole, whole),
             "all_reduce": (dist.all_reduce, whole),
-        }[row["collective"]]
+        }
+        call, *tensors = calls[row["collective"]]
         start = time.perf_counter()
         call(*tensors)
         seconds.append(time.perf_counter() - start)
@@ -98,7 +99,8 @@ def time_collectives(rows: list[dict[str, Any]]) -> list[float]:
 
 
 def collectives() -> None:
-    rows, errors = read("nccl.csv"), {}
+    rows = read("nccl.csv")
+    errors: dict[str, list[float]] = {}
     for server in dict.fromkeys((row["device"], row["gpus"]) for row in rows):
         own = [row for row in rows if (row["device"], row["gpus"]) == server]
         result = consim.launch(time_collectives, scenario_of(own[0]), args=[own])

@@ -93,7 +93,7 @@ class PipelinedRing(program.ProgramTest):
                 )
 
     def test_on_fast_links_the_faster_protocol_counts(self):
-        for nodes, size in [(2, 1000), (8, 10**6 + 1600), (8, 256 * 10**6)]:  # chunks of whole nanoseconds
+        for nodes, size in [(2, 2000), (8, 10**6 + 1600), (8, 256 * 10**6)]:  # chunks of whole nanoseconds
             self.check(
                 with_protocols(size, [(1e-6, 2e11)] * nodes),
                 f"topology.nodes={nodes}",

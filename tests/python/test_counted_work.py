@@ -2,8 +2,8 @@
 
 import collections
 import contextlib
-import math
 import copy
+import math
 import os
 import pathlib
 import subprocess

@@ -205,7 +205,7 @@ def _with_indices(function: Any, args: Any) -> tuple[Any, Any]:
         if lacks_values(given):
             return function, args
         source, *given = torch.broadcast_tensors(source, given)
-    indices = []
+    indices: list[Any] = []
     for one in given:
         is_mask = one is not None and one.dtype == torch.bool and not lacks_values(one)
         indices += one.nonzero().unbind(1) if is_mask else [one]
@@ -274,7 +274,7 @@ def _flat(values: Any, kind: type) -> list[Any]:
 
 def _key(values: Iterable[Any], has_any_factor: bool) -> Hashable:
     """With `has_any_factor`, floats such as the learning rate can't change a shape."""
-    parts: list[Hashable] = []
+    parts: list[Any] = []
     for value in values:
         if isinstance(value, Tensor):
             parts.append((value.shape, value.stride(), value.dtype))

@@ -39,7 +39,7 @@ def skeleton(model: nn.Module, loss: Any, params: Any) -> Iterator[Any]:
     modules = [module for part in parts for module in part.modules()]
     memo: dict[int, Any] = {}
     for tensor in tensors_in([list(vars(module).values()) for module in modules]):
-        if id(tensor) not in memo and (tensor.is_meta or unwritten.is_large(tensor) or not tensor.is_cpu):
+        if id(tensor) not in memo and (tensor.is_meta or unwritten.is_large(tensor) or tensor.device.type != "cpu"):
             empty = unwritten.like(tensor)
             is_parameter = isinstance(tensor, nn.Parameter)
             memo[id(tensor)] = nn.Parameter(empty, tensor.requires_grad) if is_parameter else empty

@@ -13,7 +13,8 @@ class Copies:
     """Stands in for the engine's run. It repeats the calls of rank 0 for all ranks, and returns rank 0's answers."""
 
     def __init__(self, run: _engine.ScriptRun) -> None:
-        self._run, self._ranks = run, range(run.settings()["ranks"])
+        self._run: Any = run
+        self._ranks = range(run.settings()["ranks"])
         self._groups: list[dict[int, int]] = []  # for each group of rank 0, that of every rank
         self._step = 0
 

@@ -137,9 +137,9 @@ class Program:
             atexit._run_exitfuncs()
         _flush_files()
         if rank := self._rank:
-            for work in [one for request, one in rank.on_device.items() if request not in rank.pending]:
-                if work.kind != "send":  # another stream has waited for it
-                    work.charge()
+            for request, deferred in list(rank.on_device.items()):
+                if request not in rank.pending and deferred.kind != "send":  # another stream has waited for it
+                    deferred.charge()
             self._steps.finish()
             if work := next(iter(rank.pending.values()), None):
                 rank.note(f"a {work.kind} ({work.caller.place}) was never waited for, so its tensors didn't change")

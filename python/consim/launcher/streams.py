@@ -52,8 +52,8 @@ class Streams:
         self._current = current
         wrap(event, "record", self._record)
         wrap(event, "wait", self._wait)
-        wrap(event, "synchronize", lambda original, one: self._block(getattr(one, "progress", None)) or original(one))
-        wrap(stream, "synchronize", lambda original, one: self._block(self._progress_of(one)) or original(one))
+        wrap(event, "synchronize", lambda original, one: self._block(original, one, getattr(one, "progress", None)))
+        wrap(stream, "synchronize", lambda original, one: self._block(original, one, self._progress_of(one)))
         wrap(event, "query", lambda original, one: _is_reached(getattr(one, "progress", None)) and original(one))
         wrap(stream, "query", lambda original, one: _is_reached(self._progress_of(one)) and original(one))
 
@@ -102,7 +102,8 @@ class Streams:
                 charge(progress)
         return original(event, stream)
 
-    def _block(self, progress: Progress | None) -> None:
+    def _block(self, original: Callable[[Any], None], awaited: Any, progress: Progress | None) -> None:
+        original(awaited)
         if self.meter and progress:
             charge(progress)
             self.meter.synchronize(progress.time)
