@@ -241,6 +241,9 @@ class UnusedKeys {
     if (is_set(network, &NetworkConfig::collective) &&
         std::ranges::none_of(parts_.phases, may_all_reduce))
       add(table, {{"collective", true}}, "the algorithm uses no all-reduce");
+    if (network.collective != sim::AllReduce::kPipelinedRing ||
+        std::ranges::none_of(parts_.phases, may_all_reduce))
+      add(table, {{"nccl", network.nccl.has_value()}}, "no all-reduce uses the pipelined ring");
     if (network.server_bandwidth) {
       add(table, {{"collective", is_set(network, &NetworkConfig::collective)}},
           "averages go through the server");

@@ -241,6 +241,8 @@ NOT_FOR_CUSTOM_MODELS = r"workload\[(?!given)|workload\[given\]\.model|.*\[squar
 EXCEPTIONS = {
     r"script.*": "it replaces the workload; see test_launch_command.py",
     r"cluster\.device\.(memory|compute_capability)": "only launched scripts read them; see test_launch_machine.py",
+    r"cluster\.device\.(product_efficiency|attention_efficiency|host_bandwidth)": "see test_launch_clock.py",
+    r"cluster\.network\.(servers|nccl)\..*": "see test_launch_clock.py",
     r"schema": "it has only one value",
     r"name|cluster\.device\.(description|sources)": "they are labels for readers",
     r".*\.model\[given\].*|algorithm\[given\](\.name|\.identity)?": "consim.run fills them in from model= and rule=",

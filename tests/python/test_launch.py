@@ -308,7 +308,7 @@ class Training(unittest.TestCase):
             dist.barrier(device_ids=[rank])
             torch.cuda.synchronize()
 
-        with self.assertWarnsRegex(UserWarning, "torch.compile is off"):
+        with self.assertWarnsRegex(UserWarning, "asks for CUDA"):
             result = consim.launch(main, {"topology": {"nodes": 2}})
         self.assertEqual(list(result.steps.consensus_distance), [0, 0])
 

@@ -121,6 +121,15 @@ class Operators(unittest.TestCase):
 
         assert_allclose(value(body, device=TRAFFIC), [0.2, 0.08, 0.08, 0.2, 0.2], **CLOSE)
 
+    def test_products_and_attention_may_have_their_own_efficiency_and_then_add_their_memory_time(self):
+        def body():
+            x = torch.ones(1, 1, 50, 50, dtype=torch.bfloat16)
+            return timed(lambda: x[0, 0] @ x[0, 0]), timed(lambda: F.scaled_dot_product_attention(x, x, x))
+
+        device = {**ARITHMETIC, "memory_bandwidth": "1 MB/s", "product_efficiency": 0.5, "attention_efficiency": 0.25}
+        memory = 2 * 5000 / 1e6  # one tensor is read, and one written
+        assert_allclose(value(body, device=device), [2 * 50**3 / 8e6 + memory, 4 * 50**3 / 4e6 + memory], **CLOSE)
+
     def test_an_a100_multiplies_as_fast_as_published(self):
         def body():
             a, b = (torch.ones(shape, dtype=torch.bfloat16) for shape in [(8192, 1024), (1024, 4096)])
@@ -207,6 +216,17 @@ class Nccl(unittest.TestCase):
         network = {**self.SLOW, "collective": "pipelined_ring", "servers": {"gpus": 2, "ports": 2, "link": "nvlink3"}}
         found, size = value(body, 4, keys={"run.timing_only": True}, network=network), 1 << 30
         assert_allclose(found, [0.75 * size / 2e8, 1.5 * size / 2e8, size / 215e9, size / 1e8, 2], **CLOSE)
+
+    def test_it_may_have_its_own_rates_and_reduce_in_the_switch(self):
+        def body():
+            whole = torch.empty(1 << 28, device="meta")
+            gather = timed(lambda: dist.all_gather_into_tensor(whole, whole[: 1 << 26]))
+            return gather, timed(lambda: dist.all_reduce(whole)), timed(dist.barrier)
+
+        rates = {"latency": "1 ms", "bandwidth": "50 MB/s", "switch_reduction": "80 MB/s"}
+        network = {**self.SLOW, "collective": "pipelined_ring", "nccl": rates}
+        found = value(body, 4, keys={"run.timing_only": True}, network=network)
+        assert_allclose(found, [0.75 * 2**30 / 5e7, 1.25 * 2**30 / 8e7, 2e-3], **CLOSE)
 
     def test_the_groups_of_a_mesh_share_the_port_of_their_server(self):
         def body():
