@@ -13,7 +13,7 @@ namespace {
 
 using scenarios::NetworkConfig;
 
-// Returns the link between hosts, with the scenario's own values in place of the profile's.
+// Returns the link between hosts, with the scenario's own values instead of the profile's.
 sim::LinkProfile outer_link(const NetworkConfig& network) {
   sim::LinkProfile link = network.link ? sim::load_link(*network.link) : sim::LinkProfile{};
   link.latency = network.latency.value_or(link.latency);

@@ -89,7 +89,7 @@ class Launch(unittest.TestCase):
         for device in ("cuda", "meta"):
             result = launch(body, device, keys=TIMING, network={"bandwidth": "1 GB/s", "latency": "1 us"})
             seconds, kilobytes = result.summary["return_values"][0]
-            assert_allclose(seconds, 2**40 / 1e9, rtol=1e-6)  # besides the latency
+            assert_allclose(seconds, 2**40 / 1e9, rtol=1e-6)  # the latency adds 2 us to 1,100 s
             self.assertLess(kilobytes, 100_000)
 
     def test_shapes_that_depend_on_values_are_rejected_and_decisions_are_noted(self):

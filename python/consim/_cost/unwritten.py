@@ -163,7 +163,7 @@ class Unwritten(compat.DispatchMode):
         return torch.zeros((), dtype=tensor.dtype, device="cpu").item()
 
     def _forms_of(self, function: Any, args: Any, kwargs: Any) -> Any:
-        """Returns the operator's result with a `_Form` in place of each tensor."""
+        """Returns the operator's result with a `_Form` instead of each tensor."""
         has_any_factor = "pointwise" in _tags(function) or function._schema.name.startswith("aten::_foreach")
         key = function, torch.get_default_dtype(), _key((*args, *itertools.chain(*kwargs.items())), has_any_factor)
         if key not in self._forms:

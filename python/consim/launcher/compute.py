@@ -64,7 +64,7 @@ class Meter:
         """Reports that the program chooses the precision of its operators."""
 
     def count(self, name: str, inputs: list[Tensor], outputs: list[Tensor]) -> None:
-        """Reports an operator that a GPU would run in place of paused ones."""
+        """Reports an operator that a GPU would run instead of the paused ones."""
 
     def transfer(self, size: int) -> None:
         """Reports a copy of so many bytes between the device and the host."""

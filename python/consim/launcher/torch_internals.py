@@ -235,7 +235,7 @@ def allows_tf32(operator: str) -> bool:
 
 
 def use_streams_on_cpu(stream: type, event: type, default: Any) -> None:
-    """Gives `torch.cpu` these classes in place of its own, which do nothing. FSDP uses them on a CPU."""
+    """Gives `torch.cpu` these classes instead of its own, which do nothing. FSDP uses them on a CPU."""
     vars(torch.cpu).update(Stream=stream, Event=event, _default_cpu_stream=default, _current_stream=default)  # type: ignore[attr-defined]
 
 
