@@ -64,7 +64,6 @@ nb::dict settings(const ScriptRun& run) {
   all["message_size"] = scenario.cluster.message_size.value_or(base::Bytes{}).count;
   all["seed"] = scenario.seed;
   all["counts_operators"] = !scenario.cluster.step_time;
-  all["is_mixed_precision"] = scenario.cluster.precision == sim::Precision::kMixed;
   all["record_every"] = scenario.run.record_every_steps;
   all["log"] = run.log();
   return all;
