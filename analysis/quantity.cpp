@@ -82,6 +82,8 @@ struct Found {
 // Finds a column by name, preferring one whose shape matches `wide`. An empty group matches any.
 std::optional<Found> find_column(std::string_view group, std::string_view name, bool wide) {
   std::optional<Found> found;
+  if (name == kTimeWithAverage && (group.empty() || group == "evaluations"))
+    found = {"evaluations"};
   for_each_table(ResultFile{}, [&](const auto& table, const auto&) {
     if (!group.empty() && table.group != group) return;
     for (const auto& column : table.columns) {
@@ -184,6 +186,24 @@ double number_in(const results::Column<Row>& column, const Row& row, const Quant
     return part_of_row(row.**wide, quantity, place);
   const std::int64_t whole = row.*std::get<std::int64_t Row::*>(column.member);
   return whole == results::kNotCounted ? results::kNone : static_cast<double>(whole);
+}
+
+// The nodes agree if none is farther from their mean than a few roundings of float32.
+Course times_with_average(const ResultFile& file) {
+  constexpr double kRounding = 1e-6;
+  const double average = file.cluster.average_ns < 0
+                             ? results::kNone
+                             : static_cast<double>(file.cluster.average_ns) / 1e9;
+  Course course = course_of(file, {.group = "evaluations", .column = "simulated_time"});
+  for (std::size_t i = 0; i < course.values.size(); ++i) {
+    const auto next =
+        std::ranges::lower_bound(file.steps, course.steps[i], {}, &results::StepRow::step);
+    const bool agree = next != file.steps.end() && i < file.node_evaluations.size() &&
+                       reduced(file.node_evaluations[i].distance, Reduction::kMax) <=
+                           kRounding * next->parameter_norm;
+    course.values[i] += agree ? 0 * average : average;
+  }
+  return course;
 }
 
 // Returns the first step at which the goal is reached, or -1.
@@ -312,6 +332,7 @@ void require_which(std::string_view text, const Text& parts, bool wide) {
 
 std::vector<std::string> quantity_names() {
   std::vector<std::string> names(std::begin(kTotals), std::end(kTotals));
+  names.emplace_back(kTimeWithAverage);
   for_each_table(ResultFile{}, [&](const auto& table, const auto&) {
     for (const auto& column : table.columns)
       if (is_number(column)) {
@@ -385,6 +406,7 @@ std::size_t rows_of(const ResultFile& file, const Quantity& quantity) {
 }
 
 Course course_of(const ResultFile& file, const Quantity& quantity) {
+  if (quantity.column == kTimeWithAverage) return times_with_average(file);
   Course course;
   const std::optional<std::size_t> place = place_in(file, quantity);
   for_each_table(file, [&](const auto& table, const auto& rows) {
@@ -445,7 +467,7 @@ std::string in_words(const Quantity& quantity, bool with_group) {
 
 std::string label(const Quantity& quantity, bool with_group) {
   std::string label = in_words(quantity, with_group);
-  if (quantity.column == "simulated_time") label += " [s]";
+  if (quantity.column.starts_with("simulated_time")) label += " [s]";
   if (is_fraction(quantity)) label += " [%]";
   const auto* goal = quantity.within ? std::get_if<Goal>(&*quantity.within) : nullptr;
   if (goal == nullptr) return label;

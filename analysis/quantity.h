@@ -22,6 +22,9 @@
 // can also be a target: simulated_time@test_accuracy>=80% is the time to that accuracy, and has no
 // value if the run never reached it.
 //
+// simulated_time_with_average counts as a column of evaluations. It adds the time of one exact
+// average of the models (ClusterRecord::average_ns), unless the nodes already agree up to rounding.
+//
 //   const Quantity accuracy = parse_quantity("test_accuracy");
 //   std::optional<double> value = quantity_of(read_result("ring.h5"), accuracy);
 //
@@ -42,6 +45,8 @@
 #include "sim/results/reader.h"
 
 namespace consim::analysis {
+
+inline constexpr const char* kTimeWithAverage = "simulated_time_with_average";
 
 enum class Reduction : std::uint8_t { kLast, kFirst, kMin, kMax, kMean, kSum, kRow };
 

@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 #include <optional>
 
+#include "analysis/explanation_figures.h"
 #include "analysis/quantity.h"
 #include "analysis/report/report_parts.h"
 #include "analysis/result_table.h"
@@ -149,6 +150,24 @@ void add_generalization(const ReportSeries& series, Json& out) {
     out["distances"].push_back(at_end(series, distance_in_phase(i)));
 }
 
+// Explains the first seed of each series. Only the first few get figures, to keep the page small.
+Json explanations(const Report& report) {
+  constexpr std::size_t kMaxDrawn = 8, kParts = 6;
+  Json all = Json::array();
+  for (const ReportSeries& series : report.series) {
+    const results::ResultFile& file = *series.seeds.front();
+    if (!missing_for_explanation(file).empty()) continue;
+    const Explanation found = explain(file);
+    Json& one = all.emplace_back(Json{{"label", series.label},
+                                      {"causes", causes_text(found)},
+                                      {"parts", part_cells(found, kParts)}});
+    if (all.size() > kMaxDrawn) continue;
+    one["timeline"] = draw_critical_path(file.timing.timeline);
+    one["links"] = draw_links(found);
+  }
+  return all;
+}
+
 struct Column {
   std::string title;
   Quantity value;
@@ -246,6 +265,7 @@ Json data_of(const Report& report) {
   columns.push_back({"bytes sent", sent});
   add_metrics(metrics, data, columns);
   data["table"] = table_of(report, columns);
+  data["explanations"] = explanations(report);
   if (together > 1)
     data["notes"].push_back(fmt::format(
         "Long curves are downsampled: each point is the mean of up to {} rows.", together));

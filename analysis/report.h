@@ -4,7 +4,7 @@
 //   std::string page = report_page(report);
 //
 // The page shows curves with a selectable x axis, each series' final metric against its cost, a
-// breakdown of node time, and the scenarios. analysis/report/page.js draws it.
+// breakdown of node time, the critical paths, and the scenarios. analysis/report/page.js draws it.
 //
 // Text from result files is displayed, never interpreted as markup. Complexity: O(rows).
 #pragma once

@@ -281,6 +281,9 @@ std::vector<CsvTable> csv_tables(const results::ResultFile& file) {
   std::vector<CsvTable> tables;
   results::for_each_table([&](auto rows) { add_table(file.*rows, file, tables); });
   add_table(file.events, file, tables);
+  add_table(file.timing.links, file, tables);
+  add_table(file.timing.critical_path, file, tables);
+  add_table(file.timing.timeline, file, tables);
   return tables;
 }
 

@@ -46,6 +46,7 @@ Command batch_command(CLI::App& program);
 Command estimate_command(CLI::App& program);
 Command topology_command(CLI::App& program);
 Command info_command(CLI::App& program);
+Command explain_command(CLI::App& program);
 Command profile_command(CLI::App& program);
 Command benchmark_command(CLI::App& program);
 Command calibrate_command(CLI::App& program);

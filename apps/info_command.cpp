@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "analysis/explanation.h"
 #include "analysis/quantity.h"
 #include "analysis/svg.h"
 #include "apps/command.h"
@@ -50,6 +51,12 @@ std::string time_of_nodes(const std::vector<results::NodeRow>& nodes) {
   return text + "\n";
 }
 
+std::string critical_path(const ResultFile& file) {
+  if (!analysis::missing_for_explanation(file).empty()) return "";
+  return fmt::format("critical path      {}; consim explain shows where\n",
+                     causes_text(analysis::explain(file)));
+}
+
 // Prefers the per-node totals, written when a run ends or stops, which may be later than the last
 // step row.
 std::string traffic(const ResultFile& file, int nodes) {
@@ -82,8 +89,8 @@ std::string summary_text(const ResultFile& file, const Scenario& scenario) {
   return fmt::format("run                {}\n", run_headline(file, scenario)) + describe(summary) +
          metric_lines(file) +
          (others.empty() ? "" : fmt::format("continued by       {}\n", others)) +
-         time_of_nodes(file.nodes) + traffic(file, summary.nodes) + device_memory(file.nodes) +
-         notes_text(file);
+         time_of_nodes(file.nodes) + critical_path(file) + traffic(file, summary.nodes) +
+         device_memory(file.nodes) + notes_text(file);
 }
 
 struct AttributeJson {

@@ -13,6 +13,7 @@
 #include "apps/json.h"
 #include "apps/one_network.h"
 #include "apps/print.h"
+#include "apps/topology_ranking.h"
 #include "apps/write_file.h"
 #include "sim/cluster/collective.h"
 #include "sim/cluster/profiles.h"
@@ -212,6 +213,7 @@ struct TopologyOptions {
   std::string method = "auto";
   std::string plot;
   std::string graph_file;
+  std::string cluster;
   bool json = false;
   bool overwrite = false;
   double fraction = 0.1;
@@ -324,7 +326,26 @@ void print_all(const std::vector<topologies::TopologyReport>& reports,
   print_json({{"topologies", list}, {"all_reduce", all_reduce}});
 }
 
+int run_on_cluster(const CLI::App& app, const TopologyOptions& options) {
+  for (const char* other : {"--link", "--sharing", "--collective", "--message-size", "--model",
+                            "--device", "--batch", "--pixels", "--classes", "--step-time"})
+    if (app.count(other) > 0)
+      reject_option(other, "given together with --cluster", "set it in the scenario");
+  for (const char* other :
+       {"--eigenvalues", "--fiedler", "--gamma", "--plot", "--export", "--overwrite"})
+    if (app.count(other) > 0) reject_option(other, "doesn't apply to a ranking", "no --cluster");
+  if (options.specs.empty() && !options.mixing.empty())
+    reject_option("--mixing", "applies to the topologies that are named", "at least one SPEC");
+  const RankingOptions ranking{
+      options.cluster,  parse_specs(options),         analyze_options(options),
+      options.fraction, options.gossip.gossip_rounds, options.json};
+  print_ranking(ranking);
+  return kDone;
+}
+
 int run(const TopologyOptions& options) {
+  if (options.specs.empty())
+    reject_option("topology", "spec is required", "a topology such as ring:n=32, or --cluster");
   const std::vector<topologies::TopologySpec> specs = parse_specs(options);
   topologies::AnalyzeOptions analyze = analyze_options(options);
   const analysis::GossipCost cost = gossip_cost(options.gossip);
@@ -358,8 +379,7 @@ int run(const TopologyOptions& options) {
 void add_options(CLI::App& app, TopologyOptions& options) {
   app.add_option("spec", options.specs,
                  "topology as family:key=value,..., such as torus:rows=4,cols=8; give several to "
-                 "compare them")
-      ->required();
+                 "compare them");
   app.add_option("--mixing", options.mixing, "mixing rule for all topologies");
   app.add_flag("--json", options.json, "print one JSON object");
   app.add_flag("--eigenvalues", options.analyze.eigenvalues, "print all eigenvalues of W");
@@ -385,6 +405,9 @@ void add_options(CLI::App& app, TopologyOptions& options) {
                      topologies::graph_extensions() + ")");
   app.add_flag("--overwrite", options.overwrite, "replace existing files");
   add_options(app, options.gossip);
+  app.add_option("--cluster", options.cluster,
+                 "rank the topologies, or else the usual ones, by simulated time to consensus on "
+                 "this scenario's cluster, and suggest hosts for their nodes");
 }
 
 }  // namespace
@@ -398,10 +421,13 @@ Command topology_command(CLI::App& program) {
       "Examples:\n  consim topology ring:n=32\n"
       "  consim topology torus:rows=4,cols=8 --json --eigenvalues\n"
       "  consim topology ring:n=32 torus:n=32 exponential:n=32 --link ethernet-1g\n"
+      "  consim topology --cluster sites.toml\n"
       "  consim topology hypercube:n=32 --plot hypercube.svg\n"
       "  consim topology file:path=club.graphml --export club.dot\n\n"
       "consim list topologies shows the families, consim list mixing the rules.");
-  return {app, [options] { return run(*options); }};
+  return {app, [app, options] {
+            return options->cluster.empty() ? run(*options) : run_on_cluster(*app, *options);
+          }};
 }
 
 }  // namespace consim::apps

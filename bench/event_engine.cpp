@@ -4,16 +4,21 @@
 // The baseline is a bare std::priority_queue that processes the same events at the same times. The
 // ratio of the two rates measures the engine's overhead independently of the machine.
 //
+// with_critical_path alternates between runs without and with a CriticalPath. Its counter `speed`
+// is the ratio of their fastest times; the goal is 0.9.
+//
 // Counters: messages/s, and B/node, the growth of resident memory during one run divided by n.
 #include <benchmark/benchmark.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
+#include <ctime>
 #include <fstream>
 #include <functional>
 #include <queue>
 
+#include "sim/kernel/critical_path.h"
 #include "sim/kernel/engine.h"
 #include "tests/support/dsgd_run.h"
 
@@ -88,6 +93,30 @@ void engine(benchmark::State& state) {
   state.counters["B/node"] = grown / n;
 }
 BENCHMARK(engine)->Arg(1024)->Arg(1'000'000)->Unit(benchmark::kMillisecond)->Iterations(1);
+
+void with_critical_path(benchmark::State& state) {
+  const auto n = static_cast<int>(state.range(0));
+  const Cluster cluster = cluster_of(n);
+  const auto w = ring(n);
+  const auto cpu_time = [&](bool records) {
+    Phases dsgd = tests::dsgd_run(w, {.steps = steps_for(n) / 4});
+    IgnoreSteps ignore;
+    CriticalPath path(cluster);
+    Engine run(cluster, {.algorithm = dsgd, .observer = ignore, .path = records ? &path : nullptr});
+    const std::clock_t begin = std::clock();
+    run.start();
+    benchmark::DoNotOptimize(run.run());
+    benchmark::DoNotOptimize(path.finish(run.now()));
+    return static_cast<double>(std::clock() - begin);
+  };
+  std::vector<double> without, with;
+  for (auto _ : state) {
+    without.push_back(cpu_time(false));
+    with.push_back(cpu_time(true));
+  }
+  state.counters["speed"] = std::ranges::min(without) / std::ranges::min(with);
+}
+BENCHMARK(with_critical_path)->Arg(32)->Arg(1024)->Unit(benchmark::kMillisecond)->Iterations(9);
 
 // Baseline: the same events at the same times on a ring, from a loop around a standard heap. It has
 // no total order, no time accounting, no intents and no other algorithms. Step times come from a

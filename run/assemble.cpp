@@ -171,6 +171,10 @@ sim::BackendOptions backend_options(const Assembly& parts, const sim::Variables&
 
 }  // namespace
 
+Assembly assemble_on(const Scenario& scenario, Machine machine) {
+  return assemble(scenario, make_topologies(scenario), std::nullopt, std::move(machine));
+}
+
 Assembly assemble(const Scenario& scenario, const std::optional<std::filesystem::path>& output,
                   Task task) {
   const std::vector<SharedTopology> topologies = make_topologies(scenario);

@@ -54,6 +54,8 @@ Assembly assemble(const scenarios::Scenario& scenario,
 /// Assembles a run with a custom learner.
 Assembly assemble(const scenarios::Scenario& scenario,
                   const std::optional<std::filesystem::path>& output, Task task);
+/// Assembles a run on a given machine, without reading any reference run.
+Assembly assemble_on(const scenarios::Scenario& scenario, Machine machine);
 
 /// Returns warnings for the user: why gossip won't converge to the average, periods longer than
 /// their phase, keys without effect, and graph or data files that may be misinterpreted.

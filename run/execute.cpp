@@ -26,6 +26,7 @@
 #include "sim/record/new_file.h"
 #include "sim/record/overheard.h"
 #include "sim/record/run_recorder.h"
+#include "sim/record/timing_rows.h"
 #include "sim/record/writer.h"
 #include "sim/results/file_access.h"
 #include "sim/results/reader.h"
@@ -99,11 +100,13 @@ class Run::Session final {
                     ? std::make_unique<record::Tracer>(parts_.machine.cluster, outputs_)
                     : nullptr),
         message_recorder_(make_message_recorder()),
+        path_(record::path_to_record(parts_.machine.cluster, run.scenario_.output.trace)),
         engine_(parts_.machine.cluster,
                 {*algorithm_, swarm_.get(), recorder_, run.options_.stop,
                  message_sizes(parts_, variables_),
                  message_recorder_ ? static_cast<sim::ActivityObserver*>(message_recorder_.get())
-                                   : tracer_.get()}) {}
+                                   : tracer_.get(),
+                 path_.get()}) {}
 
   void begin(results::LockFile lock) {
     open(std::move(lock));
@@ -230,6 +233,10 @@ class Run::Session final {
 
   record::ResultHeader make_header() const {
     record::ResultHeader header = result_header(run_.scenario_, parts_, run_.options_.threads);
+    sim::MessageSizes sizes = message_sizes(parts_, variables_);
+    sizes.plain = parts_.machine.cluster.message_size;
+    for (std::size_t i = 0; i < variables_.size(); ++i)
+      header.cluster.variable_bytes.push_back(sizes.of(static_cast<sim::Variable>(i)).count);
     header.output = run_.options_.output;
     header.attributes.directory = directory_of(header.output).string();
     header.attributes.numerics_version =
@@ -296,6 +303,7 @@ class Run::Session final {
     algorithm_->save(saver);
     if (swarm_) swarm_->save(saver);
     if (tracer_) saver(*tracer_);
+    if (path_) saver(*path_);
   }
 
   // Creates a new result file, replacing an existing one if the options allow it.
@@ -314,6 +322,7 @@ class Run::Session final {
       algorithm_->load(loader);
       if (swarm_) swarm_->load(loader);
       if (tracer_) loader(*tracer_);
+      if (path_) loader(*path_);
       if (!loader.at_end()) throw base::ArchiveError("the saved state is longer than it should be");
       clock_.resume_at(progress.host_seconds);
       steps_before_ = recorder_.steps_done();
@@ -369,6 +378,7 @@ class Run::Session final {
     if (unreachable_) result.unreached = unreached_of(engine_);
     result.phases = recorder_.phases();
     result.nodes = node_rows(engine_, parts_.machine.cluster.nodes);
+    result.timing = record::timing_rows(path_.get(), engine_, parts_.machine.cluster);
     return result;
   }
 
@@ -462,6 +472,7 @@ class Run::Session final {
   record::RunRecorder recorder_;
   std::unique_ptr<record::Tracer> tracer_;                ///< null without output.trace
   std::unique_ptr<record::MessageLog> message_recorder_;  ///< null without output.messages
+  std::unique_ptr<sim::CriticalPath> path_;               ///< null for very many nodes
   sim::Engine engine_;
   std::optional<std::string> checkpoint_failure_;
   bool unreachable_ = false;  ///< consensus control missed a target

@@ -33,19 +33,19 @@ double min_rate(const sim::Cluster& cluster) {
   return window > 0 && latency > 0 ? std::min(rate, window / (2 * latency)) : rate;
 }
 
-AllReduceBound all_reduce_bound(const Assembly& parts) {
-  const double n = parts.machine.cluster.nodes;
-  const sim::LinkModel& link = parts.machine.cluster.link;
-  const auto message = static_cast<double>(parts.machine.cluster.message_size.count);
-  const std::int64_t bucket = parts.machine.cluster.bucket.count;
+AllReduceBound all_reduce_bound(const sim::Cluster& cluster) {
+  const double n = cluster.nodes;
+  const sim::LinkModel& link = cluster.link;
+  const auto message = static_cast<double>(cluster.message_size.count);
+  const std::int64_t bucket = cluster.bucket.count;
   const double buckets = bucket > 0 ? std::ceil(message / static_cast<double>(bucket)) : 1;
   double exchanges = 2 * buckets * (n - 1);
   double bytes = 2 * (message * (n - 1) / n + buckets * (n - 1));
-  if (const auto& server = parts.machine.cluster.server_bandwidth) {
+  if (const auto& server = cluster.server_bandwidth) {
     const double rate = std::min(link.bandwidth.bytes_per_second, server->bytes_per_second / n);
     return {2 * message, 2 * (base::seconds(link.overhead + link.latency) + message / rate)};
   }
-  const sim::AllReduce kind = parts.machine.cluster.all_reduce;
+  const sim::AllReduce kind = cluster.all_reduce;
   if (kind != sim::AllReduce::kRing && kind != sim::AllReduce::kPipelinedRing &&
       kind != sim::AllReduce::kHierarchical) {
     const double doublings = std::ceil(std::log2(n));
@@ -56,7 +56,7 @@ AllReduceBound all_reduce_bound(const Assembly& parts) {
       bytes += 2 * message;
   }
   const double waiting = base::seconds(link.overhead + link.latency) + 1e-9;
-  return {bytes, exchanges * waiting + bytes / min_rate(parts.machine.cluster)};
+  return {bytes, exchanges * waiting + bytes / min_rate(cluster)};
 }
 
 // Returns an upper bound on the messages per round: it counts self-weights, which aren't sent.
@@ -90,13 +90,19 @@ double bytes_sent(const Assembly& parts) {
     const double in_round = sent.gossip * messages_per_round(phase.topology->mixing) *
                                 static_cast<double>(parts.machine.cluster.message_size.count) +
                             test_bound(parts, phase).bytes * parts.machine.cluster.nodes;
-    const double exact = sent.exact * all_reduce_bound(parts).bytes * parts.machine.cluster.nodes;
+    const double exact =
+        sent.exact * all_reduce_bound(parts.machine.cluster).bytes * parts.machine.cluster.nodes;
     bytes += steps * (exact + (gossips(phase) ? most_rounds(phase) * in_round : 0));
   }
   return bytes;
 }
 
 }  // namespace
+
+void check_all_reduce(const sim::Cluster& cluster) {
+  require_short(all_reduce_bound(cluster).seconds, "cluster.network",
+                fmt::format("an all-reduce over {} nodes", cluster.nodes));
+}
 
 void check_durations(const Scenario& scenario, const Assembly& parts) {
   const ClusterConfig& cluster = scenario.cluster;
@@ -113,8 +119,7 @@ void check_durations(const Scenario& scenario, const Assembly& parts) {
       fmt::format("a message of {}", base::to_string(parts.machine.cluster.message_size)));
   if (std::ranges::any_of(parts.phases,
                           [](const PhaseParts& phase) { return variables_sent(phase).exact > 0; }))
-    require_short(all_reduce_bound(parts).seconds, "cluster.network",
-                  fmt::format("an all-reduce over {} nodes", parts.machine.cluster.nodes));
+    check_all_reduce(parts.machine.cluster);
   for (const PhaseParts& phase : parts.phases)
     require_short(
         test_bound(parts, phase).seconds, "cluster.network",

@@ -8,6 +8,9 @@
 
 namespace consim::run {
 
+/// Checks that an all-reduce of one message satisfies require_short() (run/machine.h).
+void check_all_reduce(const sim::Cluster& cluster);
+
 /// Checks that a message, and an all-reduce if used, satisfies require_short() (run/machine.h).
 void check_durations(const scenarios::Scenario& scenario, const Assembly& parts);
 

@@ -52,6 +52,7 @@ constexpr std::array kChanges = {
            "launched scripts find the scenario's GPU on every host, and their consensus distance "
            "covers the parameters that training reads"},
     Change{10, "modeled compute times and the times of NCCL's collectives are more accurate"},
+    Change{11, "the fastest all-reduce may be the pipelined ring, or hierarchical across regions"},
 };
 
 bool trains_custom_model(const Scenario& scenario) {
@@ -179,6 +180,7 @@ NumericsText::NumericsText(std::string_view text)
 }
 
 std::int64_t calculations(const Scenario& scenario, const Assembly& parts, std::int64_t program) {
+  if (program >= 11 && scenario.cluster.network.collective == sim::AllReduce::kFastest) return 11;
   if (program >= 10 && has_refined_times(scenario)) return 10;
   if (program >= 8 && trains_custom_model(scenario)) return 8;
   if (program >= 7 && has_quorum_and_outages(scenario, parts)) return 7;

@@ -445,7 +445,8 @@ sim::Agreement agreement(const PhaseParts& phase, const sim::LearningRate& rate,
   sim::Estimator estimator = algorithm.control.estimator;
   if (auto* theta = std::get_if<sim::Theta>(&estimator)) theta->smallest = *phase.smallest_move;
   if (auto* sketch = std::get_if<sim::Sketch>(&estimator)) sketch->seed = seed;
-  result.by = sim::ConsensusControl{*target, rounds, estimator, !phase.is_attacked};
+  result.by =
+      sim::ConsensusControl{*target, rounds, estimator, !phase.is_attacked, phase.recorded_rounds};
   return result;
 }
 

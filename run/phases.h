@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -40,6 +41,8 @@ struct PhaseParts {
   std::optional<std::uint32_t> rounds = {};              ///< gossip rounds that its budget allows
   sim::Gradients gradients = sim::Gradients::kRecorded;  ///< gradient statistics to measure
   bool is_attacked = false;  ///< whether there are Byzantine nodes or clients
+  /// Replaces the decisions of consensus control (sim::ConsensusControl::recorded).
+  std::function<std::uint32_t(std::uint32_t step)> recorded_rounds = {};
 };
 
 /// The inputs of make_phases() other than the scenario and its topologies.

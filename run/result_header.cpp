@@ -9,8 +9,11 @@
 #include <vector>
 
 #include "run/input_files.h"
+#include "run/limits.h"
 #include "run/numerics.h"
 #include "scenarios/load.h"
+#include "sim/cluster/network_cost.h"
+#include "sim/record/timing_rows.h"
 #include "topologies/report.h"
 
 namespace consim::run {
@@ -101,6 +104,19 @@ results::WorkRecord work_record(const Assembly& parts) {
   return record;
 }
 
+// Returns −1 if the average would take longer than a run may model.
+std::int64_t average_nanoseconds(const sim::Cluster& cluster) {
+  try {
+    check_all_reduce(cluster);
+  } catch (const base::InputError&) {
+    return -1;
+  }
+  const base::Bytes size = cluster.message_size;
+  return (cluster.server_bandwidth ? server_cost(cluster, size)
+                                   : all_reduce_cost(cluster, cluster.all_reduce, size))
+      .duration.count();
+}
+
 results::SamplesRecord samples_record(const sim::Learner& learner) {
   const sim::SamplesOfNodes partition = learner.samples_of_nodes();
   results::SamplesRecord record{.node = partition.node};
@@ -140,6 +156,9 @@ record::ResultHeader basic_header(const Scenario& scenario) {
   header.parts.trace = scenario.output.trace;
   header.phases = 1;
   header.nodes = nodes(scenario.topology);
+  header.parts.timing = record::has_timing_rows(nodes(scenario.topology), scenario.output.trace);
+  if (const auto* regions = std::get_if<sim::RegionFabric>(&scenario.cluster.network.fabric))
+    header.cluster.regions = regions->names;
   return header;
 }
 
@@ -153,6 +172,10 @@ record::ResultHeader result_header(const Scenario& scenario, const Assembly& par
   header.attributes.threads = threads;
   header.topology = topology_record(*parts.phases[0].topology);
   header.work = work_record(parts);
+  for (const base::Duration time : parts.machine.cluster.step_time)
+    header.cluster.step_ns.push_back(time.count());
+  if (!scenario.run.timing_only)
+    header.cluster.average_ns = average_nanoseconds(parts.machine.cluster);
   if (parts.machine.learner && !scenario.run.timing_only) {
     for (const sim::ParameterBlock& block : parts.machine.learner->layout().blocks)
       header.layers.push_back({block.name, block.offset, block.size});

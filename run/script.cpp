@@ -45,7 +45,8 @@ ScriptRun::ScriptRun(const scenarios::Scenario& scenario, const RunOptions& opti
       options_(options),
       log_(std::move(log)),
       cluster_(cluster_for_script(scenario)),
-      replay_(cluster_, scenario.output.trace ? &tracer_ : nullptr),
+      path_(record::path_to_record(cluster_, scenario.output.trace)),
+      replay_(cluster_, scenario.output.trace ? &tracer_ : nullptr, path_.get()),
       lock_(record::lock_output(options.output, options.overwrite || options.resume)),
       header_(basic_header(scenario)) {
   header_.output = options.output;
@@ -169,6 +170,7 @@ void ScriptRun::close(results::Status status, const std::string& reason,
   phase_.simulated_seconds = end.totals.simulated_seconds;
   phase_.bytes_sent = replay_.engine().bytes_sent();
   end.phases = {phase_};
+  end.timing = record::timing_rows(path_.get(), replay_.engine(), cluster_);
   end.nodes = node_rows(replay_.engine(), cluster_.nodes);
   for (std::size_t i = 0; i < end.nodes.size(); ++i) end.nodes[i].steps = steps.at(i);
   for (const auto& [node, peak] : peaks_)

@@ -18,6 +18,7 @@
 #include <filesystem>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -26,6 +27,7 @@
 #include "run/problems.h"
 #include "sim/kernel/replay.h"
 #include "sim/record/tensorboard_log.h"
+#include "sim/record/timing_rows.h"
 #include "sim/record/writer.h"
 
 namespace consim::run {
@@ -85,6 +87,7 @@ class ScriptRun final : public record::RowSink {
   sim::Cluster cluster_;
   std::vector<sim::Device> devices_;
   record::Tracer tracer_{cluster_, *this};
+  std::unique_ptr<sim::CriticalPath> path_;
   sim::Replay replay_;
   results::LockFile lock_;  ///< until the writer takes it
   record::ResultHeader header_;

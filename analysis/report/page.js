@@ -275,6 +275,23 @@ function times(parent) {
   });
 }
 
+function drawing(parent, svg, alt) {
+  if (svg) element(parent, "img", undefined, {class: "drawing", alt, src: "data:image/svg+xml," + encodeURIComponent(svg)});
+}
+
+function critical_paths(parent) {
+  if (!data.explanations.length) return;
+  element(parent, "h2", "Critical path");
+  element(parent, "p", "The chain of steps and messages that the end of a run has waited for, with its first seed.");
+  for (const [k, {label, causes, parts, timeline, links}] of data.explanations.entries()) {
+    const details = element(parent, "details", undefined, k === 0 ? {open: ""} : {});
+    element(details, "summary", label ? `${label}: ${causes}` : causes);
+    table_of(details, parts);
+    drawing(details, timeline, "the timeline of the nodes, with the critical path");
+    drawing(details, links, "the traffic on the links");
+  }
+}
+
 function generalization(parent) {
   const points = phase => data.series.flatMap(({gap, distances}, k) =>
     gap === null || !Number.isFinite(distances[phase]) ? [] : [{series: k, points: [{x: distances[phase], y: gap}]}]);
@@ -311,9 +328,9 @@ function build() {
   }
   generalization(main);
   times(main);
+  critical_paths(main);
   element(main, "h2", "Topologies and scenarios");
-  for (const svg of data.topologies)
-    element(main, "img", undefined, {class: "topology", alt: "the topology and its spectrum", src: "data:image/svg+xml," + encodeURIComponent(svg)});
+  for (const svg of data.topologies) drawing(main, svg, "the topology and its spectrum");
   for (const series of data.series) {
     const details = element(main, "details");
     element(details, "summary", series.label || "scenario");

@@ -90,6 +90,7 @@ nav:
           - large-models.md
       - The simulated cluster:
           - cost.md
+          - explain.md
           - timing.md
           - clusters.md
           - topologies.md

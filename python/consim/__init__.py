@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from consim.callbacks import Callback, EarlyStopping
     from consim.context import Context
     from consim.estimates import Estimate, estimate
+    from consim.explanations import Explanation
     from consim.launcher import LaunchError, declare, end_step, log
     from consim.launches import launch
     from consim.results import Result, open_result
@@ -32,6 +33,7 @@ __all__ = [
     "EarlyStopping",
     "Estimate",
     "Exchange",
+    "Explanation",
     "InputError",
     "LaunchError",
     "Message",
@@ -64,6 +66,7 @@ _MODULES = {
     "callbacks": ("Callback", "EarlyStopping"),
     "context": ("Context",),
     "estimates": ("Estimate", "estimate"),
+    "explanations": ("Explanation",),
     "launcher": ("LaunchError", "declare", "end_step", "log"),
     "launches": ("launch",),
     "results": ("Result", "open_result"),

@@ -22,6 +22,7 @@ from consim._output import display, metric_names, state_dicts
 from consim._output._result_file import opened as _open
 from consim._output._result_file import repaired_copy as _repaired_copy
 from consim._output._result_file import source as _source
+from consim.explanations import Explanation
 
 if TYPE_CHECKING:
     import pandas
@@ -178,11 +179,29 @@ class Result:
             raise _engine.InputError(f"{self.path}: {cause}; set cluster.step_time and cluster.message_size yourself")
         return {"cluster.step_time": f"{numpy.median(seconds):.9g} s", "cluster.message_size": f"{size} B"}
 
+    def explain(self, what_if: bool = False) -> Explanation:
+        """Divides the run's simulated time among the nodes and links on its critical path.
+
+        Args:
+            what_if: Whether to time the run again without each of its largest causes. Nothing is trained.
+
+        Returns:
+            The parts of the critical path, and the traffic on each link.
+
+        Raises:
+            InputError: The result has no critical path, for example because the run hasn't ended. With `what_if`, also
+                for a launched script or a custom algorithm.
+
+        Example:
+            >>> saved = consim.run("quadratic-ring").explain(what_if=True).what_if["saved_seconds"]
+        """
+        return Explanation(*_engine.explain(str(self.path), what_if))
+
     def table(self, name: str) -> pandas.DataFrame:
         """Reads a table of the result file.
 
         Args:
-            name: One of "steps", "evaluations", "phases", "nodes" and "events".
+            name: One of "steps", "evaluations", "phases", "nodes", "events", "links", "critical_path" and "timeline".
 
         Returns:
             The rows that have been written so far.

@@ -224,7 +224,8 @@ def table(
     Args:
         results: `Result` objects, result files, or folders of them.
         *values: Quantities as for `consim table --value`, such as "test_accuracy", "steps/consensus_distance:max" or
-            "simulated_time@test_accuracy>=80%". The default is the last test accuracy. A custom metric is "test_NAME".
+            "simulated_time_with_average@test_accuracy>=80%". The default is the last test accuracy. A custom metric is
+            "test_NAME".
         over_seeds: Group the runs that differ only in their seeds, as the `consim table` command does. A run
             that is in several files counts once.
 

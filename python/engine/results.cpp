@@ -11,10 +11,12 @@
 
 #include <map>
 #include <span>
+#include "analysis/explanation.h"
 #include "analysis/quantity.h"
 #include "analysis/result_table.h"
 #include "base/errors.h"
 #include "run/batch/compared_runs.h"
+#include "run/batch/what_if.h"
 #include "run/ending.h"
 #include "run/numerics.h"
 #include "scenarios/former_values.h"
@@ -234,6 +236,14 @@ nb::dict compare(const Texts& given, const Texts& values, bool over_seeds) {
   return table;
 }
 
+/// Returns the text and the JSON of `consim explain`.
+nb::tuple explain(const std::string& path, bool what_if) {
+  const results::ResultFile file = results::read_result(path, results::Contents::kWithoutEvents);
+  analysis::Explanation explanation = analysis::explain(file);
+  if (what_if) run::add_what_if(explanation, file);
+  return nb::make_tuple(to_text(explanation), to_json_text(explanation));
+}
+
 template <class... Rows>
 nb::dict columns_of() {
   nb::dict all;
@@ -251,11 +261,13 @@ nb::dict columns_of() {
 void bind_results(nb::module_& module) {
   using namespace results;
   // Each table's columns in the order of docs/result-file.md; the files list them alphabetically.
-  module.attr("columns") = columns_of<StepRow, EvaluationRow, PhaseRow, NodeRow, EventRow>();
+  module.attr("columns") = columns_of<StepRow, EvaluationRow, PhaseRow, NodeRow, EventRow, LinkRow,
+                                      PathRow, TimelineRow>();
   module.def("compare", &compare, "paths"_a, "values"_a, "over_seeds"_a);
   module.def(
       "add_notes", [](const std::string& path, const Texts& notes) { add_notes(path, notes); },
       "path"_a, "notes"_a);
+  module.def("explain", &explain, "path"_a, "what_if"_a);
   module.def("mixed_numerics", &mixed_numerics, "paths"_a);
   module.def(
       "status", [](const std::string& path) { return status_of(read_summary(path)); }, "path"_a);

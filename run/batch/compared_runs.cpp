@@ -11,6 +11,7 @@
 #include "analysis/first_difference.h"
 #include "analysis/quantity.h"
 #include "base/errors.h"
+#include "run/batch/time_to_target.h"
 #include "run/batch/tuning.h"
 #include "run/numerics.h"
 #include "run/stored_run.h"
@@ -249,6 +250,7 @@ std::vector<std::string> budget_notes(const std::vector<ComparedRun>& runs,
                                       const std::vector<analysis::Quantity>& values) {
   std::vector<std::string> notes;
   for (const analysis::Quantity& value : values) {
+    std::ranges::copy(time_to_target_notes(runs, value), std::back_inserter(notes));
     if (!value.within || std::holds_alternative<analysis::Goal>(*value.within)) continue;
     if (value.group != "evaluations" && value.group != "metrics") continue;
     const analysis::Quantity step{.group = "evaluations", .column = "step", .within = value.within};

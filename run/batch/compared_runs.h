@@ -53,7 +53,7 @@ std::string border_note(const std::vector<ComparedRun>& runs);
 std::string numerics_note(const std::vector<ComparedRun>& runs);
 
 /// Returns a warning for each value whose budget of time or traffic leaves some run with only the
-/// evaluation of its initial model.
+/// evaluation of its initial model, and those of time_to_target.h.
 std::vector<std::string> budget_notes(const std::vector<ComparedRun>& runs,
                                       const std::vector<analysis::Quantity>& values);
 

@@ -196,10 +196,11 @@ class ClusterContradictions : private Inspection {
           network.latency ? "is set, but bandwidth is missing" : "is set, but latency is missing",
           "expected either a link or latency and bandwidth");
     if (network.collective == sim::AllReduce::kHierarchical && sound({"topology"}) && nodes() > 1 &&
-        server_size(network, static_cast<int>(nodes())) == 1)
+        server_size(network, static_cast<int>(nodes())) == 1 &&
+        (network.servers || !std::holds_alternative<sim::RegionFabric>(network.fabric)))
       add("cluster.network.collective", "\"hierarchical\", but the nodes don't fill servers",
-          "expected sharing = \"flows\", a fabric with servers, such as \"dgx1\", and a number of "
-          "nodes that fills them");
+          "expected sharing = \"flows\" and a fabric of regions, or a fabric with servers, such as "
+          "\"dgx1\", and a number of nodes that fills them");
   }
 
   // Compares with the defaults, because a stored scenario lists these keys even without flows.

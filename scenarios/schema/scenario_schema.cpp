@@ -330,7 +330,7 @@ Format<NetworkConfig> network() {
                                    {"pipelined_ring", sim::AllReduce::kPipelinedRing}}),
            {.name = "collective",
             .doc = "all-reduce algorithm; `pipelined_ring`: as in NCCL; `hierarchical`: rings in, "
-                   "then between servers; `fastest`: the fastest of the unpipelined ones",
+                   "then between servers, or else regions; `fastest`: the fastest of all these",
             .former = {{"algorithm.collective"}, {"phase.*.algorithm.collective"}}})
       .add(&NetworkConfig::bucket, bytes(),
            {.name = "bucket",

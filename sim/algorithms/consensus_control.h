@@ -144,6 +144,9 @@ struct ConsensusControl {
   /// False if rounds don't follow W, as with Byzantine nodes. The estimator must then be the
   /// oracle, which measures the distance after every round instead of predicting it.
   bool is_predictable = true;
+  /// If set, it returns the rounds of each step, as an earlier run has recorded them. Nothing is
+  /// measured then, so the run can be timed without training.
+  std::function<std::uint32_t(std::uint32_t step)> recorded = {};
 };
 
 /// The target of one step, and how it is tested.

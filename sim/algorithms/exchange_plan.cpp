@@ -47,6 +47,10 @@ Join RoundPolicy::test(Tag tag, std::uint32_t made) const {
 Decision RoundPolicy::decide(std::uint32_t step, const Measurement& measured,
                              const StepRounds& rounds, std::uint32_t made) {
   CONSIM_ASSERT(controlled_ && (!observes() || estimates<Oracle>()), step);
+  if (control()->recorded) {
+    decided_ = std::clamp(control()->recorded(step), least_, most());
+    return {.rounds = decided_};
+  }
   if (observes() && made > least_) return observe(measured, made);
   const ConsensusControl& wanted = *control();
   const double target = distance_ =

@@ -12,9 +12,10 @@ consim_embed(links consim::sim::embedded_links sim/cluster/embedded_profiles.h
 
 consim_add_module(cluster
   HEADERS cluster.h collective.h distribution.h embedded_profiles.h fabric.h fabric_kinds.h flows.h group_cost.h link_schedule.h disturbances.h network.h network_cost.h pipelined_ring.h profiles.h
-          fabric_file.h region_fabric.h
+          delays.h fabric_file.h idle_network.h links.h region_all_reduce.h region_fabric.h
   SOURCES cluster.cpp collective.cpp distribution.cpp fabric_kinds.cpp flows.cpp group_cost.cpp link_schedule.cpp disturbances.cpp network_cost.cpp profiles.cpp fabric.cpp
-          fabric_file.cpp link_units.cpp pipelined_ring.cpp region_fabric.cpp region_grid.cpp region_pairs.cpp region_table.cpp
+          delays.cpp fabric_file.cpp idle_network.cpp link_units.cpp links.cpp pipelined_ring.cpp region_all_reduce.cpp
+          region_fabric.cpp region_grid.cpp region_pairs.cpp region_table.cpp
           "${devices}" "${links}"
   PUBLIC consim::base consim::description consim::learning)
 target_compile_options(consim_cluster PRIVATE $<$<NOT:$<CONFIG:Debug>>:-O3>)

@@ -46,6 +46,12 @@ CollectiveCost server_cost(const Cluster& cluster, base::Bytes size) {
   CollectiveCost cost;
   cost.duration = times(2, link.overhead + link.latency + base::transfer_time(size, rate));
   cost.bytes_sent = size;
+  const base::Duration alone =
+      base::transfer_time(size, std::min(link.bandwidth, cluster.server_bandwidth.value()));
+  cost.breakdown.delays = {{Cause::kLatency, 0, 0, link.overhead + link.latency},
+                           {Cause::kTransfer, 0, 0, alone},
+                           {Cause::kQueueing, 0, 0, base::transfer_time(size, rate) - alone}};
+  cost.breakdown.repeat(2);
   return cost;
 }
 

@@ -15,7 +15,8 @@ struct Cost {
   base::Bandwidth reduction;
   CollectiveCost total{};
 
-  void exchange(const CollectiveExchange& exchange, int times = 1) {
+  void exchange(CollectiveExchange exchange, int times = 1) {
+    exchange.count = times;
     total.duration += times * time(exchange);
     total.bytes_sent.count += times * exchange.size.count;
   }
@@ -128,17 +129,24 @@ CollectiveCost all_reduce_cost(AllReduce kind, CollectiveSize size, const Exchan
     case AllReduce::kFastest:
       break;
   }
-  CollectiveCost best = all_reduce_cost(AllReduce::kRing, size, time, reduction);
-  for (const AllReduce other :
-       {AllReduce::kHierarchical, AllReduce::kHalvingDoubling, AllReduce::kRecursiveDoubling})
-    if (const CollectiveCost found = all_reduce_cost(other, size, time, reduction);
-        found.duration < best.duration)
-      best = found;
+  return fastest_all_reduce(
+      [&](AllReduce one) { return all_reduce_cost(one, size, time, reduction); });
+}
+
+CollectiveCost fastest_all_reduce(const std::function<CollectiveCost(AllReduce)>& cost_of) {
+  CollectiveCost best = cost_of(AllReduce::kRing);
+  for (const AllReduce other : {AllReduce::kHierarchical, AllReduce::kHalvingDoubling,
+                                AllReduce::kRecursiveDoubling, AllReduce::kPipelinedRing})
+    if (CollectiveCost found = cost_of(other); found.duration < best.duration)
+      best = std::move(found);
   return best;
 }
 
 CollectiveCost all_reduce_cost(AllReduce kind, CollectiveSize size, const LinkModel& link,
                                base::Bandwidth reduction) {
+  if (kind == AllReduce::kFastest)
+    return fastest_all_reduce(
+        [&](AllReduce one) { return all_reduce_cost(one, size, link, reduction); });
   if (kind == AllReduce::kPipelinedRing) {
     const base::Duration transfer = base::transfer_time(ring_chunk(size), link.bandwidth);
     return pipelined_ring_cost(size, {{link.latency, link.overhead + transfer}}, reduction);

@@ -5,8 +5,8 @@
 //                       ⌈m/g⌉ bytes across the n/g servers
 //   halving-doubling    2 Σ_{j=1}^{k} (α + c_j/B) + Σ c_j·γ,       c_j = ⌈m/2^j⌉, n = 2^k
 //   recursive doubling  k·(α + m/B + mγ),                          n = 2^k
-//   fastest             whichever of the above finishes first
 //   pipelined ring      a ring whose transfers hide its latency, as in NCCL (pipelined_ring.h)
+//   fastest             whichever of the above finishes first
 //
 // If n is not a power of two, the two doubling algorithms use k = ⌊log₂ n⌋ and take an extra 2(α +
 // m/B) + mγ. Among the first 2(n − 2^k) nodes, each even node sends its data to the next odd node,
@@ -26,9 +26,11 @@
 #pragma once
 
 #include <functional>
+#include <vector>
 
 #include "base/node.h"
 #include "base/quantity.h"
+#include "sim/cluster/delays.h"
 #include "sim/cluster/network.h"
 
 namespace consim::sim {
@@ -47,8 +49,11 @@ struct CollectiveCost {
   base::Bytes bytes_sent;  ///< per node; the same amount is received
   int pairs = 0;           ///< leading (even, odd) node pairs whose traffic differs from bytes_sent
   base::Bytes even, odd;   ///< bytes sent by the even and the odd node of such a pair
+  std::vector<base::Bytes> by_node = {};  ///< if not empty, it replaces the above
+  Breakdown breakdown = {};               ///< only for a collective on a Cluster
 
   base::Bytes bytes_of(base::NodeId node) const {
+    if (!by_node.empty()) return by_node[static_cast<std::size_t>(node)];
     if (node >= 2 * pairs) return bytes_sent;
     return node % 2 == 0 ? even : odd;
   }
@@ -74,6 +79,7 @@ struct CollectiveExchange {
   int distance = 0;
   /// With kPartner, the even nodes of the first `pairs` pairs sit out and the rest are renumbered.
   int pairs = 0;
+  int count = 1;  ///< number of such rounds in the collective
   bool operator==(const CollectiveExchange&) const = default;
 };
 
@@ -91,5 +97,8 @@ CollectiveCost all_reduce_cost(AllReduce kind, CollectiveSize size, const Exchan
 /// Overload for a network without contention between messages.
 CollectiveCost all_reduce_cost(AllReduce kind, CollectiveSize size, const LinkModel& link,
                                base::Bandwidth reduction);
+
+/// Returns the cost of AllReduce::kFastest, given those of the other algorithms.
+CollectiveCost fastest_all_reduce(const std::function<CollectiveCost(AllReduce)>& cost_of);
 
 }  // namespace consim::sim

@@ -24,6 +24,13 @@ std::uint64_t key_of(HostPair hosts) {
 
 }  // namespace
 
+base::Bandwidth rate_of(const Fabric& fabric, const Route& route) {
+  base::Bandwidth rate{route.limit};
+  for (const int channel : route.channels)
+    rate = std::min(rate, fabric.cables[static_cast<std::size_t>(channel / 2)].bandwidth);
+  return rate;
+}
+
 struct Routes::Search {
   struct Weight {
     Cost value = 0;

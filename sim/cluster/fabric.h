@@ -80,6 +80,9 @@ struct Route {
   double limit = std::numeric_limits<double>::infinity();
 };
 
+/// Returns the rate of a message that is alone on the route; infinite within a host.
+base::Bandwidth rate_of(const Fabric& fabric, const Route& route);
+
 class Routes {
  public:
   /// Requires that all links connect vertices of the fabric.

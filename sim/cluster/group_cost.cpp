@@ -1,9 +1,9 @@
 #include "sim/cluster/group_cost.h"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 
+#include "sim/cluster/idle_network.h"
 #include "sim/cluster/network_cost.h"
 
 namespace consim::sim {
@@ -14,13 +14,12 @@ class Rounds {
  public:
   Rounds(const Cluster& group, const GroupCall& call) : group_(group), call_(call) {
     cost_.sent = cost_.received = std::vector<base::Bytes>(call.bytes.size());
-    if (group.link.sharing == Sharing::kFlows) flows_.emplace(group.fabric);
   }
 
   GroupCost all_reduce() && {
     const CollectiveCost cost = all_reduce_cost(group_, group_.all_reduce, block(0));
     for (int i = 0; i < n_; ++i) cost_.sent[index(i)] = cost.bytes_of(i);
-    return {cost.duration, cost_.sent, cost_.sent};
+    return {cost.duration, cost_.sent, cost_.sent, cost.breakdown};
   }
   // Node i starts with block i − `lag`, and then forwards the block that it has just received.
   GroupCost ring(int lag) && {
@@ -30,7 +29,9 @@ class Rounds {
     }
     if (!call_.is_nccl || n_ == 1) return cost_;
     const base::Bytes largest{std::ranges::max(call_.bytes).at(0)};
-    return lasting(ring_pass(n_ - 1, largest, ring_hops(group_, largest)));
+    const std::vector<RingHop> hops = ring_hops(group_, largest);
+    lasting(ring_pass(n_ - 1, largest, hops));
+    return pipelined(chain_of_ring(n_ - 1, largest, hops), hops, 0, largest);
   }
   GroupCost chain(bool to_root) && {
     if (n_ == 1) return cost_;
@@ -40,7 +41,8 @@ class Rounds {
       send(i, i + 1, block(0));
       hops.push_back(ring[index(i) % ring.size()]);
     }
-    return lasting(chain_pass(block(0), hops));
+    lasting(chain_pass(block(0), hops));
+    return pipelined(chain_of_message(block(0), hops), hops, call_.root + to_root, block(0));
   }
   GroupCost tree(bool to_root) && {
     for (int span = 1; span < n_; span *= 2, end_round())
@@ -59,10 +61,14 @@ class Rounds {
       for (int i = 0; i < n_; ++i) send(i, i + k, block(i, i + k));
     if (!call_.is_nccl || n_ == 1) return cost_;
     const base::Duration once = cost_.duration;
+    Breakdown breakdown = std::exchange(cost_.breakdown, {});
     for (int k = 1; k < n_; ++k, end_round())
       for (int i = 0; i < n_; ++i) send(i, i + k, {});
     const base::Duration latency = cost_.duration - once;
-    return lasting(faster_protocol(latency, once, 2 * once - latency));
+    lasting(faster_protocol(latency, once, 2 * once - latency));
+    breakdown.delays.push_back({Cause::kLatency, 0, 0, cost_.duration - once});  // the protocol's
+    cost_.breakdown = std::move(breakdown);
+    return cost_;
   }
   GroupCost barrier() && {
     for (int span = 1; span < n_; span *= 2, end_round())
@@ -74,49 +80,36 @@ class Rounds {
   std::size_t index(int node) const { return static_cast<std::size_t>(node % n_); }
   base::Bytes block(int of, int to = 0) const { return {call_.bytes.at(index(of)).at(index(to))}; }
 
-  GroupCost lasting(base::Duration duration) {
+  void lasting(base::Duration duration) {
     cost_.duration = std::min(duration, base::kMaxModeledDuration);
+  }
+  GroupCost pipelined(const RingChain& chain, const std::vector<RingHop>& hops, int first,
+                      base::Bytes chunk) {
+    cost_.breakdown.delays = network_.split(chain, hops, first, chunk, cost_.duration);
+    for (int i = 0; group_.link.sharing == Sharing::kFlows && i < n_; ++i)
+      cost_.breakdown.traffic.push_back({i, (i + 1) % n_, cost_.sent[index(i)]});
     return cost_;
   }
   void send(int from, int to, base::Bytes size, bool is_reversed = false) {
     if (is_reversed) std::swap(from, to);
     cost_.sent[index(from)].count += size.count;
     cost_.received[index(to)].count += size.count;
-    round_.push_back({{from % n_, to % n_}, size});
+    round_.push_back({from % n_, to % n_, size});
   }
   void end_round() {
-    cost_.duration += flows_ ? on_fabric() : on_ports();
-    cost_.duration = std::min(cost_.duration, base::kMaxModeledDuration);
+    lasting(cost_.duration + network_.run(round_, 1, cost_.breakdown));
     round_.clear();
-  }
-  base::Duration on_fabric() {
-    for (auto& [hosts, size] : round_)
-      hosts = {host_of(group_, hosts.from), host_of(group_, hosts.to)};
-    return group_.link.overhead + flow_time(flows_.value(), round_);
-  }
-  base::Duration on_ports() const {
-    Network network(group_.link, n_);
-    base::Time end = base::kStart;
-    for (const auto& [nodes, size] : round_)
-      end = std::max(
-          end,
-          group_.link.sharing == Sharing::kNone
-              ? network.deliver_directly(base::kStart, size)
-              : network.arrive(nodes.to, network.depart(nodes.from, base::kStart, size), size));
-    return end - base::kStart;
   }
 
   const Cluster& group_;
   const GroupCall& call_;
   int n_ = group_.nodes;
-  std::optional<Flows> flows_;
-  std::vector<SizedMessage> round_;
+  IdleNetwork network_{group_};
+  std::vector<Transfer> round_;
   GroupCost cost_;
 };
 
-}  // namespace
-
-GroupCost group_cost(const Cluster& cluster, const GroupCall& call) {
+GroupCost cost_in_rounds(const Cluster& cluster, const GroupCall& call) {
   using enum GroupOperation;
   // The all-reduce algorithm decides by itself whether it is NCCL's.
   const Cluster group = call.is_nccl && call.operation != kAllReduce ? as_nccl(cluster) : cluster;
@@ -139,6 +132,15 @@ GroupCost group_cost(const Cluster& cluster, const GroupCall& call) {
       break;
   }
   return Rounds(group, call).barrier();
+}
+
+}  // namespace
+
+GroupCost group_cost(const Cluster& cluster, const GroupCall& call) {
+  GroupCost cost = cost_in_rounds(cluster, call);
+  cost.breakdown.compact();
+  cost.breakdown.traffic.shrink_to_fit();
+  return cost;
 }
 
 }  // namespace consim::sim

@@ -52,6 +52,7 @@ struct GroupCall {
 struct GroupCost {
   base::Duration duration{};                          ///< capped at base::kMaxModeledDuration
   std::vector<base::Bytes> sent = {}, received = {};  ///< by node
+  Breakdown breakdown = {};
 };
 
 /// Returns the cost of a collective among all nodes of the cluster.

@@ -6,7 +6,9 @@
 #include <utility>
 
 #include "base/check.h"
+#include "sim/cluster/idle_network.h"
 #include "sim/cluster/pipelined_ring.h"
+#include "sim/cluster/region_all_reduce.h"
 #include "topologies/mixing.h"
 
 namespace consim::sim {
@@ -48,11 +50,38 @@ bool shares_switch(const Cluster& cluster, const NcclNetwork& nccl) {
 
 CollectiveCost nccl_all_reduce(const Cluster& cluster, CollectiveSize size) {
   if (size.nodes == 1) return {};
-  CollectiveCost cost =
-      pipelined_ring_cost(size, ring_hops(cluster, ring_chunk(size)), cluster.reduction);
+  const base::Bytes chunk = ring_chunk(size);
+  const std::vector<RingHop> hops = ring_hops(cluster, chunk);
+  CollectiveCost cost = pipelined_ring_cost(size, hops, cluster.reduction);
+  const RingChain chain = chain_of_ring(2 * (std::int64_t{size.nodes} - 1), chunk, hops);
+  cost.breakdown.delays = IdleNetwork(cluster).split(chain, hops, 0, chunk, cost.duration);
+  for (base::NodeId i = 0; cluster.link.sharing == Sharing::kFlows && i < size.nodes; ++i)
+    cost.breakdown.traffic.push_back({i, (i + 1) % size.nodes, cost.bytes_sent});
   if (cluster.nccl && cluster.nccl->switch_reduction && shares_switch(cluster, *cluster.nccl))
     cost.duration =
         std::min(cost.duration, switch_all_reduce(size, *cluster.nccl->switch_reduction));
+  return cost;
+}
+
+// Without a fabric, the messages of a round don't interfere, and one of them stands for all.
+CollectiveCost all_reduce_in_rounds(const Cluster& cluster, AllReduce kind, CollectiveSize size) {
+  Cluster pair;
+  pair.nodes = 2;
+  pair.link = cluster.link;
+  const bool has_fabric = cluster.link.sharing == Sharing::kFlows;
+  IdleNetwork network(has_fabric ? cluster : pair);
+  Breakdown breakdown;
+  const auto time = [&](const CollectiveExchange& exchange) {
+    std::vector<Transfer> messages;
+    if (!has_fabric) messages.push_back({0, 1, exchange.size});
+    for (base::NodeId i = 0; has_fabric && i < cluster.nodes; ++i)
+      if (const base::NodeId target = target_of(exchange, i, cluster.nodes); target >= 0)
+        messages.push_back({i, target, exchange.size});
+    return network.run(messages, exchange.count, breakdown) / exchange.count;
+  };
+  CollectiveCost cost = all_reduce_cost(kind, size, time, cluster.reduction);
+  breakdown.compact();
+  cost.breakdown = std::move(breakdown);
   return cost;
 }
 
@@ -106,23 +135,34 @@ base::Duration flow_time(Flows& idle, const std::vector<HostPair>& messages, bas
 }
 
 base::Duration flow_time(Flows& idle, const std::vector<SizedMessage>& messages) {
+  return last_arrival(idle, messages).duration;
+}
+
+LastArrival last_arrival(Flows& idle, const std::vector<SizedMessage>& messages) {
   CONSIM_ASSERT(!idle.any());
   const base::Time start = idle.now();
-  std::vector<std::pair<base::Time, SizedMessage>> heads;
-  for (const SizedMessage& message : messages)
-    heads.emplace_back(start + idle.route(message.hosts).latency, message);
-  std::ranges::stable_sort(heads, {}, &std::pair<base::Time, SizedMessage>::first);
-  base::Time begun = start;
+  std::vector<std::pair<base::Time, std::size_t>> heads;
+  for (std::size_t i = 0; i < messages.size(); ++i)
+    heads.emplace_back(start + idle.route(messages[i].hosts).latency, i);
+  std::ranges::sort(heads);
+  std::vector<std::size_t> indices;  // by Flows::Id
+  std::size_t last = 0;
   const auto end_until = [&](base::Time time) {
-    while (idle.any() && idle.next_end() <= time) idle.end_next();
+    while (idle.any() && idle.next_end() <= time) {
+      last = messages.size() - 1;
+      for (const Flows::Id id : idle.end_next()) last = std::min(last, indices[id]);
+    }
   };
-  for (const auto& [time, message] : heads) {
+  base::Time begun = start;
+  for (const auto& [time, i] : heads) {
     if (time > begun) end_until(time);
     begun = time;
-    idle.begin(time, message.hosts, message.size);
+    const Flows::Id id = idle.begin(time, messages[i].hosts, messages[i].size);
+    if (id >= indices.size()) indices.resize(id + 1);
+    indices[id] = i;
   }
   end_until(base::kEndOfTime);
-  return idle.now() - start;
+  return {idle.now() - start, last};
 }
 
 CollectiveCost gradient_cost(const Cluster& cluster, AllReduce kind, base::Bytes size) {
@@ -136,23 +176,20 @@ CollectiveCost gradient_cost(const Cluster& cluster, AllReduce kind, base::Bytes
   const double all = static_cast<double>(buckets) * base::seconds(cost.duration);
   cost.duration = std::max(cost.duration, base::round_seconds(all - hidden));
   for (base::Bytes* bytes : {&cost.bytes_sent, &cost.even, &cost.odd}) bytes->count *= buckets;
+  for (base::Bytes& bytes : cost.by_node) bytes.count *= buckets;
+  cost.breakdown.repeat(buckets);
   return cost;
 }
 
 CollectiveCost all_reduce_cost(const Cluster& cluster, AllReduce kind, base::Bytes size) {
   const CollectiveSize what{cluster.nodes, size, cluster.group};
   if (kind == AllReduce::kPipelinedRing) return nccl_all_reduce(as_nccl(cluster), what);
-  if (cluster.link.sharing != Sharing::kFlows)
-    return all_reduce_cost(kind, what, cluster.link, cluster.reduction);
-  Flows flows(cluster.fabric);
-  const auto time = [&](const CollectiveExchange& exchange) {
-    std::vector<HostPair> messages;
-    for (base::NodeId i = 0; i < cluster.nodes; ++i)
-      if (const base::NodeId target = target_of(exchange, i, cluster.nodes); target >= 0)
-        messages.push_back({host_of(cluster, i), host_of(cluster, target)});
-    return cluster.link.overhead + flow_time(flows, messages, exchange.size);
-  };
-  return all_reduce_cost(kind, what, time, cluster.reduction);
+  if (kind == AllReduce::kFastest)
+    return fastest_all_reduce([&](AllReduce one) { return all_reduce_cost(cluster, one, size); });
+  if (kind == AllReduce::kHierarchical && cluster.group == 1 && cluster.fabric.gpus == 1 &&
+      !cluster.fabric.region_of.empty())
+    return region_all_reduce(cluster, size);
+  return all_reduce_in_rounds(cluster, kind, what);
 }
 
 }  // namespace consim::sim

@@ -43,7 +43,15 @@ struct SizedMessage {
 /// Overload for messages of different sizes.
 base::Duration flow_time(Flows& idle, const std::vector<SizedMessage>& messages);
 
-/// Returns the cost of an all-reduce on an otherwise idle network.
+struct LastArrival {
+  base::Duration duration = {};
+  std::size_t message = 0;  ///< its index; the lowest, if several arrive last
+};
+/// Like flow_time, but also says which message takes that long.
+LastArrival last_arrival(Flows& idle, const std::vector<SizedMessage>& messages);
+
+/// Returns the cost of an all-reduce on an otherwise idle network. Without servers, a hierarchical
+/// all-reduce groups the nodes by their regions (region_all_reduce.h).
 CollectiveCost all_reduce_cost(const Cluster& cluster, AllReduce kind, base::Bytes size);
 
 /// Returns the cost of a gradient all-reduce in k buckets that overlaps with the backward pass. The

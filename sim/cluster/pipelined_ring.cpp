@@ -27,28 +27,50 @@ struct RingPipeline {
     return static_cast<double>((chunks - crossed + 1) * slices - 1);
   }
 
-  // Both overloads return nanoseconds.
-  double longest_chain(const RingHop& hop) const {
+  struct Longest {
+    double nanoseconds = 0;
+    std::size_t first = 0;
+    std::int64_t crossed = 1;
+  };
+  Longest longest_chain(const RingHop& hop) const {
     const auto across = [&](std::int64_t crossed) {
       return static_cast<double>(crossed) * crossing_time(hop) + queued(crossed) * slice_time(hop);
     };
-    return std::max(across(1), across(chunks));
+    return across(1) > across(chunks) ? Longest{across(1), 0, 1}
+                                      : Longest{across(chunks), 0, chunks};
   }
-  double longest_chain(const std::vector<RingHop>& hops) const {
-    double longest = 0;
+  Longest longest_chain(const std::vector<RingHop>& hops, bool are_equal) const {
+    if (are_equal) return longest_chain(hops[0]);
+    Longest longest;
     for (std::size_t first = 0; first < hops.size(); ++first) {
       double crossing = 0, slowest = 0;
       std::size_t place = first;
       for (std::int64_t crossed = 1; crossed <= chunks; ++crossed) {
         crossing += crossing_time(hops[place]);
         slowest = std::max(slowest, slice_time(hops[place]));
-        longest = std::max(longest, crossing + queued(crossed) * slowest);
+        if (const double time = crossing + queued(crossed) * slowest; time > longest.nanoseconds)
+          longest = {time, first, crossed};
         if (++place == hops.size()) place = 0;
       }
     }
     return longest;
   }
+  // Describes the chain across these hops that waits for `waited` more slices.
+  RingChain chain(const std::vector<RingHop>& hops, const Longest& across, double waited) const {
+    RingChain found{across.first, across.first, across.crossed};
+    for (std::int64_t k = 0; k < across.crossed; ++k) {
+      const std::size_t place = (across.first + static_cast<std::size_t>(k)) % hops.size();
+      found.sending += slice_time(hops[place]);
+      if (hops[place].sending > hops[found.slowest].sending) found.slowest = place;
+    }
+    found.sending += waited * slice_time(hops[found.slowest]);
+    return found;
+  }
 };
+
+bool are_all_equal(const std::vector<RingHop>& hops) {
+  return std::ranges::adjacent_find(hops, std::not_equal_to{}) == hops.end();
+}
 
 std::int64_t slices_of(base::Bytes chunk) {
   if (chunk.count <= kMinSliceBytes) return 1;
@@ -81,10 +103,21 @@ base::Duration faster_protocol(base::Duration latency, base::Duration once, base
 
 base::Duration ring_pass(std::int64_t chunks, base::Bytes chunk, const std::vector<RingHop>& hops) {
   const RingPipeline pipeline{chunks, slices_of(chunk)};
-  const bool are_equal = std::ranges::adjacent_find(hops, std::not_equal_to{}) == hops.end();
+  const bool are_equal = are_all_equal(hops);
   return with_protocols(chunks, hops, [&](const std::vector<RingHop>& used) {
-    return are_equal ? pipeline.longest_chain(used[0]) : pipeline.longest_chain(used);
+    return pipeline.longest_chain(used, are_equal).nanoseconds;
   });
+}
+
+RingChain chain_of_ring(std::int64_t chunks, base::Bytes chunk, const std::vector<RingHop>& hops) {
+  const RingPipeline pipeline{chunks, slices_of(chunk)};
+  const RingPipeline::Longest longest = pipeline.longest_chain(hops, are_all_equal(hops));
+  return pipeline.chain(hops, longest, pipeline.queued(longest.crossed));
+}
+
+RingChain chain_of_message(base::Bytes message, const std::vector<RingHop>& hops) {
+  const RingPipeline pipeline{1, slices_of(message)};
+  return pipeline.chain(hops, {.crossed = std::ssize(hops)}, pipeline.queued(1));
 }
 
 base::Duration chain_pass(base::Bytes message, const std::vector<RingHop>& hops) {

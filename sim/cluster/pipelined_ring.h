@@ -37,6 +37,17 @@ struct RingHop {
   bool operator==(const RingHop&) const = default;
 };
 
+/// The longest chain of transfers in a pipeline. It crosses consecutive hops, around the ring.
+struct RingChain {
+  std::size_t first = 0, slowest = 0;  ///< indices of hops
+  std::int64_t crossed = 1;            ///< number of hops
+  double sending = 0;                  ///< its time without the latencies, in nanoseconds
+};
+
+/// These return the chains that limit ring_pass and chain_pass.
+RingChain chain_of_ring(std::int64_t chunks, base::Bytes chunk, const std::vector<RingHop>& hops);
+RingChain chain_of_message(base::Bytes message, const std::vector<RingHop>& hops);
+
 /// Returns the size of the chunks, ⌈m/n⌉.
 base::Bytes ring_chunk(CollectiveSize size);
 

@@ -34,6 +34,7 @@ class RegionReader {
   RegionValues read(const RegionMatrix& matrix, const std::optional<std::string>& unit) {
     table_ = read_region_table(matrix, column_);
     match_regions();
+    place_by_name();
     choose_unit(unit);
     for (const std::optional<std::size_t>& from : places_)
       for (const std::optional<std::size_t>& to : places_)
@@ -93,6 +94,15 @@ class RegionReader {
     if (names_.empty()) names_ = table_.names;
     table_.names = names_;
     for (std::size_t i = 0; i < size; ++i) places_.emplace_back(i);
+  }
+
+  // Skips unknown names, which check_placement reports.
+  void place_by_name() {
+    if (fabric_.placed_in.empty()) return;
+    fabric_.placement.clear();
+    for (const std::string& name : fabric_.placed_in)
+      if (const auto region = names_.find(name))
+        fabric_.placement.push_back(static_cast<int>(*region));
   }
 
   // The key overrides a unit of the table only if that unit is in doubt.
@@ -199,6 +209,20 @@ bool check_region_keys(const RegionFabric& fabric, const description::Given& giv
   return true;
 }
 
+bool check_placement(const RegionFabric& fabric, const RegionNames& names,
+                     const description::Given& given) {
+  for (const std::string& name : fabric.placed_in)
+    if (!names.find(name))
+      return given.refuse("placement", fmt::format("no region is named \"{:.60}\"", name),
+                          names.empty() ? "expected row indices, since the matrices have no names"
+                                        : "expected " + description::one_of_text(fabric.names));
+  for (const int region : fabric.placement)
+    if (region >= fabric.regions)
+      return given.refuse("placement", fmt::format("region {}", region),
+                          fmt::format("expected 0 to {}", fabric.regions - 1));
+  return true;
+}
+
 bool read_regions(RegionFabric& fabric, const description::Given& given) {
   if (!check_region_keys(fabric, given)) return false;
   if (!given.opens_files()) return true;
@@ -223,11 +247,31 @@ bool read_regions(RegionFabric& fabric, const description::Given& given) {
   }
   for (std::optional<double>& latency : fabric.nanoseconds)
     if (latency && fabric.round_trip) *latency /= 2;
-  for (const int region : fabric.placement)
-    if (region >= fabric.regions)
-      return given.refuse("placement", fmt::format("region {}", region),
-                          fmt::format("expected 0 to {}", fabric.regions - 1));
-  return true;
+  fabric.names.clear();
+  for (std::size_t region = 0; region < names.size(); ++region)
+    fabric.names.push_back(names[region]);
+  return check_placement(fabric, names, given);
+}
+
+// Reads a list of indices into `placement`, and a list of names into `placed_in`.
+description::Format<RegionFabric> placement_format() {
+  using namespace description;
+  const auto indices = list_of(integer<int>(0, kMaxRegions - 1));
+  const auto names = list_of(any_text());
+  const std::string allowed = "a list of region names, or of row indices from 0";
+  const auto read = [=](const Value& value, const At& at, RegionFabric& out) {
+    const Array* list = value.get<Array>();
+    if (list == nullptr) return at.unexpected(value, allowed);
+    out.placed_in.clear();
+    return !list->empty() && list->front().get<std::string>() != nullptr
+               ? names.read(value, at, out.placed_in)
+               : indices.read(value, at, out.placement);
+  };
+  const auto write = [=](const RegionFabric& fabric) {
+    return fabric.placed_in.empty() ? indices.write(fabric.placement)
+                                    : names.write(fabric.placed_in);
+  };
+  return {allowed, [=] { return either_schema(indices.schema(), names.schema()); }, read, write};
 }
 
 description::Format<std::string> region_entry_format() {
@@ -295,9 +339,9 @@ description::Part<RegionFabric> RegionFabric::part() {
            {.name = "shared",
             .doc = "whether all messages from one region to another share the bandwidth; otherwise "
                    "it limits each message"})
-      .add(&RegionFabric::placement, list_of(integer<int>(0, kMaxRegions - 1)),
+      .add([](RegionFabric& whole) -> RegionFabric& { return whole; }, placement_format(),
            {.name = "placement",
-            .doc = "region of each host, as a row index from 0",
+            .doc = "region of each host",
             .default_text = "consecutive blocks of nearly equal size"})
       .check(read_regions);
   return {"regions", "matrices of latency and bandwidth between regions", keys};

@@ -40,14 +40,16 @@ struct RegionMatrix {
 struct RegionFabric {
   std::optional<RegionMatrix> latency = {}, bandwidth = {};
   std::optional<std::string> latency_unit = {}, bandwidth_unit = {};
-  bool round_trip = false;          ///< whether the latencies must be halved
-  bool shared = false;              ///< whether concurrent messages share a bandwidth
-  std::vector<int> placement = {};  ///< region of each host; empty: consecutive blocks
+  bool round_trip = false;                  ///< whether the latencies must be halved
+  bool shared = false;                      ///< whether concurrent messages share a bandwidth
+  std::vector<int> placement = {};          ///< region of each host; empty: consecutive blocks
+  std::vector<std::string> placed_in = {};  ///< the same by name, if it was given so
 
   int regions = 0;  ///< this and the following are derived from the matrices
   /// Row-major one-way latencies and bandwidths. A missing value means that the HostLink applies.
   std::vector<std::optional<double>> nanoseconds = {}, bytes_per_second = {};
   std::vector<std::string> notes = {};
+  std::vector<std::string> names = {};  ///< empty if the regions are only numbered
 
   bool operator==(const RegionFabric&) const = default;
   static description::Part<RegionFabric> part();

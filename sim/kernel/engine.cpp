@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "sim/kernel/critical_path.h"
 #include "sim/learning/swarm.h"
 
 namespace consim::sim {
@@ -46,6 +47,7 @@ Engine::Engine(const Cluster& cluster, Parts parts)
       observer_(parts.observer),
       stop_(parts.stop),
       activities_(parts.activities),
+      path_(parts.path),
       sizes_(std::move(parts.sizes)),
       steps_(parts.algorithm.steps().end),
       asynchronous_(parts.algorithm.asynchronous()),
@@ -120,9 +122,13 @@ bool Engine::reaches_offline_node(const Event& event) const {
 }
 
 void Engine::handle(const Event& event) {
-  if (event.event_class == EventClass::kComputeDone && is_discarded(event)) return;
+  if (event.event_class == EventClass::kComputeDone && is_discarded(event)) {
+    if (path_ != nullptr) path_->drops(event);
+    return;
+  }
   if (event.event_class == EventClass::kGraceOver) return end_grace(event);
   now_ = event.time;
+  if (path_ != nullptr && event.event_class != EventClass::kPacketArrived) path_->handles(event);
   if (outages_.any() && !reaches_offline_node(event))
     if (const base::Time back = outages_.back(event.target, now_); back > now_)
       return postpone(event, back);
@@ -165,7 +171,14 @@ void Engine::postpone(const Event& event, base::Time time) {
   if (event.event_class == EventClass::kComputeDone) at(event.target).interrupted += time - now_;
   Event later = event;
   later.time = time;
+  if (path_ != nullptr) path_->postpones(later, time - now_);
   queue_.push(later);
+}
+
+// Schedules an event that a node causes for itself.
+inline void Engine::schedule(const Event& event, base::Duration offline) {
+  if (path_ != nullptr) path_->schedules(event, offline);
+  queue_.push(event);
 }
 
 // Whether the gradient was discarded, because the node has already ended its step.
@@ -293,21 +306,22 @@ void Engine::occupy(NodeId id, std::uint32_t step, base::Duration work) {
   if (!reaches(time)) return;
   node.begin_compute(now_, time - now_ - work);
   if (activities_ != nullptr) activities_->computes(id, step, {now_, time});
-  queue_.push(Event{.time = time,
-                    .target = id,
-                    .source = id,
-                    .sequence = node.sequence++,
-                    .tag = {step, 0},
-                    .event_class = EventClass::kComputeDone});
+  schedule(Event{.time = time,
+                 .target = id,
+                 .source = id,
+                 .sequence = node.sequence++,
+                 .tag = {step, 0},
+                 .event_class = EventClass::kComputeDone},
+           node.interrupted);
 }
 
 void Engine::wake(NodeId id, base::Duration delay) {
   if (!reaches(now_ + delay)) return;
-  queue_.push(Event{.time = now_ + delay,
-                    .target = id,
-                    .source = id,
-                    .sequence = at(id).sequence++,
-                    .event_class = EventClass::kWakeUp});
+  schedule(Event{.time = now_ + delay,
+                 .target = id,
+                 .source = id,
+                 .sequence = at(id).sequence++,
+                 .event_class = EventClass::kWakeUp});
 }
 
 base::Bytes Engine::size_of(NodeId id, const Send& intent) const {
@@ -358,6 +372,7 @@ void Engine::send(NodeId id, const Send& intent, base::Bytes size) {
   const std::int64_t copies = sim::copies(loss, cluster_.seed, place_of(message));
   // The sender can be offline at the start of the run, or in a call of transfer().
   base::Time begin = outages_.any() ? outages_.back(id, now_) : now_;
+  const base::Duration offline = begin - now_;
   if (intent.expires) [[unlikely]] {
     const std::optional<base::Time> turn = turn_of(message, begin, copies);
     if (!turn) return;
@@ -376,6 +391,7 @@ void Engine::send(NodeId id, const Send& intent, base::Bytes size) {
   ++messages_;
   if (swarm_ && !is_lost(message)) message.version = swarm_->share(id, intent.variables);
   if (activities_ != nullptr) activities_->sends(message, now_);
+  if (path_ != nullptr) path_->sends(message, offline);
   queue_.push(message);
 }
 
@@ -387,16 +403,17 @@ void Engine::join(NodeId id, const Join& intent) {
       collectives_.join({id, version, outbox_.group(intent)}, intent, now_, outages_);
   if (started) begin(*started);
   if (grace_end && reaches(*grace_end))
-    queue_.push(Event{.time = *grace_end,
-                      .target = id,
-                      .source = id,
-                      .sequence = at(id).sequence++,
-                      .tag = intent.tag,
-                      .event_class = EventClass::kGraceOver});
+    schedule(Event{.time = *grace_end,
+                   .target = id,
+                   .source = id,
+                   .sequence = at(id).sequence++,
+                   .tag = intent.tag,
+                   .event_class = EventClass::kGraceOver});
 }
 
 void Engine::end_grace(const Event& event) {
   const auto started = collectives_.end_grace(event.tag, event.time, outages_);
+  if (path_ != nullptr) started ? path_->handles(event) : path_->drops(event);
   if (!started) return;
   now_ = event.time;
   begin(*started);
@@ -410,6 +427,7 @@ void Engine::begin(const Collectives::Started& collective) {
   const VersionId mean = swarm_ && what.operand == Operand::kAverage
                              ? swarm_->average(versions, {weights, std::ssize(nodes)})
                              : kNoVersion;
+  report_collective(nodes, {end - cost.duration, end}, cost.breakdown);
   for (std::size_t place = 0; place < nodes.size(); ++place) {
     const base::Bytes bytes = cost.bytes_of(static_cast<NodeId>(place));
     if (cluster_.server_bandwidth && what.operand == Operand::kAverage)
@@ -429,9 +447,20 @@ base::Time Engine::run_collective(std::span<const NodeId> nodes, std::span<const
   for (const NodeId node : nodes)
     earliest = std::max(earliest, outages_.any() ? outages_.back(node, now_) : now_);
   const base::Time end = earliest + cost.duration;
+  if (reaches(end)) report_collective(nodes, {earliest, end}, cost.breakdown);
   for (std::size_t i = 0; i < nodes.size() && reaches(end); ++i)
     take_part({.time = end, .target = nodes[i], .tag = tags[i]}, cost.sent[i], cost.received[i]);
   return end;
+}
+
+void Engine::report_collective(std::span<const NodeId> nodes, base::Interval time,
+                               const Breakdown& breakdown) {
+  if (path_ == nullptr) return;
+  NodeId offline = -1;
+  if (outages_.any() && time.begin > now_)
+    for (const NodeId node : nodes)
+      if (outages_.back(node, now_) == time.begin) offline = node;
+  path_->begins(nodes, time, breakdown, offline);
 }
 
 // Charges a collective to the target of `done`, and schedules that event.
@@ -445,14 +474,15 @@ void Engine::take_part(Event done, base::Bytes sent, base::Bytes received) {
   done.sequence = node.sequence++;
   done.event_class = EventClass::kCollectiveDone;
   if (activities_ != nullptr) activities_->joins(done, {now_, done.time}, sent);
+  if (path_ != nullptr) path_->joins(done);
   queue_.push(done);
 }
 
 // Asks the algorithm for a decision. Returns false, and ends the run, if the target is unreachable.
 bool Engine::decide(const Collectives::Started& collective) {
   const Tag tag = collective.what.tag;
-  CONSIM_ASSERT(swarm_ != nullptr, tag.step);
-  const Measurement measured = swarm_->measure_all(tag.step, collective.versions);
+  const Measurement measured =
+      swarm_ ? swarm_->measure_all(tag.step, collective.versions) : Measurement{};
   decided_ = {true, tag.step, algorithm_.decide(tag, measured)};
   pause_ |= !decided_.decision.reached;
   return decided_.decision.reached;

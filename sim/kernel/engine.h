@@ -35,7 +35,7 @@
 //
 // When all nodes have joined a measurement, the algorithm makes a decision. The event loop has to
 // wait for tensor results at that point. If no decision reaches the target, the outcome is
-// kTargetUnreachable.
+// kTargetUnreachable. Without a Swarm, the measurement is empty.
 //
 // If handling an event would schedule another beyond the clock's range, the run ends with
 // kTimeExhausted and cannot be resumed. This includes extremely long compute times drawn from the
@@ -68,6 +68,7 @@
 
 namespace consim::sim {
 
+class CriticalPath;
 class Swarm;
 
 /// Reports that the last node has just ended logical step `step`. The struct has no padding,
@@ -101,6 +102,7 @@ class Engine {
     const std::atomic<bool>* stop = nullptr;
     MessageSizes sizes = {};  ///< sizes of compressed variables; others use Cluster::message_size
     ActivityObserver* activities = nullptr;  ///< null if the run is not traced
+    CriticalPath* path = nullptr;            ///< null if it isn't recorded
   };
 
   Engine(const Cluster& cluster, Parts parts);
@@ -175,6 +177,7 @@ class Engine {
   void prefetch(const Event& event) const;
   void handle(const Event& event);
   void execute_intents(NodeId node);
+  void schedule(const Event& event, base::Duration offline = {});
   void begin_step(NodeId node, std::uint32_t step);
   void compute(NodeId node, Compute intent);
   base::Bytes size_of(NodeId node, const Send& intent) const;
@@ -185,6 +188,8 @@ class Engine {
   void join(NodeId node, const Join& intent);
   void end_grace(const Event& event);
   void begin(const Collectives::Started& collective);
+  void report_collective(std::span<const NodeId> nodes, base::Interval time,
+                         const Breakdown& breakdown);
   void take_part(Event done, base::Bytes sent, base::Bytes received);
   bool decide(const Collectives::Started& collective);
   void end_step(NodeId node, EndStep intent);
@@ -213,6 +218,7 @@ class Engine {
   Observer& observer_;
   const std::atomic<bool>* stop_;
   ActivityObserver* activities_;
+  CriticalPath* path_;
   MessageSizes sizes_;
   std::uint32_t steps_;  ///< total number of logical steps
   bool asynchronous_;    ///< cached Algorithm::asynchronous()

@@ -5,13 +5,7 @@
 namespace consim::sim {
 
 base::Bandwidth MessageFlows::bandwidth(const Event& message) {
-  const Route& route = flows_.route(hosts_of(message));
-  double rate = route.limit;
-  for (const int channel : route.channels) {
-    const Cable& link = cluster_.fabric.cables[static_cast<std::size_t>(channel / 2)];
-    rate = std::min(rate, link.bandwidth.bytes_per_second);
-  }
-  return {rate};
+  return rate_of(cluster_.fabric, flows_.route(hosts_of(message)));
 }
 
 void MessageFlows::begin(const Event& message) {

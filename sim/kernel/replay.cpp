@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "sim/kernel/critical_path.h"
+
 namespace consim::sim {
 namespace {
 
@@ -13,9 +15,11 @@ bool accepts(const Replay::PostReceive& receive, NodeId sender) {
 
 }  // namespace
 
-Replay::Replay(const Cluster& cluster, ActivityObserver* activities)
+Replay::Replay(const Cluster& cluster, ActivityObserver* activities, CriticalPath* path)
     : cluster_(cluster),
-      engine_(cluster, {.algorithm = *this, .observer = *this, .activities = activities}),
+      path_(path),
+      engine_(cluster,
+              {.algorithm = *this, .observer = *this, .activities = activities, .path = path}),
       looks_ahead_(std::holds_alternative<NoOutages>(cluster.outages)),
       programs_(static_cast<std::size_t>(cluster.nodes)) {
   CONSIM_ASSERT(!cluster.loss.is_final());
@@ -53,6 +57,7 @@ Replay::State Replay::advance() {
       const NodeId node = ready_.front();
       Program& program = at(node);
       if (program.calls.empty()) return State::kNeedsCalls;
+      act_for(node);
       if (!std::visit([&](const auto& call) { return execute(node, call); }, program.calls.front()))
         ready_.pop_front();
       if (program.awaited) continue;  // the wait is executed again when the node wakes up
@@ -109,7 +114,7 @@ bool Replay::execute(NodeId node, const PostSend& call) {
   if (found == receives.end()) {
     sends.push_back(message);
   } else {
-    match(message, *found);
+    match(node, message, *found);
     receives.erase(found);
   }
   if (sends.empty() && receives.empty()) mailboxes_.erase({call.to, call.channel});
@@ -123,14 +128,19 @@ bool Replay::execute(NodeId node, const PostReceive& call) {
   if (found == sends.end()) {
     receives.push_back(call);
   } else {
-    match(*found, call);
+    match(node, *found, call);
     sends.erase(found);
   }
   if (sends.empty() && receives.empty()) mailboxes_.erase({node, call.channel});
   return true;
 }
 
-void Replay::match(const Message& message, const PostReceive& receive) {
+void Replay::act_for(NodeId node) {
+  if (path_ != nullptr) path_->act_for(node, engine_.now());
+}
+
+void Replay::match(NodeId caller, Message message, const PostReceive& receive) {
+  message.last = caller;
   matched_.push_back(message);
   receives_[{message.from, message.send.request}] = receive.request;
   if (receive.from == kAnySource)
@@ -144,14 +154,17 @@ void Replay::start_messages() {
   std::ranges::stable_sort(matched_, {}, [&](const Message& one) {
     return std::pair(one.from, (one.send.to - one.from + cluster_.nodes) % cluster_.nodes);
   });
-  for (const auto& [from, step, send] : std::exchange(matched_, {}))
+  for (const auto& [from, step, send, last] : std::exchange(matched_, {})) {
+    act_for(last);
     engine_.transfer(from, send.to, {step, send.request}, send.size);
+  }
 }
 
 bool Replay::execute(NodeId node, const PostCollective& call) {
   Group& group = groups_.at(static_cast<std::size_t>(call.group));
   group.posted[node].push_back({at(node).step, engine_.now() - call.lead, call});
   at(node).unstarted.insert(call.request);
+  group.last = node;
   if (group.posted.size() < group.members.size()) return true;
   full_groups_.insert(static_cast<std::size_t>(call.group));
   if (!links_) start_collectives();  // otherwise together with all others of this instant
@@ -226,6 +239,7 @@ void Replay::run(Starting& collective) {
   const base::Duration past =
       std::min(std::max(engine_.now() - start, base::Duration{}), left.duration);
   left.duration -= past;
+  act_for(group.last);
   const base::Time end = engine_.run_collective(group.members, tags, left, start);
   group.free_at = past.count() > 0 && left.duration.count() == 0 ? start + past : end;
   for (std::size_t i = 0; i < tags.size(); ++i) {
@@ -293,6 +307,7 @@ void Replay::on(NodeId node, const Payload& event, Outbox&) {
   } else if (const auto* collective = std::get_if<CollectiveDone>(&event)) {
     complete(node, collective->tag.round);
   } else {
+    if (path_ != nullptr) path_->keep_for(node);
     ready_.push_back(node);
   }
 }

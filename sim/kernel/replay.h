@@ -103,8 +103,9 @@ class Replay final : private Algorithm, private Observer {
   };
   enum class State : std::uint8_t { kNeedsCalls, kFinished, kDeadlocked, kTimeExhausted };
 
-  /// Keeps a reference to the cluster. `activities` may be null.
-  explicit Replay(const Cluster& cluster, ActivityObserver* activities = nullptr);
+  /// Keeps a reference to the cluster. `activities` and `path` may be null.
+  explicit Replay(const Cluster& cluster, ActivityObserver* activities = nullptr,
+                  CriticalPath* path = nullptr);
 
   int add_group(std::vector<NodeId> members);
   void submit(NodeId node, Call call);
@@ -141,6 +142,7 @@ class Replay final : private Algorithm, private Observer {
     NodeId from = 0;
     std::uint32_t step = 0;
     PostSend send;
+    NodeId last = 0;  ///< the node whose call has matched it
   };
   /// The unmatched requests of one receiver and channel, in the order of posting.
   struct Mailbox {
@@ -170,6 +172,7 @@ class Replay final : private Algorithm, private Observer {
     std::map<GroupCall, Cost> costs = {};  ///< a cache
     base::Time free_at = base::kStart;
     base::Duration unpipelined = {};
+    NodeId last = 0;  ///< the member that has posted last
   };
 
   // These return whether the node continues with its next call at once.
@@ -183,7 +186,8 @@ class Replay final : private Algorithm, private Observer {
   bool execute(NodeId node, const ReadClock& call);
   bool execute(NodeId node, const Mark& call);
   bool execute(NodeId node, const Exit& call);
-  void match(const Message& message, const PostReceive& receive);
+  void act_for(NodeId node);
+  void match(NodeId caller, Message message, const PostReceive& receive);
   void start_messages();
   const Cost& cost_of(Group& group, const GroupCall& call);
   bool can_start(const Group& group);
@@ -204,6 +208,7 @@ class Replay final : private Algorithm, private Observer {
   void load(base::Loader&) override { CONSIM_ASSERT(false); }
 
   const Cluster& cluster_;
+  CriticalPath* path_;
   Engine engine_;
   bool looks_ahead_;
   std::vector<Program> programs_;

@@ -6,8 +6,8 @@ consim_add_module(record
 
 # The observer of a run; no HDF5.
 consim_add_module(recorder
-  HEADERS overheard.h run_recorder.h tensorboard_log.h
-  SOURCES overheard.cpp run_recorder.cpp tensorboard_log.cpp
+  HEADERS overheard.h run_recorder.h tensorboard_log.h timing_rows.h
+  SOURCES overheard.cpp run_recorder.cpp tensorboard_log.cpp timing_rows.cpp
   PUBLIC consim::kernel consim::learning consim::results
   PRIVATE Boost::headers)
 consim_optimise_less(consim_record)

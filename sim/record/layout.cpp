@@ -299,6 +299,20 @@ void write_work(Hdf5Id file, const results::WorkRecord& work) {
   group.write_single("message_bytes", work.message_bytes);
 }
 
+void write_cluster(Hdf5Id file, const results::ClusterRecord& cluster) {
+  if (cluster == results::ClusterRecord{}) return;
+  const FixedGroup group(file, "cluster");
+  const auto write = [&](std::string_view index, std::string_view name, const auto& values) {
+    if (values.empty()) return;
+    group.write_index(index, values.size());
+    group.write(name, values);
+  };
+  write("node", "step_ns", cluster.step_ns);
+  write("variable", "variable_bytes", cluster.variable_bytes);
+  write("region", "region_name", cluster.regions);
+  if (cluster.average_ns >= 0) group.write_single("average_ns", cluster.average_ns);
+}
+
 void write_layers(Hdf5Id file, const std::vector<results::LayerRecord>& layers) {
   const FixedGroup group(file, "layers");
   std::vector<std::string> names;
@@ -404,6 +418,7 @@ void write_header(const Handle& file, const ResultHeader& header) {
   reserve_notes(file.id());
   write_topology(file.id(), header.topology);
   write_work(file.id(), header.work);
+  write_cluster(file.id(), header.cluster);
   create_table<StepRow>(file.id(), header.parts);
   create_table<EvaluationRow>(file.id(), header.parts);
   write_spread(file.id(), header);
@@ -414,6 +429,11 @@ void write_header(const Handle& file, const ResultHeader& header) {
   if (header.parts.trace) create_table<EventRow>(file.id(), header.parts);
   create_table<PhaseRow>(file.id(), header.parts);
   create_table<NodeRow>(file.id(), header.parts);
+  if (header.parts.timing) {
+    create_table<results::LinkRow>(file.id(), header.parts);
+    create_table<results::PathRow>(file.id(), header.parts);
+    create_table<results::TimelineRow>(file.id(), header.parts);
+  }
   require(H5Fflush(file.id(), H5F_SCOPE_GLOBAL), "write the file");
 }
 

@@ -129,7 +129,8 @@ std::int64_t space_of_header(const ResultHeader& header) {
       20 * topology.edges.size() + 36 * topology.weight.size() + 20 * topology.eigenvalues.size() +
       header.scenario.size() + results::kNotesBytes +
       4 * static_cast<std::size_t>(header.evaluated_nodes) + bytes_of_layers(header.layers) +
-      8 * header.samples.node.size() + 12 * header.samples.of_class.size();
+      8 * header.samples.node.size() + 12 * header.samples.of_class.size() +
+      12 * header.cluster.step_ns.size();
   results::ModelRecord models = header.models;
   for (const base::NamedArray& late : header.late_tensors)
     models.tensors.push_back({late.name, late.shape});
@@ -146,7 +147,12 @@ std::int64_t space_to_close(const ResultHeader& header) {
       (header.parts.trace ? stored_bytes<EventRow>(1) : 0);
   const std::int64_t closing =
       stored_bytes<PhaseRow>(header.phases) + stored_bytes<NodeRow>(header.nodes);
-  return growing + closing + kStructures;
+  // The rows of a fabric with very many links may need more, and close() then relies on free space.
+  const std::int64_t rows = std::min<std::int64_t>(24 * header.nodes, 8192);
+  const std::int64_t timing = stored_bytes<results::LinkRow>(rows) +
+                              stored_bytes<results::PathRow>(rows) +
+                              stored_bytes<results::TimelineRow>(rows);
+  return growing + closing + (header.parts.timing ? timing : 0) + kStructures;
 }
 
 using results::Handle;

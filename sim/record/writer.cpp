@@ -69,6 +69,9 @@ struct ResultWriter::Tables {
   RowTable<MetricRow> metrics;
   RowTable<PhaseRow> phases;
   RowTable<NodeRow> nodes;
+  RowTable<results::LinkRow> links;
+  RowTable<results::PathRow> critical_path;
+  RowTable<results::TimelineRow> timeline;
   std::int64_t evaluated_step = -1;  ///< step of the last row of `evaluations`
 
   Tables(results::Hdf5Id file, const ResultHeader& header)
@@ -77,6 +80,10 @@ struct ResultWriter::Tables {
     if (header.evaluated_nodes > 0) node_evaluations = RowTable<NodeEvaluationRow>(file);
     if (!header.metrics.empty()) metrics = RowTable<MetricRow>(file);
     if (header.parts.trace) events = RowTable<EventRow>(file);
+    if (!header.parts.timing) return;
+    links = RowTable<results::LinkRow>(file);
+    critical_path = RowTable<results::PathRow>(file);
+    timeline = RowTable<results::TimelineRow>(file);
   }
   void write() {
     steps.write();
@@ -95,6 +102,9 @@ struct ResultWriter::Tables {
     visit(metrics);
     visit(phases);
     visit(nodes);
+    visit(links);
+    visit(critical_path);
+    visit(timeline);
   }
 };
 
@@ -318,10 +328,15 @@ void ResultWriter::write_closing(const Closing& closing) {
   require_uncut();
   totals_ = closing.totals;
   tables_->write();
-  for (const PhaseRow& row : closing.phases) tables_->phases.push(row);
-  for (const NodeRow& row : closing.nodes) tables_->nodes.push(row);
-  tables_->phases.write();
-  tables_->nodes.write();
+  const auto write = [](auto& table, const auto& rows) {
+    for (const auto& row : rows) table.push(row);
+    table.write();
+  };
+  write(tables_->links, closing.timing.links);
+  write(tables_->timeline, closing.timing.timeline);
+  write(tables_->critical_path, closing.timing.critical_path);
+  write(tables_->phases, closing.phases);
+  write(tables_->nodes, closing.nodes);
   renew_totals(file_.id(), totals_);
   renew_unreached(file_.id(), closing.unreached);
   // The status is written last, so a run that is killed in between doesn't count as ended.

@@ -86,6 +86,7 @@ struct ResultHeader {
   double flush_seconds = 10;                        ///< wall-clock time; 0: at every row
   std::vector<std::string> metrics = {};            ///< columns of /metrics; none: no such group
   std::vector<base::NamedArray> late_tensors = {};  ///< besides `models`; see write_late_tensor
+  results::ClusterRecord cluster = {};
 };
 
 /// How a run ended. `reason` explains an early end, and is truncated to 256 bytes.
@@ -96,6 +97,7 @@ struct Closing {
   results::Unreached unreached = {};
   std::vector<PhaseRow> phases = {};
   std::vector<NodeRow> nodes = {};
+  results::TimingRows timing = {};  ///< requires parts.timing, unless it is empty
 };
 
 /// The state of the output when a checkpoint was written. Resuming drops all later rows.

@@ -106,6 +106,17 @@ struct WorkRecord {
   bool operator==(const WorkRecord&) const = default;
 };
 
+/// /cluster: what the simulation has derived from the scenario. Earlier versions didn't record it.
+struct ClusterRecord {
+  std::vector<std::int64_t> step_ns =
+      {};  ///< nominal step time: one for all nodes, or one per node
+  std::vector<std::int64_t> variable_bytes =
+      {};                                 ///< on the wire, for each variable of the algorithm
+  std::vector<std::string> regions = {};  ///< their names, if they have any
+  std::int64_t average_ns = -1;           ///< of one exact average of the models; −1: unknown
+  bool operator==(const ClusterRecord&) const = default;
+};
+
 /// /layers: a named part of each node's parameters.
 struct LayerRecord {
   std::string name = {};
@@ -150,6 +161,7 @@ struct ModelRecord {
 struct OptionalParts {
   bool estimates = false;  ///< in /steps
   bool trace = false;      ///< /events
+  bool timing = false;     ///< /links, /critical_path and /timeline
   bool operator==(const OptionalParts&) const = default;
 };
 

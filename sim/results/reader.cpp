@@ -154,8 +154,9 @@ void with_dataset(Inspection& inspection, const DatasetText& dataset, Use&& use)
 }
 
 template <class Value>
-void read_list(Inspection& inspection, std::string_view name, std::vector<Value>& values) {
-  with_dataset(inspection, fixed_dataset("topology", name), [&](const DatasetReader& reader) {
+void read_list(Inspection& inspection, std::string_view name, std::vector<Value>& values,
+               std::string_view group = "topology") {
+  with_dataset(inspection, fixed_dataset(group, name), [&](const DatasetReader& reader) {
     if (reader.shape().size() != 1) throw UnexpectedForm("isn't a list");
     reader.read(values, {0, reader.shape().front()});
   });
@@ -222,6 +223,15 @@ void read_work(Inspection& inspection, WorkRecord& work) {
   read_integer("message_bytes", work.message_bytes);
 }
 
+void read_cluster(Inspection& inspection, ClusterRecord& cluster) {
+  if (!exists(inspection.file(), "cluster")) return;
+  read_list(inspection, "step_ns", cluster.step_ns, "cluster");
+  read_list(inspection, "variable_bytes", cluster.variable_bytes, "cluster");
+  read_list(inspection, "region_name", cluster.regions, "cluster");
+  with_dataset(inspection, fixed_dataset("cluster", "average_ns"),
+               [&](const DatasetReader& reader) { cluster.average_ns = reader.integer(); });
+}
+
 void read_layers(Inspection& inspection, std::vector<LayerRecord>& layers) {
   if (!exists(inspection.file(), "layers")) return;
   const auto read_column = [&]<class Value>(std::string_view name, Value LayerRecord::* member) {
@@ -249,7 +259,9 @@ void read_metric_names(Inspection& inspection, std::vector<std::string>& names) 
 
 // Detects each optional part by its first column.
 OptionalParts present_parts(Hdf5Id file) {
-  return {.estimates = exists(file, "steps/critical_distance"), .trace = exists(file, "events")};
+  return {.estimates = exists(file, "steps/critical_distance"),
+          .trace = exists(file, "events"),
+          .timing = exists(file, "critical_path")};
 }
 
 void read_scenario(Inspection& inspection, ResultFile& result) {
@@ -266,6 +278,7 @@ void read_fixed(Inspection& inspection, ResultFile& result) {
   read_scenario(inspection, result);
   read_topology(inspection, result.topology);
   read_work(inspection, result.work);
+  read_cluster(inspection, result.cluster);
   read_layers(inspection, result.layers);
   read_metric_names(inspection, result.metrics);
   result.parts = present_parts(inspection.file());
@@ -276,6 +289,9 @@ void read_without_events(Inspection& inspection, ResultFile& result) {
   for_each_table([&]<class Row>(std::vector<Row> ResultFile::* rows) {
     result.*rows = read_table<Row>(inspection);
   });
+  result.timing.links = read_table<LinkRow>(inspection);
+  result.timing.critical_path = read_table<PathRow>(inspection);
+  result.timing.timeline = read_table<TimelineRow>(inspection);
 }
 
 void read_all(Inspection& inspection, ResultFile& result) {
@@ -338,6 +354,14 @@ void read_in_pieces(const std::filesystem::path& path,
     };
     for_each_table(visit_rows);
     visit_rows(&ResultFile::events);
+    const auto visit_timing = [&]<class Row>(std::vector<Row>& rows) {
+      rows = read_table<Row>(inspection);
+      if (!rows.empty() && inspection.problems() == 0) visit(result);
+      rows = {};
+    };
+    visit_timing(result.timing.links);
+    visit_timing(result.timing.critical_path);
+    visit_timing(result.timing.timeline);
   });
 }
 

@@ -24,6 +24,7 @@
 #include "sim/results/file_access.h"
 #include "sim/results/header.h"
 #include "sim/results/rows.h"
+#include "sim/results/timing_rows.h"
 
 namespace consim::results {
 
@@ -58,10 +59,12 @@ struct ResultFile {
   std::vector<std::string> metrics = {};    ///< the names of the custom metrics
   std::vector<MetricRow> metric_rows = {};  ///< one for each evaluation, or none
   std::vector<std::string> notes = {};      ///< caveats on the run, such as a key without effect
+  ClusterRecord cluster = {};
+  TimingRows timing = {};  ///< empty until the run has ended
 };
 
-/// Calls visit(&ResultFile::MEMBER) for each table except the trace's events. If several tables
-/// have a column of the same name, the first table here is used.
+/// Calls visit(&ResultFile::MEMBER) for each table except the events and the timing. If several
+/// tables have a column of the same name, the first table here is used.
 template <class Visit>
 void for_each_table(const Visit& visit) {
   visit(&ResultFile::evaluations);

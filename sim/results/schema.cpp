@@ -34,6 +34,17 @@ constexpr auto kFixedDatasets = std::to_array<DatasetText>({
     {"work", "kernels", "1", "per", "device kernels launched"},
     {"work", "parameters", "1", "", "trainable parameters of the model"},
     {"work", "message_bytes", "B", "", "size of one message"},
+    {"cluster", "node", "1", "node", "number of the node; only 0 if all have the same step time",
+     true},
+    {"cluster", "step_ns", "ns", "node", "compute time of a step, without jitter", true},
+    {"cluster", "variable", "1", "variable", "number of the algorithm's variable; 0 is the model",
+     true},
+    {"cluster", "variable_bytes", "B", "variable", "size of the variable in a message", true},
+    {"cluster", "region", "1", "region", "number of the region, from 0", true},
+    {"cluster", "region_name", "1", "region", "name of the region, if the matrices have names",
+     true},
+    {"cluster", "average_ns", "ns", "",
+     "time of one exact average of the models, in runs that train", true},
     {"layers", "layer", "1", "layer", "number of the layer, from 0"},
     {"layers", "name", "1", "layer", "name of the parameter tensor"},
     {"layers", "offset", "1", "layer", "offset of the layer in a node's flat parameter vector"},
@@ -152,6 +163,21 @@ Table<PhaseRow> table_of<PhaseRow>() {
 template <>
 Table<NodeRow> table_of<NodeRow>() {
   return {"nodes", "a row for each node, written at the end", 1024, false, kColumns<NodeRow>};
+}
+template <>
+Table<LinkRow> table_of<LinkRow>() {
+  return {"links", "a row for each link that has carried bytes, written at the end", 256, true,
+          kColumns<LinkRow>};
+}
+template <>
+Table<PathRow> table_of<PathRow>() {
+  return {"critical_path", "a row for each cause and its node or link, written at the end", 256,
+          true, kColumns<PathRow>};
+}
+template <>
+Table<TimelineRow> table_of<TimelineRow>() {
+  return {"timeline", "the first activities that some node has waited for, written at the end", 256,
+          true, kColumns<TimelineRow>};
 }
 
 std::span<const DatasetText> fixed_datasets() { return kFixedDatasets; }

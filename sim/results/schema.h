@@ -24,6 +24,7 @@
 
 #include "base/hash.h"
 #include "sim/results/rows.h"
+#include "sim/results/timing_rows.h"
 
 namespace consim::results {
 
@@ -61,6 +62,12 @@ template <>
 Table<PhaseRow> table_of<PhaseRow>();
 template <>
 Table<NodeRow> table_of<NodeRow>();
+template <>
+Table<LinkRow> table_of<LinkRow>();
+template <>
+Table<PathRow> table_of<PathRow>();
+template <>
+Table<TimelineRow> table_of<TimelineRow>();
 
 /// A dataset that is written once. `scales` names its dimensions, separated by spaces; it is empty
 /// for a scalar.
@@ -74,7 +81,7 @@ struct DatasetText {
 };
 
 /// Returns the datasets that are written once, in their order: the scenario, and those of
-/// /topology, /work, /layers, /node_evaluations and /metrics.
+/// /topology, /work, /cluster, /layers, /node_evaluations and /metrics.
 std::span<const DatasetText> fixed_datasets();
 /// Returns the description of a dataset, which must exist.
 const DatasetText& fixed_dataset(std::string_view group, std::string_view name);

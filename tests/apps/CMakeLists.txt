@@ -82,6 +82,7 @@ consim_add_program_test(continued)
 consim_add_program_test(data)
 consim_add_program_test(disturbed)
 consim_add_program_test(estimate memory_limit)  # sanitizers keep freed memory
+consim_add_program_test(explain)
 consim_add_program_test(export)
 consim_add_program_test(extension)
 consim_add_program_test(first_steps training)

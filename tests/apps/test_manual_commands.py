@@ -136,6 +136,7 @@ FILES = {
 SHOWN = {
     "clusters": {"mine.toml": ("toml", -1), "steps.csv": ("text", -1)},
     "cost": {"cost.toml": ("toml", 0)},
+    "explain": {"sites.toml": ("toml", 0)},
     "scenario": {"ring.toml": ("toml", 0)},
     "tutorial": {"ring.toml": ("toml", 0), "graphs.toml": ("toml", 1)},
 }

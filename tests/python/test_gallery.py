@@ -98,6 +98,13 @@ class Gallery(unittest.TestCase):
         self.assertLess(step_ms.dsgd.max(), 200)
         self.assertLess((step_ms.ad_psgd - 108).abs().max(), 3)
 
+    def test_slow_link(self) -> None:
+        seconds = self.run_script("slow_link")["seconds"]
+        straggler = seconds.straggler / seconds.sum(axis="columns")
+        self.assertGreater(straggler.loc[:45].min(), 0.95)
+        self.assertLess(straggler.loc[55:].max(), 0.05)
+        self.assertAlmostEqual(seconds["link between the sites"][200], 200 * 0.2, delta=0.2)  # one step
+
     def test_diloco(self) -> None:
         final = self.run_script("diloco")["final"]
         baseline, rare = final["all-reduce"], final["DiLoCo, H = 100"]

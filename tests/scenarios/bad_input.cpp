@@ -281,8 +281,8 @@ const WrongKeys kContradictions[] = {
      "the one before"},
     {RING QUADRATIC "[cluster.network]\ncollective = 'hierarchical'",
      "f.toml:7:14: cluster.network.collective: \"hierarchical\", but the nodes don't fill servers; "
-     "expected sharing = \"flows\", a fabric with servers, such as \"dgx1\", and a number of nodes "
-     "that fills them"},
+     "expected sharing = \"flows\" and a fabric of regions, or a fabric with servers, such as "
+     "\"dgx1\", and a number of nodes that fills them"},
     {RING QUADRATIC "[cluster.network]\nsharing = 'flows'\nport = ['1 Gbit/s', '2 Gbit/s']",
      "f.toml:8:8: cluster.network.port: a list of 2 for 4 hosts; expected one for each host"},
     {RING QUADRATIC "[cluster.network]\nsharing = 'flows'\nfabric = { kind = 'dgx1' }\n"

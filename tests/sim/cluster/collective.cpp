@@ -132,7 +132,7 @@ BOOST_AUTO_TEST_CASE(the_fastest_depends_on_the_size) {
     return cost(AllReduce::kFastest, 48, bytes).duration == cost(kind, 48, bytes).duration;
   };
   BOOST_TEST(is(AllReduce::kRecursiveDoubling, 100));
-  BOOST_TEST(is(AllReduce::kRing, 1'000'000'000));
+  BOOST_TEST(is(AllReduce::kPipelinedRing, 1'000'000'000));
 }
 
 BOOST_AUTO_TEST_CASE(no_nodes_are_refused) {

@@ -1,0 +1,184 @@
+#include "apps/topology_ranking.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <cmath>
+#include <limits>
+#include <optional>
+
+#include "analysis/aligned_text.h"
+#include "analysis/node_order.h"
+#include "analysis/topology_comparison.h"
+#include "apps/command.h"
+#include "apps/print.h"
+#include "apps/run_summary.h"
+#include "base/printable.h"
+#include "run/gossip_time.h"
+#include "run/limits.h"
+#include "run/machine.h"
+#include "sim/cluster/fabric.h"
+
+namespace consim::apps {
+namespace {
+
+struct RankedGraph {
+  std::string name;
+  double gap = results::kNone;
+  std::int64_t steps = 0;  ///< 0: consensus is never reached, or it is unknown when
+  double seconds = results::kNone, best_seconds = results::kNone;
+  std::vector<int> hosts =
+      {};  ///< for best_seconds; empty if no order is faster than the given one
+  bool is_extrapolated = false;
+};
+
+// Families that don't exist for this number of nodes are skipped.
+std::vector<topologies::TopologySpec> usual_graphs(const topologies::TopologySpec& own) {
+  std::vector<topologies::TopologySpec> specs = {own};
+  for (const char* family :
+       {"ring", "torus", "hypercube", "exponential", "one_peer_exponential", "complete"}) {
+    base::AllProblems ignored;
+    ignored.of([&] {
+      const auto spec = topologies::parse_topology_spec(fmt::format("{}:n={}", family, nodes(own)));
+      if (std::ranges::count(specs, spec) == 0) specs.push_back(spec);
+    });
+  }
+  return specs;
+}
+
+// Returns the time of a message between any two nodes on the idle fabric.
+Eigen::MatrixXd message_seconds(const sim::Cluster& cluster) {
+  sim::Routes routes(cluster.fabric);
+  Eigen::MatrixXd seconds(cluster.nodes, cluster.nodes);
+  for (int to = 0; to < cluster.nodes; ++to)
+    for (int from = 0; from < cluster.nodes; ++from) {
+      const sim::Route& route = routes.between({host_of(cluster, from), host_of(cluster, to)});
+      seconds(from, to) =
+          base::seconds(route.latency +
+                        base::transfer_time(cluster.message_size, rate_of(cluster.fabric, route)));
+    }
+  return seconds;
+}
+
+// `costs` is empty if the nodes can't be moved. An aperiodic topology has no edges to place.
+RankedGraph rank_graph(const topologies::TopologySpec& spec, const sim::Cluster& cluster,
+                       const Eigen::MatrixXd& costs, const RankingOptions& options) {
+  const topologies::Topology topology = topologies::make_topology(spec);
+  const topologies::TopologyReport report = topologies::analyze(topology, options.analyze);
+  RankedGraph graph{report.spec, 1 - report.contraction_per_round.value_or(results::kNone)};
+  analysis::GossipCost cost;
+  cost.rounds_per_step = options.gossip_rounds;
+  const auto needed = analysis::agreement(report, cost, options.fraction);
+  if (!needed) return graph;
+  graph.steps = std::max<std::int64_t>(1, needed->steps);
+  const run::GossipLength length{graph.steps, static_cast<std::uint32_t>(options.gossip_rounds)};
+  const run::GossipTime time = run::gossip_time(cluster, topology.mixing, length);
+  graph.seconds = graph.best_seconds = time.seconds;
+  graph.is_extrapolated = time.is_extrapolated;
+  if (costs.size() == 0 || topology.mixing.period() == 0) return graph;
+  const std::vector<int> order = analysis::suggest_order(topology.graph, costs);
+  if (std::ranges::is_sorted(order)) return graph;
+  sim::Cluster moved = cluster;
+  moved.hosts.clear();
+  for (const int node : order) moved.hosts.push_back(host_of(cluster, node));
+  graph.best_seconds =
+      std::min(graph.seconds, run::gossip_time(moved, topology.mixing, length).seconds);
+  if (graph.best_seconds < graph.seconds) graph.hosts = moved.hosts;
+  return graph;
+}
+
+RankedGraph rank_all_reduce(sim::Cluster cluster, const topologies::TopologySpec& any) {
+  RankedGraph graph{"all-reduce", 1, 1};
+  cluster.all_reduce = sim::AllReduce::kFastest;
+  cluster.server_bandwidth.reset();
+  run::check_all_reduce(cluster);
+  graph.seconds = graph.best_seconds =
+      run::averaging_time(cluster, topologies::make_topology(any).mixing);
+  return graph;
+}
+
+std::string ranking_text(const std::vector<RankedGraph>& graphs, double fraction) {
+  std::vector<std::vector<std::string>> lines = {
+      {"topology", "gap", "steps", "seconds", "in suggested order"}};
+  std::string orders;
+  for (const RankedGraph& graph : graphs) {
+    const auto shown = [&](double value, bool is_time = true) {
+      if (std::isnan(value)) return std::string("-");
+      return fmt::format("{}{:.4g}", is_time && graph.is_extrapolated ? "~" : "", value);
+    };
+    const std::string name = base::printable(graph.name);
+    lines.push_back({name, shown(graph.gap, false),
+                     graph.steps == 0 ? "-" : std::to_string(graph.steps), shown(graph.seconds),
+                     graph.hosts.empty() ? "-" : shown(graph.best_seconds)});
+    if (!graph.hosts.empty())
+      orders += fmt::format("{}\n  --set 'cluster.network.hosts=[{}]'\n", name,
+                            fmt::join(graph.hosts, ","));
+  }
+  const bool has_estimates = std::ranges::any_of(graphs, &RankedGraph::is_extrapolated);
+  return analysis::aligned(lines) +
+         fmt::format("\nSteps and simulated seconds until the consensus distance falls to {}{}.\n",
+                     fraction, has_estimates ? "; ~: extrapolated from the first steps" : "") +
+         (orders.empty() ? "" : "\nSuggested hosts of the nodes:\n" + orders);
+}
+
+Json ranking_json(const std::vector<RankedGraph>& graphs, double fraction) {
+  Json list = Json::array();
+  for (const RankedGraph& graph : graphs)
+    list.push_back({{"topology", graph.name},
+                    {"gap", number(graph.gap)},
+                    {"steps", graph.steps == 0 ? Json() : Json(graph.steps)},
+                    {"seconds", number(graph.seconds)},
+                    {"best_seconds", number(graph.best_seconds)},
+                    {"hosts", graph.hosts.empty() ? Json() : Json(graph.hosts)},
+                    {"extrapolated", graph.is_extrapolated}});
+  return {{"fraction", fraction}, {"ranking", list}};
+}
+
+sim::Cluster ranked_cluster(scenarios::Scenario scenario, const RankingOptions& options) {
+  const int count = nodes(scenario.topology);
+  if (scenario.script)
+    reject_option("--cluster", "the scenario launches a script, whose step time is unknown",
+                  "expected a scenario with a workload, or with cluster.step_time");
+  if (count > kMaxRankedNodes)
+    reject_option("--cluster", fmt::format("{} nodes", count),
+                  fmt::format("expected at most {}", kMaxRankedNodes));
+  for (const topologies::TopologySpec& spec : options.specs)
+    if (nodes(spec) != count)
+      reject_option(to_string(spec), fmt::format("{} nodes", nodes(spec)),
+                    fmt::format("expected {}, as in the scenario of --cluster", count));
+  scenario.run.timing_only = true;
+  run::Assembly parts;
+  parts.machine = run::make_machine(scenario, run::make_task(scenario));
+  run::check_durations(scenario, parts);
+  return parts.machine.cluster;
+}
+
+}  // namespace
+
+void print_ranking(const RankingOptions& options) {
+  const scenarios::Scenario scenario = load_any(options.scenario, {});
+  const sim::Cluster cluster = ranked_cluster(scenario, options);
+  const bool has_servers = scenario.cluster.network.servers.has_value();
+  if (has_servers)
+    print_note(
+        "consim: no order is suggested, since consecutive nodes fill cluster.network.servers");
+  if (!std::holds_alternative<sim::AllMembers>(scenario.cluster.members))
+    print_note("consim: cluster.members is ignored: all nodes take part in every step");
+  const Eigen::MatrixXd costs = cluster.link.sharing == sim::Sharing::kFlows && !has_servers
+                                    ? message_seconds(cluster)
+                                    : Eigen::MatrixXd();
+  std::vector<RankedGraph> graphs;
+  for (const auto& spec : options.specs.empty() ? usual_graphs(scenario.topology) : options.specs)
+    graphs.push_back(rank_graph(spec, cluster, costs, options));
+  graphs.push_back(rank_all_reduce(cluster, scenario.topology));
+  std::ranges::stable_sort(graphs, {}, [](const RankedGraph& graph) {
+    return graph.steps == 0 ? std::numeric_limits<double>::infinity() : graph.best_seconds;
+  });
+  if (options.json)
+    print_json(ranking_json(graphs, options.fraction));
+  else
+    print_text(ranking_text(graphs, options.fraction));
+}
+
+}  // namespace consim::apps

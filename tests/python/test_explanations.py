@@ -1,0 +1,68 @@
+"""`Result.explain`, for runs and for launched scripts."""
+
+import unittest
+
+import torch
+import torch.distributed as dist
+from environment import launches
+from launching import BANDWIDTH, LATENCY, launch
+
+import consim
+
+SCENARIO = {
+    "topology": {"family": "ring", "nodes": 4},
+    "cluster": {
+        "step_time": ["10 ms", "10 ms", "90 ms", "10 ms"],
+        "network": {"latency": "1 ms", "bandwidth": "1 GB/s"},
+    },
+    "workload": {"batch_size": 4},
+    "run": {"steps": 5},
+}
+
+
+class Explanations(unittest.TestCase):
+    def test_a_custom_model_is_timed_again_without_it(self):
+        data = (torch.randn(32, 3), torch.zeros(32, dtype=torch.long))
+        task = {"model": torch.nn.Linear(3, 2), "loss": torch.nn.functional.cross_entropy, "train": data, "test": data}
+        result = consim.run(SCENARIO, **task)
+        found = consim.open_result(result.path).explain(what_if=True)
+        self.assertEqual(tuple(found.parts.loc[0, ["cause", "node", "nanoseconds"]]), ("compute", 2, 450_000_000))
+        self.assertEqual(found.notes, [])
+        even = consim.run(SCENARIO, **task, set={"cluster.step_time": "10 ms"})
+        after = found.what_if.set_index("change").seconds
+        self.assertEqual(after["node 2 as fast as the fastest"], even.simulated_seconds)
+        self.assertIn("compute on node 2", str(found))
+        self.assertEqual(result.table("links").bytes.sum(), result.steps.bytes_sent.iloc[-1])
+
+    @launches
+    def test_a_script_waits_for_its_message_and_then_for_its_collective(self):
+        def body(rank):
+            if rank == 1:
+                dist.send(torch.zeros(1000), 2)
+            if rank == 2:
+                dist.recv(torch.zeros(1000), 1)
+            dist.all_reduce(torch.zeros(100))
+
+        result = launch(body)
+        parts = result.explain().parts
+        self.assertEqual(parts.nanoseconds.sum(), round(result.simulated_seconds * 1e9))
+        found = {(part.cause, part.in_collective): part.nanoseconds for part in parts.itertuples()}
+        expected = {("latency", False): LATENCY, ("transfer", False): 4000 / BANDWIDTH}
+        expected |= {("latency", True): 6 * LATENCY, ("transfer", True): 6 * 100 / BANDWIDTH}
+        self.assertEqual(found, {key: round(seconds * 1e9) for key, seconds in expected.items()})
+        with self.assertRaisesRegex(consim.InputError, "needs the code of its script"):
+            result.explain(what_if=True)
+
+    @launches
+    def test_a_collective_waits_for_its_own_group(self):
+        def body(rank):
+            other = dist.new_group()
+            calls = [(10_000, None), (4, other), (4, None)]
+            for work in [dist.all_reduce(torch.zeros(size), group=group, async_op=True) for size, group in calls]:
+                work.wait()
+
+        self.assertEqual(set(launch(body).explain().causes), {"latency", "transfer"})
+
+
+if __name__ == "__main__":
+    unittest.main()
