@@ -83,6 +83,7 @@ class ClosedForms(Runs):
         self.assertEqual((found["parts"][0]["cause"], found["parts"][0]["place"]), ("latency", "region 0 – region 1"))
         between = next(link for link in found["links"] if (link["one"], link["other"]) == ("region 0", "region 1"))
         self.assertEqual((between["bytes"], between["bytes_back"]), (2 * STEPS * 10**6,) * 2)
+        # The utilization is a quotient of two rounded doubles, so its error is near 1e-16.
         self.assertAlmostEqual(between["utilization"], 2 * STEPS * 0.001 / found["simulated_seconds"], delta=1e-12)
         without = self.simulate(FLOWS, fabric.replace("70", "0"), straggler)
         self.assertEqual(found["after"]["no latency on region 0 – region 1"], without)
@@ -108,6 +109,7 @@ class ClosedForms(Runs):
         uplinks = ("switch 0 – switch 2", "switch 1 – switch 2")
         self.assertEqual(sum(found["ns"].get(("queueing", link), 0) for link in uplinks), STEPS * 15 * MS)
         self.assertEqual(found["parts"][0]["cause"], "queueing")
+        # The uplinks are busy for 16 ms of each step of 28 ms, up to the rounding of doubles.
         self.assertAlmostEqual(found["links"][0]["utilization"], 16 / 28, delta=1e-12)
 
     def test_communication_behind_compute_is_not_on_the_path(self):
@@ -233,4 +235,5 @@ class TimeToTarget(Runs):
         self.assertEqual(times, [0.03975, 0.013])
         self.assertIn("use simulated_time_with_average instead", warning)
         times, warning = self.table("simulated_time_with_average@evaluations/step>=1")
+        # The sum of two doubles is rounded back to whole nanoseconds.
         self.assertEqual(([round(time, 9) for time in times], warning), ([0.03975, 0.04275], ""))
