@@ -21,14 +21,14 @@ namespace {
 
 using Cells = std::vector<std::vector<std::string>>;
 
-constexpr std::size_t kShownParts = 8, kShownLinks = 5;
+constexpr std::size_t kShownParts = 8, kShownLinks = 5, kShownNodes = 8;
 
 std::string end_name(const results::ResultFile& file, const std::string& kind,
                      std::int64_t number) {
   const std::vector<std::string>& names = file.cluster.regions;
   if (kind == "region" && number >= 0 && number < std::ssize(names))
     return "region " + names[static_cast<std::size_t>(number)];
-  return fmt::format("{} {}", kind, number);
+  return kind == "server" ? "parameter server" : fmt::format("{} {}", kind, number);
 }
 
 NamedLink named_link(const results::ResultFile& file, const results::LinkRow& row) {
@@ -63,7 +63,7 @@ std::string hop_text(const results::PathRow& row) {
 }
 
 Cells link_cells(const Explanation& explanation) {
-  Cells lines = {{"busiest links", "forth", "back", "utilization"}};
+  Cells lines = {{"busiest links", "bytes →", "bytes ←", "utilization"}};
   for (const NamedLink& link :
        std::span(explanation.links).first(std::min(kShownLinks, explanation.links.size())))
     lines.push_back(
@@ -80,15 +80,35 @@ Cells what_if_cells(const Explanation& explanation) {
   return lines;
 }
 
-// Of equally long paths, any one is reported, which could suggest a straggler where there is none.
+// Of equally long paths, any one is reported. That could suggest a straggler where there is none,
+// or hide all but one.
 void note_ties(const results::ResultFile& file, Explanation& found) {
   const results::PathRow& first = found.parts.front().row;
   const std::vector<std::int64_t>& times = file.cluster.step_ns;
   if (first.cause != "compute" || times.empty() || file.nodes.size() < 2) return;
-  const std::int64_t own = times[std::min(static_cast<std::size_t>(first.node), times.size() - 1)];
-  if (own == std::ranges::min(times))
-    found.notes.push_back(
-        fmt::format("node {} isn't a straggler: no node has a shorter step time", first.node));
+  const auto [shortest, longest] = std::ranges::minmax(times);
+  if (shortest == longest)
+    return found.notes.push_back(fmt::format(
+        "node {} isn't a straggler: all nodes have the same nominal step time", first.node));
+  const std::size_t own = std::min(static_cast<std::size_t>(first.node), times.size() - 1);
+  std::vector<std::size_t> others;
+  for (std::size_t node = 0; node < times.size(); ++node)
+    if (node != own && times[node] > shortest && times[node] >= times[own]) others.push_back(node);
+  if (others.empty()) return;
+  const std::span shown = std::span(others).first(std::min(kShownNodes, others.size()));
+  found.notes.push_back(fmt::format(
+      "stragglers that are at least as slow as node {}: {}{}", first.node, fmt::join(shown, ", "),
+      shown.size() < others.size() ? fmt::format(" and {} more", others.size() - shown.size())
+                                   : ""));
+}
+
+void note_overload(Explanation& found) {
+  constexpr double kFull = 1.001;  // transfer times are rounded to nanoseconds
+  if (found.links.empty() || found.links.front().row.utilization <= kFull) return;
+  found.notes.push_back(fmt::format(
+      "more bytes were sent on {} than its bandwidth allows in that time: either the scenario "
+      "doesn't make messages share it, or the run ended without waiting for them",
+      link_name(found.links.front())));
 }
 
 nlohmann::ordered_json if_any(std::int64_t number) {
@@ -134,6 +154,7 @@ Explanation explain(const results::ResultFile& file) {
   std::ranges::stable_sort(found.causes, std::greater(),
                            [](const auto& one) { return one.second; });
   note_ties(file, found);
+  note_overload(found);
   if (const std::string outcome = outcome_of(file.summary); !outcome.empty())
     found.notes.push_back(
         fmt::format("the run's status is {}; this covers its time until then", outcome));

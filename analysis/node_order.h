@@ -18,7 +18,7 @@
 
 namespace consim::analysis {
 
-/// `costs` has a row and a column for each node. Entry (a, b) is the time of a message from host a
+/// `costs` has a row and a column for each node. Entry (a, b) is the cost of a message from host a
 /// to host b. Returns the identity unless another order is cheaper.
 std::vector<int> suggest_order(const topologies::Graph& graph, const Eigen::MatrixXd& costs);
 

@@ -255,7 +255,7 @@ Command plot_command(CLI::App& program) {
       "  consim plot results/ -o time.pdf --against simulated_time --columns topology.family\n"
       "  consim plot results/ -o distance.svg --value consensus_distance --log y --wide\n"
       "  consim plot results/ -o nodes.pdf --against topology.nodes \\\n"
-      "    --value 'simulated_time@test_accuracy>=80%'");
+      "    --value 'simulated_time_with_average@test_accuracy>=80%'");
   return {app, [options] { return run(*options); }};
 }
 

@@ -333,7 +333,8 @@ int run_on_cluster(const CLI::App& app, const TopologyOptions& options) {
       reject_option(other, "given together with --cluster", "set it in the scenario");
   for (const char* other :
        {"--eigenvalues", "--fiedler", "--gamma", "--plot", "--export", "--overwrite"})
-    if (app.count(other) > 0) reject_option(other, "doesn't apply to a ranking", "no --cluster");
+    if (app.count(other) > 0)
+      reject_option(other, "doesn't apply to a ranking", "remove either it or --cluster");
   if (options.specs.empty() && !options.mixing.empty())
     reject_option("--mixing", "applies to the topologies that are named", "at least one SPEC");
   const RankingOptions ranking{

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <functional>
 #include <limits>
 #include <optional>
 
@@ -18,7 +19,9 @@
 #include "run/gossip_time.h"
 #include "run/limits.h"
 #include "run/machine.h"
+#include "run/retiming.h"
 #include "sim/cluster/fabric.h"
+#include "sim/results/reader.h"
 
 namespace consim::apps {
 namespace {
@@ -28,8 +31,7 @@ struct RankedGraph {
   double gap = results::kNone;
   std::int64_t steps = 0;  ///< 0: consensus is never reached, or it is unknown when
   double seconds = results::kNone, best_seconds = results::kNone;
-  std::vector<int> hosts =
-      {};  ///< for best_seconds; empty if no order is faster than the given one
+  std::vector<int> hosts = {};  ///< for best_seconds; empty if the given order is the fastest
   bool is_extrapolated = false;
 };
 
@@ -47,21 +49,40 @@ std::vector<topologies::TopologySpec> usual_graphs(const topologies::TopologySpe
   return specs;
 }
 
-// Returns the time of a message between any two nodes on the idle fabric.
-Eigen::MatrixXd message_seconds(const sim::Cluster& cluster) {
+// Returns the cost of a message between any two nodes: its time on the idle fabric, plus the time
+// for which it keeps others from each of its links. Without the latter, an oversubscribed uplink
+// would look free as long as it is as fast as a port.
+Eigen::MatrixXd message_costs(const sim::Cluster& cluster) {
   sim::Routes routes(cluster.fabric);
   Eigen::MatrixXd seconds(cluster.nodes, cluster.nodes);
   for (int to = 0; to < cluster.nodes; ++to)
     for (int from = 0; from < cluster.nodes; ++from) {
       const sim::Route& route = routes.between({host_of(cluster, from), host_of(cluster, to)});
-      seconds(from, to) =
-          base::seconds(route.latency +
-                        base::transfer_time(cluster.message_size, rate_of(cluster.fabric, route)));
+      const auto at = [&](base::Bandwidth rate) {
+        return base::seconds(base::transfer_time(cluster.message_size, rate));
+      };
+      seconds(from, to) = base::seconds(route.latency) + at(rate_of(cluster.fabric, route));
+      for (const int channel : route.channels)
+        seconds(from, to) +=
+            at(cluster.fabric.cables[static_cast<std::size_t>(channel / 2)].bandwidth);
     }
   return seconds;
 }
 
-// `costs` is empty if the nodes can't be moved. An aperiodic topology has no edges to place.
+// Keeps the suggested order if the simulation confirms it. `costs` is empty if the nodes can't be
+// moved.
+void try_other_order(RankedGraph& ranked, const topologies::Graph& graph, sim::Cluster cluster,
+                     const Eigen::MatrixXd& costs,
+                     const std::function<double(const sim::Cluster&)>& seconds_on) {
+  if (costs.size() == 0) return;
+  std::vector<int> hosts = analysis::suggest_order(graph, costs);
+  if (std::ranges::is_sorted(hosts)) return;
+  for (int& host : hosts) host = host_of(cluster, host);
+  cluster.hosts = hosts;
+  ranked.best_seconds = std::min(ranked.seconds, seconds_on(cluster));
+  if (ranked.best_seconds < ranked.seconds) ranked.hosts = std::move(hosts);
+}
+
 RankedGraph rank_graph(const topologies::TopologySpec& spec, const sim::Cluster& cluster,
                        const Eigen::MatrixXd& costs, const RankingOptions& options) {
   const topologies::Topology topology = topologies::make_topology(spec);
@@ -76,25 +97,26 @@ RankedGraph rank_graph(const topologies::TopologySpec& spec, const sim::Cluster&
   const run::GossipTime time = run::gossip_time(cluster, topology.mixing, length);
   graph.seconds = graph.best_seconds = time.seconds;
   graph.is_extrapolated = time.is_extrapolated;
-  if (costs.size() == 0 || topology.mixing.period() == 0) return graph;
-  const std::vector<int> order = analysis::suggest_order(topology.graph, costs);
-  if (std::ranges::is_sorted(order)) return graph;
-  sim::Cluster moved = cluster;
-  moved.hosts.clear();
-  for (const int node : order) moved.hosts.push_back(host_of(cluster, node));
-  graph.best_seconds =
-      std::min(graph.seconds, run::gossip_time(moved, topology.mixing, length).seconds);
-  if (graph.best_seconds < graph.seconds) graph.hosts = moved.hosts;
+  if (topology.mixing.period() > 0)  // an aperiodic topology has no edges to place
+    try_other_order(graph, topology.graph, cluster, costs, [&](const sim::Cluster& moved) {
+      return run::gossip_time(moved, topology.mixing, length).seconds;
+    });
   return graph;
 }
 
-RankedGraph rank_all_reduce(sim::Cluster cluster, const topologies::TopologySpec& any) {
+// Its suggested order is that of a ring.
+RankedGraph rank_all_reduce(sim::Cluster cluster, const Eigen::MatrixXd& costs) {
   RankedGraph graph{"all-reduce", 1, 1};
   cluster.all_reduce = sim::AllReduce::kFastest;
   cluster.server_bandwidth.reset();
   run::check_all_reduce(cluster);
-  graph.seconds = graph.best_seconds =
-      run::averaging_time(cluster, topologies::make_topology(any).mixing);
+  const topologies::Topology ring = topologies::make_topology(topologies::parse_topology_spec(
+      fmt::format("{}:n={}", cluster.nodes < 3 ? "complete" : "ring", cluster.nodes)));
+  const auto seconds_on = [&](const sim::Cluster& one) {
+    return run::averaging_time(one, ring.mixing);
+  };
+  graph.seconds = graph.best_seconds = seconds_on(cluster);
+  try_other_order(graph, ring.graph, cluster, costs, seconds_on);
   return graph;
 }
 
@@ -135,11 +157,24 @@ Json ranking_json(const std::vector<RankedGraph>& graphs, double fraction) {
   return {{"fraction", fraction}, {"ranking", list}};
 }
 
-sim::Cluster ranked_cluster(scenarios::Scenario scenario, const RankingOptions& options) {
+// A result knows its step times and message size, even if its model was passed from Python.
+sim::Cluster cluster_of(scenarios::Scenario scenario, const std::string& file) {
+  if (scenario.script) {
+    if (!scenario.cluster.step_time || !scenario.cluster.message_size)
+      reject_option("--cluster", "the scenario launches a script, whose model is unknown",
+                    "expected both cluster.step_time and cluster.message_size");
+    return run::make_cluster(scenario, {}, {});
+  }
+  if (is_result_file(file))
+    if (const results::ResultFile result = results::read_result(file);
+        !result.cluster.step_ns.empty())
+      return run::recorded_cluster(scenario, result);
+  scenario.run.timing_only = true;
+  return run::make_machine(scenario, run::make_task(scenario)).cluster;
+}
+
+sim::Cluster ranked_cluster(const scenarios::Scenario& scenario, const RankingOptions& options) {
   const int count = nodes(scenario.topology);
-  if (scenario.script)
-    reject_option("--cluster", "the scenario launches a script, whose step time is unknown",
-                  "expected a scenario with a workload, or with cluster.step_time");
   if (count > kMaxRankedNodes)
     reject_option("--cluster", fmt::format("{} nodes", count),
                   fmt::format("expected at most {}", kMaxRankedNodes));
@@ -147,9 +182,8 @@ sim::Cluster ranked_cluster(scenarios::Scenario scenario, const RankingOptions& 
     if (nodes(spec) != count)
       reject_option(to_string(spec), fmt::format("{} nodes", nodes(spec)),
                     fmt::format("expected {}, as in the scenario of --cluster", count));
-  scenario.run.timing_only = true;
   run::Assembly parts;
-  parts.machine = run::make_machine(scenario, run::make_task(scenario));
+  parts.machine.cluster = cluster_of(scenario, options.scenario);
   run::check_durations(scenario, parts);
   return parts.machine.cluster;
 }
@@ -162,16 +196,21 @@ void print_ranking(const RankingOptions& options) {
   const bool has_servers = scenario.cluster.network.servers.has_value();
   if (has_servers)
     print_note(
-        "consim: no order is suggested, since consecutive nodes fill cluster.network.servers");
+        "consim: no order is suggested, since consecutive nodes fill cluster.network.servers; with "
+        "regions, list the servers of each together in `placement`");
+  if (cluster.loss.is_final())
+    print_note(
+        "consim: the steps are those without cluster.network.loss; with dropped messages, gossip "
+        "needs more, so train the candidates to compare them");
   if (!std::holds_alternative<sim::AllMembers>(scenario.cluster.members))
     print_note("consim: cluster.members is ignored: all nodes take part in every step");
   const Eigen::MatrixXd costs = cluster.link.sharing == sim::Sharing::kFlows && !has_servers
-                                    ? message_seconds(cluster)
+                                    ? message_costs(cluster)
                                     : Eigen::MatrixXd();
   std::vector<RankedGraph> graphs;
   for (const auto& spec : options.specs.empty() ? usual_graphs(scenario.topology) : options.specs)
     graphs.push_back(rank_graph(spec, cluster, costs, options));
-  graphs.push_back(rank_all_reduce(cluster, scenario.topology));
+  graphs.push_back(rank_all_reduce(cluster, costs));
   std::ranges::stable_sort(graphs, {}, [](const RankedGraph& graph) {
     return graph.steps == 0 ? std::numeric_limits<double>::infinity() : graph.best_seconds;
   });

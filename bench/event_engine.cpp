@@ -5,7 +5,8 @@
 // ratio of the two rates measures the engine's overhead independently of the machine.
 //
 // with_critical_path alternates between runs without and with a CriticalPath. Its counter `speed`
-// is the ratio of their fastest times; the goal is 0.9.
+// is the median ratio of their times, which a host of varying speed hardly affects; the goal is
+// 0.9.
 //
 // Counters: messages/s, and B/node, the growth of resident memory during one run divided by n.
 #include <benchmark/benchmark.h>
@@ -99,7 +100,7 @@ void with_critical_path(benchmark::State& state) {
   const Cluster cluster = cluster_of(n);
   const auto w = ring(n);
   const auto cpu_time = [&](bool records) {
-    Phases dsgd = tests::dsgd_run(w, {.steps = steps_for(n) / 4});
+    Phases dsgd = tests::dsgd_run(w, {.steps = steps_for(n) / 16});
     IgnoreSteps ignore;
     CriticalPath path(cluster);
     Engine run(cluster, {.algorithm = dsgd, .observer = ignore, .path = records ? &path : nullptr});
@@ -109,14 +110,15 @@ void with_critical_path(benchmark::State& state) {
     benchmark::DoNotOptimize(path.finish(run.now()));
     return static_cast<double>(std::clock() - begin);
   };
-  std::vector<double> without, with;
+  std::vector<double> ratios;
   for (auto _ : state) {
-    without.push_back(cpu_time(false));
-    with.push_back(cpu_time(true));
+    const double without = cpu_time(false);
+    ratios.push_back(without / cpu_time(true));
   }
-  state.counters["speed"] = std::ranges::min(without) / std::ranges::min(with);
+  std::ranges::sort(ratios);
+  state.counters["speed"] = ratios[ratios.size() / 2];
 }
-BENCHMARK(with_critical_path)->Arg(32)->Arg(1024)->Unit(benchmark::kMillisecond)->Iterations(9);
+BENCHMARK(with_critical_path)->Arg(32)->Arg(1024)->Unit(benchmark::kMillisecond)->Iterations(41);
 
 // Baseline: the same events at the same times on a ring, from a loop around a standard heap. It has
 // no total order, no time accounting, no intents and no other algorithms. Step times come from a

@@ -18,8 +18,6 @@
 namespace consim::run {
 namespace {
 
-using sim::Cause;
-
 class StepEnds final : public sim::Observer {
  public:
   explicit StepEnds(std::int64_t pause_after) : pause_after_(pause_after) {}
@@ -35,49 +33,80 @@ class StepEnds final : public sim::Observer {
 
 void widen(base::Bandwidth& rate) { rate.bytes_per_second *= 1e6; }
 
-void remove_from_network(sim::LinkModel& link, sim::Fabric& fabric, const Remedy& remedy) {
-  const bool is_latency = remedy.cause == Cause::kLatency;
+bool remove_from_links(sim::LinkModel& link, sim::Fabric& fabric, const Remedy& remedy) {
+  const bool is_latency = remedy.kind == Remedy::kLatency;
+  bool is_removed = false;
   const auto remove = [&](base::Duration& latency, base::Bandwidth& bandwidth) {
+    is_removed = true;
     if (is_latency)
       latency = {};
     else
       widen(bandwidth);
   };
-  if (remedy.place != Remedy::kEverywhere) {
-    const auto [forth, back] = cables_of(fabric, remedy.place);
-    for (std::size_t i = 0; i < fabric.cables.size(); ++i)
-      if (std::cmp_equal(i, forth) || std::cmp_equal(i, back))
-        remove(fabric.cables[i].latency, fabric.cables[i].bandwidth);
-    return;
-  }
+  const auto is_chosen = [&](int cable) {
+    if (remedy.place == Remedy::kBetweenSwitches) return is_between_switches(fabric, cable);
+    return remedy.place == Remedy::kEverywhere ||
+           std::ranges::count(cables_of(fabric, remedy.place), cable) > 0;
+  };
+  for (std::size_t i = 0; i < fabric.cables.size(); ++i)
+    if (is_chosen(static_cast<int>(i)))
+      remove(fabric.cables[i].latency, fabric.cables[i].bandwidth);
+  if (remedy.place != Remedy::kEverywhere) return is_removed;
   remove(link.latency, link.bandwidth);
   remove(fabric.latency, fabric.limit);
-  for (sim::Cable& cable : fabric.cables) remove(cable.latency, cable.bandwidth);
   if (is_latency)
     link.overhead = {};
   else
     fabric.window = {};
+  return true;
 }
 
-bool remove_compute(sim::Cluster& cluster, int node) {
-  if (node == Remedy::kEverywhere) {
-    cluster.step_time = {base::Duration{1}};
-    cluster.jitter = sim::Constant{};
-    return true;
-  }
-  if (node >= std::ssize(cluster.step_time)) return false;
-  const base::Duration fastest = std::ranges::min(cluster.step_time);
-  return std::exchange(cluster.step_time[static_cast<std::size_t>(node)], fastest) > fastest;
+bool remove_from_network(sim::Cluster& cluster, const Remedy& remedy) {
+  if (cluster.nccl) remove_from_links(cluster.nccl->link, cluster.nccl->fabric, remedy);
+  const bool is_removed = remove_from_links(cluster.link, cluster.fabric, remedy);
+  if (!cluster.server_bandwidth || remedy.kind != Remedy::kBandwidthLimit ||
+      (remedy.place != Remedy::kEverywhere && remedy.place != server_link(cluster)))
+    return is_removed;
+  widen(*cluster.server_bandwidth);
+  return true;
 }
 
-bool remove_outages(sim::Cluster& cluster, int node) {
-  if (node == Remedy::kEverywhere) {
-    cluster.outages = sim::NoOutages{};
-    return true;
-  }
-  auto* given = std::get_if<sim::GivenOutages>(&cluster.outages);
+bool remove_straggling(std::vector<base::Duration>& times, int node) {
+  const base::Duration fastest = std::ranges::min(times);
+  bool is_removed = false;
+  for (std::size_t i = 0; i < times.size(); ++i)
+    if (node == Remedy::kEverywhere || std::cmp_equal(i, node))
+      is_removed |= std::exchange(times[i], fastest) > fastest;
+  return is_removed;
+}
+
+bool remove_outages(sim::OutageConfig& outages, int node) {
+  if (node == Remedy::kEverywhere)
+    return !std::holds_alternative<sim::NoOutages>(std::exchange(outages, sim::NoOutages{}));
+  auto* given = std::get_if<sim::GivenOutages>(&outages);
   return given != nullptr &&
          std::erase_if(given->list, [&](const sim::Outage& one) { return one.node == node; }) > 0;
+}
+
+bool apply_remedy(sim::Cluster& cluster, const Remedy& remedy) {
+  switch (remedy.kind) {
+    case Remedy::kCompute:
+      cluster.step_time = {base::Duration{1}};
+      cluster.jitter = sim::Constant{};
+      return true;
+    case Remedy::kStraggling:
+      return remove_straggling(cluster.step_time, remedy.place);
+    case Remedy::kJitter:
+      return !std::holds_alternative<sim::Constant>(std::exchange(cluster.jitter, sim::Constant{}));
+    case Remedy::kLatency:
+    case Remedy::kBandwidthLimit:
+      return remove_from_network(cluster, remedy);
+    case Remedy::kLoss:
+      return std::exchange(cluster.loss, {}).probability > 0;
+    case Remedy::kOutages:
+      return remove_outages(cluster.outages, remedy.place);
+  }
+  return false;
 }
 
 void require_own_timing(const scenarios::Scenario& stored, const std::string& file) {
@@ -106,9 +135,8 @@ void require_valid_record(const results::ResultFile& file, int nodes) {
   const auto is_time = [](std::int64_t ns) {
     return ns >= 0 && ns <= base::kMaxModeledDuration.count();
   };
-  const auto is_size = [](std::int64_t bytes) {
-    return bytes >> (sim::kSizeBits - 6) == 0;
-  };  // times 64 variables
+  // A message may hold 64 variables.
+  const auto is_size = [](std::int64_t bytes) { return bytes >> (sim::kSizeBits - 6) == 0; };
   if ((record.step_ns.size() != 1 && std::ssize(record.step_ns) != nodes) ||
       !std::ranges::all_of(record.step_ns, is_time) ||
       !std::ranges::all_of(record.variable_bytes, is_size) || !is_size(file.work.message_bytes))
@@ -121,16 +149,10 @@ Assembly assemble_recorded(const results::ResultFile& file) {
   const std::string name = file.summary.path.string(), text = runnable_text(file);
   require_own_timing(scenarios::stored_scenario(text, name), name);
   scenarios::Scenario scenario = scenarios::parse_scenario(text, {.file = name});
-  require_valid_record(file, nodes(scenario.topology));
   scenario.run.timing_only = true;
-  scenario.cluster.stragglers = sim::NoStragglers{};  // the recorded times include them
-  if (!scenario.cluster.step_time) scenario.cluster.step_time.emplace();
-  std::vector<base::Duration>& nominal = scenario.cluster.step_time->nominal;
-  nominal.clear();
-  for (const std::int64_t ns : file.cluster.step_ns) nominal.emplace_back(ns);
   Machine machine;
+  machine.cluster = recorded_cluster(scenario, file);
   machine.steps_per_epoch = epoch_length(file);
-  machine.cluster = make_cluster(scenario, {}, {file.work.message_bytes});
   return assemble_on(scenario, std::move(machine));
 }
 
@@ -149,24 +171,18 @@ std::vector<base::Time> step_ends(const sim::Cluster& cluster, sim::Algorithm& a
   return std::move(ends.times);
 }
 
+sim::Cluster recorded_cluster(scenarios::Scenario scenario, const results::ResultFile& file) {
+  require_valid_record(file, nodes(scenario.topology));
+  scenario.cluster.stragglers = sim::NoStragglers{};  // the recorded times include them
+  if (!scenario.cluster.step_time) scenario.cluster.step_time.emplace();
+  std::vector<base::Duration>& nominal = scenario.cluster.step_time->nominal;
+  nominal.clear();
+  for (const std::int64_t ns : file.cluster.step_ns) nominal.emplace_back(ns);
+  return make_cluster(scenario, {}, {file.work.message_bytes});
+}
+
 std::optional<sim::Cluster> without(sim::Cluster cluster, const Remedy& remedy) {
-  bool is_removed = true;
-  if (remedy.cause == Cause::kCompute) {
-    is_removed = remove_compute(cluster, remedy.place);
-  } else if (remedy.cause == Cause::kOutage) {
-    is_removed = remove_outages(cluster, remedy.place);
-  } else if (remedy.cause == Cause::kLoss) {
-    cluster.loss = {};
-  } else if (remedy.cause == Cause::kWaiting) {
-    is_removed = false;
-  } else {
-    remove_from_network(cluster.link, cluster.fabric, remedy);
-    if (cluster.nccl) remove_from_network(cluster.nccl->link, cluster.nccl->fabric, remedy);
-    if (remedy.cause != Cause::kLatency && remedy.place == Remedy::kEverywhere &&
-        cluster.server_bandwidth)
-      widen(*cluster.server_bandwidth);
-  }
-  return is_removed ? std::optional(std::move(cluster)) : std::nullopt;
+  return apply_remedy(cluster, remedy) ? std::optional(std::move(cluster)) : std::nullopt;
 }
 
 Retiming::Retiming(const results::ResultFile& file)

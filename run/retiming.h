@@ -2,7 +2,7 @@
 // one cause of delay has been removed.
 //
 //   Retiming run(read_result("ring.h5"));
-//   run.time(run.cluster()) - run.time(*without(run.cluster(), {Cause::kLatency, 7}));
+//   run.time(run.cluster()) - run.time(*without(run.cluster(), {Remedy::kLatency, 7}));
 //
 // The step times and message sizes are those that the result has recorded. Consensus control
 // repeats the recorded rounds, and a run that stopped early stops after the same step. The
@@ -18,7 +18,6 @@
 #include <vector>
 
 #include "run/assemble.h"
-#include "sim/cluster/delays.h"
 #include "sim/results/reader.h"
 
 namespace consim::run {
@@ -28,16 +27,30 @@ namespace consim::run {
 std::vector<base::Time> step_ends(const sim::Cluster& cluster, sim::Algorithm& algorithm,
                                   const sim::MessageSizes& sizes, std::int64_t steps);
 
-/// A cause of delay on one node (compute, outage), on one link (latency, transfer), or everywhere.
+/// Returns the scenario's cluster with the step times and the message size that its result has
+/// recorded. Throws InputError if these are missing.
+sim::Cluster recorded_cluster(scenarios::Scenario scenario, const results::ResultFile& file);
+
+/// Something to remove from a cluster, and where.
 struct Remedy {
-  static constexpr int kEverywhere = -1;
-  sim::Cause cause = sim::Cause::kCompute;
+  enum Kind : std::uint8_t {
+    kCompute,
+    kStraggling,  ///< nodes become as fast as the fastest
+    kJitter,
+    kLatency,
+    kBandwidthLimit,  ///< bandwidths become a million times higher
+    kLoss,
+    kOutages
+  };
+  static constexpr int kEverywhere = -1, kBetweenSwitches = -2;
+
+  Kind kind = kCompute;
+  /// A node for kStraggling and kOutages, and a link for kLatency and kBandwidthLimit.
   int place = kEverywhere;
   bool operator==(const Remedy&) const = default;
 };
 
-/// Returns the cluster without the cause, or nothing if it can't be removed by itself. One node
-/// becomes as fast as the fastest, a latency becomes 0, and a bandwidth a million times higher.
+/// Returns the changed cluster, or nothing if it has no such thing that can be removed by itself.
 std::optional<sim::Cluster> without(sim::Cluster cluster, const Remedy& remedy);
 
 class Retiming {

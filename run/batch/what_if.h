@@ -5,8 +5,8 @@
 //   explanation.what_if.front().saved_seconds;
 //
 // It tries the kWhatIfParts nodes and links that contribute most to the critical path, and then
-// each cause on the whole cluster. Every trial is one timing-only run (run/retiming.h, also for
-// errors).
+// each kind of Remedy on the whole cluster, since a cause can matter without being on the path.
+// Every trial is one timing-only run (run/retiming.h, also for errors).
 #pragma once
 
 #include <cstddef>

@@ -19,6 +19,8 @@ int first_gpu_cable(const Fabric& fabric) {
          (fabric.gpus > 1 ? fabric.hosts * fabric.gpus : 0);
 }
 
+bool is_in_server(const Fabric& fabric, int cable) { return cable >= first_gpu_cable(fabric); }
+
 }  // namespace
 
 std::array<int, 2> cables_of(const Fabric& fabric, int link) {
@@ -26,7 +28,11 @@ std::array<int, 2> cables_of(const Fabric& fabric, int link) {
   return {link, regions ? fabric.hosts + regions->to * fabric.regions + regions->from : link};
 }
 
-bool is_in_server(const Fabric& fabric, int cable) { return cable >= first_gpu_cable(fabric); }
+bool is_between_switches(const Fabric& fabric, int cable) {
+  const Cable& ends = fabric.cables[static_cast<std::size_t>(cable)];
+  return fabric.region_of.empty() && !is_in_server(fabric, cable) &&
+         std::min(ends.one, ends.other) >= fabric.hosts;
+}
 
 Links::Links(const Cluster& cluster) : cluster_(cluster), fabric_(cluster.fabric) {
   if (cluster.link.sharing != Sharing::kFlows) return;
@@ -83,17 +89,24 @@ std::vector<std::pair<int, base::Duration>> Links::blame_latency(const Delay& de
   return shares;
 }
 
-int Links::slowest(const Delay& delay) {
+std::vector<std::pair<int, base::Duration>> Links::blame_transfer(const Delay& delay) {
   const base::Bandwidth rate = rate_of(fabric_, route(delay.from, delay.to));
-  std::vector<int> channels = crossed(delay);
-  std::erase_if(channels, [&](int channel) { return cable(channel).bandwidth != rate; });
-  return channels.size() == 1 ? link_of(channels.front()) : kAllLinks;
+  std::vector<int> slowest = crossed(delay);
+  std::erase_if(slowest, [&](int channel) { return cable(channel).bandwidth != rate; });
+  const auto is_uplink = [&](int channel) { return is_between_switches(fabric_, channel / 2); };
+  if (slowest.empty() || (slowest.size() > 1 && !std::ranges::all_of(slowest, is_uplink)))
+    return {{kAllLinks, delay.duration}};
+  std::vector<std::pair<int, base::Duration>> shares;
+  for (const int channel : slowest)
+    shares.emplace_back(link_of(channel), delay.duration / std::ssize(slowest));
+  shares.front().second += delay.duration % std::ssize(slowest);
+  return shares;
 }
 
 std::vector<std::pair<int, base::Duration>> Links::blame(const Delay& delay) {
   int link = kAllLinks;
   if (any() && delay.cause == Cause::kLatency) return blame_latency(delay);
-  if (any() && delay.cause == Cause::kTransfer) link = slowest(delay);
+  if (any() && delay.cause == Cause::kTransfer) return blame_transfer(delay);
   if (any() && delay.cause == Cause::kQueueing)
     if (const std::vector<int>& shared = route(delay.from, delay.to).channels; !shared.empty())
       link = link_of(std::ranges::max(shared, {}, [&](int one) { return busy_seconds(one); }));

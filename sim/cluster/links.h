@@ -1,11 +1,11 @@
 // Counts the bytes on each link of a fabric, and finds the link that is to blame for a delay.
 //
 //   latency    is divided among the links of the route, by their latencies
-//   transfer   belongs to the slowest link of the route, if one link alone limits its rate
+//   transfer   belongs to the slowest link of the route, or equally to several between switches
 //   queueing   belongs to the route's shared link with the highest utilization over the run
 //
 // Everything else is a property of all links alike (kAllLinks): the latency of the link profile,
-// the senders' overhead, a TCP window, or a bandwidth that several links of the route have.
+// the senders' overhead, a TCP window, or a bandwidth that a port shares with other links.
 //
 // A link has the number of its Cable. The two directions between two regions count as one link.
 //
@@ -46,8 +46,10 @@ struct LinkUse {
 
 /// Returns the cables of a link's two directions, which differ only between two regions.
 std::array<int, 2> cables_of(const Fabric& fabric, int link);
-/// Returns whether the cable connects a GPU to the switch in its server.
-bool is_in_server(const Fabric& fabric, int cable);
+/// Returns whether both ends of the cable are switches of the network.
+bool is_between_switches(const Fabric& fabric, int cable);
+/// A parameter server requires a network without a fabric. Its link follows the nodes' ports.
+inline int server_link(const Cluster& cluster) { return cluster.nodes; }
 
 class Links {
  public:
@@ -85,7 +87,7 @@ class Links {
   int region_channel(base::NodeId from, base::NodeId to) const;
   std::vector<int> crossed(const Delay& delay);
   std::vector<std::pair<int, base::Duration>> blame_latency(const Delay& delay);
-  int slowest(const Delay& delay);
+  std::vector<std::pair<int, base::Duration>> blame_transfer(const Delay& delay);
   int link_of(int channel) const { return std::ranges::min(cables_of(fabric_, channel / 2)); }
   const Cable& cable(int channel) const {
     return fabric_.cables[static_cast<std::size_t>(channel / 2)];

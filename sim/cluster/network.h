@@ -44,8 +44,9 @@ struct LinkModel {
 /// Returns count · duration, capped at kMaxModeledDuration. Requires count >= 1 and a duration
 /// within that cap.
 inline base::Duration times(std::int64_t count, base::Duration duration) {
-  return duration > base::kMaxModeledDuration / count ? base::kMaxModeledDuration
-                                                      : count * duration;
+  std::int64_t product = 0;
+  if (__builtin_mul_overflow(count, duration.count(), &product)) return base::kMaxModeledDuration;
+  return std::min(base::Duration{product}, base::kMaxModeledDuration);
 }
 
 class Network {

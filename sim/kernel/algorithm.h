@@ -42,7 +42,8 @@ struct MessageSizes {
 
   /// Returns the size of one of `parts` equal fragments of the variables, rounded up.
   base::Bytes of(VariableSet variables, std::uint32_t parts) const {
-    return {(of(variables).count + parts - 1) / parts};
+    const base::Bytes whole = of(variables);  // a division is a noticeable part of a message's cost
+    return parts == 1 ? whole : base::Bytes{(whole.count + parts - 1) / parts};
   }
   base::Bytes of(VariableSet variables) const {
     base::Bytes sum{variables.size() * plain.count};

@@ -143,6 +143,7 @@ void CriticalPath::collect(bool always_folds) {
   std::size_t slots = 0;
   for (const std::vector<Slot>& ring : slots_) slots += ring.size();
   collect_at_ = kGrowthFactor * tree_.size() + slots + kLeastGrowth;
+  tree_.reserve(std::bit_ceil(collect_at_));
 }
 
 void CriticalPath::add_delays(Id id, Result& sums) {

@@ -56,6 +56,7 @@ class CriticalPath {
     if (tree_.size() >= collect_at_) [[unlikely]]
       collect(false);
     const Id parent = take(event);
+    __builtin_prefetch(&at(parent));
     const bool is_message = event.event_class == EventClass::kMessageReceived;
     const bool is_step = event.event_class == EventClass::kComputeDone;
     current_ = kPending;

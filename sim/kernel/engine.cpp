@@ -182,15 +182,15 @@ inline void Engine::schedule(const Event& event, base::Duration offline) {
 }
 
 // Whether the gradient was discarded, because the node has already ended its step.
-bool Engine::is_discarded(const Event& event) const {
+inline bool Engine::is_discarded(const Event& event) const {
   return event.tag.step < steps_behind(event.target);
 }
 
-bool Engine::is_lost(const Event& message) const {
+inline bool Engine::is_lost(const Event& message) const {
   return sim::is_lost(cluster_.loss, cluster_.seed, place_of(message));
 }
 
-void Engine::packet_arrived(const Event& event) {
+inline void Engine::packet_arrived(const Event& event) {
   if (flows_) return flows_->begin(event);
   const base::Time time = network_.arrive(event.target, now_, event.size());
   if (!reaches(time)) return;
@@ -199,7 +199,7 @@ void Engine::packet_arrived(const Event& event) {
   queue_.push(received);
 }
 
-void Engine::message_received(const Event& event) {
+inline void Engine::message_received(const Event& event) {
   if (activities_ != nullptr) activities_->receives(event);
   NodeAccount& receiver = at(event.target);
   receiver.end_traffic(now_);

@@ -19,8 +19,10 @@ bool belongs_to_node(Cause cause) { return cause == Cause::kCompute || cause == 
 
 std::vector<sim::LinkUse> port_uses(const sim::Engine& engine, const sim::Cluster& cluster) {
   std::vector<sim::LinkUse> uses;
+  std::int64_t replies = engine.bytes_sent();  // of a server; it has received as much
   for (sim::NodeId node = 0; node < cluster.nodes; ++node) {
     const sim::NodeTotals totals = engine.totals(node);
+    replies -= totals.bytes_sent;
     const auto most = static_cast<double>(std::max(totals.bytes_sent, totals.bytes_received));
     if (most > 0)
       uses.push_back({node,
@@ -30,11 +32,26 @@ std::vector<sim::LinkUse> port_uses(const sim::Engine& engine, const sim::Cluste
                       totals.bytes_received,
                       most / cluster.link.bandwidth.bytes_per_second});
   }
+  if (cluster.server_bandwidth && replies > 0)
+    uses.push_back({server_link(cluster),
+                    {"server", 0},
+                    {"switch", 0},
+                    replies,
+                    replies,
+                    static_cast<double>(replies) / cluster.server_bandwidth->bytes_per_second});
   return uses;
 }
 
+// Returns whether a delay of a collective is due to the link of a parameter server (server_cost).
+bool is_due_to_server(const sim::Cluster& cluster, Cause cause) {
+  return cluster.server_bandwidth &&
+         (cause == Cause::kQueueing ||
+          (cause == Cause::kTransfer && *cluster.server_bandwidth < cluster.link.bandwidth));
+}
+
 // Sums the delays by cause and by node or link, and remembers the hop that contributes most.
-std::vector<PathRow> path_rows(const sim::CriticalPath::Result& path, sim::Links& links) {
+std::vector<PathRow> path_rows(const sim::CriticalPath::Result& path, sim::Links& links,
+                               const sim::Cluster& cluster) {
   struct Sum {
     PathRow row;
     base::Duration most = {};
@@ -42,8 +59,9 @@ std::vector<PathRow> path_rows(const sim::CriticalPath::Result& path, sim::Links
   std::map<std::tuple<Cause, bool, int>, Sum> sums;
   for (const bool in_collective : {false, true})
     for (const sim::Delay& delay : in_collective ? path.collective_delays : path.delays)
-      for (const auto& [link, duration] : links.blame(delay)) {
+      for (auto [link, duration] : links.blame(delay)) {
         if (duration.count() == 0) continue;
+        if (in_collective && is_due_to_server(cluster, delay.cause)) link = server_link(cluster);
         const bool is_own = belongs_to_node(delay.cause);
         const bool has_hop = links.any() && delay.from != delay.to;
         auto& [row, most] = sums[{delay.cause, in_collective, is_own ? delay.from : link}];
@@ -98,7 +116,7 @@ results::TimingRows timing_rows(sim::CriticalPath* path, const sim::Engine& engi
                           use.one.number, use.other.number, use.bytes, use.bytes_back,
                           seconds > 0 ? use.busy_seconds / seconds : 0});
   const sim::CriticalPath::Result found = path->finish(engine.now());
-  rows.critical_path = path_rows(found, links);
+  rows.critical_path = path_rows(found, links, cluster);
   for (const auto& span : found.timeline) rows.timeline.push_back(timeline_row(span));
   return rows;
 }

@@ -112,6 +112,36 @@ class ClosedForms(Runs):
         # The uplinks are busy for 16 ms of each step of 28 ms, up to the rounding of doubles.
         self.assertAlmostEqual(found["links"][0]["utilization"], 16 / 28, delta=1e-12)
 
+    def test_uplinks_that_are_slower_than_the_ports_share_the_transfer(self):
+        # A message between the two leaves takes 2 ms instead of 1 ms, on both of their uplinks alike.
+        fabric = 'cluster.network.fabric={kind="fat_tree",hosts_per_switch=4,oversubscription=8}'
+        found = self.explain(FLOWS, fabric, "topology.family=complete", what_if=True)
+        for uplink in ("switch 0 – switch 2", "switch 1 – switch 2"):
+            self.assertEqual(found["ns"]["transfer", uplink], STEPS * MS)
+        one_switch = self.simulate(FLOWS, "topology.family=complete")
+        self.assertEqual(found["after"]["no bandwidth limit between switches"], one_switch)
+
+    def test_a_parameter_server(self):
+        # In each direction, 8 MB cross the server's link in 16 ms. Alone, a model would take 2 ms.
+        found = self.explain(ALL_REDUCE, "cluster.network.server_bandwidth=0.5 GB/s", what_if=True)
+        link = "parameter server – switch 0"
+        self.assertEqual((found["ns"]["transfer", link], found["ns"]["queueing", link]), (80 * MS, 560 * MS))
+        busiest = found["links"][0]
+        self.assertEqual((busiest["one"], busiest["bytes"]), ("parameter server", STEPS * 8 * 10**6))
+        self.assertEqual(found["after"][f"no bandwidth limit on {link}"], STEPS * (10 + 2 * 3) / 1000)
+
+    def test_two_equal_stragglers_are_removed_together(self):
+        found = self.explain('cluster.stragglers={kind="nodes",slow={1=8.0,5=8.0}}', what_if=True)
+        named = found["parts"][0]["node"]
+        self.assertEqual(found["notes"], [f"stragglers that are at least as slow as node {named}: {6 - named}"])
+        self.assertEqual(found["after"][f"node {named} as fast as the fastest"], found["simulated_seconds"])
+        self.assertEqual(found["after"]["all nodes as fast as the fastest"], STEPS * 13 / 1000)
+
+    def test_jitter(self):
+        found = self.explain('cluster.jitter={kind="transient",probability=0.1,factor=20}', what_if=True)
+        self.assertEqual(found["after"]["no jitter"], STEPS * 13 / 1000)
+        self.assertNotIn("all nodes as fast as the fastest", found["after"])
+
     def test_communication_behind_compute_is_not_on_the_path(self):
         found = self.explain("algorithm.order=combine_then_adapt", what_if=True)
         self.assertEqual(found["causes"], {"compute": STEPS * 10 / 1000})
@@ -153,6 +183,17 @@ class OtherRuns(Runs):
     def test_other_timing_that_a_what_if_keeps_is_noted(self):
         found = self.explain('algorithm.control={kind="budget",time="30 ms"}', what_if=True)
         self.assertIn("time budget", found["notes"][-1])
+
+    def test_stragglers_off_the_path_of_an_asynchronous_run_are_tried(self):
+        swift = "algorithm.kind=swift"
+        found = self.explain(swift, 'cluster.stragglers={kind="nodes",slow={0=10.0,1=10.0}}', what_if=True)
+        self.assertEqual(found["after"]["all nodes as fast as the fastest"], self.simulate(swift))
+
+    def test_an_overloaded_link_is_noted(self):
+        # Each port sends 14 MB in a step of 14 ms, and then in one of 5 ms.
+        keys = ("topology.family=complete", "cluster.message_size=2 MB")
+        self.assertNotIn("bandwidth", str(self.explain(*keys)["notes"]))
+        self.assertIn("than its bandwidth allows", self.explain(*keys, "cluster.step_time=1 ms")["notes"][-1])
 
     def test_the_tables_are_exported(self):
         self.simulate()
@@ -200,7 +241,7 @@ class Sites(Runs):
         self.assertLess(fastest, min(others))
 
     def test_the_ranking_agrees_with_full_runs(self):
-        ranking = valid(self.run_ok("topology", "--cluster", self.scenario(SITES), "--json"), "ranking")["ranking"]
+        ranking = self.rank(self.scenario(SITES)).values()
         ring = next(one for one in ranking if one["topology"] == "ring:nodes=12")
         sites = [PLACEMENT[host] for host in ring["hosts"]]
         self.assertEqual(sum(a != b for a, b in itertools.pairwise(sites + sites[:1])), 3)
@@ -209,11 +250,38 @@ class Sites(Runs):
             family = one["topology"].partition(":")[0]
             keys = [f'topology={{family="{family}",nodes=12}}', f"cluster.network.hosts={one['hosts'] or []}"]
             if family == "all-reduce":
-                keys = [ALL_REDUCE, "cluster.network.collective=fastest"]
+                keys = [ALL_REDUCE, "cluster.network.collective=fastest", keys[1]]
             times.append(self.simulate(*keys, f"run.steps={one['steps']}", text=SITES))
         self.assertEqual(times, [one["best_seconds"] for one in ranking])
         self.assertEqual(times, sorted(times))
         self.assertGreater(len(times), 4)
+
+    def rank(self, file, *specs):
+        found = valid(self.run_ok("topology", "--cluster", file, *specs, "--json"), "ranking")
+        return {one["topology"]: one for one in found["ranking"]}
+
+    def test_racks_are_kept_together_even_if_an_uplink_is_as_fast_as_a_port(self):
+        fabric = 'sharing = "flows", fabric = { kind = "fat_tree", hosts_per_switch = 4, oversubscription = 4 }'
+        text = BASE.replace('sharing = "none"', fabric + ", hosts = [0, 4, 1, 5, 2, 6, 3, 7]")
+        ring = self.rank(self.scenario(text), "ring:n=8")["ring:nodes=8"]
+        grouped = self.simulate(f"cluster.network.hosts={[*range(8)]}", f"run.steps={ring['steps']}", text=text)
+        self.assertEqual(ring["best_seconds"], grouped)
+        self.assertLess(grouped, ring["seconds"])
+
+    def test_a_result_and_a_script_give_the_ranking_of_their_cluster(self):
+        text = SITES.replace("[cluster]", '[cluster]\nstragglers = { kind = "nodes", slow = { 4 = 90.0 } }')
+        expected = self.rank(self.scenario(text), "ring:n=12")
+        self.simulate(text=text)
+        self.assertEqual(self.rank(self.folder / "a.h5", "ring:n=12"), expected)
+        (self.folder / "train.py").touch()
+        script = 'topology.nodes = 12\nscript.path = "train.py"\n' + text[text.index("[cluster]") :]
+        self.assertEqual(self.rank(self.scenario(script), "ring:n=12"), expected)
+        unknown = self.scenario(script.replace('message_size = "10 MB"', ""))
+        self.refused("topology", "--cluster", unknown, says=["cluster.message_size"])
+
+    def test_a_ranking_says_that_it_counts_steps_without_loss(self):
+        text = BASE.replace('sharing = "none"', 'loss = { kind = "links", probability = 0.5 }')
+        self.assertIn("without cluster.network.loss", self.run_ok("topology", "--cluster", self.scenario(text)).stderr)
 
     def test_a_ranking_rejects_what_does_not_fit_the_cluster(self):
         words = ("topology", "--cluster", self.scenario(SITES))

@@ -64,7 +64,7 @@ class Documentation(unittest.TestCase):
                 exec("".join(cell["source"]), names)
         shown = "".join(notebook["cells"][-2]["outputs"][0]["data"]["text/plain"])
         times = names["times"].set_index(["cluster.network.link", "algorithm.kind"])
-        found = times["simulated_time@test_accuracy>=90%"]
+        found = times["simulated_time_with_average@test_accuracy>=90%"]
         totals = names["sweep"].table("simulated_seconds").simulated_seconds
         epochs = dict(zip(times.index, totals / names["scenario"]["run"]["epochs"]))
         header, _, *rows = (line.split() for line in shown.splitlines())
