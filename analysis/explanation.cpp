@@ -96,10 +96,12 @@ void note_ties(const results::ResultFile& file, Explanation& found) {
     if (node != own && times[node] > shortest && times[node] >= times[own]) others.push_back(node);
   if (others.empty()) return;
   const std::span shown = std::span(others).first(std::min(kShownNodes, others.size()));
-  found.notes.push_back(fmt::format(
-      "stragglers that are at least as slow as node {}: {}{}", first.node, fmt::join(shown, ", "),
-      shown.size() < others.size() ? fmt::format(" and {} more", others.size() - shown.size())
-                                   : ""));
+  found.notes.push_back(fmt::format("stragglers that are {} node {}: {}{}",
+                                    times[own] == shortest ? "slower than" : "at least as slow as",
+                                    first.node, fmt::join(shown, ", "),
+                                    shown.size() < others.size()
+                                        ? fmt::format(" and {} more", others.size() - shown.size())
+                                        : ""));
 }
 
 void note_overload(Explanation& found) {

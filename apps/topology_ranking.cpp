@@ -79,6 +79,7 @@ void try_other_order(RankedGraph& ranked, const topologies::Graph& graph, sim::C
   if (std::ranges::is_sorted(hosts)) return;
   for (int& host : hosts) host = host_of(cluster, host);
   cluster.hosts = hosts;
+  cluster.group = 1;  // as in a scenario that lists its hosts
   ranked.best_seconds = std::min(ranked.seconds, seconds_on(cluster));
   if (ranked.best_seconds < ranked.seconds) ranked.hosts = std::move(hosts);
 }
@@ -166,7 +167,8 @@ sim::Cluster cluster_of(scenarios::Scenario scenario, const std::string& file) {
     return run::make_cluster(scenario, {}, {});
   }
   if (is_result_file(file))
-    if (const results::ResultFile result = results::read_result(file);
+    if (const results::ResultFile result =
+            results::read_result(file, results::Contents::kWithoutEvents);
         !result.cluster.step_ns.empty())
       return run::recorded_cluster(scenario, result);
   scenario.run.timing_only = true;

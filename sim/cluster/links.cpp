@@ -30,7 +30,7 @@ std::array<int, 2> cables_of(const Fabric& fabric, int link) {
 
 bool is_between_switches(const Fabric& fabric, int cable) {
   const Cable& ends = fabric.cables[static_cast<std::size_t>(cable)];
-  return fabric.region_of.empty() && !is_in_server(fabric, cable) &&
+  return fabric.region_of.empty() && !ends.port && !is_in_server(fabric, cable) &&
          std::min(ends.one, ends.other) >= fabric.hosts;
 }
 

@@ -44,14 +44,13 @@ std::vector<sim::LinkUse> port_uses(const sim::Engine& engine, const sim::Cluste
 
 // Returns whether a delay of a collective is due to the link of a parameter server (server_cost).
 bool is_due_to_server(const sim::Cluster& cluster, Cause cause) {
-  return cluster.server_bandwidth &&
-         (cause == Cause::kQueueing ||
-          (cause == Cause::kTransfer && *cluster.server_bandwidth < cluster.link.bandwidth));
+  return cause == Cause::kQueueing ||
+         (cause == Cause::kTransfer && cluster.server_bandwidth.value() < cluster.link.bandwidth);
 }
 
 // Sums the delays by cause and by node or link, and remembers the hop that contributes most.
 std::vector<PathRow> path_rows(const sim::CriticalPath::Result& path, sim::Links& links,
-                               const sim::Cluster& cluster) {
+                               const sim::Cluster& cluster, bool uses_server) {
   struct Sum {
     PathRow row;
     base::Duration most = {};
@@ -61,7 +60,8 @@ std::vector<PathRow> path_rows(const sim::CriticalPath::Result& path, sim::Links
     for (const sim::Delay& delay : in_collective ? path.collective_delays : path.delays)
       for (auto [link, duration] : links.blame(delay)) {
         if (duration.count() == 0) continue;
-        if (in_collective && is_due_to_server(cluster, delay.cause)) link = server_link(cluster);
+        if (uses_server && in_collective && is_due_to_server(cluster, delay.cause))
+          link = server_link(cluster);
         const bool is_own = belongs_to_node(delay.cause);
         const bool has_hop = links.any() && delay.from != delay.to;
         auto& [row, most] = sums[{delay.cause, in_collective, is_own ? delay.from : link}];
@@ -116,7 +116,8 @@ results::TimingRows timing_rows(sim::CriticalPath* path, const sim::Engine& engi
                           use.one.number, use.other.number, use.bytes, use.bytes_back,
                           seconds > 0 ? use.busy_seconds / seconds : 0});
   const sim::CriticalPath::Result found = path->finish(engine.now());
-  rows.critical_path = path_rows(found, links, cluster);
+  const bool uses_server = !rows.links.empty() && rows.links.back().kind == "server-switch";
+  rows.critical_path = path_rows(found, links, cluster, uses_server);
   for (const auto& span : found.timeline) rows.timeline.push_back(timeline_row(span));
   return rows;
 }

@@ -187,6 +187,7 @@ class OtherRuns(Runs):
     def test_stragglers_off_the_path_of_an_asynchronous_run_are_tried(self):
         swift = "algorithm.kind=swift"
         found = self.explain(swift, 'cluster.stragglers={kind="nodes",slow={0=10.0,1=10.0}}', what_if=True)
+        self.assertRegex(found["notes"][0], r"stragglers that are slower than node [2-7]: 0, 1")
         self.assertEqual(found["after"]["all nodes as fast as the fastest"], self.simulate(swift))
 
     def test_an_overloaded_link_is_noted(self):
