@@ -79,13 +79,14 @@ struct Found {
   bool wide = false;
 };
 
-// Finds a column by name, preferring one whose shape matches `wide`. An empty group matches any.
+// Finds a column by name, preferring one whose shape matches `wide`. An empty group matches any
+// but /clients, whose last row would pass for a summary.
 std::optional<Found> find_column(std::string_view group, std::string_view name, bool wide) {
   std::optional<Found> found;
   if (name == kTimeWithAverage && (group.empty() || group == "evaluations"))
     found = {"evaluations"};
   for_each_table(ResultFile{}, [&](const auto& table, const auto&) {
-    if (!group.empty() && table.group != group) return;
+    if (group.empty() ? table.group == "clients" : table.group != group) return;
     for (const auto& column : table.columns) {
       if (column.name != name || !is_number(column)) continue;
       if (!found || (found->wide != wide && is_wide(column) == wide))
@@ -365,7 +366,7 @@ Quantity parse_quantity(std::string_view text) {
   quantity.which = parts.which;
   if (parts.has_how) parse_reduction(text, parts.how, quantity);
   const std::string_view group = quantity.group;
-  if (within && (group.empty() || group == "phases" || group == "nodes"))
+  if (within && (group.empty() || group == "phases" || group == "nodes" || group == "clients"))
     refuse(whole, "is a total of the whole run, so a budget doesn't apply",
            "a column of /steps, /evaluations, /layers or /node_evaluations before @");
   return quantity;

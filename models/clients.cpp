@@ -105,6 +105,10 @@ class ClientLearner final : public sim::Learner, public EarlierReleases {
   sim::PartRange local_parts(BatchPlace place) const override {
     return learner_->local_parts({sampler_.client(place), place.step});
   }
+  sim::PartRange client_parts(sim::NodeId client) const override {
+    return learner_->client_parts(client);
+  }
+  bool changes_attributes() const override { return learner_->changes_attributes(); }
   std::vector<std::string> metric_names() const override { return learner_->metric_names(); }
   std::vector<std::string> notes() const override { return learner_->notes(); }
   const sim::CustomOptimizer* custom_optimizer() const override {

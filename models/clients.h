@@ -3,7 +3,8 @@
 //
 // In the round that begins at step s, node i runs client π_s(i), where π_s is a pseudo-random
 // permutation of all clients (models/draws.h). Sampling is thus uniform and without replacement
-// within a round. Clients are stateless: model and optimizer state stay with the node.
+// within a round. State stays with the node, unless it is declared to belong to the client
+// (sim/learning/client_states.h and client_models.h).
 //
 //   const ClientSampler sampler({.clients = 100, .seed = 1}, {{.start = 0, .steps = 20}});
 //   sampler.client({.node = 3, .step = 45});       // the client in steps 40 to 59

@@ -51,6 +51,9 @@ class ModelLearner : public sim::Learner, public EarlierReleases {
   const sim::ParameterLayout& layout() const override { return initial_.layout; }
   int nodes() const override { return config_.nodes; }
   std::int64_t steps_per_epoch() const override { return samples_->steps_per_epoch(); }
+  std::vector<std::int64_t> batches_per_epoch() const override {
+    return samples_->batches_per_epoch();
+  }
   std::int64_t batch_size() const override { return config_.batch_size; }
   double half_batch_share() const override {
     return static_cast<double>(half_batch_size()) / static_cast<double>(config_.batch_size);

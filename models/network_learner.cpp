@@ -94,7 +94,8 @@ PartitionConfig partition_config(const NetworkLearnerConfig& config, std::int64_
           .batch_size = config.batch_size,
           .reshuffled = iid == nullptr || iid->reshuffled,
           .has_small_shards = std::holds_alternative<GivenPartition>(config.partition) ||
-                              std::holds_alternative<PartitionFile>(config.partition)};
+                              std::holds_alternative<PartitionFile>(config.partition),
+          .passes = config.passes};
 }
 
 PartitionInput partition_input(const NetworkLearnerConfig& config, const Dataset& data) {
@@ -118,10 +119,12 @@ Partition make_partition(const NetworkLearnerConfig& config, const PartitionInpu
   const PartitionConfig partition = partition_config(config, input.samples);
   return std::visit(
       [&]<class Kind>(const Kind& kind) -> Partition {
-        if constexpr (std::is_same_v<Kind, Iid>)
+        if constexpr (!std::is_same_v<Kind, Iid>)
+          return AssignedPartition(partition, assign_samples(kind, input));
+        else if (config.passes == Passes::kContinuous)
           return IidPartition(partition);
         else
-          return AssignedPartition(partition, assign_samples(kind, input));
+          return AssignedPartition(partition, IidPartition(partition).shards(0));
       },
       config.partition);
 }

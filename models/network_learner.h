@@ -109,8 +109,9 @@ struct NetworkLearnerConfig {
   bool is_evaluation_part_given = false;  ///< set by the user, so it also applies to text
   /// Samples per forward and backward pass, below batch_size. Default: no gradient accumulation.
   std::optional<std::int64_t> micro_batch_size = {};
-  int threads_per_gradient = 1;  ///< a request; see sim::Learner::threads_per_gradient()
-  bool is_timing_only = false;   ///< only the layout and the work are needed, and no worker
+  int threads_per_gradient = 1;         ///< a request; see sim::Learner::threads_per_gradient()
+  bool is_timing_only = false;          ///< only the layout and the work are needed, and no worker
+  Passes passes = Passes::kContinuous;  ///< whole passes keep IID shards fixed
 
   std::int64_t samples_per_pass() const { return micro_batch_size.value_or(batch_size); }
 };

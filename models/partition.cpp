@@ -13,12 +13,12 @@ namespace consim::models {
 
 description::Part<Iid> Iid::part() {
   using namespace description;
-  return {
-      "iid", "IID: random shards of equal size",
-      Fields<Iid>().add(
-          &Iid::reshuffled, flag(),
-          {.name = "reshuffled",
-           .doc = "repartition the samples in every epoch; if false, each node keeps its shard"})};
+  return {"iid", "IID: random shards of equal size",
+          Fields<Iid>().add(
+              &Iid::reshuffled, flag(),
+              {.name = "reshuffled",
+               .doc = "repartition the samples in every epoch; if false, or with `cluster.clients` "
+                      "or `local_epochs`, each node keeps its shard"})};
 }
 
 std::vector<base::Problem> check(const PartitionConfig& config) {
@@ -52,8 +52,7 @@ struct EpochPlace {
   std::uint64_t position;  // index into the shuffled shard of that epoch
 };
 
-EpochPlace place_in_epoch(std::int64_t shard_size, std::int64_t batch_size, std::int64_t step) {
-  const std::int64_t steps = std::max<std::int64_t>(1, shard_size / batch_size);
+EpochPlace place_in_epoch(std::int64_t steps, std::int64_t batch_size, std::int64_t step) {
   return {static_cast<std::uint64_t>(step / steps),
           static_cast<std::uint64_t>(step % steps * batch_size)};
 }
@@ -68,7 +67,7 @@ void IidPartition::batch(sim::BatchPlace place, std::span<std::int64_t> indices)
   check_call(config_, place, indices);
   const auto node = static_cast<std::uint64_t>(place.node);
   const auto shard = static_cast<std::uint64_t>(config_.shard_size());
-  auto [epoch, position] = place_in_epoch(config_.shard_size(), config_.batch_size, place.step);
+  auto [epoch, position] = place_in_epoch(steps_per_epoch(), config_.batch_size, place.step);
 
   const std::uint64_t order_epoch = config_.reshuffled ? epoch : 0;
   const KeyedPermutation order(static_cast<std::uint64_t>(config_.samples),
@@ -102,12 +101,30 @@ AssignedPartition::AssignedPartition(const PartitionConfig& config, SampleAssign
         {.key = "batch_size",
          .what = fmt::format("{} samples are more than node {} has", config.batch_size, smallest),
          .allowed = fmt::format("expected at most {}", size(smallest))});
+  steps_per_epoch_ = config.passes == Passes::kContinuous
+                         ? config.steps_per_epoch()
+                         : batches(std::ranges::max(std::views::iota(0, config.nodes), {}, size));
+}
+
+std::int64_t AssignedPartition::batches(sim::NodeId node) const {
+  const std::int64_t padding = config_.passes == Passes::kWhole ? config_.batch_size - 1 : 0;
+  return std::max<std::int64_t>(1, (std::ssize(shards_.of(node)) + padding) / config_.batch_size);
+}
+
+std::int64_t AssignedPartition::batch_size(sim::BatchPlace place) const {
+  const std::int64_t batch =
+      config_.passes == Passes::kContinuous ? 0 : place.step % steps_per_epoch_;
+  if (batch >= batches(place.node)) return 0;
+  return std::min(config_.batch_size,
+                  std::ssize(shards_.of(place.node)) - batch * config_.batch_size);
 }
 
 void AssignedPartition::batch(sim::BatchPlace place, std::span<std::int64_t> indices) const {
   check_call(config_, place, indices);
   const std::span<const std::int32_t> shard = shards_.of(place.node);
-  auto [epoch, position] = place_in_epoch(std::ssize(shard), config_.batch_size, place.step);
+  const std::int64_t steps =
+      config_.passes == Passes::kContinuous ? batches(place.node) : steps_per_epoch_;
+  auto [epoch, position] = place_in_epoch(steps, config_.batch_size, place.step);
   const auto node = static_cast<std::uint64_t>(place.node);
   const KeyedPermutation within(shard.size(),
                                 {config_.seed, base::Purpose::kShuffle, {node, epoch}});

@@ -20,6 +20,10 @@
 // may differ in size, and nodes with small shards make more passes. The length of the run's epoch
 // is still based on the mean shard size.
 //
+// With whole passes, every node instead passes over its shard exactly once in each epoch, whose
+// length is that of the largest shard. A node with a smaller one has no mini-batch in the epoch's
+// last steps.
+//
 //   IidPartition partition({.seed = 1, .nodes = 16, .samples = 60000, .batch_size = 32});
 //   std::vector<std::int64_t> batch(32);
 //   partition.batch({.node = 3, .step = 100}, batch);
@@ -54,13 +58,21 @@ using PartitionKind = std::variant<Iid, Dirichlet, DirichletByClass, ByLabel, Sh
                                    PartitionFile, GivenPartition>;
 using Dealing = PartitionKind;  // former name
 
+/// How an epoch of the run relates to the nodes' passes over their shards.
+enum class Passes : std::uint8_t {
+  kContinuous,    ///< each node has a mini-batch in every step
+  kWhole,         ///< one pass per epoch, which may end with a partial batch
+  kWholeDropLast  ///< one pass per epoch; a partial batch is dropped, unless it is the only one
+};
+
 struct PartitionConfig {
   std::uint64_t seed = 1;
   int nodes = 1;
   std::int64_t samples = 0;     ///< N; the samples are 0, …, N − 1
   std::int64_t batch_size = 1;  ///< per node
   bool reshuffled = true;
-  bool has_small_shards = false;  ///< whether a shard may be smaller than a mini-batch
+  bool has_small_shards = false;        ///< whether a shard may be smaller than a mini-batch
+  Passes passes = Passes::kContinuous;  ///< applies only to AssignedPartition
 
   std::int64_t shard_size() const { return samples / nodes; }
   std::int64_t steps_per_epoch() const {
@@ -93,17 +105,22 @@ class AssignedPartition {
   /// Throws InputError with all problems of `check`, and if a shard is smaller than a mini-batch.
   AssignedPartition(const PartitionConfig& config, SampleAssignment shards);
 
-  std::int64_t steps_per_epoch() const { return config_.steps_per_epoch(); }
+  std::int64_t steps_per_epoch() const { return steps_per_epoch_; }
   const PartitionConfig& config() const { return config_; }
   const SampleAssignment& shards() const { return shards_; }
+  /// Returns the number of mini-batches in one pass over a node's shard, at least 1.
+  std::int64_t batches(sim::NodeId node) const;
+  /// Returns the number of samples in a mini-batch; 0 if the node has none in this step.
+  std::int64_t batch_size(sim::BatchPlace place) const;
 
   /// Writes the sample indices of a node's mini-batch. Requires indices.size() == batch_size. A
-  /// smaller shard is repeated to fill it.
+  /// smaller mini-batch is followed by other samples of the shard.
   void batch(sim::BatchPlace place, std::span<std::int64_t> indices) const;
 
  private:
   PartitionConfig config_;
   SampleAssignment shards_;
+  std::int64_t steps_per_epoch_ = 1;
 };
 using DealtPartition = AssignedPartition;  // former name
 

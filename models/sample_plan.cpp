@@ -45,10 +45,19 @@ void SamplePlan::batch(sim::BatchPlace place, std::span<std::int64_t> indices) c
   std::visit([&](const auto& assignment) { assignment.batch(place, indices); }, partition_);
 }
 
-std::int64_t SamplePlan::batch_size(sim::NodeId node) const {
+std::int64_t SamplePlan::samples_in(sim::BatchPlace place) const {
   const auto* assigned = std::get_if<AssignedPartition>(&partition_);
   if (assigned == nullptr) return std::get<IidPartition>(partition_).config().batch_size;
-  return std::min(assigned->config().batch_size, std::ssize(assigned->shards().of(node)));
+  return assigned->batch_size(place);
+}
+
+std::vector<std::int64_t> SamplePlan::batches_per_epoch() const {
+  const auto* assigned = std::get_if<AssignedPartition>(&partition_);
+  if (assigned == nullptr || assigned->config().passes == Passes::kContinuous) return {};
+  std::vector<std::int64_t> batches;
+  for (sim::NodeId node = 0; node < assigned->config().nodes; ++node)
+    batches.push_back(assigned->batches(node));
+  return batches;
 }
 
 std::int64_t SamplePlan::evaluated(sim::Split split) const {

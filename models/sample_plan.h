@@ -43,9 +43,13 @@ class SamplePlan {
   std::int64_t steps_per_epoch() const;
   /// Writes the sample indices of a mini-batch. Requires indices.size() == batch_size.
   void batch(sim::BatchPlace place, std::span<std::int64_t> indices) const;
-  /// Returns the number of distinct samples in a node's mini-batch, which come first. It is below
-  /// the batch size only for a small shard of a GivenPartition.
-  std::int64_t batch_size(sim::NodeId node) const;
+  /// Returns the number of samples in a mini-batch, which come first in `indices`. It is below the
+  /// batch size only for a small shard, and at the end of a whole pass (partition.h).
+  std::int64_t samples_in(sim::BatchPlace place) const;
+  /// Returns the number of samples in a node's first mini-batch.
+  std::int64_t batch_size(sim::NodeId node) const { return samples_in({node, 0}); }
+  /// See sim::Learner::batches_per_epoch.
+  std::vector<std::int64_t> batches_per_epoch() const;
 
   /// Returns the number of evaluated samples of a split.
   std::int64_t evaluated(sim::Split split) const;

@@ -8,12 +8,13 @@
 
 #include "base/errors.h"
 #include "base/memory.h"
-#include "models/clients.h"
+#include "run/client_rounds.h"
 #include "run/fabric_notes.h"
 #include "run/federated.h"
 #include "run/limits.h"
 #include "run/membership.h"
 #include "run/method_notes.h"
+#include "run/private_state.h"
 #include "run/ring_note.h"
 #include "run/unused_keys.h"
 #include "scenarios/scenario.h"
@@ -103,13 +104,23 @@ std::vector<Stretch> stretches(const Assembly& parts, bool joined) {
   return all;
 }
 
-models::ClientSampler sampler_of(int clients, const Assembly& parts) {
-  std::vector<models::ClientSampler::Rounds> rounds;
-  for (const Stretch& phases : stretches(parts, true)) {
-    const PhaseParts& phase = parts.phases[phases.first];
-    rounds.push_back({phase.start, sim::rule_of(phase.algorithm.rule)->period()});
-  }
-  return {{clients, parts.machine.cluster.seed}, std::move(rounds)};
+// Resolves and checks what concerns clients, and puts their learner on the nodes.
+void add_clients(const Scenario& scenario, Assembly& parts) {
+  const sim::PrivateState& state = scenario.cluster.client_state;
+  parts.clients = clients(scenario);
+  parts.clients_take_turns = parts.clients > nodes(scenario.topology);
+  parts.has_private_state = !state.tensors.empty() || state.has_attributes();
+  resolve_local_epochs(scenario, parts);
+  parts.private_columns = checked_private_columns(scenario, parts);
+  check_federated(scenario, parts);
+  if (scenario.run.timing_only) return;
+  parts.shard_sizes = unequal_shard_sizes(parts);
+  if (!parts.clients_take_turns || !parts.machine.learner) return;
+  if (scenario.run.evaluates_all_clients && parts.plan.local_models != sim::LocalModels::kNever &&
+      parts.machine.learner->evaluation_parts(sim::Split::kLocalTest) > 0)
+    parts.plan.evaluated_clients = parts.clients;
+  parts.machine.learner = models::on_nodes(std::move(parts.machine.learner),
+                                           nodes(scenario.topology), sampler_of(parts));
 }
 
 Assembly assemble(const Scenario& scenario, const std::vector<SharedTopology>& topologies,
@@ -137,14 +148,8 @@ Assembly assemble(const Scenario& scenario, const std::vector<SharedTopology>& t
                  .checkpoint_every = checkpoint_every,
                  .optimizer = scenario.optimizer.rule,
                  .learning_rate = std::move(rate),
-                 .optimizer_changes = std::move(changes),
-                 .clients_take_turns = clients(scenario) > nodes(scenario.topology)};
-  check_federated(scenario, parts);
-  if (!scenario.run.timing_only) parts.shard_sizes = unequal_shard_sizes(parts);
-  if (parts.clients_take_turns && parts.machine.learner && !scenario.run.timing_only)
-    parts.machine.learner =
-        models::on_nodes(std::move(parts.machine.learner), nodes(scenario.topology),
-                         sampler_of(clients(scenario), parts));
+                 .optimizer_changes = std::move(changes)};
+  add_clients(scenario, parts);
   check_durations(scenario, parts);
   check_traffic(scenario, parts);
   require_valid_methods(scenario, parts);
@@ -208,17 +213,16 @@ std::vector<std::string> silent_edges(const Scenario& scenario, const Assembly& 
   return notes;
 }
 
-std::string rare_clients(const Scenario& scenario, const Assembly& parts) {
-  if (!parts.clients_take_turns) return "";
-  std::int64_t rounds = 0;
-  for (std::size_t i = 0; i < parts.phases.size(); ++i) {
-    const std::int64_t period = sim::rule_of(parts.phases[i].algorithm.rule)->period();
-    rounds += (parts.end_of(i) - parts.phases[i].start + period - 1) / period;
-  }
-  const std::int64_t most = rounds * nodes(scenario.topology), all = clients(scenario);
-  if (most >= all) return "";
-  return fmt::format("cluster.clients: at most {} of {} clients take part in {} rounds", most, all,
-                     rounds);
+// Returns a note if a phase ends before its first round does.
+std::string short_phase_note(const Scenario& scenario, const Assembly& parts, std::size_t i) {
+  const std::int64_t period = sim::rule_of(parts.phases[i].algorithm.rule)->period();
+  const std::int64_t steps = parts.end_of(i) - parts.phases[i].start;
+  if (period <= steps) return "";
+  const bool has_epochs = passes(scenario) != models::Passes::kContinuous;
+  return fmt::format("{}.{} exceeds the number of steps, {}", algorithm_key(scenario, i),
+                     has_epochs ? fmt::format("local_epochs: a round of {} steps", period)
+                                : fmt::format("period: {}", period),
+                     steps);
 }
 
 }  // namespace
@@ -231,14 +235,8 @@ std::vector<std::string> notes_on(const Scenario& scenario, const Assembly& part
   std::vector<SharedTopology> graphs;
   for (const PhaseParts& phase : parts.phases) graphs.push_back(phase.topology);
   add(gossip_note(scenario, graphs));
-  for (std::size_t i = 0; i < parts.phases.size(); ++i) {
-    const std::int64_t period = sim::rule_of(parts.phases[i].algorithm.rule)->period();
-    const std::int64_t steps = parts.end_of(i) - parts.phases[i].start;
-    if (period > steps)
-      add(fmt::format("{}.period: {} exceeds the number of steps, {}", algorithm_key(scenario, i),
-                      period, steps));
-  }
-  add(rare_clients(scenario, parts));
+  for (std::size_t i = 0; i < parts.phases.size(); ++i) add(short_phase_note(scenario, parts, i));
+  for (const std::string& note : round_notes(parts)) add(note);
   for (const sim::MembershipSpan& stay : parts.machine.cluster.stays)
     if (stay.from >= parts.plan.steps)
       add(fmt::format("cluster.members: node {} never joins: the run has {} steps", stay.node,
@@ -250,6 +248,7 @@ std::vector<std::string> notes_on(const Scenario& scenario, const Assembly& part
   for (const std::string& note : unused_keys(scenario, parts)) add(note);
   for (const std::string& note : method_notes(scenario, parts)) add(note);
   for (const std::string& note : federated_notes(scenario, parts)) add(note);
+  for (const std::string& note : private_state_notes(scenario, parts)) add(note);
   add(ring_note(parts));
   add(parts.machine.data_note);
   for (const std::string& note :
@@ -289,12 +288,10 @@ std::vector<Interval> intervals(const Assembly& parts, const Stretch& phases,
 }
 
 sim::AverageWeight samples_of_client(const Assembly& parts) {
-  const auto sampler = sampler_of(static_cast<int>(parts.shard_sizes.size()), parts);
-  return [sampler, sizes = parts.shard_sizes, is_sampled = parts.clients_take_turns](
-             base::NodeId node, std::int64_t step) {
-    const base::NodeId client = is_sampled ? sampler.client({node, step}) : node;
-    return static_cast<double>(sizes[static_cast<std::size_t>(client)]);
-  };
+  return
+      [client = client_of(parts), sizes = parts.shard_sizes](base::NodeId node, std::int64_t step) {
+        return static_cast<double>(sizes[static_cast<std::size_t>(client(node, step))]);
+      };
 }
 
 sim::Gossip::Config gossip_config(const Assembly& parts, const Stretch& phases) {
@@ -309,7 +306,8 @@ sim::Gossip::Config gossip_config(const Assembly& parts, const Stretch& phases) 
                                                             .learning_rate = parts.learning_rate},
       .seed = parts.machine.cluster.seed,
       .clients_take_turns = parts.clients_take_turns,
-      .quorum = {phase.algorithm.quorum, phase.algorithm.grace}};
+      .quorum = {phase.algorithm.quorum, phase.algorithm.grace},
+      .skips = skipped_steps(parts)};
   if (weights_by_samples(phase) && !parts.shard_sizes.empty())
     config.weight = samples_of_client(parts);
   std::ranges::copy_if(
@@ -325,7 +323,7 @@ void add_algorithms(const Assembly& parts, const Stretch& phases, sim::Variables
   sim::Gossip::Config config = gossip_config(parts, phases);
   auto rule = sim::make_rule(phase.algorithm.rule, variables);
   const topologies::MixingSequence mixing = sim::matrices_of(*rule, *phase.topology);
-  config.has_client_variables = variables.of_clients().size() > 0;
+  config.has_client_variables = variables.of_clients().size() > 0 || parts.has_private_state;
   if (sim::is_asynchronous(rule->mixing())) {
     all.push_back(std::make_unique<sim::AsyncGossip>(
         std::move(rule), mixing,
@@ -383,11 +381,15 @@ sim::MessageSizes message_sizes(const Assembly& parts, const sim::Variables& var
     const auto bytes = static_cast<double>(sim::bytes_on_wire(*by, layout).count);
     sizes.compressed.push_back({variable, {std::llround(bytes * scale)}});
   }
-  variables.buffers().for_each([&](sim::Variable variable) {
-    const double bytes =
-        static_cast<double>(layout.buffers) * static_cast<double>(sim::size_of(layout.scalar));
+  const auto send_all_but = [&](sim::Variable variable, std::int64_t width, const auto& kept) {
+    const double bytes = static_cast<double>(width - sim::width_of(kept)) *
+                         static_cast<double>(sim::size_of(layout.scalar));
     sizes.compressed.push_back({variable, {std::llround(bytes * scale)}});
-  });
+  };
+  const sim::PrivateColumns& own = parts.private_columns;
+  if (!own.parameters.empty()) send_all_but(sim::kModel, layout.dimension, own.parameters);
+  variables.buffers().for_each(
+      [&](sim::Variable variable) { send_all_but(variable, layout.buffers, own.buffers); });
   return sizes;
 }
 
@@ -403,9 +405,7 @@ std::unique_ptr<sim::Swarm> make_swarm(const Scenario& scenario, const Assembly&
   std::vector<sim::WatchedGradients> watched;
   for (const PhaseParts& phase : parts.phases) watched.push_back({phase.start, phase.gradients});
   std::function<base::NodeId(base::NodeId, std::int64_t)> client;
-  if (parts.clients_take_turns)
-    client = [sampler = sampler_of(clients(scenario), parts)](
-                 base::NodeId node, std::int64_t step) { return sampler.client({node, step}); };
+  if (parts.clients_take_turns) client = client_of(parts);
   sim::ClientStates::Config states = client_states(parts);
   states.client = client;
   if (client) states.variables = variables.of_clients();
@@ -431,7 +431,8 @@ std::unique_ptr<sim::Swarm> make_swarm(const Scenario& scenario, const Assembly&
           .clients = std::move(states),
           .in_lock_step = attacks_in_lock_step(scenario),
           .clip_after_average = scenario.optimizer.clip_after_average,
-          .backend = backend_options(parts, variables)});
+          .backend = backend_options(parts, variables),
+          .private_columns = parts.private_columns});
 }
 
 }  // namespace consim::run

@@ -38,6 +38,9 @@ struct Assembly {
   std::vector<sim::OptimizerChange> optimizer_changes = {};
   bool clients_take_turns = false;             ///< client sampling is used (models/clients.h)
   std::vector<std::int64_t> shard_sizes = {};  ///< see unequal_shard_sizes (run/federated.h)
+  int clients = 1;                             ///< as many as nodes without client sampling
+  sim::PrivateColumns private_columns = {};
+  bool has_private_state = false;  ///< is known even without a learner
 
   /// Returns the first logical step after `phase`.
   std::int64_t end_of(std::size_t phase) const {

@@ -10,6 +10,7 @@
 #include "base/errors.h"
 #include "base/hash.h"
 #include "run/checkpoints.h"
+#include "run/client_rounds.h"
 #include "run/ending.h"
 #include "run/extension.h"
 #include "run/memory.h"
@@ -378,6 +379,13 @@ class Run::Session final {
     if (unreachable_) result.unreached = unreached_of(engine_);
     result.phases = recorder_.phases();
     result.nodes = node_rows(engine_, parts_.machine.cluster.nodes);
+    for (results::NodeRow& row : result.nodes) {
+      const auto node = static_cast<base::NodeId>(row.node);
+      const std::int64_t end = engine_.steps_behind(node);
+      row.steps = trained_steps(parts_, node, end - row.steps, end);
+    }
+    if (swarm_)
+      result.clients = client_rows(parts_, recorder_.steps_done(), swarm_->client_scores());
     result.timing = record::timing_rows(path_.get(), engine_, parts_.machine.cluster);
     return result;
   }
@@ -412,11 +420,9 @@ class Run::Session final {
   }
 
   RunSummary summarize(Status status, const record::Closing& end) {
-    const std::int64_t samples_per_step =
-        parts_.machine.learner ? parts_.machine.learner->batch_size() * parts_.machine.cluster.nodes
-                               : 0;
-    const double trained =
-        static_cast<double>((end.totals.steps_done - steps_before_) * samples_per_step);
+    std::int64_t batches = 0;
+    for (base::NodeId node = 0; swarm_ && node < parts_.machine.cluster.nodes; ++node)
+      batches += trained_steps(parts_, node, steps_before_, end.totals.steps_done);
     RunSummary summary;
     summary.status = status;
     summary.reason = failure().value_or(end.reason);
@@ -428,7 +434,8 @@ class Run::Session final {
     summary.host_seconds = end.totals.host_seconds;
     if (swarm_)
       summary.samples_per_second =
-          trained / (clock_.seconds_since_start() - recorder_.evaluation_seconds());
+          static_cast<double>(batches * parts_.machine.learner->batch_size()) /
+          (clock_.seconds_since_start() - recorder_.evaluation_seconds());
     summary.events = engine_.events();
     summary.messages = engine_.messages();
     summary.trajectory_hash = end.totals.trajectory_hash;

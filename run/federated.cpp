@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "base/errors.h"
+#include "run/private_state.h"
 #include "run/unused_keys.h"
 #include "sim/algorithms/list.h"
 #include "sim/learning/custom_optimizer.h"
@@ -38,13 +39,6 @@ std::vector<std::string> client_variable_names(const PhaseParts& phase) {
   return names;
 }
 
-std::vector<sim::Exchange> all_exchanges(const sim::Rule& rule) {
-  std::vector<sim::Exchange> all = rule.exchanges({true, rule.period() == 1});
-  for (const sim::StepKind& kind : sim::step_kinds(rule))
-    for (const sim::Exchange& one : rule.exchanges(kind)) all.push_back(one);
-  return all;
-}
-
 std::int64_t optimizer_rows(const Assembly& parts) {
   sim::Variables variables;
   return std::ssize(sim::declare_states(variables, parts.optimizer, parts.optimizer_changes));
@@ -64,12 +58,13 @@ void check_client_variables(const Scenario& scenario, const Assembly& parts, std
     reject("its client variables differ from those of the first phase",
            "expected the same client variables in all phases");
   const sim::VariableSet own = client_variables(phase);
-  if (own.size() == 0) return;
-  if (phase.algorithm.quorum < 1) reject("has client variables and a quorum", "expected no quorum");
+  if (own.size() == 0 && !parts.has_private_state) return;
+  const std::string state = own.size() > 0 ? "has client variables" : "has cluster.client_state";
+  if (phase.algorithm.quorum < 1) reject(state + " and a quorum", "expected no quorum");
   for (const sim::Exchange& one : all_exchanges(*sim::rule_of(phase.algorithm.rule))) {
     if ((one.variables & own).size() > 0)
       reject("exchanges a variable that belongs to the client", "exchange a copy of it");
-    if (one.delay > 0) reject("has client variables and a delayed average", "expected no delay");
+    if (one.delay > 0) reject(state + " and a delayed average", "expected no delay");
   }
 }
 
@@ -132,6 +127,8 @@ std::string buffers_note(const std::string& key, const FedAvg::Config& config,
     if (!config.average_buffers) return "";
     return no_effect({key}, learner ? "the model has no buffers" : "the run builds no model");
   }
+  if (!has_shared_buffers(parts))
+    return config.average_buffers ? no_effect({key}, "all buffers are private") : "";
   if (config.average_buffers) return "";
   return key + ": buffers such as batch-norm statistics stay on each node; set it to send them";
 }
@@ -153,15 +150,19 @@ bool is_evaluated_within_round(const Assembly& parts, std::size_t phase, std::in
   return false;
 }
 
-std::string evaluation_note(const std::string& key, const Assembly& parts, std::size_t phase) {
-  const int period = fedavg_of(parts.phases[phase])->period;
-  if (!weights_by_samples(parts.phases[phase]) || parts.shard_sizes.empty() ||
-      !is_evaluated_within_round(parts, phase, period))
+std::string evaluation_note(const std::string& table, const Assembly& parts, std::size_t phase) {
+  const FedAvg::Config& config = *fedavg_of(parts.phases[phase]);
+  const bool is_weighted = weights_by_samples(parts.phases[phase]) && !parts.shard_sizes.empty();
+  if (!(is_weighted || config.local_epochs) ||
+      !is_evaluated_within_round(parts, phase, config.period))
     return "";
   return fmt::format(
-      "{}: the run is evaluated or ends within a round, where the averaged model is the unweighted "
-      "mean; make run.steps and run.evaluate_every_steps multiples of the period, {}",
-      key, period);
+      "{}{}: the run is evaluated or ends within a round, where the averaged model is the "
+      "unweighted mean; make {}, {}",
+      table, config.local_epochs ? "local_epochs" : "weights",
+      config.local_epochs ? "run.epochs and run.evaluate_every_epochs multiples of local_epochs"
+                          : "run.steps and run.evaluate_every_steps multiples of the period",
+      config.local_epochs.value_or(config.period));
 }
 
 std::vector<std::string> fedavg_notes(const Scenario& scenario, const Assembly& parts,
@@ -170,8 +171,7 @@ std::vector<std::string> fedavg_notes(const Scenario& scenario, const Assembly& 
   if (config == nullptr) return {};
   const std::string table = algorithm_key(scenario, i) + ".";
   if (!scenario.run.timing_only)
-    return {weights_note(table + "weights", *config, parts),
-            evaluation_note(table + "weights", parts, i),
+    return {weights_note(table + "weights", *config, parts), evaluation_note(table, parts, i),
             optimizer_note(table + "optimizer_state", *config, parts),
             buffers_note(table + "average_buffers", *config, parts)};
   std::vector<std::string> notes;
@@ -195,6 +195,13 @@ std::vector<std::int64_t> unequal_shard_sizes(const Assembly& parts) {
     if (owner >= 0) ++sizes[static_cast<std::size_t>(owner)];
   if (std::ranges::min(sizes) == std::ranges::max(sizes)) return {};
   return sizes;
+}
+
+std::vector<sim::Exchange> all_exchanges(const sim::Rule& rule) {
+  std::vector<sim::Exchange> all = rule.exchanges({true, rule.period() == 1});
+  for (const sim::StepKind& kind : sim::step_kinds(rule))
+    for (const sim::Exchange& one : rule.exchanges(kind)) all.push_back(one);
+  return all;
 }
 
 bool weights_by_samples(const PhaseParts& phase) {
@@ -238,6 +245,9 @@ std::int64_t client_state_bytes(const Scenario& scenario, const Assembly& parts)
   const sim::ParameterLayout& layout = learner.layout();
   const auto row = layout.dimension * static_cast<std::int64_t>(sim::size_of(layout.scalar));
   std::int64_t bytes = client_variables(parts.phases.front()).size() * row;
+  const sim::PrivateColumns& own = parts.private_columns;
+  bytes += (sim::width_of(own.parameters) + sim::width_of(own.buffers)) *
+           static_cast<std::int64_t>(sim::size_of(layout.scalar));
   if (client_states(parts).first_client_optimizer)
     bytes += learner.custom_optimizer() ? learner.custom_optimizer()->state_bytes()
                                         : optimizer_rows(parts) * row;

@@ -15,6 +15,9 @@ namespace consim::run {
 /// FedAvg. Requires a learner with one node per client, if there is a learner.
 std::vector<std::int64_t> unequal_shard_sizes(const Assembly& parts);
 
+/// Returns the exchanges of all kinds of steps.
+std::vector<sim::Exchange> all_exchanges(const sim::Rule& rule);
+
 /// Returns whether the phase weights clients by their numbers of samples.
 bool weights_by_samples(const PhaseParts& phase);
 

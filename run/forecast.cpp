@@ -10,6 +10,7 @@
 #include "base/errors.h"
 #include "base/files.h"
 #include "base/memory.h"
+#include "run/client_rounds.h"
 #include "run/execute.h"
 #include "run/memory.h"
 #include "scenarios/control_references.h"
@@ -25,6 +26,15 @@ using Clock = std::chrono::steady_clock;
 
 double seconds_since(Clock::time_point begin) {
   return std::chrono::duration<double>(Clock::now() - begin).count();
+}
+
+// Returns the mean number of gradients in the steps begin, …, end − 1.
+double gradients_per_step(const Assembly& parts, std::int64_t begin, std::int64_t end) {
+  std::int64_t gradients = 0;
+  for (base::NodeId node = 0; node < parts.machine.cluster.nodes; ++node)
+    gradients += trained_steps(parts, node, begin, end);
+  return static_cast<double>(std::max<std::int64_t>(1, gradients)) /
+         static_cast<double>(end - begin);
 }
 
 // Stops the run when the time of a step is known.
@@ -55,6 +65,10 @@ class Stopwatch final : public record::RowSink {
   bool has_pace() const { return window_ > 0; }
   /// Returns the mean number of trace events per step.
   double events() const { return static_cast<double>(events_) / ended_; }
+  /// Returns the gradients per timed step. With local epochs, later steps may have fewer.
+  double gradients(const Assembly& parts) const {
+    return gradients_per_step(parts, first_, ended_);
+  }
   /// Returns the seconds per step, given the seconds per evaluation.
   double step(double evaluation) const {
     return std::max(0.0, window_ - evaluations_ * evaluation) / (ended_ - first_);
@@ -76,6 +90,7 @@ class Stopwatch final : public record::RowSink {
 struct EvaluationTimes {
   double averaged = 0;  ///< evaluating the averaged model
   double local = 0;     ///< evaluating all local models
+  double client = 0;    ///< evaluating one of them
   double step = 0;      ///< one local step of one node, if it was asked for
 };
 
@@ -106,7 +121,8 @@ EvaluationTimes time_evaluations(const sim::Learner& learner, bool with_step) {
       seconds_of(learner.gradient_parts(),
                  [&] { worker->sample_gradient(0, x, buffers, gradient); }) +
       seconds_of(learner.statistics_parts(), [&] { worker->statistics(0, x, buffers); });
-  times.local = learner.nodes() * evaluate(sim::Split::kLocalTest);
+  times.client = evaluate(sim::Split::kLocalTest);
+  times.local = learner.nodes() * times.client;
   if (!with_step) return times;
   const auto take_gradient = [&] { worker->loss_and_gradient({}, x, buffers, gradient); };
   take_gradient();  // the first one is slower
@@ -128,7 +144,8 @@ double seconds_of_evaluations(const sim::Plan& plan, const EvaluationTimes& time
   const double local = plan.local_models == sim::LocalModels::kNever ? 0
                        : plan.local_models == sim::LocalModels::kEnd ? 1
                                                                      : all - 1;
-  return all * times.averaged + local * (plan.before_mixing ? 2 : 1) * times.local;
+  return all * times.averaged + local * ((plan.before_mixing ? 2 : 1) * times.local +
+                                         plan.evaluated_clients * times.client);
 }
 
 template <class Row>
@@ -197,6 +214,7 @@ Forecast forecast(scenarios::Scenario scenario, int threads, const std::string& 
   const Assembly& parts = run.parts();
   const sim::Learner* learner = scenario.run.timing_only ? nullptr : parts.machine.learner.get();
   const double reading = seconds_since(begin), steps = steps_with_pilots(parts, references);
+  const double gradients = gradients_per_step(parts, 0, parts.plan.steps);
   const int workers = learner != nullptr ? learner->workers_for(threads) : threads;
   const MemoryNeed need = memory_need(scenario, parts, threads);
   Forecast result{.steps = parts.plan.steps,
@@ -206,8 +224,8 @@ Forecast forecast(scenarios::Scenario scenario, int threads, const std::string& 
   if (learner != nullptr && is_too_large_to_try(need, result.budget)) {
     const EvaluationTimes times = time_evaluations(*learner, true);
     const double turns = std::ceil(static_cast<double>(learner->nodes()) / workers);
-    result.seconds =
-        reading + steps * turns * times.step + seconds_of_evaluations(parts.plan, times) / workers;
+    result.seconds = reading + steps * gradients / learner->nodes() * turns * times.step +
+                     seconds_of_evaluations(parts.plan, times) / workers;
     const std::int64_t checkpoint = std::max(need.nodes, need.scratch) + need.metrics / 2;
     result.disk =
         checkpoint + need.scratch + static_cast<std::int64_t>(remaining_bytes(scenario, parts, 0));
@@ -223,7 +241,8 @@ Forecast forecast(scenarios::Scenario scenario, int threads, const std::string& 
   if (stopwatch.has_pace()) {
     const EvaluationTimes times =
         learner != nullptr ? time_evaluations(*learner, false) : EvaluationTimes{};
-    result.seconds = reading + steps * stopwatch.step(times.averaged / workers) +
+    const double load = gradients / stopwatch.gradients(parts);
+    result.seconds = reading + steps * load * stopwatch.step(times.averaged / workers) +
                      seconds_of_evaluations(parts.plan, times) / workers;
     disk += remaining_bytes(scenario, parts, stopwatch.events());
   }

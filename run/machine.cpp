@@ -48,7 +48,7 @@ Task quadratic_task(const Scenario& scenario, models::QuadraticConfig config,
 // Timing depends on the size of the images and not on their content, so one mini-batch suffices.
 // That may not hold for a TorchScript model, which can run arbitrary code.
 bool needs_one_batch(const Scenario& scenario, const NetworkWorkload& workload) {
-  return scenario.run.timing_only &&
+  return scenario.run.timing_only && passes(scenario) == models::Passes::kContinuous &&
          std::holds_alternative<models::SyntheticImages>(workload.dataset) &&
          std::holds_alternative<models::Iid>(workload.partition) &&
          !std::holds_alternative<models::TorchScript>(workload.model);
@@ -167,6 +167,7 @@ models::NetworkLearnerConfig network_learner_config(const Scenario& scenario,
   config.loss = workload.loss;
   if (workload.start_from) config.start = read_start(*workload.start_from);
   config.partition = workload.partition;
+  config.passes = passes(scenario);
   // With client sampling, each client keeps its shard for the whole run.
   if (auto* iid = std::get_if<models::Iid>(&config.partition); iid && scenario.cluster.clients)
     iid->reshuffled = false;
@@ -219,7 +220,8 @@ NamedDevice device_of(const ClusterConfig& cluster, std::size_t place) {
 
 bool needs_learner(const Scenario& scenario) {
   return !scenario.run.timing_only || !scenario.cluster.step_time ||
-         !scenario.cluster.message_size || !steps_per_epoch(scenario.workload, clients(scenario));
+         !scenario.cluster.message_size || !steps_per_epoch(scenario) ||
+         !scenario.cluster.client_state.tensors.empty();
 }
 
 Task make_task(const Scenario& scenario, const std::string& device,
@@ -264,8 +266,7 @@ Machine make_machine(const Scenario& scenario, Task task) {
   if (!task.learner) {
     CONSIM_ASSERT(!needs_learner(scenario), scenario.name);
     sim::Cluster cluster = make_cluster(scenario, {}, {});
-    return {.steps_per_epoch = *steps_per_epoch(scenario.workload, clients(scenario)),
-            .cluster = std::move(cluster)};
+    return {.steps_per_epoch = *steps_per_epoch(scenario), .cluster = std::move(cluster)};
   }
   const sim::ParameterLayout& layout = task.learner->layout();
   sim::StepWork work = task.learner->work();
@@ -278,9 +279,9 @@ Machine make_machine(const Scenario& scenario, Task task) {
     work.operators.push_back(std::move(one));
   const auto size = static_cast<std::int64_t>(sim::size_of(layout.scalar));
   sim::Cluster cluster = make_cluster(scenario, work, {layout.dimension * size});
-  const std::int64_t steps = task.has_one_batch
-                                 ? *steps_per_epoch(scenario.workload, clients(scenario))
-                                 : task.learner->steps_per_epoch();
+  const std::int64_t steps =
+      task.has_one_batch ? *steps_per_epoch(scenario) : task.learner->steps_per_epoch();
+  std::vector<std::int64_t> batches = task.learner->batches_per_epoch();
   return {.learner = std::move(task.learner),
           .data_note = std::move(task.note),
           .data_dir = std::move(task.data_dir),
@@ -288,7 +289,8 @@ Machine make_machine(const Scenario& scenario, Task task) {
           .leaves_out_tests = task.leaves_out_tests,
           .steps_per_epoch = steps,
           .work = std::move(work),
-          .cluster = std::move(cluster)};
+          .cluster = std::move(cluster),
+          .client_batches = std::move(batches)};
 }
 
 }  // namespace consim::run

@@ -62,6 +62,7 @@ struct Machine {
   std::int64_t steps_per_epoch = 1;
   sim::StepWork work = {};  ///< work of one training step; empty without a learner
   sim::Cluster cluster = {};
+  std::vector<std::int64_t> client_batches = {};  ///< see sim::Learner::batches_per_epoch
 };
 
 Machine make_machine(const scenarios::Scenario& scenario, Task task);

@@ -8,6 +8,7 @@
 #include <ctime>
 #include <vector>
 
+#include "run/client_rounds.h"
 #include "run/input_files.h"
 #include "run/limits.h"
 #include "run/numerics.h"
@@ -174,6 +175,9 @@ record::ResultHeader result_header(const Scenario& scenario, const Assembly& par
   header.work = work_record(parts);
   for (const base::Duration time : parts.machine.cluster.step_time)
     header.cluster.step_ns.push_back(time.count());
+  header.cluster.client_batches = parts.machine.client_batches;
+  header.rounds = rounds_record(parts);
+  header.clients = parts.plan.evaluated_clients;
   if (!scenario.run.timing_only)
     header.cluster.average_ns = average_nanoseconds(parts.machine.cluster);
   if (parts.machine.learner && !scenario.run.timing_only) {

@@ -153,6 +153,9 @@ Assembly assemble_recorded(const results::ResultFile& file) {
   Machine machine;
   machine.cluster = recorded_cluster(scenario, file);
   machine.steps_per_epoch = epoch_length(file);
+  machine.client_batches = file.cluster.client_batches;
+  if (!machine.client_batches.empty() && std::ssize(machine.client_batches) != clients(scenario))
+    base::refuse_file(file.summary.path, "it lacks the batches of some clients", "run it again");
   return assemble_on(scenario, std::move(machine));
 }
 

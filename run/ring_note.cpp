@@ -40,7 +40,9 @@ double all_reduce_seconds(const Assembly& parts, std::size_t index, sim::AllRedu
 std::string ring_note(const Assembly& parts) {
   constexpr double kNotableShare = 0.1;
   const sim::Cluster& cluster = parts.machine.cluster;
-  if (cluster.all_reduce != sim::AllReduce::kRing || cluster.server_bandwidth) return "";
+  if (cluster.all_reduce != sim::AllReduce::kRing || cluster.server_bandwidth ||
+      !parts.private_columns.parameters.empty())
+    return "";
   double plain = 0, pipelined = 0;
   for (std::size_t i = 0; i < parts.phases.size(); ++i) {
     plain += all_reduce_seconds(parts, i, sim::AllReduce::kRing);

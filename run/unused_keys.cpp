@@ -69,6 +69,7 @@ class UnusedKeys {
             {"run.evaluation_batch_size", run.evaluation_batch_size.has_value()},
             {"run.batch_norm_statistics", is_set(run, &RunConfig::batch_norm_statistics)},
             {"run.evaluate_before_mixing", run.evaluate_before_mixing},
+            {"run.evaluate_clients", run.evaluates_all_clients},
             {"run.local_samples", is_set(run, &RunConfig::local_samples)},
             {"run.gradient_samples", run.gradient_samples > 0},
             {"run.translations", is_set(run, &RunConfig::translations)}};
@@ -103,7 +104,8 @@ class UnusedKeys {
                   {{"workload.augment", workload->augment},
                    {"workload.threads_per_gradient", workload->threads_per_gradient > 1},
                    {"workload.precision", is_set(*workload, &NetworkWorkload::precision)},
-                   {"workload.partition", is_set(*workload, &NetworkWorkload::partition)},
+                   {"workload.partition", is_set(*workload, &NetworkWorkload::partition) &&
+                                              parts_.machine.client_batches.empty()},
                    {"workload.start_from", workload->start_from.has_value()}});
     add("", keys, "a timing-only run doesn't train or evaluate");
   }
@@ -126,6 +128,9 @@ class UnusedKeys {
     if (run.local_samples == 0)
       add("run.", {{"evaluate_before_mixing", run.evaluate_before_mixing}},
           "run.local_samples is 0");
+    if (parts_.plan.evaluated_clients == 0)
+      add("run.", {{"evaluate_clients", run.evaluates_all_clients}},
+          parts_.clients_take_turns ? "no local models are evaluated" : "all clients are nodes");
     if (run.train_samples_evaluated == 0)
       add("run.", {{"stop_when.train_loss", run.stop_when.train_loss.has_value()}},
           "run.train_samples_evaluated is 0");
@@ -206,6 +211,10 @@ class UnusedKeys {
           {{"minimum", is_set(scale, &sim::MixingScale::least)},
            {"power", is_set(scale, &sim::MixingScale::power)}},
           "from_epoch isn't given");
+    if (passes(scenario_) == models::Passes::kWholeDropLast &&
+        parts_.machine.client_batches.empty())
+      add(algorithm_key(scenario_, i), {{".drop_last", true}},
+          "a quadratic objective has no samples");
     if (scenario_.phase.empty()) return;
     if (const auto& own = scenario_.phase[i].optimizer; own && own->learning_rate)
       check_schedule(fmt::format("phase.{}.optimizer.learning_rate.", i), *own->learning_rate);

@@ -32,6 +32,19 @@ std::optional<std::int64_t> steps_per_epoch(const WorkloadConfig& workload, int 
   return steps == 0 && has_small_shards ? 1 : steps;
 }
 
+models::Passes passes(const Scenario& scenario) {
+  const auto* fedavg = std::get_if<sim::FedAvg::Config>(&algorithm_of(scenario, 0).rule);
+  if (fedavg == nullptr || !fedavg->local_epochs) return models::Passes::kContinuous;
+  return fedavg->drop_last ? models::Passes::kWholeDropLast : models::Passes::kWhole;
+}
+
+std::optional<std::int64_t> steps_per_epoch(const Scenario& scenario) {
+  if (std::holds_alternative<NetworkWorkload>(scenario.workload) &&
+      passes(scenario) != models::Passes::kContinuous)
+    return std::nullopt;
+  return steps_per_epoch(scenario.workload, clients(scenario));
+}
+
 OptimizerConfig optimizer_of(const Phase& phase, const OptimizerConfig& scenario) {
   OptimizerConfig result = scenario;
   if (!phase.optimizer) return result;
@@ -98,7 +111,7 @@ std::optional<double> end_fraction(const Scenario& scenario, std::size_t phase) 
     return own.until ? fraction_of(*own.until, scenario.optimizer.learning_rate) : 1;
   const auto epoch = static_cast<double>(*own.until_epoch);
   if (scenario.run.epochs) return epoch / static_cast<double>(*scenario.run.epochs);
-  const std::optional<std::int64_t> steps = steps_per_epoch(scenario.workload, clients(scenario));
+  const std::optional<std::int64_t> steps = steps_per_epoch(scenario);
   if (!steps) return std::nullopt;
   return epoch * static_cast<double>(*steps) / static_cast<double>(*scenario.run.steps);
 }

@@ -40,6 +40,7 @@
 #include "sim/learning/attacks.h"
 #include "sim/learning/optimizer.h"
 #include "sim/learning/plan.h"
+#include "sim/learning/private_state.h"
 #include "topologies/spec.h"
 
 namespace consim::scenarios {
@@ -126,6 +127,7 @@ struct ClusterConfig {
   sim::Attack attackers = sim::NoAttack{};
   std::optional<int> clients;  ///< Number of clients for client sampling; default: one per node
   NetworkConfig network;
+  sim::PrivateState client_state = {};
   bool operator==(const ClusterConfig&) const = default;
 };
 
@@ -233,6 +235,7 @@ struct RunConfig {
   bool measures_all_steps = true;                           ///< see sim::Plan::measured
   std::optional<base::Bytes> memory = {};   ///< budget; defaults to base::usable_memory()
   std::optional<std::string> scratch = {};  ///< absolute path of the folder for the nodes' state
+  bool evaluates_all_clients = false;       ///< instead of only the sampled ones
   bool operator==(const RunConfig&) const = default;
 
   /// Returns whether evaluations take place at an interval, and not only at the end.
@@ -329,6 +332,11 @@ struct Scenario {
   std::map<std::string, std::string> params = {};  ///< the hyperparameters of custom code, as TOML
   bool operator==(const Scenario&) const = default;
 };
+
+/// Returns whole passes if the first phase has `local_epochs`.
+models::Passes passes(const Scenario& scenario);
+/// Returns the number of steps per epoch, or nullopt if it is known only after reading the dataset.
+std::optional<std::int64_t> steps_per_epoch(const Scenario& scenario);
 
 /// Returns the number of clients, which is the number of data shards. Defaults to one per node.
 inline int clients(const Scenario& scenario) {

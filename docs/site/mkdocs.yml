@@ -109,6 +109,7 @@ nav:
       - time-and-order.md
       - spectral-gap.md
       - validation.md
+      - reproductions.md
       - benchmarks.md
       - study.md
       - performance.md

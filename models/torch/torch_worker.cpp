@@ -71,6 +71,7 @@ struct BatchTensors {
       assembler.targets(indices, span_of<float>(targets));
   }
 
+  std::int64_t samples() const { return shape.front(); }
   // Returns the number of targets in the first `samples` samples. Text has one per token.
   std::int64_t targets_of_first(std::int64_t samples) const {
     if (!text) return samples;
@@ -121,11 +122,13 @@ class TorchWorker final : public sim::LearnerWorker {
 
   double loss_and_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
                            sim::Row gradient) override {
-    return train(place, parameters, buffers, batch_size_, gradient);
+    assemble(place);
+    return train(place, parameters, buffers, batch_.samples(), gradient);
   }
 
   void half_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
                      sim::Row gradient) override {
+    assemble(place);
     train(place, parameters, buffers, learner_.half_batch_size(), gradient);
   }
 
@@ -197,11 +200,10 @@ class TorchWorker final : public sim::LearnerWorker {
   }
 
  private:
-  // Computes the mean loss over the first `samples` samples of a mini-batch, and its gradient.
+  // Computes the mean loss over the first `samples` samples of `batch_`, and its gradient.
   double train(sim::BatchPlace batch, sim::ConstRow parameters, sim::Row buffers,
                std::int64_t samples, sim::Row gradient) {
-    assemble(batch);
-    if (!needs_autograd() && samples == batch_size_)
+    if (!needs_autograd() && samples == batch_.samples())
       return model_.differentiate(
           {span_of<float>(batch_.inputs), span_of<std::int64_t>(batch_.targets),
            std::get<CrossEntropy>(learner_.loss())},
@@ -260,7 +262,7 @@ class TorchWorker final : public sim::LearnerWorker {
     if (const auto size = learner_.config().micro_batch_size)
       return accumulate(batch, samples, *size);
     at::Tensor outputs = forward(batch.inputs);
-    if (samples < batch_size_) {
+    if (samples < batch_.samples()) {
       const std::int64_t count = batch_.targets_of_first(samples);
       outputs = outputs.narrow(0, 0, count);
       batch.targets = batch.targets.narrow(0, 0, count);
@@ -356,11 +358,16 @@ class TorchWorker final : public sim::LearnerWorker {
     return batch;
   }
 
+  // Only whole passes have partial batches. Otherwise a small shard is repeated to fill the batch.
   void assemble(sim::BatchPlace batch) {
     const NetworkLearnerConfig& config = learner_.config();
     const BatchAssembler& assembler = learner_.assembler(sim::Split::kTrain);
     learner_.samples().batch(batch, indices_);
-    batch_.fill(assembler, std::span(indices_).first(static_cast<std::size_t>(batch_size_)));
+    const bool is_filled = config.passes == Passes::kContinuous || is_counting_work();
+    const std::int64_t size =
+        is_filled ? batch_size_ : std::min(batch_size_, learner_.samples().samples_in(batch));
+    if (size != batch_.samples()) batch_ = BatchTensors(size, learner_);
+    batch_.fill(assembler, std::span(indices_).first(static_cast<std::size_t>(size)));
     if (config.augmentation)
       assembler.augment(*config.augmentation, config.seed, batch, span_of<float>(batch_.inputs));
     if (std::ranges::count(config.flipped_labels, batch.node) > 0)

@@ -33,7 +33,7 @@ class Context:
 
     @property
     def node(self) -> int | None:
-        """The node's number, from 0. It is None while the averaged model is evaluated."""
+        """The node's number, from 0. It is None while the averaged model or all clients are evaluated."""
         return None if self._at(0) < 0 else self._at(0)
 
     @property

@@ -201,7 +201,8 @@ class Result:
         """Reads a table of the result file.
 
         Args:
-            name: One of "steps", "evaluations", "phases", "nodes", "events", "links", "critical_path" and "timeline".
+            name: One of "steps", "evaluations", "phases", "nodes", "clients", "events", "links", "critical_path" and
+                "timeline".
 
         Returns:
             The rows that have been written so far.
@@ -218,6 +219,32 @@ class Result:
         if not columns:
             raise KeyError(f"{name}: {self.path} has {', '.join(tables)}")
         return pandas.DataFrame(columns)
+
+    def sampled_clients(self) -> pandas.DataFrame:
+        """Reads which clients have taken part.
+
+        Returns:
+            The client of each node (columns) in each round that has begun (rows), indexed by the round's first step.
+
+        Raises:
+            KeyError: The file lists no rounds, for example because the run has no `cluster.clients`.
+
+        Example:
+            >>> result = consim.run("quadratic-ring", set={"cluster.clients": 100, "run.steps": 10})
+            >>> rounds_by_client = result.sampled_clients().stack().value_counts()
+        """
+        import pandas
+
+        def read(file: h5py.File) -> pandas.DataFrame | None:
+            if "rounds" not in file:
+                return None
+            steps = pandas.Index(file["rounds/step"][:], name="step")
+            planned = pandas.DataFrame(file["rounds/client"][:], steps).rename_axis(columns="node")
+            return planned[steps < file.attrs["steps_done"]]
+
+        if (clients := self._read(read)) is None:
+            raise KeyError(f"{self.path} lists no sampled clients")
+        return clients
 
     def dataset(self, name: str) -> xarray.Dataset:
         """Reads a group of the result file with its units and descriptions. Requires xarray and h5netcdf.

@@ -59,6 +59,7 @@ nb::dict python_keys(const models::NetworkLearnerConfig& config) {
   settings["threads_per_gradient"] = config.threads_per_gradient;
   settings["precision"] = to_python(models::precision_format().write(config.precision));
   settings["is_timing_only"] = config.is_timing_only;
+  settings["keeps_last_batch"] = config.passes == models::Passes::kWhole;
   settings["augment"] = config.augmentation.has_value();
   settings["flipped_nodes"] = config.flipped_labels;
   settings["needs_classes"] =
@@ -115,14 +116,14 @@ class PythonWorker final : public sim::LearnerWorker {
   void choose_model(const sim::ModelChoice& choice) override { choice_ = choice; }
   double loss_and_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
                            sim::Row gradient) override {
-    const std::int64_t size = learner_.samples().batch_size(place.node);
+    const std::int64_t size = learner_.samples().samples_in(place);
     if (!mlp_) return train(place, size, {parameters, {}, gradient, buffers});
     return (*mlp_)(place, learner_.batch(place), parameters, gradient);
   }
   sim::StepEffects effects() override { return std::move(effects_); }
   void half_gradient(sim::BatchPlace place, sim::ConstRow parameters, sim::Row buffers,
                      sim::Row gradient) override {
-    if (learner_.samples().batch_size(place.node) < learner_.batch_size())
+    if (learner_.samples().samples_in(place) < learner_.batch_size())
       throw base::InputError({.key = "workload.batch_size",
                               .what = "exceeds the samples of node " + std::to_string(place.node) +
                                       ", but estimates of the gradient noise need whole batches",
@@ -295,7 +296,7 @@ PythonLearner::Part PythonLearner::part_of(sim::Split split, std::int64_t part) 
 std::vector<std::int64_t> PythonLearner::batch(sim::BatchPlace place) const {
   std::vector<std::int64_t> indices(static_cast<std::size_t>(batch_size()));
   samples().batch(place, indices);
-  indices.resize(static_cast<std::size_t>(samples().batch_size(place.node)));
+  indices.resize(static_cast<std::size_t>(samples().samples_in(place)));
   return indices;
 }
 
@@ -381,6 +382,12 @@ std::shared_ptr<sim::NodeModels> PythonLearner::start_models(int nodes) const {
   const nb::gil_scoped_acquire lock;
   call(training_.attr("nodes").attr("start"), nodes);
   return std::make_shared<PythonModels>(training_.attr("nodes"));
+}
+
+bool PythonLearner::changes_attributes() const {
+  const nb::gil_scoped_acquire lock;
+  return is_custom(config()) &&
+         nb::cast<std::int64_t>(task_.attr("findings").attr("attribute_bytes")) > 0;
 }
 
 std::int64_t PythonLearner::model_bytes(int nodes) const {

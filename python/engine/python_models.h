@@ -35,6 +35,10 @@ class PythonModels final : public sim::NodeModels {
     const nb::gil_scoped_acquire lock;
     return string_of(call(nodes_->attr("attributes"), node));
   }
+  void set_attributes(sim::NodeId node, const std::string& attributes) override {
+    const nb::gil_scoped_acquire lock;
+    call(nodes_->attr("set_attributes"), node, bytes_of(attributes));
+  }
   void add_to_mean(sim::NodeId node, std::string& mean, std::int64_t k) override {
     const nb::gil_scoped_acquire lock;
     mean = string_of(call(nodes_->attr("add_to_mean"), node, bytes_of(mean), k));

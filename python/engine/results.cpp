@@ -262,7 +262,7 @@ void bind_results(nb::module_& module) {
   using namespace results;
   // Each table's columns in the order of docs/result-file.md; the files list them alphabetically.
   module.attr("columns") = columns_of<StepRow, EvaluationRow, PhaseRow, NodeRow, EventRow, LinkRow,
-                                      PathRow, TimelineRow>();
+                                      PathRow, TimelineRow, ClientRow>();
   module.def("compare", &compare, "paths"_a, "values"_a, "over_seeds"_a);
   module.def(
       "add_notes", [](const std::string& path, const Texts& notes) { add_notes(path, notes); },

@@ -106,7 +106,7 @@ class GossipContradictions : private Inspection {
   // read.
   std::optional<std::int64_t> step_of(double epoch) const {
     if (!sound({"workload", "cluster.clients"})) return std::nullopt;
-    const std::int64_t steps = steps_per_epoch(scenario_.workload, shard_count()).value_or(0);
+    const std::int64_t steps = steps_per_epoch(scenario_).value_or(0);
     if (steps <= 0) return std::nullopt;
     return sim::RunLength{.steps_per_epoch = static_cast<double>(steps)}.step_of_epoch(epoch);
   }
@@ -379,7 +379,7 @@ class Contradictions : private Inspection {
   void check_steps() const {
     const std::optional<std::int64_t>& epochs = scenario_.run.epochs;
     if (!epochs || !sound({"run.epochs", "run.steps", "workload", "topology"})) return;
-    const auto steps = steps_per_epoch(scenario_.workload, shard_count()).value_or(0);
+    const auto steps = steps_per_epoch(scenario_).value_or(0);
     if (steps > 0 && *epochs > kMaxSteps / steps)
       add("run.epochs", fmt::format("{} epochs of {} steps", *epochs, steps),
           fmt::format("expected at most {} steps", kMaxSteps));

@@ -431,6 +431,10 @@ Format<ClusterConfig> cluster_format() {
                 "total number of clients for client sampling (partial participation) in federated "
                 "learning. Each client has its own data shard. After each periodic exchange of the "
                 "algorithm, one client per node is sampled and receives the model"})
+      .add(&ClusterConfig::client_state, sim::PrivateState::format(),
+           {.name = "client_state",
+            .doc = "the part of the model that belongs to each client, as in FedBN or FedPer; with "
+                   "client sampling, it follows the client from node to node"})
       .add(&ClusterConfig::network, network(),
            {.name = "network",
             .doc = "the simulated network: latency, bandwidth, contention and message loss"});

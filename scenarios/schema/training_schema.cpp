@@ -120,6 +120,11 @@ Fields<RunConfig> evaluation_keys() {
                    "or in every evaluation; with `stop_when`, `end` acts like `always`, since any "
                    "evaluation may be the last; costs forward passes over `nodes` × "
                    "`local_samples` samples"})
+      .add(&RunConfig::evaluates_all_clients, choice<bool>({{"sampled", false}, {"all", true}}),
+           {.name = "evaluate_clients",
+            .doc =
+                "with client sampling, the local models that an evaluation summarizes; `all`: for "
+                "every client, the averaged model with its `cluster.client_state`"})
       .add(&RunConfig::evaluate_before_mixing, flag(),
            {.name = "evaluate_before_mixing",
             .doc = "whenever local models are evaluated, also evaluate them as they were before "
@@ -170,7 +175,8 @@ Fields<RunConfig> length_and_interval_keys() {
            optional(integer<std::int64_t>(1, kMaxEpochs), "steps are given instead"),
            {.name = "epochs",
             .doc = "number of passes over the training data; all nodes take the same number of "
-                   "steps, so a node with a smaller shard repeats samples"})
+                   "steps, so a node with a smaller shard repeats samples, except with "
+                   "`local_epochs`"})
       .add(&RunConfig::steps,
            optional(integer<std::int64_t>(1, kMaxSteps), "epochs are given instead"),
            {.name = "steps", .doc = "number of local steps per node, instead of `epochs`"})

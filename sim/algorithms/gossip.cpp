@@ -46,7 +46,7 @@ Gossip::Gossip(const std::vector<bool>& left_out, std::unique_ptr<const Rule> ru
   counted_.fill({first_gossip(*rule_, config.steps, left_out), 0});
   if (const auto* sums = std::get_if<RelaySums>(&mixing_)) {
     CONSIM_ASSERT(fixed_ != nullptr, mixing.period());
-    relay_.emplace(*fixed_, sums->carried);
+    relay_.emplace(*fixed_, sums->carried, sums->substitute);
   }
 }
 
@@ -169,6 +169,8 @@ void Gossip::on(NodeId node, const Payload& event, Outbox& outbox) {
       enter_step(node, outbox);
   } else {
     NodeState& state = at(node);
+    // An average with a quorum may have overtaken a skipped step.
+    if (config_.skips && std::get<ComputeDone>(event).step < state.now.step) return;
     state.computing = false;
     if (state.waits_for == Waiting::kNothing) adapt(node, outbox);
   }
@@ -180,6 +182,7 @@ void Gossip::compute(NodeId node, Outbox& outbox) {
   const ExchangePlan::Step& plan = plan_.of(state.now.step);
   const std::size_t next = plan_.place(state.now).exchange;
   state.computing = true;
+  if (skips(node, state.now.step)) return outbox.skip(state.now.step);
   if (outbox.learning()) rule_->prepare(rule_step(node, state.now.step), outbox);
   outbox.compute(state.now.step);
   if (next < plan.size() && plan.exchanges[next].order == Order::kCombineThenAdapt)
@@ -188,7 +191,7 @@ void Gossip::compute(NodeId node, Outbox& outbox) {
 
 void Gossip::adapt(NodeId node, Outbox& outbox) {
   const Tag now = at(node).now;
-  if (outbox.learning()) {
+  if (outbox.learning() && !skips(node, now.step)) {
     RuleStep step = rule_step(node, now.step);
     if (std::holds_alternative<PushSum>(mixing_)) step.weight = push_weight(node, now.step);
     rule_->adapt(step, outbox);

@@ -39,6 +39,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -71,7 +72,10 @@ class Gossip final : public Algorithm {
     std::optional<StepRange> schedule = {};
     Quorum quorum = {};  ///< a fraction below 1 requires a rule that never gossips
     AverageWeight weight = {};
-    bool has_client_variables = false;  ///< see Variables::declare_client
+    bool has_client_variables = false;  ///< whether any state follows the clients
+    /// Returns whether a node has no mini-batch in a step. It then only takes part in the step's
+    /// exchanges, none of which may overlap with a gradient. Null if no step is skipped.
+    std::function<bool(NodeId, std::int64_t)> skips = {};
   };
 
   Gossip(std::unique_ptr<const Rule> rule, const topologies::MixingSequence& mixing,
@@ -146,6 +150,9 @@ class Gossip final : public Algorithm {
     return step_of(config_, plan_.kind(step), node, step);
   }
 
+  bool skips(NodeId node, std::uint32_t step) const {
+    return config_.skips && config_.skips(node, step);
+  }
   double push_weight(NodeId node, std::uint32_t step);
 
   /// Returns how far a step advances in the sequence of matrices. Each fragment consumes its own

@@ -160,8 +160,11 @@ std::vector<double> nodes_within(const Neighbours& tree, NodeId node) {
 
 }  // namespace
 
-RelaySum::RelaySum(const Neighbours& tree, Variable outgoing)
-    : tree_(tree), outgoing_(outgoing), last_(static_cast<std::size_t>(tree.nodes())) {
+RelaySum::RelaySum(const Neighbours& tree, Variable outgoing, std::optional<Variable> substitute)
+    : tree_(tree),
+      outgoing_(outgoing),
+      substitute_(substitute),
+      last_(static_cast<std::size_t>(tree.nodes())) {
   for (NodeId node = 0; node < tree.nodes(); ++node) reached_.push_back(nodes_within(tree, node));
 }
 
@@ -184,10 +187,14 @@ void RelaySum::mix(NodeId node, const Round& round, Outbox& outbox) {
   const auto place = static_cast<std::size_t>(node);
   const std::vector<double>& reached = reached_[place];
   const std::int64_t at = std::min<std::int64_t>(round.round, std::ssize(reached) - 1);
-  const double part = 1 / reached[static_cast<std::size_t>(at)];
+  const double arrived = reached[static_cast<std::size_t>(at)];
+  const double missing = substitute_ ? reached.back() - arrived : 0;
+  const double part = 1 / (arrived + missing);
   std::vector<Term> terms = {own(kModel, part)};
   for (const Received& one : round.received) terms.push_back(kept(one.version, outgoing_, part));
+  if (missing > 0) terms.push_back(own(*substitute_, missing * part));
   outbox.combine(kModel, terms);
+  if (substitute_ && missing == 0) outbox.zero(*substitute_);
   if (round.is_last)
     for (const Received& one : round.received) outbox.drop(one.version);
   else

@@ -229,6 +229,8 @@ class MixingRounds {
 //   x_i⁺ = (x_i + Σ_j m_ji) / N_i     N_i: number of nodes in the sum, which are those within
 //                                     distance r + 1 in round r = 0, 1, …, and eventually all
 //
+// With a substitute s_i for the missing models, x_i⁺ = (x_i + Σ_j m_ji + (n − N_i) s_i) / n.
+//
 // A node keeps the last message from each neighbor. The counts N_i depend only on the tree, so they
 // are computed here. Each message is still charged 8 bytes for its count.
 //
@@ -253,7 +255,7 @@ class RelaySum {
   };
 
   /// Requires a tree, which must outlive this object.
-  RelaySum(const Neighbours& tree, Variable outgoing);
+  RelaySum(const Neighbours& tree, Variable outgoing, std::optional<Variable> substitute = {});
 
   void send(NodeId node, Tag tag, Outbox& outbox);
   void mix(NodeId node, const Round& round, Outbox& outbox);
@@ -268,6 +270,7 @@ class RelaySum {
  private:
   const Neighbours& tree_;
   Variable outgoing_;
+  std::optional<Variable> substitute_;
   std::vector<std::vector<double>> reached_;  ///< per node: N_i of each round, until it is n
   std::vector<std::vector<Received>> last_;   ///< per node: the last messages received
 };

@@ -127,6 +127,9 @@ struct PushSum {};
 /// Sums relayed over a tree (sim/algorithms/mixing_rounds.h).
 struct RelaySums {
   Variable carried;  ///< the variable that messages carry
+  /// The variable that stands in for the models that haven't arrived yet. Without one, a node
+  /// divides by the number of models that have.
+  std::optional<Variable> substitute = {};
 };
 /// Weighted average, for a W that averages within groups, sent as an all-reduce in each group. A
 /// step has two exchanges, the reduce-scatter and the all-gather. In a group of M nodes, each of

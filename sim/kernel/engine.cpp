@@ -295,6 +295,7 @@ std::int64_t Engine::steps_behind(NodeId node) const {
 }
 
 void Engine::compute(NodeId id, Compute intent) {
+  if (intent.is_skipped) return wake(id, {}, intent.step);
   occupy(id, intent.step, compute_time(cluster_, id, intent.step));
   if (swarm_ && at(id).computing) swarm_->compute(id, intent.step);
 }
@@ -315,12 +316,13 @@ void Engine::occupy(NodeId id, std::uint32_t step, base::Duration work) {
            node.interrupted);
 }
 
-void Engine::wake(NodeId id, base::Duration delay) {
+void Engine::wake(NodeId id, base::Duration delay, std::uint32_t step) {
   if (!reaches(now_ + delay)) return;
   schedule(Event{.time = now_ + delay,
                  .target = id,
                  .source = id,
                  .sequence = at(id).sequence++,
+                 .tag = {step, 0},
                  .event_class = EventClass::kWakeUp});
 }
 

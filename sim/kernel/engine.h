@@ -123,7 +123,7 @@ class Engine {
   /// Makes the node compute for `work`, outages excluded.
   void occupy(NodeId node, std::uint32_t step, base::Duration work);
   /// Gives an idle node ComputeDone after `delay`, or when it is next online.
-  void wake(NodeId node, base::Duration delay);
+  void wake(NodeId node, base::Duration delay, std::uint32_t step = 0);
   void transfer(NodeId from, NodeId to, Tag tag, base::Bytes size);
   /// Runs a collective once it is `earliest` and all nodes are online, and returns its end. Each
   /// node has its own tag.

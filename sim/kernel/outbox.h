@@ -32,6 +32,9 @@ namespace consim::sim {
 /// event, the variable kGradient holds the result.
 struct Compute {
   std::uint32_t step = 0;
+  /// The node has no mini-batch in this step. ComputeDone follows at once, without a gradient, and
+  /// even if the node has ended the step in between.
+  bool is_skipped = false;
   bool operator==(const Compute&) const = default;
 };
 /// Optimizer step x <- x − η·u, where u is the optimizer's update with `direction` as its gradient.
@@ -160,6 +163,7 @@ class Outbox {
   bool learning() const { return learning_; }
 
   void compute(std::uint32_t step) { intents_.push_back(Compute{step}); }
+  void skip(std::uint32_t step) { intents_.push_back(Compute{step, true}); }
   void apply(Variable direction = kGradient) {
     if (learning_) intents_.push_back(Apply{direction});
   }

@@ -234,7 +234,7 @@ struct BatchPlace {
 
 /// Selects the model with which a worker computes (node_models.h).
 struct ModelChoice {
-  NodeId node = -1;                  ///< −1: the averaged model
+  NodeId node = -1;                  ///< −1: the averaged model, or that of `client`
   NodeId client = node;              ///< whose data an evaluated local model has just trained on
   std::int64_t steps = 0;            ///< the number of steps before an evaluation
   bool is_own = false;               ///< the node's model itself, instead of a copy
@@ -314,9 +314,11 @@ class Learner {
   virtual ~Learner() = default;
   virtual const ParameterLayout& layout() const = 0;
   virtual int nodes() const = 0;
-  /// Returns the number of local steps in one pass over a node's shard, at least 1. The last
-  /// partial batch is dropped.
+  /// Returns the number of local steps in an epoch, at least 1.
   virtual std::int64_t steps_per_epoch() const = 0;
+  /// Returns for each node the number of steps at the start of an epoch in which it has a
+  /// mini-batch. If it is empty, all nodes have one in every step.
+  virtual std::vector<std::int64_t> batches_per_epoch() const { return {}; }
   virtual std::int64_t batch_size() const = 0;
   /// Returns the fraction of a mini-batch that half_gradient uses, or 0 if a batch cannot be split.
   virtual double half_batch_share() const { return 0; }
@@ -328,6 +330,8 @@ class Learner {
   virtual PartRange local_parts(BatchPlace) const {
     return {0, evaluation_parts(Split::kLocalTest)};
   }
+  /// Like local_parts, for a client on whichever node (models/clients.h).
+  virtual PartRange client_parts(NodeId client) const { return local_parts({client, 0}); }
   /// Returns the names of the caller's own metrics. They need not be sums over samples, so if there
   /// are any, one worker evaluates all test parts of a model, in order and with nothing in between.
   virtual std::vector<std::string> metric_names() const { return {}; }
@@ -337,6 +341,8 @@ class Learner {
   virtual const CustomOptimizer* custom_optimizer() const { return nullptr; }
   /// Returns new models for a run's nodes, or null if the rows hold all of their state.
   virtual std::shared_ptr<NodeModels> start_models(int /*nodes*/) const { return {}; }
+  /// Whether training is known to change the attributes of these models (node_models.h).
+  virtual bool changes_attributes() const { return false; }
   /// Returns the memory that the models of this many nodes take besides their rows, in bytes.
   virtual std::int64_t model_bytes(int /*nodes*/) const { return 0; }
   /// Returns the number of parts of the gradient sample: a fixed subset of the training data whose

@@ -1,4 +1,5 @@
 // Moves a node's buffers into and out of the rows of messages (Variables::declare_buffers).
+#include <algorithm>
 #include <cstring>
 
 #include "base/check.h"
@@ -27,8 +28,16 @@ void NodeVariables::set_buffers(Lock& lock, const Operation& operation) {
   const NodeId id = operation.node;
   const RowId row = source(lock, id, operation.terms.front());
   if (row == kNoRow) return;
-  const auto copy = [&store, id, row] {
-    std::memcpy(store.buffers(id).data(), store.pool.data(row), store.bytes_of_buffers());
+  const auto copy = [&store, id, row, &kept = client_models_.columns().buffers] {
+    auto* to = static_cast<std::byte*>(store.buffers(id).data());
+    const std::byte* from = store.pool.data(row);
+    const auto size = static_cast<std::int64_t>(size_of(store.scalar));
+    std::int64_t begin = 0;
+    for (const ColumnRange& own : kept) {  // private buffers keep their values
+      std::copy(from + begin * size, from + own.begin * size, to + begin * size);
+      begin = own.end;
+    }
+    std::copy(from + begin * size, from + store.buffer_size * size, to + begin * size);
   };
   Store::BufferTasks& tasks = store.buffer_tasks(id);
   tasks.writer = work_.submit(CallFunction{copy, {row}},

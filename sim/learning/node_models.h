@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "base/check.h"
 #include "base/node.h"
 #include "base/npy_reader.h"
 
@@ -25,6 +26,10 @@ class NodeModels {
  public:
   virtual ~NodeModels() = default;
   virtual std::string attributes(base::NodeId node) = 0;
+  /// Replaces a node's attributes by those that any node has had. Its optimizers stay as they are.
+  virtual void set_attributes(base::NodeId node, const std::string& /*attributes*/) {
+    CONSIM_ASSERT(false, node);
+  }
   /// Adds the attributes of the k-th node, from k = 1, to those of the averaged model.
   virtual void add_to_mean(base::NodeId node, std::string& mean, std::int64_t k) = 0;
   /// Returns a node's state for a checkpoint.

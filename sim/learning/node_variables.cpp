@@ -67,6 +67,7 @@ NodeVariables::NodeVariables(TensorWork& work, Measures& measures, const Adversa
                              config_.optimizers)),
       versions_(work.store.nodes, config_.variables.size()),
       clients_(config_.clients),
+      client_models_(work, config_.client_models),
       common_(work),
       nodes_(static_cast<std::size_t>(work.store.nodes)) {
   Lock lock = work.lock();
@@ -89,11 +90,21 @@ void NodeVariables::initialize(Lock& lock, const Members& members) {
     points.push_back(row_of(id, kModel) = row);
     at(id).step = members.first_step(id);
   }
+  client_models_.start_from(store.row(points.front()), store.buffers(0));
   measures_.begin(lock, points);
+}
+
+// A new phase forgets variables before the other nodes have ended the last round.
+void NodeVariables::enter_round(Lock& lock, const Operation& operation) {
+  const NodeId id = operation.node;
+  if (operation.kind == Operation::kForget || !client_models_.is_due(id, step(id))) return;
+  const RowId out = client_models_.mask() != nullptr ? take(lock) : kNoRow;
+  client_models_.hand_over(id, step(id), row_of(id, kModel), out);
 }
 
 void NodeVariables::run(Lock& lock, const Operation& operation) {
   const NodeId id = operation.node;
+  if (operation.has_node()) enter_round(lock, operation);
   switch (operation.kind) {
     case Operation::kCompute:
       return compute(id, operation.number);
@@ -114,6 +125,7 @@ void NodeVariables::run(Lock& lock, const Operation& operation) {
     case Operation::kEndStep:
       at(id).mixing_step = -1;
       at(id).step = std::int64_t{operation.number} + 1;
+      client_models_.end_step(id, operation.number, row_of(id, kModel));
       return measures_.end_step(id, operation.number, row_of(id, kModel));
     case Operation::kCombine:
       if (config_.variables.buffers().has(operation.variable)) return set_buffers(lock, operation);
@@ -376,14 +388,20 @@ void NodeVariables::combine(Lock& lock, const Operation& operation) {
                   .replaced = row_of(id, out),
                   .fragment_of = slice.is_random ? fragments(slice.count).data() : nullptr,
                   .fragment = slice.number};
+  const auto is_received = [](const Term& term) { return term.version != kNoVersion; };
+  if (out == kModel && client_models_.mask() && std::ranges::any_of(operation.terms, is_received)) {
+    sum.fragment_of = client_models_.mask();  // private parameters keep their values
+    sum.fragment = 0;
+  }
   if (slice.is_whole() && sum.terms.empty()) return forget(id, out);
   if (step >= 0 && measures_.measures(id, step) && measures_.measures_mixing(step))
     sum.moments = &measures_.at(static_cast<std::uint32_t>(step));
 
   // The result may exist already: as the only term, or because another node has computed it.
-  const bool is_copy = slice.is_whole() && sum.terms.size() == 1 && sum.terms.front().weight == 1;
-  const bool is_common = !operation.by && !slice.is_random && (slice.is_whole() || !sum.moments) &&
-                         common_.is_common(sum);
+  const bool is_whole = slice.is_whole() && sum.fragment_of == nullptr;
+  const bool is_copy = is_whole && sum.terms.size() == 1 && sum.terms.front().weight == 1;
+  const bool is_common = !operation.by && sum.fragment_of == nullptr &&
+                         (is_whole || !sum.moments) && common_.is_common(sum);
   const RowId known = is_copy ? sum.terms.front().row : is_common ? common_.find(sum) : kNoRow;
   if (known == kNoRow && is_common) {
     WeightedSum formula = sum;
@@ -541,6 +559,7 @@ base::Hash64 NodeVariables::hash() {
       if (row != kNoRow) others.add(work_.store.pool.data(row), size);
   }
   result.add_bytes(work_.store.all_buffers.data(), work_.store.all_buffers.size());
+  client_models_.add_to(result);
   return result;
 }
 

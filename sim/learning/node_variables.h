@@ -25,6 +25,7 @@
 
 #include "base/hash.h"
 #include "sim/learning/adversary.h"
+#include "sim/learning/client_models.h"
 #include "sim/learning/client_states.h"
 #include "sim/learning/common_rows.h"
 #include "sim/learning/measures.h"
@@ -44,6 +45,7 @@ class NodeVariables {
     bool calls_functions = true;  ///< see Swarm::Config
     ClientStates::Config clients = {};
     double direction_norm = 0;  ///< if > 0, apply clips its direction, and then adds weight decay
+    ClientModels::Config client_models = {};
   };
   using Lock = TensorWork::Lock;
 
@@ -56,6 +58,7 @@ class NodeVariables {
   void close_step() { common_.forget(); }
 
   Versions& versions() { return versions_; }
+  ClientModels& client_models() { return client_models_; }
   /// Returns the fragment of each column, for random slices of this count.
   std::span<const std::uint16_t> fragments(std::uint16_t count);
   /// Returns the logical step that the node's next operation belongs to.
@@ -75,6 +78,7 @@ class NodeVariables {
     archive(measures_);
     for (NodeEffects& effects : work_.store.effects) archive.since(9, effects);
     if (has_client_states()) archive(clients_);
+    archive(client_models_);
     for (NodeId node = 0; work_.store.models && node < work_.store.nodes; ++node) {
       std::string state = Archive::kLoading ? std::string() : work_.store.models->save(node);
       archive.since(13, state);
@@ -112,6 +116,7 @@ class NodeVariables {
   ClientStates::Progress* client_optimizer(NodeId node);
   RowId row_of_buffers(Lock& lock, NodeId node);
   void set_buffers(Lock& lock, const Operation& operation);
+  void enter_round(Lock& lock, const Operation& operation);
   void initialize(Lock& lock, const Members& members);
   std::size_t max_rows() const;
   RowId take(Lock& lock);
@@ -147,6 +152,7 @@ class NodeVariables {
   std::vector<Variable> states_;  ///< optimizer state
   Versions versions_;
   ClientStates clients_;
+  ClientModels client_models_;
   CommonRows common_;
   std::vector<Node> nodes_;
   std::vector<TaskRef> after_;  ///< dependencies of the next task

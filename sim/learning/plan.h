@@ -40,6 +40,9 @@ struct Plan {
   bool sharpness = false;          ///< evaluations measure the Hessian
   bool may_stop = false;           ///< early stopping is enabled
   bool measures_all_steps = true;  ///< false: only those that measured() names
+  /// If > 0, the models of this many clients take the place of the nodes' local models in the
+  /// summary of an evaluation (client_models.h).
+  int evaluated_clients = 0;
 
   bool last(std::int64_t step) const { return step + 1 == steps; }
   bool recorded(std::int64_t step) const {
@@ -57,6 +60,9 @@ struct Plan {
     if (local_models == LocalModels::kNever) return false;
     const bool any_evaluation = local_models == LocalModels::kAlways || may_stop;
     return any_evaluation ? evaluated(step) : last(step);
+  }
+  bool evaluates_clients(std::int64_t step) const {
+    return evaluated_clients > 0 && evaluated_locally(step);
   }
 };
 

@@ -29,11 +29,17 @@ Swarm::Swarm(const Learner& learner, const Config& config)
       members_(learner.nodes(), config.stays),
       adversary_({config.attack, config.attackers, config.client, config.seed}, members_),
       work_(learner, config.threads, config.storage, config.backend),
-      runs_by_node_((!config.storage.scratch.empty() || work_.device()) && !config.clients.any()),
+      runs_by_node_((!config.storage.scratch.empty() || work_.device()) && !config.clients.any() &&
+                    !(config.client && config.private_columns.any())),
       measures_(work_, {config.plan, config.gradients, adversary_.measured()}),
       nodes_(work_, measures_, adversary_, members_,
-             {config.variables, optimizers_of(config), config.seed, config.calls_functions,
-              config.clients, config.clip_after_average ? config.clip_norm : 0}) {
+             {config.variables,
+              optimizers_of(config),
+              config.seed,
+              config.calls_functions,
+              config.clients,
+              config.clip_after_average ? config.clip_norm : 0,
+              {config.private_columns, config.client, config.plan}}) {
   work_.store.decay = decay_ranges(learner.layout(), config.decay_norms_and_biases);
   work_.store.clip_norm = config.clip_after_average ? 0 : config.clip_norm;
   for (NodeId node = 0; node < learner.nodes(); ++node) steps_.push_back(nodes_.step(node));
@@ -272,18 +278,27 @@ StepMeasurement Swarm::measure(std::uint32_t step) {
   else
     advance(lock);
   if (step > current_) run_by_node(lock);
+  nodes_.client_models().forget_before(step);
   return measures_.measure(lock, step);
 }
 
 std::optional<Evaluation> Swarm::evaluate() {
   Lock lock = work_.lock();
   measures_.score_rest(lock);
+  const ModelChoice mean = measures_.mean_model();
+  const bool has_clients = mean.steps > 0 && plan_.evaluates_clients(mean.steps - 1);
+  if (has_clients) {
+    std::vector<Score> scores =
+        nodes_.client_models().scores(lock, measures_.mean(), measures_.mean_buffers(), mean);
+    if (work_.is_stopped()) return std::nullopt;
+    client_scores_ = std::move(scores);
+  }
   const AveragedModel model{measures_.mean(),
-                            measures_.local_test(),
+                            has_clients ? client_scores_ : measures_.local_test(),
                             measures_.local_test_before_mixing(),
                             plan_.sharpness,
                             &metrics_,
-                            measures_.mean_model()};
+                            mean};
   return sim::evaluate(work_, lock, model, measures_.mean_buffers());
 }
 
@@ -340,6 +355,7 @@ void Swarm::save(base::Saver& saver) {
   Lock lock = work_.lock();
   work_.drain(lock);
   saver(nodes_, backlog_);
+  if (plan_.evaluated_clients > 0) saver(client_scores_);
 }
 
 void Swarm::load(base::Loader& loader) {
@@ -348,6 +364,7 @@ void Swarm::load(base::Loader& loader) {
   work_.drain(lock);
   loader(nodes_);
   loader.since(10, backlog_);
+  if (plan_.evaluated_clients > 0) loader(client_scores_);
   nodes_.resume();
   std::int64_t first = backlog_.first().value_or(kMaxStep);
   for (NodeId node = 0; node < work_.store.nodes; ++node) {

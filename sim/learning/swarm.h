@@ -78,6 +78,7 @@ class Swarm {
     bool in_lock_step = false;
     bool clip_after_average = false;  ///< `clip_norm` applies to the direction of apply() instead
     BackendOptions backend = {};
+    PrivateColumns private_columns = {};
   };
 
   Swarm(const Learner& learner, const Config& config);
@@ -150,6 +151,8 @@ class Swarm {
   std::optional<Evaluation> evaluate();
   /// Returns the custom metrics of the last evaluation; without values if the learner has none.
   const results::MetricRow& metrics() const { return metrics_; }
+  /// Returns each client's score in the last evaluation of all clients (Plan::evaluated_clients).
+  const std::vector<Score>& client_scores() const { return client_scores_; }
   /// Returns the per-node and per-layer metrics of the last measured step, if it is an evaluation
   /// step.
   const Spread& spread() const { return measures_.spread(); }
@@ -217,6 +220,7 @@ class Swarm {
   NodeVariables nodes_;
   Backlog backlog_;
   results::MetricRow metrics_;
+  std::vector<Score> client_scores_;
   std::vector<std::int64_t> steps_;  ///< by node: the logical step of its next call
   std::int64_t current_ = -1;        ///< operations up to this step are carried out at once
   NodeId ended_ = 0;                 ///< the nodes below this one have ended step `current_`

@@ -240,6 +240,13 @@ struct CallFunction {
   void finish(RowPool& pool) const;
 };
 
+/// Calls a function that needs a worker, but no row of the pool.
+struct CallWorker {
+  std::function<void(Workspace&)> work;
+  void run(Store&, Workspace& workspace) const { work(workspace); }
+  void finish(RowPool&) const {}
+};
+
 /// Measures how far mixing has moved a node.
 struct Displacement {
   RowId before = kNoRow, after = kNoRow;
@@ -316,12 +323,13 @@ struct Deviation {
 
 using RowTask = std::variant<LocalStep, TakeGradient, CompressRow, MapRows, Evaluate, Statistics,
                              EvaluateNode, SampleGradient, GramPart, AggregateRows,
-                             StepAlongMatrices, ForgeRow, CallFunction, Displacement>;
+                             StepAlongMatrices, ForgeRow, CallFunction, Displacement, CallWorker>;
 /// Whether the task needs a LearnerWorker.
 inline bool is_for_worker(const RowTask& task) {
   return std::holds_alternative<LocalStep>(task) || std::holds_alternative<TakeGradient>(task) ||
          std::holds_alternative<Evaluate>(task) || std::holds_alternative<Statistics>(task) ||
-         std::holds_alternative<EvaluateNode>(task) || std::holds_alternative<SampleGradient>(task);
+         std::holds_alternative<EvaluateNode>(task) ||
+         std::holds_alternative<SampleGradient>(task) || std::holds_alternative<CallWorker>(task);
 }
 using ColumnTask = std::variant<StepAlong, WeightedSum, Average, Fold, Deviation>;
 using TensorTask = std::variant<RowTask, ColumnTask>;

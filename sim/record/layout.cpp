@@ -309,6 +309,7 @@ void write_cluster(Hdf5Id file, const results::ClusterRecord& cluster) {
   };
   write("node", "step_ns", cluster.step_ns);
   write("variable", "variable_bytes", cluster.variable_bytes);
+  write("client", "client_batches", cluster.client_batches);
   write("region", "region_name", cluster.regions);
   if (cluster.average_ns >= 0) group.write_single("average_ns", cluster.average_ns);
 }
@@ -340,6 +341,16 @@ void write_samples(Hdf5Id file, const results::SamplesRecord& samples) {
   group.write_index("class", classes);
   group.write("count_of_class", {H5T_STD_I64LE, {samples.of_node.size(), classes}},
               H5T_NATIVE_INT64, samples.of_class.data());
+}
+
+void write_rounds(Hdf5Id file, const results::RoundsRecord& rounds) {
+  if (rounds.step.empty()) return;
+  const FixedGroup group(file, "rounds");
+  const std::size_t nodes = rounds.client.size() / rounds.step.size();
+  group.write("step", rounds.step);
+  group.write_index("node", nodes);
+  group.write("client", {H5T_STD_I32LE, {rounds.step.size(), nodes}}, H5T_NATIVE_INT32,
+              rounds.client.data());
 }
 
 // Groups without columns are omitted.
@@ -423,12 +434,14 @@ void write_header(const Handle& file, const ResultHeader& header) {
   create_table<EvaluationRow>(file.id(), header.parts);
   write_spread(file.id(), header);
   write_samples(file.id(), header.samples);
+  write_rounds(file.id(), header.rounds);
   create_models(file.id(), header.models);
   for (const base::NamedArray& tensor : header.late_tensors)
     write_late_tensor(file.id(), header.models, tensor);
   if (header.parts.trace) create_table<EventRow>(file.id(), header.parts);
   create_table<PhaseRow>(file.id(), header.parts);
   create_table<NodeRow>(file.id(), header.parts);
+  if (header.clients > 0) create_table<results::ClientRow>(file.id(), header.parts);
   if (header.parts.timing) {
     create_table<results::LinkRow>(file.id(), header.parts);
     create_table<results::PathRow>(file.id(), header.parts);

@@ -130,7 +130,8 @@ std::int64_t space_of_header(const ResultHeader& header) {
       header.scenario.size() + results::kNotesBytes +
       4 * static_cast<std::size_t>(header.evaluated_nodes) + bytes_of_layers(header.layers) +
       8 * header.samples.node.size() + 12 * header.samples.of_class.size() +
-      12 * header.cluster.step_ns.size();
+      12 * (header.cluster.step_ns.size() + header.cluster.client_batches.size()) +
+      8 * (header.rounds.step.size() + header.rounds.client.size());
   results::ModelRecord models = header.models;
   for (const base::NamedArray& late : header.late_tensors)
     models.tensors.push_back({late.name, late.shape});
@@ -146,7 +147,8 @@ std::int64_t space_to_close(const ResultHeader& header) {
       (header.metrics.empty() ? 0 : stored_bytes<MetricRow>(1, std::ssize(header.metrics))) +
       (header.parts.trace ? stored_bytes<EventRow>(1) : 0);
   const std::int64_t closing =
-      stored_bytes<PhaseRow>(header.phases) + stored_bytes<NodeRow>(header.nodes);
+      stored_bytes<PhaseRow>(header.phases) + stored_bytes<NodeRow>(header.nodes) +
+      (header.clients > 0 ? stored_bytes<results::ClientRow>(header.clients) : 0);
   // The rows of a fabric with very many links may need more, and close() then relies on free space.
   const std::int64_t rows = std::min<std::int64_t>(24 * header.nodes, 8192);
   const std::int64_t timing = stored_bytes<results::LinkRow>(rows) +

@@ -69,6 +69,7 @@ struct ResultWriter::Tables {
   RowTable<MetricRow> metrics;
   RowTable<PhaseRow> phases;
   RowTable<NodeRow> nodes;
+  RowTable<results::ClientRow> clients;
   RowTable<results::LinkRow> links;
   RowTable<results::PathRow> critical_path;
   RowTable<results::TimelineRow> timeline;
@@ -80,6 +81,7 @@ struct ResultWriter::Tables {
     if (header.evaluated_nodes > 0) node_evaluations = RowTable<NodeEvaluationRow>(file);
     if (!header.metrics.empty()) metrics = RowTable<MetricRow>(file);
     if (header.parts.trace) events = RowTable<EventRow>(file);
+    if (header.clients > 0) clients = RowTable<results::ClientRow>(file);
     if (!header.parts.timing) return;
     links = RowTable<results::LinkRow>(file);
     critical_path = RowTable<results::PathRow>(file);
@@ -102,6 +104,7 @@ struct ResultWriter::Tables {
     visit(metrics);
     visit(phases);
     visit(nodes);
+    visit(clients);
     visit(links);
     visit(critical_path);
     visit(timeline);
@@ -335,6 +338,7 @@ void ResultWriter::write_closing(const Closing& closing) {
   write(tables_->links, closing.timing.links);
   write(tables_->timeline, closing.timing.timeline);
   write(tables_->critical_path, closing.timing.critical_path);
+  write(tables_->clients, closing.clients);
   write(tables_->phases, closing.phases);
   write(tables_->nodes, closing.nodes);
   renew_totals(file_.id(), totals_);

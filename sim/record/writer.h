@@ -87,6 +87,8 @@ struct ResultHeader {
   std::vector<std::string> metrics = {};            ///< columns of /metrics; none: no such group
   std::vector<base::NamedArray> late_tensors = {};  ///< besides `models`; see write_late_tensor
   results::ClusterRecord cluster = {};
+  results::RoundsRecord rounds = {};
+  std::int64_t clients = 0;  ///< maximum rows of /clients; 0: no such group
 };
 
 /// How a run ended. `reason` explains an early end, and is truncated to 256 bytes.
@@ -98,6 +100,7 @@ struct Closing {
   std::vector<PhaseRow> phases = {};
   std::vector<NodeRow> nodes = {};
   results::TimingRows timing = {};  ///< requires parts.timing, unless it is empty
+  std::vector<results::ClientRow> clients = {};
 };
 
 /// The state of the output when a checkpoint was written. Resuming drops all later rows.

@@ -114,6 +114,7 @@ struct ClusterRecord {
       {};                                 ///< on the wire, for each variable of the algorithm
   std::vector<std::string> regions = {};  ///< their names, if they have any
   std::int64_t average_ns = -1;           ///< of one exact average of the models; −1: unknown
+  std::vector<std::int64_t> client_batches = {};  ///< per epoch and client, with local epochs
   bool operator==(const ClusterRecord&) const = default;
 };
 
@@ -130,6 +131,12 @@ struct SamplesRecord {
   std::vector<std::int64_t> of_node = {};   ///< number of samples per node
   std::int64_t classes = 0;                 ///< 0 if the data have no classes
   std::vector<std::int64_t> of_class = {};  ///< sample counts by node and class
+};
+
+/// /rounds: the sampled clients of each round that the scenario plans.
+struct RoundsRecord {
+  std::vector<std::int64_t> step = {};    ///< first step of each round. Empty: no such group
+  std::vector<std::int32_t> client = {};  ///< by round and node
 };
 
 /// A parameter or a buffer of a model.

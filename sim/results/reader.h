@@ -60,7 +60,8 @@ struct ResultFile {
   std::vector<MetricRow> metric_rows = {};  ///< one for each evaluation, or none
   std::vector<std::string> notes = {};      ///< caveats on the run, such as a key without effect
   ClusterRecord cluster = {};
-  TimingRows timing = {};  ///< empty until the run has ended
+  TimingRows timing = {};               ///< empty until the run has ended
+  std::vector<ClientRow> clients = {};  ///< empty until a run that evaluates them has ended
 };
 
 /// Calls visit(&ResultFile::MEMBER) for each table except the events and the timing. If several
@@ -74,6 +75,7 @@ void for_each_table(const Visit& visit) {
   visit(&ResultFile::layer_rows);
   visit(&ResultFile::node_evaluations);
   visit(&ResultFile::metric_rows);
+  visit(&ResultFile::clients);
 }
 
 /// Selects whether to read the trace, which may be much larger than the rest.

@@ -320,6 +320,21 @@ inline constexpr auto kColumns<NodeRow> = std::to_array<Column<NodeRow>>({
      &NodeRow::peak_memory, Presence::kAdded},
 });
 
+/// A row of /clients: the model of a client in the last evaluation of all clients.
+struct ClientRow {
+  std::int64_t client = 0, rounds = 0, test_samples = 0;
+  double local_test_accuracy = kNone;
+};
+template <>
+inline constexpr auto kColumns<ClientRow> = std::to_array<Column<ClientRow>>({
+    {"client", "1", "number of the client, from 0", &ClientRow::client},
+    {"rounds", "1", "rounds for which the client has been sampled", &ClientRow::rounds},
+    {"test_samples", "1", "samples, or tokens, on which its model was last evaluated",
+     &ClientRow::test_samples},
+    {"local_test_accuracy", "1", "test accuracy of the client's own model in that evaluation",
+     &ClientRow::local_test_accuracy},
+});
+
 /// A row of /events: one activity of one node. Recorded only if the run is traced.
 struct EventRow {
   std::int64_t node = 0;

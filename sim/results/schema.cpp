@@ -45,6 +45,12 @@ constexpr auto kFixedDatasets = std::to_array<DatasetText>({
      true},
     {"cluster", "average_ns", "ns", "",
      "time of one exact average of the models, in runs that train", true},
+    {"cluster", "client", "1", "client", "number of the client, from 0", true},
+    {"cluster", "client_batches", "1", "client",
+     "mini-batches in one pass of the client over its data, with local epochs", true},
+    {"rounds", "step", "1", "step", "logical steps done at the start of the round"},
+    {"rounds", "node", "1", "node", "number of the node, from 0"},
+    {"rounds", "client", "1", "step node", "client that is sampled for the node in the round"},
     {"layers", "layer", "1", "layer", "number of the layer, from 0"},
     {"layers", "name", "1", "layer", "name of the parameter tensor"},
     {"layers", "offset", "1", "layer", "offset of the layer in a node's flat parameter vector"},
@@ -163,6 +169,10 @@ Table<PhaseRow> table_of<PhaseRow>() {
 template <>
 Table<NodeRow> table_of<NodeRow>() {
   return {"nodes", "a row for each node, written at the end", 1024, false, kColumns<NodeRow>};
+}
+template <>
+Table<ClientRow> table_of<ClientRow>() {
+  return {"clients", "a row for each client, written at the end", 1024, true, kColumns<ClientRow>};
 }
 template <>
 Table<LinkRow> table_of<LinkRow>() {

@@ -63,6 +63,8 @@ Table<PhaseRow> table_of<PhaseRow>();
 template <>
 Table<NodeRow> table_of<NodeRow>();
 template <>
+Table<ClientRow> table_of<ClientRow>();
+template <>
 Table<LinkRow> table_of<LinkRow>();
 template <>
 Table<PathRow> table_of<PathRow>();

@@ -63,6 +63,7 @@ ELSEWHERE = {
     "python3 spectral_gap.py": "tests/python/test_gallery.py",
     "consim launch cluster.toml train.py *": "tests/python/test_launch_command.py",
     "consim benchmark --device cuda": "tests/python/test_backend.py",  # on the simulated device
+    "python3 scenarios/reproductions/*": "tests/python/test_reproductions.py",
     "sbatch job.sh": "tests/apps/test_slurm.py",
 }
 NOT_RUN = {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <boost/test/unit_test.hpp>
+#include <numeric>
 #include <set>
 
 #include "models/draws.h"
@@ -217,6 +218,34 @@ BOOST_AUTO_TEST_CASE(a_skewed_partition_deals_out_every_sample) {
     BOOST_TEST(labels.size() == 2u);
   }
   BOOST_TEST((met.size() == 300u && *met.rbegin() == 299));
+}
+
+// Shards of 3, 8 and 10 samples, in batches of 4.
+BOOST_AUTO_TEST_CASE(a_whole_pass_has_each_sample_of_the_shard_once) {
+  models::SampleAssignment shards{std::vector<std::int32_t>(21), {0, 3, 11, 21}};
+  std::iota(shards.samples.begin(), shards.samples.end(), 0);
+  using Sizes = std::vector<std::vector<std::int64_t>>;
+  for (const auto& [passes, sizes] :
+       {std::pair{models::Passes::kWhole, Sizes{{3, 0, 0}, {4, 4, 0}, {4, 4, 2}}},
+        std::pair{models::Passes::kWholeDropLast, Sizes{{3, 0}, {4, 4}, {4, 4}}}}) {
+    const AssignedPartition partition(
+        {.nodes = 3, .samples = 21, .batch_size = 4, .has_small_shards = true, .passes = passes},
+        shards);
+    const std::int64_t steps = partition.steps_per_epoch();
+    BOOST_REQUIRE(steps == std::ssize(sizes.front()));
+    for (sim::NodeId node = 0; node < 3; ++node) {
+      std::set<std::int64_t> met;
+      std::vector<std::int64_t> found;
+      for (std::int64_t step = 5 * steps; step < 6 * steps; ++step) {
+        found.push_back(partition.batch_size({node, step}));
+        const std::vector<std::int64_t> indices = batch(partition, {node, step});
+        met.insert(indices.begin(), indices.begin() + found.back());
+      }
+      BOOST_TEST(found == sizes[static_cast<std::size_t>(node)]);
+      BOOST_TEST(std::ssize(met) == std::accumulate(found.begin(), found.end(), std::int64_t{0}));
+      BOOST_TEST(std::ranges::includes(shards.of(node), met));
+    }
+  }
 }
 
 BOOST_AUTO_TEST_SUITE_END()

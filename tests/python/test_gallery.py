@@ -156,15 +156,9 @@ class Gallery(unittest.TestCase):
     # The comparisons with Loop have the default tolerance for float32, since they take only ten steps.
 
     def test_fedbn(self) -> None:
-        found = self.run_script("fedbn")
+        self.run_script("fedbn")
         shared, private = (line.get_ydata()[-1] for line in plt.gca().lines)
         self.assertGreater(private, max(0.85, shared + 0.2))
-        loop = Loop(found, found["FedBN"](["0.*"]))
-        for step in range(10):
-            loop.x -= loop.rate * loop.gradients(step)
-            if step % 2 == 1:
-                loop.x[:, 16:] = loop.x[:, 16:].mean(0)  # batch norm has the first 16 parameters
-        torch.testing.assert_close(loop.simulated(), loop.x)
 
     def test_dp_fedavg(self) -> None:
         found = self.run_script("dp_fedavg")

@@ -185,7 +185,7 @@ const WrongKeys kUnknown[] = {
     {RING QUADRATIC "[cluster]\nfaults = []",
      "f.toml:7:1: cluster.faults: unknown key; expected one of device, precision, step_time, "
      "message_size, "
-     "jitter, stragglers, outages, members, attackers, clients, network"},
+     "jitter, stragglers, outages, members, attackers, clients, client_state, network"},
     {"[topology]\nfamly = 'ring'\nnodes = 4\n" QUADRATIC,
      "f.toml:2:1: topology.famly: unknown key; did you mean \"family\"?"},
     {"[topology]\nnodes = 4\n" QUADRATIC,
@@ -228,7 +228,7 @@ const WrongKeys kUnknown[] = {
      "checkpoint_every_epochs, checkpoint_every_steps, train_samples_evaluated, "
      "test_samples_evaluated, "
      "evaluation_batch_size, batch_norm_statistics, "
-     "evaluate_local_models, evaluate_before_mixing, local_samples, "
+     "evaluate_local_models, evaluate_clients, evaluate_before_mixing, local_samples, "
      "gradient_samples, sharpness, translations, estimates, stop_when, timing_only, "
      "end_after_phase, measure, memory, scratch; did you mean \"epochs\"?"},
 };
@@ -381,7 +381,7 @@ BOOST_AUTO_TEST_CASE(all_problems_come_in_one_report_by_position) {
       "evaluate_every_steps, record_every_steps, checkpoint_every_epochs, "
       "checkpoint_every_steps, train_samples_evaluated, "
       "test_samples_evaluated, evaluation_batch_size, batch_norm_statistics, "
-      "evaluate_local_models, evaluate_before_mixing, local_samples, "
+      "evaluate_local_models, evaluate_clients, evaluate_before_mixing, local_samples, "
       "gradient_samples, sharpness, translations, estimates, stop_when, timing_only, "
       "end_after_phase, measure, memory, scratch\n"
       "--set[2]:1:1: y: unknown key; " ROOT_KEYS);

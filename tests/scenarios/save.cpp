@@ -256,6 +256,7 @@ outages = { kind = "none" }
 members = { kind = "all" }
 attackers = { kind = "none" }
 # clients: one per node
+client_state = { tensors = [] }
 
 [cluster.network]
 link = "ethernet-10g"
@@ -325,6 +326,7 @@ train_samples_evaluated = 10000
 # evaluation_batch_size: 4 training batches, up to 500; built-in: 500, or 1 batch of text
 batch_norm_statistics = "average"
 evaluate_local_models = "end"
+evaluate_clients = "sampled"
 evaluate_before_mixing = false
 local_samples = 1000
 gradient_samples = 0

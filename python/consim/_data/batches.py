@@ -58,6 +58,7 @@ class Settings:
     micro_batch_size: int | None = None  # below batch_size
     threads_per_gradient: int = 1
     is_timing_only: bool = False
+    keeps_last_batch: bool = False  # a local epoch ends with a partial batch
     nodes: int = 1  # or clients
     local_samples: int | None = None  # the first so many of a node's test set are used
 

@@ -135,6 +135,11 @@ def batch_size_of(data: Any) -> int | None:
     return data.batch_size if isinstance(data, torch_data.DataLoader) else None
 
 
+def drops_last(data: Any) -> bool:
+    loaders = data if is_per_node(data) and not callable(data) else [data]
+    return any(isinstance(one, torch_data.DataLoader) and one.drop_last for one in loaders)
+
+
 def _collate_fn_of(loader: Any, argument: str, given: Any) -> Any:
     own = None if loader.collate_fn is torch_data.default_collate else loader.collate_fn
     if given is not None and own is not None and own is not given:

@@ -16,6 +16,7 @@ import numpy
 import torch
 from torch import Tensor
 
+from consim import _engine
 from consim._state.attributes import Saved
 from consim._state.node_state import Form, is_saved
 from consim._state.replica import Choice, Replica, Rows
@@ -27,6 +28,15 @@ _NO_ROW = numpy.zeros(0, numpy.float32)
 _VIEW = (
     "model: a step makes {} a view of a parameter; training follows that, but the stored model lacks its last value; "
     "if you mean a copy, use clone()"
+)
+
+_HOOKED = (
+    "cluster.client_state.attributes: optimizer= changes the model, so the two can't be separated when a client moves; "
+    "change the model in model="
+)
+_LOST = (
+    "cluster.client_state.attributes: {} can't be saved, and so can't follow its client; create it in __init__, or "
+    "keep it in tensors, containers or your own classes"
 )
 
 
@@ -96,6 +106,21 @@ class LocalNodes:
         with self._held(node) as replica:
             return self._attributes.save(replica) if replica else b""
 
+    def set_attributes(self, node: int, attributes: bytes) -> None:
+        """Replaces the node's replica by one with a client's attributes, and passes the optimizers on to it."""
+        if self._attributes.initial:
+            raise _engine.InputError(_HOOKED)
+        for name in Saved.of(attributes).lost:
+            raise _engine.InputError(_LOST.format(name))
+        with self._held(node) as old:
+            if not attributes and (old is None or old.is_unchanged(thorough=True)):
+                return
+            optimizers = self._saved(old, with_changes=False) if old else b""
+            new = self.made[node] = self._replicas.make()
+            for part in filter(None, [attributes, optimizers]):
+                self._restore(new, part)
+            new.was_loaded = bool(attributes)
+
     def add_to_mean(self, node: int, mean: bytes, k: int) -> bytes:
         if node not in self.made:
             return self._attributes.add_to_mean(None, mean, k)
@@ -158,6 +183,9 @@ class Nodes:
 
     def attributes(self, node: int) -> bytes:
         return bytes(self._hosts.host_of(node).attributes(node))
+
+    def set_attributes(self, node: int, attributes: bytes) -> None:
+        self._hosts.host_of(node).set_attributes(node, attributes)
 
     def add_to_mean(self, node: int, mean: bytes, k: int) -> bytes:
         return bytes(self._hosts.host_of(node).add_to_mean(node, mean, k))

@@ -446,7 +446,7 @@ class Worker:
 
 
 def keep_averaged(kept: list[Rows] | None, rows: Rows, source: str, is_first: bool) -> None:
-    if kept is not None and is_first and source == "test" and rows.choice.node < 0:
+    if kept is not None and is_first and source == "test" and rows.choice.node < 0 and rows.choice.client < 0:
         kept[:] = [rows._replace(parameters=rows.parameters.copy(), state=rows.state.copy())]
 
 

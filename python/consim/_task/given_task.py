@@ -30,6 +30,7 @@ def make(work: Any, device: str) -> Task:
         params=params,
         origin=work.origin,
         loader_batch_size=given_data.batch_size_of(work.train),
+        loader_drops_last=given_data.drops_last(work.train),
         notes=tuple(
             f"{name}: the collate_fn of {collating[0]} isn't applied to it; collate_fn= applies to both"
             for name in data.sets

@@ -33,6 +33,7 @@ class Task:
     params: Params = dataclasses.field(default_factory=lambda: Params({}))
     origin: tuple[Any, int] | None = None  # the function and the seed that have made the model
     loader_batch_size: int | None = None  # that of a DataLoader that was passed as `train`
+    loader_drops_last: bool = False
     notes: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:

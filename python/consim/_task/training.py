@@ -172,6 +172,8 @@ class Training:
                 f"train: the DataLoader's batch_size of {task.loader_batch_size} has no effect, since each node takes "
                 f"workload.batch_size = {settings.batch_size} samples"
             )
+        if task.loader_drops_last and settings.keeps_last_batch:
+            findings.note("train: the DataLoader's drop_last has no effect; set algorithm.drop_last")
         self.threads_per_gradient = threads = settings.threads_per_gradient if task.device == "cpu" else 1
         cores = runner.options.threads or 2 * threads
         self._workers = cores if runner.options.in_processes else max(1, cores // threads)

@@ -12,12 +12,19 @@
 // buffers like x. Traffic: one average per round, which also delivers the model to the next
 // clients. That is 2 models per client through a server, and 2(n − 1)/n with a ring all-reduce.
 //
+// With `local_epochs` = E instead of `period`, client j makes E passes over its own data, and thus
+// takes E ⌈n_j / B⌉ steps for n_j samples and a batch size of B. An epoch of the run then has as
+// many steps as the largest client needs. Smaller clients skip the rest of each epoch, which takes
+// no simulated time.
+//
 //   Gossip run(std::make_unique<FedAvg>(20), w, {.steps = {0, 1000}});
 //
 // Source: mcmahan2017communication.
 #pragma once
 
+#include <algorithm>
 #include <memory>
+#include <optional>
 
 #include "base/description/forward.h"
 #include "sim/algorithms/rule.h"
@@ -29,19 +36,22 @@ class FedAvg final : public Rule {
  public:
   enum class Weights : std::uint8_t { kUniform, kSamples };
 
-  /// The run applies `weights` and `optimizer_state` (run/federated.h).
+  /// The run applies `weights` and `optimizer_state` (run/federated.h), and derives the period from
+  /// `local_epochs` (run/client_rounds.h).
   struct Config {
     static constexpr bool kFixedExchanges = true;
     static constexpr bool kHasQuorum = true;
-    int period = 20;
+    int period = 20;  ///< 0 in a scenario with `local_epochs`
     Weights weights = Weights::kUniform;
     OptimizerState optimizer_state = OptimizerState::kNode;
     bool average_buffers = false;
+    std::optional<int> local_epochs = {};
+    bool drop_last = false;
     bool operator==(const Config&) const = default;
     static description::Part<Config> part();
     std::unique_ptr<const Rule> make(Variables& variables) const {
       return std::make_unique<FedAvg>(
-          static_cast<std::uint32_t>(period),
+          static_cast<std::uint32_t>(std::max(period, 1)),
           average_buffers ? VariableSet(variables.declare_buffers()) : VariableSet());
     }
   };

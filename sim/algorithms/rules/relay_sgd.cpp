@@ -6,9 +6,18 @@
 namespace consim::sim {
 
 description::Part<RelaySgd::Config> RelaySgd::Config::part() {
+  using namespace description;
   return {"relaysgd",
           "RelaySGD: nodes relay sums over a tree, such as a path or a binary tree; no bias from "
-          "non-IID data"};
+          "non-IID data",
+          Fields<Config>().add(
+              &Config::normalization,
+              choice<Normalization>(
+                  {{"received", Normalization::kReceived}, {"nodes", Normalization::kNodes}}),
+              {.name = "normalization",
+               .doc = "the mean before the models of all nodes have arrived; `received`: over "
+                      "those that have; `nodes`: the initial model stands in for the others, as in "
+                      "the authors' experiments"})};
 }
 
 std::optional<Refusal> RelaySgd::refused_topology(const topologies::Topology& topology) const {

@@ -93,13 +93,15 @@ BOOST_AUTO_TEST_CASE(the_documentation_has_the_tables_of_the_schema) {
   page.put_columns<EvaluationRow>();
   page.put_columns<PhaseRow>();
   page.put_columns<NodeRow>();
+  page.put_columns<ClientRow>();
   page.put_columns<LayerRow>();
   page.put_columns<NodeEvaluationRow>();
   page.put_columns<EventRow>();
   page.put_columns<LinkRow>();
   page.put_columns<PathRow>();
   page.put_columns<TimelineRow>();
-  for (const char* group : {"topology", "work", "cluster", "layers", "node_evaluations", "samples"})
+  for (const char* group :
+       {"topology", "work", "cluster", "layers", "node_evaluations", "samples", "rounds"})
     page.put_datasets(group);
   page.put_attributes();
   const bool current = page.text() == Page().text();

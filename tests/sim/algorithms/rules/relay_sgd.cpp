@@ -38,13 +38,18 @@ Eigen::MatrixXi distances(const MatrixXd& w) {
 }  // namespace
 
 // The mean over the nodes j within distance r + 1 of x̃_j from max(dist − 1, 0) steps ago, in step
-// r. 30 steps, each with a few roundings of numbers of size 1.
-BOOST_DATA_TEST_CASE(each_node_averages_over_parameters_as_old_as_the_way, kTrees, graph) {
+// r, or with the node's initial model in place of the others. 30 steps, each with a few roundings
+// of numbers of size 1.
+BOOST_DATA_TEST_CASE(each_node_averages_over_parameters_as_old_as_the_way,
+                     kTrees* data::make({false, true}), graph, substitutes) {
+  using enum sim::RelaySgd::Normalization;
+  const sim::RelaySgd::Config config{substitutes ? kNodes : kReceived};
   const topologies::MixingSequence w = tests::mixing_of(graph);
   const models::Quadratic learner = tests::hills(w.nodes());
   const Eigen::MatrixXi distance = distances(tests::dense_matrix(w.at(0)));
-  tests::RuleRun run(learner, {w, tests::rule(sim::RelaySgd::Config{}), kRate, 30});
+  tests::RuleRun run(learner, {w, tests::rule(config), kRate, 30});
   MatrixXd x = run.rows(sim::kModel);
+  const MatrixXd initial = x;
   std::vector<MatrixXd> steps;
   run.train([&](std::uint32_t step) {
     steps.push_back(x - kRate * tests::kCurvature * (x - tests::minima_of(learner)));
@@ -53,8 +58,10 @@ BOOST_DATA_TEST_CASE(each_node_averages_over_parameters_as_old_as_the_way, kTree
       int count = 0;
       for (Eigen::Index j = 0; j < x.rows(); ++j) {
         const int age = std::max(distance(i, j) - 1, 0);
-        if (age > static_cast<int>(step)) continue;
-        sum += steps[step - static_cast<std::uint32_t>(age)].row(j);
+        const bool has_arrived = age <= static_cast<int>(step);
+        if (!has_arrived && !substitutes) continue;
+        sum += has_arrived ? MatrixXd(steps[step - static_cast<std::uint32_t>(age)].row(j))
+                           : MatrixXd(initial.row(i));
         ++count;
       }
       x.row(i) = sum / count;

@@ -1,0 +1,229 @@
+"""Private layers, buffers and attributes of clients, against a plain PyTorch loop with one model for each client."""
+
+import copy
+import fnmatch
+import tempfile
+import unittest
+import warnings
+
+import interruption
+import numpy
+import torch
+from environment import PROCESSES
+from schema_cases import changed
+from torch import nn
+
+import consim
+
+torch.manual_seed(0)
+SIZES = [3, 8, 4, 6, 5]  # at most one batch, so a step doesn't depend on the order of the samples
+TRAIN = [(torch.randn(size, 4) + client, torch.randint(3, (size,))) for client, size in enumerate(SIZES)]
+TEST = [(torch.randn(40 + client, 4) + client, torch.randint(3, (40 + client,))) for client in range(len(SIZES))]
+PERIOD, ROUNDS, RATE = 3, 6, 0.05
+TOLERANCE = 2e-5  # float32 rounding over 18 steps on values of about 1; another client's state changes them by 1e-2
+
+
+class Model(nn.Module):
+    """With `remembers`, its outputs depend on a counter and on a history that grows."""
+
+    def __init__(self, remembers=False):
+        super().__init__()
+        self.norm, self.body = nn.BatchNorm1d(4), nn.Linear(4, 5, bias=False)
+        self.shared_norm, self.head = nn.BatchNorm1d(5), nn.Linear(5, 3)
+        self.remembers, self.calls, self.history = remembers, 0, {}
+
+    def forward(self, x):
+        out = self.head(self.shared_norm(self.body(self.norm(x))).tanh())
+        if self.remembers and self.training:
+            self.calls += 1
+            self.history[len(self.history)] = out.detach().mean(0)
+        return out * (1 + self.calls / 10) + sum(self.history.values()) / 10
+
+
+PLAIN, REMEMBERING = Model(), Model(remembers=True)
+PRIVATE = ["norm.*", "head.bias"]
+SCENARIO = {
+    "topology": {"family": "complete", "nodes": 2},
+    "cluster": {"clients": len(SIZES), "step_time": ["1 ms", "3 ms"], "client_state": {"tensors": PRIVATE}},
+    "workload": {"batch_size": max(SIZES)},
+    "optimizer": {"learning_rate": RATE},
+    "algorithm": {"kind": "fedavg", "period": PERIOD, "weights": "samples", "average_buffers": True},
+    "run": {"steps": PERIOD * ROUNDS, "evaluate_every_steps": PERIOD, "evaluate_local_models": "always"},
+}
+ALL = {"run.evaluate_clients": "all"}
+OWN = {"cluster.client_state.attributes": "client", **ALL}
+TASK = {
+    "loss": nn.CrossEntropyLoss(),
+    "train": TRAIN,
+    "test": TEST[0],
+    "local_test": TEST,
+    "metrics": {"entropy": lambda outputs, targets: nn.functional.cross_entropy(outputs, targets)},
+    "progress": False,
+}
+
+
+def run(keys=None, **arguments):
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore")
+        return consim.run(changed(SCENARIO, keys or {}), **{**TASK, "model": PLAIN, "threads": 2, **arguments})
+
+
+def scores_by_round(model, rounds, momentum=0.0):
+    """Returns the loss and the accuracy of every client's model after each round."""
+    models = [copy.deepcopy(model) for _ in SIZES]
+    optimizers = [torch.optim.SGD(one.parameters(), RATE, momentum=momentum) for one in models]
+    shared = [key for key in model.state_dict() if not any(fnmatch.fnmatch(key, one) for one in PRIVATE)]
+    scores = []
+    for clients in rounds:
+        for client in clients:
+            for _ in range(PERIOD):
+                optimizers[client].zero_grad()
+                nn.functional.cross_entropy(models[client].train()(TRAIN[client][0]), TRAIN[client][1]).backward()
+                optimizers[client].step()
+        total = sum(SIZES[c] for c in clients)
+        mean = {key: sum(models[c].state_dict()[key] * (SIZES[c] / total) for c in clients) for key in shared}
+        scores.append([])
+        for one, (inputs, targets) in zip(models, TEST):
+            one.load_state_dict(mean, strict=False)
+            outputs = one.eval()(inputs).detach()
+            accuracy = (outputs.argmax(1) == targets).double().mean()
+            scores[-1].append((nn.functional.cross_entropy(outputs, targets).item(), accuracy.item()))
+    return numpy.array(scores)
+
+
+class FedBN(consim.Rule):
+    period = PERIOD
+
+    def __init__(self, exclude):
+        self.variables = {"shared": {"kind": "declared", "exclude": exclude}}
+
+    def exchanges(self, first, periodic):
+        return [consim.Exchange([self.shared], exact=True)] if periodic else []
+
+    def adapt(self, step, out):
+        out.apply()
+        if step.periodic:
+            out.combine(self.shared, self.x)
+            out.compress(self.shared)
+            out.combine(self.x, self.x, (self.shared, -1))
+
+    def mixed(self, step, exchange, out):
+        out.combine(self.x, self.x, self.shared)
+
+
+class Training(unittest.TestCase):
+    def assert_losses(self, result, losses):
+        found = result.evaluations[1:]
+        for name, expected in {"mean": losses.mean(1), "min": losses.min(1), "max": losses.max(1)}.items():
+            numpy.testing.assert_allclose(found[f"local_test_entropy_{name}"], expected, rtol=0, atol=TOLERANCE)
+
+    def assert_all_clients(self, result, model, **options):
+        rounds = result.sampled_clients().to_numpy()
+        scores, clients = scores_by_round(model, rounds, **options), result.table("clients")
+        self.assert_losses(result, scores[..., 0])
+        numpy.testing.assert_allclose(clients.local_test_accuracy, scores[-1, :, 1], rtol=1e-12)
+        self.assertEqual(clients.rounds.tolist(), numpy.bincount(rounds.ravel(), minlength=5).tolist())
+        self.assertEqual(clients.test_samples.tolist(), [40, 41, 42, 43, 44])
+
+    def test_private_tensors_follow_their_clients(self):
+        with tempfile.TemporaryDirectory() as folder:
+            scratch = {"run.scratch": folder, "run.measure": "recorded", "run.record_every_steps": 9}
+            for keys, arguments in (({}, {}), (scratch, {}), ({}, {"backend": "device", "threads": 1})):
+                with self.subTest(keys=keys, **arguments):
+                    self.assert_all_clients(run({**ALL, **keys}, **arguments), PLAIN)
+
+    def test_by_default_the_sampled_clients_are_evaluated_and_training_is_the_same(self):
+        result = run()
+        rounds = result.sampled_clients().to_numpy()
+        self.assert_losses(result, numpy.take_along_axis(scores_by_round(PLAIN, rounds)[..., 0], rounds, 1))
+        self.assertEqual(result.summary["trajectory_hash"], run(ALL).summary["trajectory_hash"])
+
+    def test_without_sampling_private_tensors_stay_on_their_nodes(self):
+        result = run({"topology.nodes": 5, "cluster.step_time": "1 ms"})
+        self.assert_losses(result, scores_by_round(PLAIN, [range(5)] * ROUNDS)[..., 0])
+
+    def test_attributes_follow_their_clients(self):
+        for arguments in ({"threads": 1}, PROCESSES, {"backend": "device", "threads": 1}):
+            with self.subTest(**arguments):
+                self.assert_all_clients(run(OWN, model=REMEMBERING, **arguments), REMEMBERING)
+
+    def test_attributes_and_optimizers_move_together(self):
+        keys = {**OWN, "algorithm.optimizer_state": "client", "optimizer": None}
+        result = run(keys, model=REMEMBERING, optimizer=lambda model: torch.optim.SGD(model.parameters(), RATE, 0.5))
+        self.assert_all_clients(result, REMEMBERING, momentum=0.5)
+
+    def test_a_resumed_run_is_bitwise_equal(self):
+        whole = run(OWN, model=REMEMBERING)
+        for crash in (9, 11):  # the checkpoint is within a round, and between two
+            with self.subTest(crash=crash), warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                found = interruption.resumed(self, changed(SCENARIO, OWN), crash=crash, model=REMEMBERING, **TASK)
+                self.assertEqual(found.summary["trajectory_hash"], whole.summary["trajectory_hash"])
+                self.assertTrue(found.evaluations.equals(whole.evaluations))
+
+    def test_a_custom_rule_equals_fedavg(self):
+        keys = {**ALL, "cluster.client_state.tensors": [*PRIVATE, "*.running_*", "*_tracked"]}
+        built_in = run({**keys, "algorithm": {"kind": "fedavg", "period": PERIOD}}).evaluations
+        custom = run({**keys, "algorithm": None}, rule=FedBN(PRIVATE))
+        numpy.testing.assert_allclose(
+            custom.evaluations.local_test_entropy_mean, built_in.local_test_entropy_mean, rtol=0, atol=TOLERANCE
+        )
+        self.assertEqual([note for note in custom.notes if "inherits" in note], [])
+
+    def test_gossip_leaves_private_parameters_alone(self):
+        """With all parameters private, each node trains as if it were alone."""
+        keys = {"topology.nodes": 5, "cluster.step_time": "1 ms", "output.models": "all"}
+        private = run({**keys, "algorithm": {"kind": "dsgd"}, "cluster.client_state.tensors": ["*"]})
+        alone = run({**keys, "algorithm": {"kind": "local_sgd", "period": 100}, "cluster.client_state": None})
+        for node in range(5):
+            torch.testing.assert_close(private.state_dict(node), alone.state_dict(node), rtol=0, atol=0)
+
+    def test_private_tensors_are_not_sent(self):
+        """Of 56 parameters and 20 buffer elements, 11 and 9 are private."""
+        sent = [run(keys).evaluations.bytes_sent.iloc[-1] for keys in ({}, {"cluster.client_state": None})]
+        self.assertEqual(sent[0] * (56 + 20), sent[1] * (45 + 11))
+
+    def test_callbacks_get_the_averaged_model_although_clients_use_the_same_test_set(self):
+        seen = []
+
+        class Keep(consim.Callback):
+            def on_evaluation(self, row, model):
+                seen.append(model.head.bias.detach().clone())
+
+        result = run(ALL, local_test=None, callbacks=[Keep()])
+        torch.testing.assert_close(seen[-1], result.state_dict()["head.bias"])
+
+
+class Messages(unittest.TestCase):
+    def test_inherited_state_gets_a_note(self):
+        rule = {"algorithm": None}
+        for keys, arguments, text in (
+            ({}, {"model": REMEMBERING}, "inherits the model's attributes"),
+            ({**rule, "cluster.client_state": None}, {"rule": FedBN(PRIVATE)}, "norm.weight, which the rule never"),
+            (rule, {"rule": FedBN(PRIVATE)}, "inherits the buffer shared_norm.running_mean"),
+        ):
+            self.assertIn(text, " ".join(run(keys, **arguments).notes))
+        declared = run({"cluster.client_state.attributes": "node"}, model=REMEMBERING)
+        self.assertNotIn("inherits", " ".join([*declared.notes, *run().notes]))
+
+    def test_what_cannot_be_honored_is_rejected(self):
+        def hooking(model):
+            model.head.register_forward_hook(lambda module, inputs, outputs: 2 * outputs)
+            return torch.optim.SGD(model.parameters(), RATE)
+
+        controlled = {"kind": "dsgd", "control": {"kind": "target", "distance": 0.1}}
+        for keys, arguments, message in (
+            ({"cluster.client_state.tensors": ["nrom.*"]}, {}, "matches no trained parameter or buffer"),
+            ({"algorithm": {"kind": "diloco"}}, {}, "can't keep parameters private"),
+            ({"algorithm": {"kind": "allreduce", "average": "gradients"}}, {}, "only averages the models"),
+            ({"algorithm": controlled}, {}, "with control"),
+            ({"algorithm.quorum": 0.5}, {}, "cluster.client_state and a quorum"),
+            ({"algorithm": None}, {"rule": FedBN(["norm.*"])}, "sends head.bias in its variable shared"),
+            ({**OWN, "optimizer": None}, {"optimizer": hooking}, "optimizer= changes the model"),
+        ):
+            with self.subTest(message), self.assertRaisesRegex(consim.InputError, message):
+                run(keys, **arguments)
+
+    def test_a_run_without_sampling_lists_no_clients(self):
+        with self.assertRaises(KeyError):
+            run({"topology.nodes": 5, "cluster.step_time": "1 ms"}).sampled_clients()
