@@ -1,4 +1,4 @@
-"""The task of momentum.py and local_sgd.py: GN-LeNet learns 45,000 CIFAR-10 images on 64 nodes, without augmentation."""
+"""The task of momentum.py and local_sgd.py: GN-LeNet learns CIFAR-10 on 64 nodes, without augmentation."""
 
 import pathlib
 from typing import Any

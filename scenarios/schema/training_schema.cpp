@@ -84,6 +84,34 @@ Option<AlgorithmConfig> algorithm(const Part<Rule>& part) {
                                              &AlgorithmConfig::rule);
 }
 
+Fields<RunConfig> local_model_keys() {
+  Fields<RunConfig> fields;
+  fields
+      .add(&RunConfig::evaluate_local_models,
+           choice<sim::LocalModels>({{"never", sim::LocalModels::kNever},
+                                     {"end", sim::LocalModels::kEnd},
+                                     {"always", sim::LocalModels::kAlways}}),
+           {.name = "evaluate_local_models",
+            .doc = "when to also evaluate each node's local model: never, in the final evaluation, "
+                   "or in every evaluation; with `stop_when`, `end` acts like `always`, since any "
+                   "evaluation may be the last; costs forward passes over `nodes` × "
+                   "`local_samples` samples"})
+      .add(&RunConfig::evaluates_all_clients, choice<bool>({{"sampled", false}, {"all", true}}),
+           {.name = "evaluate_clients",
+            .doc =
+                "with client sampling, the local models that an evaluation summarizes; `all`: for "
+                "every client, the averaged model with its `cluster.client_state`"})
+      .add(&RunConfig::evaluate_before_mixing, flag(),
+           {.name = "evaluate_before_mixing",
+            .doc = "whenever local models are evaluated, also evaluate them as they were before "
+                   "the step's mixing"})
+      .add(&RunConfig::local_samples, integer<std::int64_t>(0, 100'000'000),
+           {.name = "local_samples",
+            .doc = "maximum number of test samples for evaluating local models, taken from the "
+                   "start of the test set"});
+  return fields;
+}
+
 Fields<RunConfig> evaluation_keys() {
   Fields<RunConfig> fields;
   fields
@@ -111,28 +139,7 @@ Fields<RunConfig> evaluation_keys() {
                    "extra forward pass. Algorithms that move x away from the point where gradients "
                    "are computed (dpa, slowmo, gasloc, and DiLoCo and its variants) also recompute "
                    "with `average`, if at least two training samples are evaluated"})
-      .add(&RunConfig::evaluate_local_models,
-           choice<sim::LocalModels>({{"never", sim::LocalModels::kNever},
-                                     {"end", sim::LocalModels::kEnd},
-                                     {"always", sim::LocalModels::kAlways}}),
-           {.name = "evaluate_local_models",
-            .doc = "when to also evaluate each node's local model: never, in the final evaluation, "
-                   "or in every evaluation; with `stop_when`, `end` acts like `always`, since any "
-                   "evaluation may be the last; costs forward passes over `nodes` × "
-                   "`local_samples` samples"})
-      .add(&RunConfig::evaluates_all_clients, choice<bool>({{"sampled", false}, {"all", true}}),
-           {.name = "evaluate_clients",
-            .doc =
-                "with client sampling, the local models that an evaluation summarizes; `all`: for "
-                "every client, the averaged model with its `cluster.client_state`"})
-      .add(&RunConfig::evaluate_before_mixing, flag(),
-           {.name = "evaluate_before_mixing",
-            .doc = "whenever local models are evaluated, also evaluate them as they were before "
-                   "the step's mixing"})
-      .add(&RunConfig::local_samples, integer<std::int64_t>(0, 100'000'000),
-           {.name = "local_samples",
-            .doc = "maximum number of test samples for evaluating local models, taken from the "
-                   "start of the test set"})
+      .append(local_model_keys())
       .add(&RunConfig::gradient_samples, integer<std::int64_t>(0, 100'000'000),
            {.name = "gradient_samples",
             .doc = "maximum number of training samples, a fixed subset, for measuring the gradient "

@@ -145,7 +145,11 @@ NEEDS: dict[str, dict[str, Any]] = {
         "workload.train_samples": 72,
     },
     "algorithm[fedavg].optimizer_state": {"optimizer.momentum": 0.9, "cluster.clients": 8},
-    "algorithm[fedavg].drop_last": {"algorithm.period": None, "algorithm.local_epochs": 1, "workload.train_samples": 20},
+    "algorithm[fedavg].drop_last": {
+        "algorithm.period": None,
+        "algorithm.local_epochs": 1,
+        "workload.train_samples": 20,
+    },
     "run.evaluate_clients": {"cluster.clients": 8, "run.evaluate_local_models": "end"},
     "algorithm[fedavg].average_buffers": {"batch_norm": True},
     "cluster.network.bucket": {"algorithm": {"kind": "allreduce", "average": "gradients"}},

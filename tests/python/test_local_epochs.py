@@ -66,9 +66,8 @@ def fedavg(rounds, orders, drop_last=False):
                 seen = orders[client, epoch]
                 order = [*dict.fromkeys([*seen, *SHARDS[client].tolist()])]
                 assert len(order) == SIZES[client], "the client has trained on another's samples"
-                loader = torch.utils.data.DataLoader(
-                    torch.utils.data.TensorDataset(X, Y), BATCH, sampler=order, drop_last=drop_last and len(order) > BATCH
-                )
+                drops = drop_last and len(order) > BATCH
+                loader = torch.utils.data.DataLoader([*zip(X, Y)], BATCH, sampler=order, drop_last=drops)
                 for inputs, targets in loader:
                     optimizer.zero_grad()
                     nn.functional.mse_loss(model(inputs), targets).backward()

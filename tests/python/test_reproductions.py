@@ -42,12 +42,13 @@ class Scripts(unittest.TestCase):
         self.assertEqual(found, [["relaysgd,heterogeneity=10", "54", "54"]])
 
     def test_every_row_on_64_nodes_runs_and_the_page_has_its_published_value(self):
-        workload = {"dataset": "digits", "train_samples": 1400, "model": {"name": "mlp", "hidden": [4]}, "batch_size": 2}
+        workload = {"dataset": "digits", "model": {"name": "mlp", "hidden": [4]}, "batch_size": 2}
+        length = {"run.steps": 5, "run.local_samples": 9}
         for script in ("momentum.py", "local_sgd.py"):
             found = runpy.run_path(str(FOLDER / script))
             for row in found["ROWS"]:
                 with self.subTest(row.name):
-                    short = row._replace(keys={"workload": workload, **row.keys, "run.steps": 5, "run.local_samples": 9})
+                    short = row._replace(keys={"workload": workload, **row.keys, **length})
                     accuracy = found["measure"](short, 1, self.folder / row.name)
                     self.assertEqual(found["measure"](short, 1, self.folder / row.name), accuracy)  # it is reused
                     self.assertTrue(0 <= accuracy <= 100)
