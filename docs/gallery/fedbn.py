@@ -15,11 +15,11 @@ scenario = {
     "topology": {"family": "complete", "nodes": 4},
     "cluster": {"clients": 8},
     "optimizer": {"learning_rate": 0.3},
-    "algorithm": {"kind": "fedavg", "local_epochs": 1},
-    "run": {"epochs": 30, "evaluate_every_epochs": 3, "evaluate_local_models": "always", "evaluate_clients": "all"},
+    "algorithm": {"kind": "fedavg", "period": 2},
+    "run": {"steps": 400, "evaluate_every_steps": 40, "evaluate_local_models": "always", "evaluate_clients": "all"},
 }
 task = {"model": model, "loss": nn.CrossEntropyLoss(), "train": train, "local_test": test, "threads": 1}
 methods = {"FedAvg": {"algorithm.average_buffers": True}, "FedBN": {"cluster.client_state.tensors": ["0.*"]}}
 for label, keys in methods.items():
-    consim.run(scenario, set=keys, **task).plot("local_test_accuracy_mean", x="epoch", label=label).legend()
+    consim.run(scenario, set=keys, **task).plot("local_test_accuracy_mean", x="step", label=label).legend()
 plt.savefig("fedbn.svg")
