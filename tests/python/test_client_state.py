@@ -121,6 +121,7 @@ class Training(unittest.TestCase):
         rounds = result.sampled_clients().to_numpy()
         scores, clients = scores_by_round(model, rounds, **options), result.table("clients")
         self.assert_losses(result, scores[..., 0])
+        # Both are the same ratio of counts, in float64.
         numpy.testing.assert_allclose(clients.local_test_accuracy, scores[-1, :, 1], rtol=1e-12)
         self.assertEqual(clients.rounds.tolist(), numpy.bincount(rounds.ravel(), minlength=5).tolist())
         self.assertEqual(clients.test_samples.tolist(), [40, 41, 42, 43, 44])
@@ -179,7 +180,7 @@ class Training(unittest.TestCase):
             torch.testing.assert_close(private.state_dict(node), alone.state_dict(node), rtol=0, atol=0)
 
     def test_private_tensors_are_not_sent(self):
-        """Of 56 parameters and 20 buffer elements, 11 and 9 are private."""
+        """The private state is 11 of the 56 parameters, and 9 of the 20 buffer elements."""
         sent = [run(keys).evaluations.bytes_sent.iloc[-1] for keys in ({}, {"cluster.client_state": None})]
         self.assertEqual(sent[0] * (56 + 20), sent[1] * (45 + 11))
 

@@ -145,6 +145,7 @@ class Training(unittest.TestCase):
                 command = [os.environ["CONSIM_PROGRAM"], "run", ours.path, "-o", f"{folder}/native.h5", "--overwrite"]
                 subprocess.run(command, check=True, capture_output=True)
                 native = consim.open_result(f"{folder}/native.h5")
+                # The two builds have different kernels, whose float32 rounding accumulates over the steps.
                 numpy.testing.assert_allclose(native.steps.train_loss, ours.steps.train_loss, rtol=1e-4)
 
 
@@ -153,6 +154,7 @@ class Time(unittest.TestCase):
         result = run()
         steps, nodes = steps_of(result), result.table("nodes")
         self.assertEqual(nodes.steps.tolist(), steps.sum(0).tolist())
+        # Times are exact integers until they are converted to float64 seconds.
         numpy.testing.assert_allclose(nodes.compute_seconds, steps.sum(0) / 1000, rtol=1e-12)
         path = result.table("critical_path")
         self.assertEqual(path.duration_ns[path.cause == b"compute"].sum(), steps.max(1).sum() * 10**6)
@@ -161,7 +163,7 @@ class Time(unittest.TestCase):
         trained = run({"algorithm.average_buffers": False, "cluster.network.latency": "1 ms"})
         timed = run({"algorithm.average_buffers": False, "cluster.network.latency": "1 ms", "run.timing_only": True})
         self.assertEqual(timed.simulated_seconds, trained.simulated_seconds)
-        # Without compute time, a step still takes 1 ns.
+        # Without compute time, a step still takes 1 ns. The tolerance allows for subtracting float64 seconds.
         saved = trained.explain(what_if=True).what_if.saved_seconds
         self.assertTrue(numpy.isclose(saved, steps_of(trained).max(1).sum() * (1e-3 - 1e-9), rtol=1e-9).any(), saved)
 

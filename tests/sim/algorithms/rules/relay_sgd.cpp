@@ -38,7 +38,7 @@ Eigen::MatrixXi distances(const MatrixXd& w) {
 }  // namespace
 
 // The mean over the nodes j within distance r + 1 of x̃_j from max(dist − 1, 0) steps ago, in step
-// r, or with the node's initial model in place of the others. 30 steps, each with a few roundings
+// r, or with the node's initial model instead of the others. 30 steps, each with a few roundings
 // of numbers of size 1.
 BOOST_DATA_TEST_CASE(each_node_averages_over_parameters_as_old_as_the_way,
                      kTrees* data::make({false, true}), graph, substitutes) {
