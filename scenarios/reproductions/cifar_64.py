@@ -1,30 +1,33 @@
-"""The task of momentum.py and local_sgd.py: GN-LeNet learns CIFAR-10 on 64 nodes, without augmentation."""
+"""Runs cifar_64.toml with the `consim` command on the PATH, which may be the native build or pip's."""
 
+import json
 import pathlib
+import shutil
+import subprocess
 from typing import Any
 
 from comparison import Row
 
-import consim
-
-SCENARIO: dict[str, Any] = {
-    "topology": {"family": "ring", "nodes": 64},
-    "workload": {"dataset": "cifar10", "train_samples": 45000, "model": "gn_lenet", "batch_size": 32},
-    "run": {"evaluate_every_epochs": 0, "record_every_steps": 10, "local_samples": 10000},
-}
+SCENARIO = pathlib.Path(__file__).with_suffix(".toml")
 PARTITIONS = {
-    "iid": {"kind": "iid", "reshuffled": False},
-    "dirichlet": {"kind": "dirichlet_by_class", "alpha": 0.1, "balanced": False},
+    "iid": '{ kind = "iid", reshuffled = false }',
+    "dirichlet": '{ kind = "dirichlet_by_class", alpha = 0.1, balanced = false }',
 }
 
 
 def rows(name: str, published: tuple[str, str], keys: dict[str, Any]) -> list[Row]:
-    """Returns a row for each partition."""
+    """Returns a row for each partition. The values of `keys` are those of `--set`."""
     pairs = zip(PARTITIONS.items(), published)
     return [Row(f"{name},{data}", value, {**keys, "workload.partition": how}) for (data, how), value in pairs]
 
 
 def measure(row: Row, seed: int, folder: pathlib.Path) -> float:
     """Returns the mean test accuracy of the nodes' own models, in percent."""
-    result = consim.run(SCENARIO, set={**row.keys, "seed": seed}, output=folder / f"seed={seed}.h5", resume=True)
-    return 100 * float(result.evaluations.local_test_accuracy_mean.iloc[-1])
+    if not shutil.which("consim"):
+        raise SystemExit("consim isn't on the PATH; see docs/install.md")
+    settings = [f"--set={key}={value}" for key, value in {**row.keys, "name": row.name, "seed": seed}.items()]
+    command = ["consim", "run", str(SCENARIO), *settings, "-o", str(folder / f"seed={seed}.h5"), "--resume", "--json"]
+    done = subprocess.run(command, stdout=subprocess.PIPE, check=False)
+    if done.returncode != 0:
+        raise SystemExit(f"the run of {row.name} with seed {seed} ended with exit code {done.returncode}")
+    return 100 * float(json.loads(done.stdout)["local_test_accuracy_mean"])

@@ -11,16 +11,15 @@ from cifar_64 import measure, rows
 from comparison import compare
 
 
-def local_sgd(steps: int, **options: bool) -> dict[str, Any]:
-    algorithm = {"kind": "local_sgd", "period": 5, **options}
-    return {"run.steps": steps, "optimizer.learning_rate": 0.01, "algorithm": algorithm}
+def local_sgd(steps: int) -> dict[str, Any]:
+    return {"run.steps": steps, "optimizer.learning_rate": 0.01, "algorithm": '{ kind = "local_sgd", period = 5 }'}
 
 
-GRID = {"topology.family": "base", "topology.degree": 7}
+GROUPS = {"topology.family": "base", "topology.degree": 7, "algorithm.group_all_reduce": "true"}
 ROWS = [
     *rows("ring", ("50.93 ± 0.37", "27.87 ± 0.95"), local_sgd(530)),
-    *rows("moshpit-one-phase", ("56.33 ± 0.67", "41.71 ± 0.90"), {**local_sgd(675, group_all_reduce=True), **GRID}),
-    *rows("moshpit-two-phases", ("49.91 ± 0.47", "40.99 ± 0.43"), local_sgd(340, exact=True)),
+    *rows("moshpit-one-phase", ("56.33 ± 0.67", "41.71 ± 0.90"), {**local_sgd(675), **GROUPS}),
+    *rows("moshpit-two-phases", ("49.91 ± 0.47", "40.99 ± 0.43"), {**local_sgd(340), "algorithm.exact": "true"}),
 ]
 
 if __name__ == "__main__":

@@ -8,8 +8,9 @@ from cifar_64 import measure, rows
 from comparison import compare
 
 PLAIN = {"run.steps": 108, "optimizer.learning_rate": 0.01}
-LOCAL = {"run.steps": 108, "optimizer": {"learning_rate": 0.003, "momentum": 0.9, "nesterov": True}}
-QUASI_GLOBAL = {**PLAIN, "optimizer.learning_rate": 0.003, "algorithm": {"kind": "qg_dsgdm", "nesterov": True}}
+SMALLER_RATE = {**PLAIN, "optimizer.learning_rate": 0.003}
+LOCAL = {**SMALLER_RATE, "optimizer.momentum": 0.9, "optimizer.nesterov": "true"}
+QUASI_GLOBAL = {**SMALLER_RATE, "algorithm": '{ kind = "qg_dsgdm", nesterov = true }'}
 ROWS = [
     *rows("dsgd", ("35.27 ± 0.17", "19.29 ± 0.43"), PLAIN),
     *rows("local-momentum", ("44.10 ± 0.50", "20.86 ± 1.21"), LOCAL),

@@ -2,6 +2,7 @@
 
 import contextlib
 import io
+import os
 import pathlib
 import runpy
 import sys
@@ -42,17 +43,21 @@ class Scripts(unittest.TestCase):
         self.assertEqual(found, [["relaysgd,heterogeneity=10", "54", "54"]])
 
     def test_every_row_on_64_nodes_runs_and_the_page_has_its_published_value(self):
-        workload = {"dataset": "digits", "model": {"name": "mlp", "hidden": [4]}, "batch_size": 2}
+        workload = '{ dataset = "digits", model = { name = "mlp", hidden = [4] }, batch_size = 2 }'
         length = {"run.steps": 5, "run.local_samples": 9}
+        path = mock.patch.dict(os.environ, PATH=f"{os.path.dirname(os.environ['CONSIM_PROGRAM'])}:{os.environ['PATH']}")
+        path.start()
+        self.addCleanup(path.stop)
         for script in ("momentum.py", "local_sgd.py"):
             found = runpy.run_path(str(FOLDER / script))
             for row in found["ROWS"]:
                 with self.subTest(row.name):
                     short = row._replace(keys={"workload": workload, **row.keys, **length})
                     accuracy = found["measure"](short, 1, self.folder / row.name)
-                    self.assertEqual(found["measure"](short, 1, self.folder / row.name), accuracy)  # it is reused
-                    self.assertTrue(0 <= accuracy <= 100)
+                    stored = consim.open_result(self.folder / row.name / "seed=1.h5").evaluations
+                    self.assertEqual(accuracy, 100 * stored.local_test_accuracy_mean.iloc[-1])
                     self.assertIn(row.published, PAGE)
+        self.assertEqual(found["measure"](short, 1, self.folder / row.name), accuracy)  # a finished run is reused
 
     def test_niid_bench_partitions_all_samples_and_trains(self):
         found = runpy.run_path(str(FOLDER / "niid_bench.py"))
