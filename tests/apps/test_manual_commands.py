@@ -101,6 +101,7 @@ SHRUNK = {
     r"^consim run cost.toml": r"\g<0> --set run.steps=10" + SMALL,
     r"--model resnet50( --pixels 224)?": "--model resnet8",
     r"batch scenarios/study/\S+": r"\g<0> --only seed=1" + DIGITS + SMALL + SHORT,
+    r"run scenarios/study/\S+": r"\g<0> --set topology.nodes=4" + DIGITS + SMALL + SHORT,
     r"estimate scenarios/study/\S+": "estimate sweep.toml",
     r"batch \S+/trade-off.toml": r"\g<0> --only seed=1",
     r"batch \S+/(algorithms|gut-short).toml": r"\g<0> --only dsgd,seed=1" + DIGITS + SMALL + SHORT,
@@ -112,7 +113,6 @@ SHRUNK = {
     r"test_loss<=1\.8(.*) --log y": r"test_loss<=9\1",
     r"karate --mixing fastest": "path:n=6 --mixing fastest",
     r"batch \S+/outages.toml": r"\g<0> --set run.steps=200",
-    r"^docs/\S+\.py": r"python3 \g<0>",
     r"^mpirun": "mpirun --allow-run-as-root",
     r"sleep 60": "true",
     r"\bSCENARIO\b": "quickstart",
@@ -143,7 +143,7 @@ SHOWN = {
 }
 
 # Only such commands are run, so that a new one never installs or builds something unasked.
-RUNNABLE = re.compile(r"(mpirun .*|for .*; do )?consim |docs/\S+\.py |flock |export PATH=")
+RUNNABLE = re.compile(r"(mpirun .*|for .*; do )?consim |python3 docs/\S+\.py |flock |export PATH=")
 # A sentence that only names a subcommand or an option: --help must know it.
 MENTION = re.compile(r"consim ([a-z]+)(?: (-[a-z-]+)(?: [A-Z]+)?)?")
 

@@ -1,0 +1,116 @@
+"""Prints the table of docs/study.md and draws its figure. Requires h5py and matplotlib.
+
+A run consists of the results NAME-1.h5, NAME-2.h5 and NAME-3.h5, one for each phase. A phase may have several parts,
+such as NAME-1a.h5 and NAME-1b.h5. NAME-3.json is the output of `consim evaluate NAME-3.h5 --sharpness --json`.
+A run that lacks its last phase appears only in the figure.
+"""
+
+import argparse
+import json
+import pathlib
+from typing import NamedTuple
+
+import h5py
+import matplotlib
+import numpy
+from matplotlib.figure import Figure
+
+LABELS = {"all-reduce": "all-reduce", "ring": "ring in phase 1", "control": "control at 1/4"}
+FIRST_DECAY, SECOND_DECAY, EPOCHS = 150, 225, 300
+Table = dict[str, numpy.ndarray]
+
+
+class Run(NamedTuple):
+    steps: Table
+    evaluations: Table
+    last_part: pathlib.Path
+
+
+def joined(parts: list[pathlib.Path], group: str) -> Table:
+    """Concatenates a table of consecutive results. Each continues the counts at which the one before it ended."""
+    tables: list[Table] = []
+    for path in parts:
+        with h5py.File(path, "r") as file:
+            if file.attrs["status"] != b"complete":
+                raise SystemExit(f"{path} isn't complete")
+            table = {name: column[:] for name, column in file[group].items()}
+        if tables:
+            table = {name: column[table["step"] > 0] for name, column in table.items()}
+            for count in ("step", "epoch", "simulated_time", "bytes_sent"):
+                table[count] += tables[-1][count][-1]
+        tables.append(table)
+    return {name: numpy.concatenate([one[name] for one in tables]) for name in tables[0] if name in tables[-1]}
+
+
+def read_run(folder: pathlib.Path, name: str) -> Run:
+    if not (parts := sorted(folder.glob(f"{name}-*.h5"))):
+        raise SystemExit(f"{folder} has no result {name}-1.h5")
+    return Run(joined(parts, "steps"), joined(parts, "evaluations"), parts[-1])
+
+
+def dead_channels(path: pathlib.Path) -> str:
+    """Counts the batch-norm scales below 1 % of the largest in their layer."""
+    with h5py.File(path, "r") as file:
+        model = file["model"]
+        scales = [abs(model[name.replace("running_var", "weight")][:]) for name in model if "running_var" in name]
+    return f"{sum((layer < layer.max() / 100).sum() for layer in scales)} of {sum(map(len, scales))}"
+
+
+def column(run: Run) -> dict[str, str]:
+    final = {name: values[-1] for name, values in run.evaluations.items()}
+    decay = {name: values[run.evaluations["epoch"] == FIRST_DECAY].item() for name, values in run.evaluations.items()}
+    first = {name: values[run.steps["epoch"] <= FIRST_DECAY] for name, values in run.steps.items()}
+    sharpness = json.loads(run.last_part.with_suffix(".json").read_text())
+    return {
+        "Test accuracy [%]": f"{100 * final['test_accuracy']:.2f}",
+        "Training accuracy [%]": f"{100 * final['train_accuracy']:.2f}",
+        "Generalization gap [points]": f"{100 * final['generalization_gap']:.2f}",
+        "Test loss": f"{final['test_loss']:.3f}",
+        "Training loss": f"{final['train_loss']:.3f}",
+        "Largest eigenvalue of the Hessian": f"{sharpness['hessian_eigenvalue']:.0f}",
+        "Trace of the Hessian": f"{sharpness['hessian_trace']:.0f} ± {sharpness['hessian_trace_error']:.0f}",
+        "Dead channels": dead_channels(run.last_part),
+        "Test accuracy after phase 1 [%]": f"{100 * decay['test_accuracy']:.2f}",
+        "The same for the local models [%]": f"{100 * decay['local_test_accuracy_mean']:.2f}",
+        "Largest consensus distance": f"{first['max_consensus_distance'].max():.2f}",
+        "Gossip rounds per step in phase 1": f"{first['gossip_rounds'].mean():.1f}",
+        "Traffic of all nodes [TB]": f"{final['bytes_sent'] / 1e12:.2f}",
+        "Simulated time [s]": f"{final['simulated_time']:.1f}",
+    }
+
+
+def markdown(runs: dict[str, Run]) -> str:
+    columns = {label: column(run) for label, run in runs.items() if run.evaluations["epoch"][-1] == EPOCHS}
+    rows = [[name, *(one[name] for one in columns.values())] for name in next(iter(columns.values()), ())]
+    lines = [f"| {' | '.join(row)} |" for row in [["", *columns], *rows]]
+    return "\n".join([lines[0], "|---|" + "---:|" * len(columns), *lines[1:]])
+
+
+def draw(runs: dict[str, Run], path: pathlib.Path) -> None:
+    figure = Figure(figsize=(9, 3), layout="constrained")
+    distance, early, late = figure.subplots(1, 3)
+    for (label, run), color in zip(runs.items(), ("#0072b2", "#d55e00", "#009e73")):
+        epochs, accuracy = run.evaluations["epoch"], 100 * run.evaluations["test_accuracy"]
+        first, before = run.steps["epoch"] <= FIRST_DECAY, epochs <= FIRST_DECAY
+        distance.plot(run.steps["epoch"][first], run.steps["consensus_distance"][first], color=color, label=label)
+        early.plot(epochs[before], accuracy[before], color=color)
+        late.plot(epochs[~before], accuracy[~before], color=color)
+    late.axvline(SECOND_DECAY, color="0.7", linewidth=0.8, linestyle=":")
+    distance.set(title="Phase 1", xlabel="epoch", ylabel="consensus distance")
+    early.set(title="Phase 1", xlabel="epoch", ylabel="test accuracy [%]")
+    late.set(title="Phases 2 and 3, with all-reduce", xlabel="epoch", ylabel="test accuracy [%]")
+    figure.legend(*distance.get_legend_handles_labels(), frameon=False, ncols=3, loc="upper center")
+    figure.set_layout_engine("constrained", rect=(0, 0, 1, 0.9))
+    figure.savefig(path, metadata={"Date": None})
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("results", type=pathlib.Path, help="folder of the result files")
+    parser.add_argument("figure", type=pathlib.Path, help="image file to write")
+    options = parser.parse_args()
+    found = {label: read_run(options.results, name) for name, label in LABELS.items()}
+    style = {"axes.spines.top": False, "axes.spines.right": False, "axes.titlesize": 10, "svg.hashsalt": "consim"}
+    with matplotlib.rc_context(style):
+        draw(found, options.figure)
+    print(markdown(found))
