@@ -35,6 +35,9 @@ def joined(parts: list[pathlib.Path], group: str) -> Table:
                 raise SystemExit(f"{path} isn't complete")
             table = {name: column[:] for name, column in file[group].items()}
         if tables:
+            # The same model has the same loss up to float32 rounding. Other stored evaluations differ by over 1e-4.
+            if "test_loss" in table and abs(table["test_loss"][0] / tables[-1]["test_loss"][-1] - 1) > 1e-5:
+                raise SystemExit(f"{path} doesn't start from the model of the part before it; is a part missing?")
             table = {name: column[table["step"] > 0] for name, column in table.items()}
             for count in ("step", "epoch", "simulated_time", "bytes_sent"):
                 table[count] += tables[-1][count][-1]
@@ -107,7 +110,7 @@ def draw(runs: dict[str, Run], path: pathlib.Path) -> None:
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("results", type=pathlib.Path, help="folder of the result files")
-    parser.add_argument("figure", type=pathlib.Path, help="image file to write")
+    parser.add_argument("figure", type=pathlib.Path, help="SVG, PDF or PNG file to write")
     options = parser.parse_args()
     found = {label: read_run(options.results, name) for name, label in LABELS.items()}
     style = {"axes.spines.top": False, "axes.spines.right": False, "axes.titlesize": 10, "svg.hashsalt": "consim"}

@@ -35,6 +35,10 @@ class Summary(unittest.TestCase):
             # Other processors round float32 differently. Two evaluations of a run differ by more than 1e-4.
             numpy.testing.assert_allclose([one[0] for one in losses[1:]], [one[-1] for one in losses[:-1]], rtol=1e-5)
 
+    def test_a_missing_part_is_an_error(self):
+        with self.assertRaisesRegex(SystemExit, "is a part missing"):
+            SUMMARY["joined"]([FOLDER / "stages/ring-1.h5", FOLDER / "stages/ring-3.h5"], "evaluations")
+
 
 if __name__ == "__main__":
     unittest.main()
