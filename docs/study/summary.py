@@ -59,11 +59,17 @@ def dead_channels(path: pathlib.Path) -> str:
     return f"{sum((layer < layer.max() / 100).sum() for layer in scales)} of {sum(map(len, scales))}"
 
 
+def read_sharpness(result: pathlib.Path) -> dict[str, float]:
+    if not (path := result.with_suffix(".json")).exists():
+        raise SystemExit(f"{path} is missing; it holds the output of `consim evaluate {result} --sharpness --json`")
+    return dict(json.loads(path.read_text()))
+
+
 def column(run: Run) -> dict[str, str]:
     final = {name: values[-1] for name, values in run.evaluations.items()}
     decay = {name: values[run.evaluations["epoch"] == FIRST_DECAY].item() for name, values in run.evaluations.items()}
     first = {name: values[run.steps["epoch"] <= FIRST_DECAY] for name, values in run.steps.items()}
-    sharpness = json.loads(run.last_part.with_suffix(".json").read_text())
+    sharpness = read_sharpness(run.last_part)
     return {
         "Test accuracy [%]": f"{100 * final['test_accuracy']:.2f}",
         "Training accuracy [%]": f"{100 * final['train_accuracy']:.2f}",

@@ -39,6 +39,10 @@ class Summary(unittest.TestCase):
         with self.assertRaisesRegex(SystemExit, "is a part missing"):
             SUMMARY["joined"]([FOLDER / "stages/ring-1.h5", FOLDER / "stages/ring-3.h5"], "evaluations")
 
+    def test_missing_sharpness_names_its_command(self):
+        with self.assertRaisesRegex(SystemExit, r"consim evaluate .*ring-2\.h5 --sharpness --json"):
+            SUMMARY["read_sharpness"](FOLDER / "stages/ring-2.h5")
+
 
 if __name__ == "__main__":
     unittest.main()
