@@ -1,5 +1,6 @@
-"""The table of docs/study.md is the one that its script computes from the stored results."""
+"""The tables of docs/study.md agree with the stored results."""
 
+import csv
 import math
 import runpy
 import unittest
@@ -10,12 +11,13 @@ import program
 
 FOLDER = program.SCENARIOS.parent / "docs/study"
 SUMMARY = runpy.run_path(str(FOLDER / "summary.py"))
+PAGE = FOLDER.with_suffix(".md").read_text(encoding="utf-8")
 
 
 class Summary(unittest.TestCase):
     def test_the_page_has_the_table(self):
         runs = {label: SUMMARY["read_run"](FOLDER / "stages", name) for name, label in SUMMARY["LABELS"].items()}
-        self.assertIn(f"\n\n{SUMMARY['markdown'](runs)}\n\n", FOLDER.with_suffix(".md").read_text(encoding="utf-8"))
+        self.assertIn(f"\n\n{SUMMARY['markdown'](runs)}\n\n", PAGE)
 
     def test_the_parts_of_a_run_add_up(self):
         run = SUMMARY["read_run"](FOLDER / "stages", "ring")
@@ -42,6 +44,29 @@ class Summary(unittest.TestCase):
     def test_missing_sharpness_names_its_command(self):
         with self.assertRaisesRegex(SystemExit, r"consim evaluate .*ring-2\.h5 --sharpness --json"):
             SUMMARY["read_sharpness"](FOLDER / "stages/ring-2.h5")
+
+
+class Reduced(unittest.TestCase):
+    def setUp(self):
+        lines = (FOLDER / "reduced.csv").read_text(encoding="utf-8").splitlines()
+        self.cells = {(cell["row"], cell["column"]): cell for cell in csv.DictReader(lines)}
+
+    def value(self, arm, metric, statistic="mean"):
+        self.assertEqual(self.cells[arm, metric]["runs"], "3")
+        return float(self.cells[arm, metric][statistic])
+
+    def test_the_page_has_the_table(self):
+        arms = {"all-reduce": "all-reduce", "dec-phase-1-quarter": "control at 1/4"}
+        arms |= {"dec-phase-1-free": "ring in phase 1", "ring": "ring"}
+        for arm, label in arms.items():
+            mean, deviation = (100 * self.value(arm, "test_accuracy", one) for one in ("mean", "standard_deviation"))
+            gap, loss = 100 * self.value(arm, "generalization_gap"), self.value(arm, "train_loss")
+            distance = self.value(arm, "phases/max_consensus_distance:0")
+            self.assertIn(f"| {label} | {mean:.2f} ± {deviation:.2f} | {gap:.1f} | {loss:.4f} | {distance:.1f} |", PAGE)
+
+    def test_the_page_has_the_difference(self):
+        difference, p = (self.value("ring", "generalization_gap", one) for one in ("difference", "p"))
+        self.assertRegex(PAGE, f"gap is {-100 * difference:.1f} points smaller .* p = {p:.2f}")
 
 
 if __name__ == "__main__":
