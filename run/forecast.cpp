@@ -204,7 +204,10 @@ Forecast forecast(scenarios::Scenario scenario, int threads, const std::string& 
   const Clock::time_point begin = Clock::now();
   const std::vector<scenarios::ControlReference> references = control_references(scenario);
   for (const scenarios::ControlReference& reference : references)
-    turn_off_control(scenario, reference.phase);
+    if (reference.key.starts_with("phase."))
+      turn_off_control(scenario, reference.phase);
+    else  // the phase keeps inheriting, or else a note would call [algorithm] unused
+      scenario.algorithm.control = {};
   scenario.output.tensorboard.reset();
   const base::TemporaryFolder folder;
   const fs::path output = folder.file("trial.h5");

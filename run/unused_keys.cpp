@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <optional>
 #include <set>
 #include <string_view>
 #include <utility>
@@ -26,6 +27,7 @@ class UnusedKeys {
         "every step is recorded, or precedes a recorded one");
     check_params();
     check_passes();
+    if (!scenario.phase.empty()) check_replaced_by_phases();
     check_optimizer();
     check_schedule("optimizer.learning_rate.", scenario.optimizer.learning_rate);
     for (std::size_t i = 0; i < parts.phases.size(); ++i) check_phase(i);
@@ -51,6 +53,56 @@ class UnusedKeys {
   template <class Table, class Value>
   static bool is_set(const Table& table, Value Table::* key) {
     return table.*key != Table{}.*key;
+  }
+
+  bool decay_ends_phase() const {
+    return std::ranges::any_of(scenario_.phase, [](const Phase& phase) {
+      return phase.until && std::holds_alternative<LearningRateDecay>(*phase.until);
+    });
+  }
+
+  template <class Table>
+  bool every_phase_has(std::optional<Table> Phase::* table) const {
+    return std::ranges::all_of(scenario_.phase,
+                               [&](const Phase& phase) { return (phase.*table).has_value(); });
+  }
+
+  // Returns whether both [optimizer] and every phase set a key, whose default is `preset`.
+  template <class Value>
+  bool is_replaced(const Value& value, std::optional<Value> PhaseOptimizer::* key,
+                   const Value& preset = {}) const {
+    return value != preset && std::ranges::all_of(scenario_.phase, [&](const Phase& phase) {
+             return phase.optimizer && ((*phase.optimizer).*key).has_value();
+           });
+  }
+
+  void check_replaced_by_phases() {
+    const OptimizerConfig& optimizer = scenario_.optimizer;
+    const auto* sgd = std::get_if<sim::Sgd>(&optimizer.rule);
+    const auto is_decay_replaced = [this]<class Rule>(const Rule& rule) {
+      return is_replaced(rule.weight_decay, &PhaseOptimizer::weight_decay, Rule{}.weight_decay);
+    };
+    // The last phase of a pilot has a copy of its inherited algorithm, without the control.
+    const bool may_be_pilot = scenario_.run.end_after_phase &&
+                              scenario_.algorithm.control.get<sim::FractionOfMax>() != nullptr;
+    const bool rate_has_other_use = decay_ends_phase() ||
+                                    std::holds_alternative<sim::GivenOptimizer>(optimizer.rule) ||
+                                    std::ranges::any_of(parts_.phases, [](const PhaseParts& phase) {
+                                      return phase.algorithm.mixing_scale.from_epoch.has_value();
+                                    });
+    add("",
+        {{"algorithm", scenario_.algorithm != AlgorithmConfig{} &&
+                           every_phase_has(&Phase::algorithm) && !may_be_pilot},
+         {"topology.family", every_phase_has(&Phase::topology)},
+         {"optimizer.learning_rate",
+          !rate_has_other_use &&
+              is_replaced(optimizer.learning_rate, &PhaseOptimizer::learning_rate)},
+         {"optimizer.momentum",
+          sgd != nullptr && is_replaced(sgd->momentum, &PhaseOptimizer::momentum)},
+         {"optimizer.nesterov",
+          sgd != nullptr && is_replaced(sgd->nesterov, &PhaseOptimizer::nesterov)},
+         {"optimizer.weight_decay", std::visit(is_decay_replaced, optimizer.rule)}},
+        "every [[phase]] sets its own");
   }
 
   void check_params() {
@@ -79,9 +131,6 @@ class UnusedKeys {
     const RunConfig& run = scenario_.run;
     const OptimizerConfig& optimizer = scenario_.optimizer;
     const auto* sgd = std::get_if<sim::Sgd>(&optimizer.rule);
-    const bool ends_phase = std::ranges::any_of(scenario_.phase, [](const Phase& phase) {
-      return phase.until && std::holds_alternative<LearningRateDecay>(*phase.until);
-    });
     Keys keys = sample_keys();
     keys.insert(
         keys.end(),
@@ -94,7 +143,7 @@ class UnusedKeys {
          {"run.scratch", run.scratch.has_value()},
          {"run.estimates", run.estimates == Estimates::kAlways},
          {"optimizer.learning_rate",
-          is_set(optimizer, &OptimizerConfig::learning_rate) && !ends_phase},
+          is_set(optimizer, &OptimizerConfig::learning_rate) && !decay_ends_phase()},
          {"optimizer.dampening", sgd != nullptr && sgd->dampening > 0},
          {"optimizer.clip_norm", optimizer.clip_norm > 0},
          {"optimizer.decay_norms_and_biases", !optimizer.decay_norms_and_biases},

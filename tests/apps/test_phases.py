@@ -130,5 +130,56 @@ class Unreached(program.ProgramTest):
             self.assertEqual(json.loads(self.run_ok("info", output, "--json").stdout)["unreached"], unreached)
 
 
+class ReplacedKeys(program.ProgramTest):
+    TEXT = 'topology = { family = "ring", nodes = 6 }\nworkload = { dataset = "quadratic", heterogeneity = 1.0 }\nrun.steps = 8'
+    NOTE = "no effect, since every [[phase]] sets its own"
+
+    def outcome(self, *keys):
+        words = [f"--set={key}" for key in keys]
+        done = self.run_ok("run", self.scenario(self.TEXT), "-o", self.folder / "a.h5", "--overwrite", "--json", *words)
+        return json.loads(done.stdout)["trajectory_hash"], done.stderr
+
+    def test_a_key_changes_the_trajectory_if_a_phase_inherits_it_and_otherwise_gets_a_note(self):
+        for name, key, own, *others in [
+            ("algorithm", "algorithm.kind=gradient_tracking", "algorithm.gossip_rounds=2"),
+            ("algorithm", 'algorithm.control={kind="target",distance=0.01}', 'algorithm.kind="dsgd"'),
+            ("topology.family", "topology.family=star", 'topology={family="path",nodes=6}'),
+            ("optimizer.learning_rate", "optimizer.learning_rate=0.02", "optimizer.learning_rate=0.03"),
+            ("optimizer.momentum", "optimizer.momentum=0.5", "optimizer.momentum=0.1"),
+            ("optimizer.nesterov", "optimizer.nesterov=true", "optimizer.nesterov=false", "optimizer.momentum=0.5"),
+            ("optimizer.weight_decay", "optimizer.weight_decay=0.5", "optimizer.weight_decay=0.1"),
+        ]:
+            for second in (own, ""):
+                with self.subTest(key=key, second=second):
+                    phases = f"phase=[{{until=0.5,{own}}},{{{second}}}]"
+                    trajectory, notes = self.outcome(phases, *others, key)
+                    self.assertEqual(trajectory == self.outcome(phases, *others)[0], bool(second))
+                    self.assertEqual(f"{name} has {self.NOTE}" in notes, bool(second))
+
+    def test_a_value_that_one_phase_has_anyway_gets_a_note(self):
+        done = self.run_ok("run", "controlled", "--set", "algorithm.kind=allreduce", "-o", self.folder / "a.h5")
+        self.assertIn(f"algorithm has {self.NOTE}", done.stderr)
+
+    def test_defaults_get_no_note(self):
+        own = 'algorithm.kind="allreduce",optimizer={learning_rate=0.03,momentum=0.5,nesterov=true,weight_decay=0.1}'
+        self.assertNotIn(self.NOTE, self.outcome(f"phase=[{{{own}}}]")[1])
+        self.assertNotIn(self.NOTE, self.outcome("optimizer.kind=adamw", "phase=[{optimizer.weight_decay=0.1}]")[1])
+
+    def test_a_schedule_that_ends_a_phase_gets_no_note(self):
+        phases = 'phase=[{until="lr_decay:1",optimizer.learning_rate=0.03},{optimizer.learning_rate=0.02}]'
+        self.assertNotIn(self.NOTE, self.outcome(phases, "optimizer.learning_rate.decay_at=[0.5]")[1])
+
+    def test_the_pilot_of_an_inherited_algorithm_gets_no_note(self):
+        control = 'algorithm.control={kind="fraction_of_max",fraction=0.5,reference="pilot"}'
+        exact = 'algorithm.kind="allreduce"'
+        for phase, tables in enumerate([f"{{until=0.5}},{{{exact}}}", f"{{until=0.5,{exact}}},{{}}"]):
+            printed = self.outcome(control, f"phase=[{tables}]")[1]
+            [pilot] = self.folder.glob(f"*.pilot-{phase}.h5")
+            stored = self.run_ok("info", pilot)
+            self.assertNotIn(self.NOTE, printed + stored.stdout + stored.stderr)
+        estimated = self.run_ok("estimate", self.scenario(self.TEXT), "--set", control, "--set", f"phase=[{tables}]")
+        self.assertNotIn(self.NOTE, estimated.stdout + estimated.stderr)
+
+
 if __name__ == "__main__":
     unittest.main()
