@@ -87,7 +87,12 @@ void note_ties(const results::ResultFile& file, Explanation& found) {
   const std::vector<std::int64_t>& times = file.cluster.step_ns;
   if (first.cause != "compute" || times.empty() || file.nodes.size() < 2) return;
   const auto [shortest, longest] = std::ranges::minmax(times);
-  if (shortest == longest)
+  const std::vector<std::int64_t>& batches = file.cluster.client_batches;
+  if (!batches.empty() && std::ranges::min(batches) < std::ranges::max(batches))
+    found.notes.push_back(fmt::format(
+        "a local epoch has {} to {} steps, so a node's compute time depends on its client's data",
+        std::ranges::min(batches), std::ranges::max(batches)));
+  else if (shortest == longest)
     return found.notes.push_back(fmt::format(
         "node {} isn't a straggler: all nodes have the same nominal step time", first.node));
   const std::size_t own = std::min(static_cast<std::size_t>(first.node), times.size() - 1);

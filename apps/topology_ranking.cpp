@@ -206,6 +206,8 @@ void print_ranking(const RankingOptions& options) {
         "needs more, so train the candidates to compare them");
   if (!std::holds_alternative<sim::AllMembers>(scenario.cluster.members))
     print_note("consim: cluster.members is ignored: all nodes take part in every step");
+  if (!scenario.cluster.client_state.tensors.empty())
+    print_note("consim: cluster.client_state is ignored: the messages carry the whole model");
   const Eigen::MatrixXd costs = cluster.link.sharing == sim::Sharing::kFlows && !has_servers
                                     ? message_costs(cluster)
                                     : Eigen::MatrixXd();

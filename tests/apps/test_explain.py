@@ -2,6 +2,8 @@
 
 import itertools
 import json
+import os
+import unittest
 
 import jsonschema
 import program
@@ -148,6 +150,17 @@ class ClosedForms(Runs):
         self.assertIn("isn't a straggler", found["notes"][0])
         self.assertEqual(found["links"][0]["bytes"], 2 * STEPS * 10**6)
 
+    @unittest.skipUnless(os.environ.get("CONSIM_WITH_TORCH"), "built without LibTorch")
+    def test_the_largest_client_sets_the_time_of_local_epochs(self):
+        workload = 'workload={dataset="digits",model={name="mlp",hidden=[4]},partition={kind="unequal",alpha=1.0}}'
+        keys = (workload, 'algorithm={kind="fedavg",local_epochs=1}', "run={epochs=1}")
+        found = self.explain(*keys)
+        with h5py.File(self.folder / "a.h5") as file:
+            steps = file["nodes/steps"][:]
+        self.assertEqual(found["ns"]["compute", f"node {steps.argmax()}"], steps.max() * 10 * MS)
+        [note] = found["notes"]
+        self.assertIn(f"a local epoch has {steps.min()} to {steps.max()} steps", note)
+
     def test_an_outage(self):
         outage = 'cluster.outages={kind="scheduled",list=[{node=5,from="15 ms",to="515 ms"}]}'
         found = self.explain(outage, what_if=True)
@@ -283,6 +296,13 @@ class Sites(Runs):
     def test_a_ranking_says_that_it_counts_steps_without_loss(self):
         text = BASE.replace('sharing = "none"', 'loss = { kind = "links", probability = 0.5 }')
         self.assertIn("without cluster.network.loss", self.run_ok("topology", "--cluster", self.scenario(text)).stderr)
+
+    @unittest.skipUnless(os.environ.get("CONSIM_WITH_TORCH"), "built without LibTorch")
+    def test_a_ranking_says_that_it_sends_private_tensors(self):
+        workload = 'workload={dataset="digits",model={name="mlp",hidden=[4]}}'
+        self.simulate(workload, 'cluster.client_state.tensors=["*weight"]')
+        done = self.run_ok("topology", "--cluster", self.folder / "a.h5", "ring:n=8")
+        self.assertIn("cluster.client_state is ignored", done.stderr)
 
     def test_a_ranking_rejects_what_does_not_fit_the_cluster(self):
         words = ("topology", "--cluster", self.scenario(SITES))
