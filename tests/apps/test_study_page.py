@@ -19,6 +19,17 @@ class Summary(unittest.TestCase):
         runs = {label: SUMMARY["read_run"](FOLDER / "stages", name) for name, label in SUMMARY["LABELS"].items()}
         self.assertIn(f"\n\n{SUMMARY['markdown'](runs)}\n\n", PAGE)
 
+    def test_the_page_has_the_cost_of_control(self):
+        def total(name, column):
+            values = []
+            for path in FOLDER.glob(f"stages/{name}-1*.h5"):
+                with h5py.File(path) as file:
+                    values.append(file["phases"][column][0])
+            return sum(values)
+
+        time, sent = (total("control", one) / total("all-reduce", one) for one in ("simulated_seconds", "bytes_sent"))
+        self.assertIn(f"takes {time:.1f} times as long as with all-reduce, and sends {sent:.0f} times as much", PAGE)
+
     def test_the_parts_of_a_run_add_up(self):
         run = SUMMARY["read_run"](FOLDER / "stages", "ring")
         numpy.testing.assert_array_equal(run.evaluations["epoch"], range(0, 301, 5))
