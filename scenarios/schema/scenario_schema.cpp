@@ -81,8 +81,9 @@ Format<Scenario> describe() {
            {.name = "algorithm", .doc = "the distributed training algorithm"})
       .add(&Scenario::phase, phases_format(),
            {.name = "phase",
-            .doc = "consecutive phases of training; keys that a phase doesn't set are inherited "
-                   "from the rest of the scenario"})
+            .doc = "consecutive phases of training; a phase inherits the tables that it doesn't "
+                   "set, but its `algorithm`, `topology` and `optimizer.learning_rate` replace the "
+                   "whole table"})
       .add(&Scenario::run, run_format(),
            {.name = "run",
             .doc = "training length, evaluation, logging, checkpoints and early stopping"})
@@ -397,8 +398,8 @@ Format<ClusterConfig> cluster_format() {
            {.name = "step_time", .doc = "compute time of a local step; overrides the modeled time"})
       .add(&ClusterConfig::message_size, optional(message_size(), "all parameters"),
            {.name = "message_size",
-            .doc = "size of a message to a neighbor; a script's messages grow by the ratio of this "
-                   "size to that of its parameters"})
+            .doc = "size of a message with all parameters; a script's messages grow by the ratio "
+                   "of this size to that of its parameters"})
       .add(&ClusterConfig::jitter,
            all_parts<sim::Distribution>("kind",
                                         "distribution of the factor, sampled per node and step")

@@ -181,16 +181,18 @@ Fields<RunConfig> length_and_interval_keys() {
       .add(&RunConfig::epochs,
            optional(integer<std::int64_t>(1, kMaxEpochs), "steps are given instead"),
            {.name = "epochs",
-            .doc = "number of passes over the training data; all nodes take the same number of "
-                   "steps, so a node with a smaller shard repeats samples, except with "
-                   "`local_epochs`"})
+            .doc = "number of passes over the training data, or of a sampled client over its "
+                   "shard; all nodes take the same number of steps, so a node with a smaller shard "
+                   "repeats samples, except with `local_epochs`"})
       .add(&RunConfig::steps,
            optional(integer<std::int64_t>(1, kMaxSteps), "epochs are given instead"),
-           {.name = "steps", .doc = "number of local steps per node, instead of `epochs`"})
+           {.name = "steps",
+            .doc = "number of local steps per node, instead of `epochs`; with `local_epochs`, "
+                   "skipped steps count too"})
       .add(&RunConfig::evaluate_every_epochs, count,
            {.name = "evaluate_every_epochs",
-            .doc = "epochs between evaluations; the final model is always evaluated; 0: only the "
-                   "final model"})
+            .doc = "epochs between evaluations; the initial and the final model are always "
+                   "evaluated; 0: only these"})
       .add(&RunConfig::evaluate_every_steps,
            optional(integer<std::int64_t>(1, kMaxSteps), "evaluate_every_epochs applies"),
            {.name = "evaluate_every_steps",

@@ -1,11 +1,11 @@
 // AD-PSGD, asynchronous decentralized SGD. Nodes never wait, so stragglers don't delay the others.
 //
-//   in each step     x_i, x_j <- (x_i + x_j)/2     with a random neighbor j
+//   in each step     x_i, x_j <- (x_i + x_j)/2     with a random neighbor j, unless a reply is due
 //                    x_i <- x_i − ηu_i             u_i: the update from a stale gradient, taken at
 //                                                  x_i when its computation started
 //
 // The two updates run concurrently, in any order (sim/algorithms/async_gossip.h). Traffic: one
-// model sent and one received per step. Only the gradients change Σx, counting messages in flight.
+// model each way per exchange. Only the gradients change Σx, counting messages in flight.
 //
 //   AsyncGossip run(std::make_unique<AdPsgd>(variables), w, {.steps = 1000});
 //

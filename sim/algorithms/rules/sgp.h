@@ -9,8 +9,8 @@
 //
 //   Gossip run(Sgp::Config{}.make(variables), p, {.steps = {0, 1000}});
 //
-// Guarantee: Σ w_i z_i changes only by −ηΣu_i. With a doubly stochastic P, it is D-SGD. The weights
-// are reset to 1 in each phase. Source: assran2019stochastic, kempe2003gossip.
+// Guarantee: Σ w_i z_i changes only by −ηΣu_i. With a doubly stochastic P, it is D-SGD. A change
+// of the algorithm or topology resets w to 1. Source: assran2019stochastic, kempe2003gossip.
 #pragma once
 
 #include <memory>
