@@ -1,6 +1,7 @@
 """The tables of docs/study.md agree with the stored results."""
 
 import csv
+import itertools
 import math
 import runpy
 import unittest
@@ -47,6 +48,14 @@ class Summary(unittest.TestCase):
                     losses.append(file["evaluations/test_loss"][:])
             # Other processors round float32 differently. Two evaluations of a run differ by more than 1e-4.
             numpy.testing.assert_allclose([one[0] for one in losses[1:]], [one[-1] for one in losses[:-1]], rtol=1e-5)
+
+    def test_each_part_names_the_one_before_by_a_relative_path(self):
+        # Otherwise `consim run PART.h5` works only on the machine that has computed the part.
+        for name in SUMMARY["LABELS"]:
+            for before, path in itertools.pairwise(sorted(FOLDER.glob(f"stages/{name}-*.h5"))):
+                with h5py.File(path) as file:
+                    self.assertEqual(file.attrs["directory"], b".")
+                    self.assertIn(f'start_from = {{ file = "{before.name}"', file["scenario"][()].decode())
 
     def test_a_missing_part_is_an_error(self):
         with self.assertRaisesRegex(SystemExit, "is a part missing"):
