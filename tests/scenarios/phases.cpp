@@ -208,13 +208,17 @@ std::string note_of(const std::string& more) {
 }
 
 // The star's uniform weights aren't column-stochastic: 1/4 + 3·1/2 at the centre.
+constexpr const char* kReplacedTopology =
+    "topology.family has no effect, since every [[phase]] sets its own";
+
 BOOST_AUTO_TEST_CASE(warnings_name_the_topology_that_they_are_of) {
   const std::string star = "topology = { family = 'star', n = 4, mixing = 'uniform' }\n";
   const std::string text =
       "column sums differ from 1 by up to 0.75 (node 0): gossip doesn't preserve the average";
   BOOST_TEST(note_of("") == "");
   BOOST_TEST(note_of("[[phase]]\nuntil = 0.5\n[[phase]]\n" + star) == "phase.1.topology: " + text);
-  BOOST_TEST(note_of("[[phase]]\n" + star + "[algorithm]\nkind = 'allreduce'") == "");
+  BOOST_TEST(note_of("[[phase]]\n" + star + "[algorithm]\nkind = 'allreduce'") ==
+             kReplacedTopology);
 }
 
 // Sums are checked in each round; connected are the rounds of a period together.
@@ -222,7 +226,7 @@ BOOST_AUTO_TEST_CASE(rounds_of_a_period_are_checked_one_by_one_and_connect_toget
   const auto with = [](const std::string& graphs) {
     return "[[phase]]\ntopology = { family = 'alternating', graphs = '" + graphs + "' }\n";
   };
-  BOOST_TEST(note_of(with("ring:n=4+star:n=4")) == "");
+  BOOST_TEST(note_of(with("ring:n=4+star:n=4")) == kReplacedTopology);
   BOOST_TEST(note_of(with("ring:n=4+star:n=4,mixing=uniform"))
                  .starts_with("phase.0.topology: column sums differ from 1 by up to 0.75"));
 }
