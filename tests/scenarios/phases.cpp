@@ -207,10 +207,10 @@ std::string note_of(const std::string& more) {
   return fmt::format("{}", fmt::join(notes_on(scenario, assemble(scenario)), "; "));
 }
 
-// The star's uniform weights aren't column-stochastic: 1/4 + 3·1/2 at the centre.
 constexpr const char* kReplacedTopology =
     "topology.family has no effect, since every [[phase]] sets its own";
 
+// The star's uniform weights aren't column-stochastic: 1/4 + 3·1/2 at the centre.
 BOOST_AUTO_TEST_CASE(warnings_name_the_topology_that_they_are_of) {
   const std::string star = "topology = { family = 'star', n = 4, mixing = 'uniform' }\n";
   const std::string text =
