@@ -20,7 +20,12 @@ SCENARIO: dict[str, Any] = {
     "workload": {"batch_size": 64},
     "optimizer": {"learning_rate": 0.01, "momentum": 0.9, "weight_decay": 1e-5},
     "algorithm": {"kind": "fedavg", "local_epochs": EPOCHS, "weights": "samples", "optimizer_state": "fresh"},
-    "run": {"evaluate_every_epochs": 10 * EPOCHS, "evaluate_local_models": "never"},
+    "run": {
+        "evaluate_every_epochs": 10 * EPOCHS,
+        "evaluate_local_models": "never",
+        "record_every_steps": 50,
+        "measure": "recorded",
+    },
 }
 ROWS = [
     Row(f"clients={clients},{partition}", published, {"clients": clients, "rounds": rounds, "partition": partition})
@@ -40,15 +45,17 @@ class CropAndFlip(nn.Module):
     def forward(self, images: Tensor) -> Tensor:
         if not self.training:
             return images
-        count, _, side, _ = images.shape
-        rows, columns = torch.randint(9, (2, count, 1)) + torch.arange(side)
+        count, channels, side, _ = images.shape
+        padded = torch.from_numpy(numpy.pad(numpy.arange(side), 4, mode="reflect"))
+        rows, columns = padded[torch.randint(9, (2, count, 1)) + torch.arange(side)]
         columns = torch.where(torch.rand(count, 1) < 0.5, columns.flip(1), columns)
-        padded = nn.functional.pad(images, (4, 4, 4, 4), mode="reflect").permute(0, 2, 3, 1)
-        return padded[torch.arange(count)[:, None, None], rows[:, :, None], columns[:, None]].permute(0, 3, 1, 2)
+        pixels = (side * rows[:, :, None] + columns[:, None]).view(count, 1, -1).expand(-1, channels, -1)
+        return images.flatten(2).gather(2, pixels).view_as(images).contiguous(memory_format=torch.channels_last)
 
 
 def lenet() -> nn.Module:
-    features = [nn.Conv2d(3, 6, 5), nn.ReLU(), nn.MaxPool2d(2), nn.Conv2d(6, 16, 5), nn.ReLU(), nn.MaxPool2d(2)]
+    """ReLU commutes with max pooling, and is cheaper after it."""
+    features = [nn.Conv2d(3, 6, 5), nn.MaxPool2d(2), nn.ReLU(), nn.Conv2d(6, 16, 5), nn.MaxPool2d(2), nn.ReLU()]
     classifier = [nn.Linear(400, 120), nn.ReLU(), nn.Linear(120, 84), nn.ReLU(), nn.Linear(84, 10)]
     return nn.Sequential(CropAndFlip(), *features, nn.Flatten(), *classifier)
 
