@@ -58,7 +58,8 @@ struct EventKindScope {
     kReply,        ///< a message that answers the one with the same tag
     kWelcome,      ///< a message with the parameters for a node that joins the run; never dropped
     kClientModel,  ///< a message with the model for a newly sampled client
-    kQuorum        ///< an average with a quorum
+    kQuorum,       ///< an average with a quorum
+    kLast = kQuorum
   };
 };
 using EventKind = EventKindScope::Value;
@@ -71,7 +72,8 @@ struct EventClassScope {
     kCollectiveDone,
     kComputeDone,
     kGraceOver,  ///< internal to the engine: the grace period of a quorum average ends
-    kWakeUp      ///< see Engine::wake
+    kWakeUp,     ///< see Engine::wake
+    kLast = kWakeUp
   };
 };
 using EventClass = EventClassScope::Value;
@@ -117,8 +119,8 @@ struct Event {
   base::Bytes size() const { return {static_cast<std::int64_t>(size_bytes)}; }
   void check_loaded() const {
     base::require_loaded(time >= base::kStart && time < base::kEndOfTime, "invalid event time");
-    base::require_loaded(event_class <= EventClass::kGraceOver, "invalid event class");
-    base::require_loaded(kind <= EventKind::kQuorum, "invalid event kind");
+    base::require_loaded(event_class <= EventClass::kLast, "invalid event class");
+    base::require_loaded(kind <= EventKind::kLast, "invalid event kind");
   }
   bool operator==(const Event&) const = default;
 };

@@ -60,6 +60,29 @@ double sum_of_squares(const std::vector<double>& values) {
 
 }  // namespace
 
+// Unlike a scheduled checkpoint, a stop can catch a small client while it is skipping steps.
+BOOST_AUTO_TEST_CASE(local_epochs_resume_after_a_stop_at_any_step) {
+  const Scenario scenario =
+      pictures({"topology.family=complete", "cluster.clients=8", "run.epochs=6",
+                "workload.partition={kind='unequal',alpha=1.0}",
+                "algorithm={kind='fedavg',local_epochs=2}"});
+  const results::ResultFile expected = undisturbed(scenario);
+  const base::TemporaryFolder folder;
+  const auto output = folder.path() / "run.h5";
+  int stops = 0;
+  for (std::int64_t step = 1;; ++stops) {
+    Stopper stopper(step);
+    RunOptions options{.output = output};
+    options.resume = true;
+    options.stop = &stopper.stop;
+    const RunSummary summary = Run(scenario, options).execute(&stopper);
+    if (summary.status != results::Status::kInterrupted) break;
+    step = summary.steps_done + 1;
+  }
+  BOOST_TEST(stops >= 3);  // at least one per round
+  BOOST_TEST(difference(results::read_result(output), expected) == "");
+}
+
 // Of a text of 100 MB, all test samples would take a hundred times as long as the first steps.
 BOOST_AUTO_TEST_CASE(evaluations_have_at_most_10000_texts_unless_the_scenario_says_otherwise) {
   const auto evaluated = [](const Scenario& scenario) {

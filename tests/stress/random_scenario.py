@@ -129,6 +129,11 @@ def pictures(draw):
             f"augment = {draw.choice(['true', 'false'])}")
 
 
+def unequal_shards(draw):
+    return (f'dataset = "digits"\nmodel = {MODELS[0]}\nbatch_size = 8\n'
+            f'partition = {{ kind = "unequal", alpha = {draw.choice([0.5, 5.0])} }}')
+
+
 CHURN = ['members = { kind = "random", late = 0.25, leaving = 0.25 }']
 CLIENTS = ["clients = 24"]
 ATTACKS = [f'attackers = {{ kind = "{kind}", fraction = 0.25 }}' for kind in ("sign_flipping", "stale", "mimic", "ipm")]
@@ -137,6 +142,9 @@ GOSSIPS = ['kind = "dsgd"', 'kind = "dsgd", order = "combine_then_adapt"', 'kind
 AVERAGES = ['kind = "fedavg", period = 4', 'kind = "streaming_diloco", period = 6, fragments = 2, delay = 1']
 QUORUMS = [f'kind = "{kind}", period = 4, quorum = 0.7, grace = "{grace} ms"'
            for kind in ("fedavg", "diloco") for grace in (0, 3)]
+EPOCHS = [f'kind = "fedavg", local_epochs = {epochs}, weights = "samples", optimizer_state = "{state}"'
+          for epochs in (1, 2) for state in ("fresh", "client")]
+PRIVATE = ['client_state = { tensors = ["*.bias"] }']
 ASYNCHRONOUS = ['kind = "gossip_learning"', 'kind = "decoupled_diloco", period = 4, fragments = 2, quorum = 0.5']
 TARGETS = [f"control = {control}" for control in CONTROLS
            if not any(word in control for word in ("estimator", "budget", "pilot"))]
@@ -155,7 +163,10 @@ FEATURES = {
     "fragments": (['kind = "shatter", fragments = 3, random_fragments = true',
                    'kind = "divshare", fragments = 3, random_fragments = true, drop_stale = true',
                    'kind = "decoupled_diloco", period = 4, fragments = 2, radial_average = true'], LOSSES),
+    "local_epochs": (EPOCHS + ['kind = "fedavg", local_epochs = 1, quorum = 0.7'], LOSSES, ["", *CLIENTS]),
+    "client_state": (EPOCHS + AVERAGES[:1], LOSSES, CLIENTS, PRIVATE),
 }
+NEED_SHARDS = ("local_epochs", "client_state")
 
 
 def with_feature(draw, feature):
@@ -166,8 +177,11 @@ def with_feature(draw, feature):
 
 def random_scenario(draw, with_pictures, feature=None):
     """The text of a scenario that runs for about a second."""
+    if feature in NEED_SHARDS and not with_pictures:
+        feature = None
     nodes = draw.choice([4, 8, 16])
     trains = with_pictures and not feature and draw.random() < 0.2
+    workload = unequal_shards if feature in NEED_SHARDS else pictures if trains else quadratic
     with_control = draw.random() < 0.3
     graph = controllable(draw, nodes) if with_control or feature else topology(draw, nodes)
     epochs = draw.randint(3, 5) if trains else draw.randint(10, 30)
@@ -178,7 +192,7 @@ def random_scenario(draw, with_pictures, feature=None):
         rule, machines = with_feature(draw, feature)
     else:
         rule, machines = controlled(draw) if with_control else algorithm(draw), cluster(draw)
-    is_asynchronous = any(kind in rule for kind in ["ad_psgd", "gossip_learning", "divshare", "decoupled_diloco"])
+    no_estimates = any(word in rule for word in ["ad_psgd", "gossip_learning", "divshare", "decoupled_diloco", "local_epochs"])
     return f"""schema = 1
 name = "stress"
 seed = {seed}
@@ -189,7 +203,7 @@ algorithm = {rule}
 {machines}
 
 [workload]
-{pictures(draw) if trains else quadratic(draw)}
+{workload(draw)}
 
 [optimizer]
 {optimizer(draw)}
@@ -201,7 +215,7 @@ evaluate_every_epochs = {evaluate}
 stop_when = {stop}
 checkpoint_every_epochs = {draw.choice([0, 1, 1, 2, 5])}
 evaluate_local_models = "{draw.choice(["never", "end", "always"])}"
-estimates = "{draw.choice(["control", "control" if is_asynchronous else "always"])}"
+estimates = "{draw.choice(["control", "control" if no_estimates else "always"])}"
 
 [output]
 models = "{draw.choice(["none", "averaged", "all"])}"

@@ -16,7 +16,8 @@ inline sim::Event any_event(std::int64_t begin, std::int64_t end) {
           .version = *rc::gen::inRange(-1, 2),
           .tag = {*rc::gen::inRange<std::uint32_t>(0, 2), *rc::gen::inRange<std::uint32_t>(0, 2)},
           .size_bytes = *rc::gen::inRange<std::uint64_t>(0, 3),
-          .event_class = static_cast<sim::EventClass>(*rc::gen::inRange(0, 4))};
+          .event_class =
+              static_cast<sim::EventClass>(*rc::gen::inRange(0, sim::EventClass::kLast + 1))};
 }
 
 inline std::vector<sim::Event> any_events(int most, std::int64_t begin, std::int64_t end) {
