@@ -227,7 +227,7 @@ class Result:
             The client of each node (columns) in each round that has begun (rows), indexed by the round's first step.
 
         Raises:
-            KeyError: The file lists no rounds, for example because the run has no `cluster.clients`.
+            KeyError: The file lists no rounds, for example because the run has no more clients than nodes.
 
         Example:
             >>> result = consim.run("quadratic-ring", set={"cluster.clients": 100, "run.steps": 10})

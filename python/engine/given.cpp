@@ -13,6 +13,7 @@
 #include "base/description/overrides.h"
 #include "base/description/report.h"
 #include "python/engine/arrays.h"
+#include "python/engine/callback.h"
 #include "python/engine/data.h"
 #include "python/engine/python_learner.h"
 #include "python/engine/python_optimizer.h"
@@ -241,6 +242,13 @@ run::Task task_of(const Scenario& scenario, const Given& given, const std::strin
   const auto& workload = std::get<NetworkWorkload>(scenario.workload);
   given.task.attr("has_step_time") = scenario.cluster.step_time.has_value();
   given.task.attr("learning_rate") = scenario.optimizer.learning_rate.peak;
+  const sim::PrivateState& state = scenario.cluster.client_state;
+  const auto is_private =
+      [listed = sim::DeclaredSize{.include = state.tensors}](const std::string& name) {
+        return !listed.include.empty() && listed.selects(name);
+      };
+  call(given.task.attr("declare_client_state"), nb::cpp_function(is_private),
+       state.attributes ? nb::cast(state.has_attributes()) : nb::none());
   std::string note =
       workload.validation_samples > 0 ? "" : note_on_tests(scenario.run, given.task.attr("data"));
   try {

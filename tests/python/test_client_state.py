@@ -195,6 +195,63 @@ class Training(unittest.TestCase):
         torch.testing.assert_close(seen[-1], result.state_dict()["head.bias"])
 
 
+class LateChanges(unittest.TestCase):
+    """State that first changes after a warm-up, which trial steps don't reach."""
+
+    def run_with(self, model, change, keys=None, **arguments):
+        def step(model, batch, context):
+            if model.training and context.step >= 2 * PERIOD:
+                change(model.norm)
+            return nn.functional.cross_entropy(model(batch[0]), batch[1])
+
+        keys = {"output.models": "all", **(keys or {})}
+        return run(keys, model=model, step=step, loss=None, metrics=None, **arguments)
+
+    def assert_counts_own_steps(self, result):
+        rounds = result.sampled_clients().to_numpy()[2:]
+        found = [result.state_dict(node)["norm.seen"].sum().item() for node in range(2)]
+        self.assertEqual(found, [PERIOD * (rounds == client).sum() for client in rounds[-1]])
+        self.assertNotIn("inherits", " ".join(result.notes))
+
+    def test_private_buffers_of_any_type_follow_their_clients(self):
+        for dtype in (torch.int64, torch.float64, torch.float16):
+            with self.subTest(dtype):
+                model = Model()
+                model.norm.register_buffer("seen", torch.zeros(1, dtype=dtype))
+                self.assert_counts_own_steps(self.run_with(model, lambda norm: norm.seen.add_(1)))
+
+    def test_other_private_tensors_need_the_attributes_to_move(self):
+        frozen, growing = Model(), Model()
+        frozen.norm.seen = nn.Parameter(torch.zeros(1), requires_grad=False)
+        growing.norm.register_buffer("seen", torch.zeros(1))
+        for model, change in (
+            (frozen, lambda norm: norm.seen.data.add_(1)),
+            (growing, lambda norm: setattr(norm, "seen", torch.ones(len(norm.seen) + 1))),
+            (PLAIN, lambda norm: norm.register_buffer("seen", torch.ones(1))),
+        ):
+            with self.assertRaisesRegex(consim.InputError, "norm.seen can't follow its client"):
+                self.run_with(model, change)
+        self.assert_counts_own_steps(self.run_with(frozen, lambda norm: norm.seen.add_(1), OWN))
+
+    def test_an_inherited_attribute_gets_a_note(self):
+        def notes(keys=None, **arguments):
+            return " ".join(self.run_with(PLAIN, lambda norm: setattr(norm, "eps", 0.1), keys, **arguments).notes)
+
+        for arguments in ({}, PROCESSES, {"backend": "device", "threads": 1}):
+            self.assertIn("inherits attributes", notes(**arguments))
+        self.assertNotIn("inherits", notes({"cluster.client_state.attributes": "node"}))
+
+    def test_a_rate_that_differs_by_round_gets_a_note(self):
+        def notes(decay):
+            def optimizer(model, context):
+                return torch.optim.SGD(model.parameters(), RATE * decay**context.step)
+
+            return " ".join(run({"algorithm.optimizer_state": "fresh", "optimizer": None}, optimizer=optimizer).notes)
+
+        self.assertIn("differs between rounds", notes(0.9))
+        self.assertNotIn("differs between rounds", notes(1))
+
+
 class Messages(unittest.TestCase):
     def test_inherited_state_gets_a_note(self):
         rule = {"algorithm": None}
@@ -224,6 +281,14 @@ class Messages(unittest.TestCase):
         ):
             with self.subTest(message), self.assertRaisesRegex(consim.InputError, message):
                 run(keys, **arguments)
+
+    def test_a_tied_parameter_must_be_listed_by_its_first_name(self):
+        model = nn.Sequential(nn.Linear(4, 4), nn.Linear(4, 4))
+        model[1].weight = model[0].weight
+        with self.assertRaisesRegex(consim.InputError, "lists 1.weight but not 0.weight"):
+            run({"cluster.client_state.tensors": ["1.*"]}, model=model)
+        result = run({"cluster.client_state.tensors": ["1.*", "0.weight"], "output.models": "all"}, model=model)
+        self.assertFalse(torch.equal(result.state_dict(0)["1.weight"], result.state_dict(1)["1.weight"]))
 
     def test_a_run_without_sampling_lists_no_clients(self):
         with self.assertRaises(KeyError):

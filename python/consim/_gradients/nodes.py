@@ -18,6 +18,7 @@ from torch import Tensor
 
 from consim import _engine
 from consim._state.attributes import Saved
+from consim._state.client_state import ClientState
 from consim._state.node_state import Form, is_saved
 from consim._state.replica import Choice, Replica, Rows
 from consim._state.replicas import Replicas
@@ -43,8 +44,10 @@ _LOST = (
 class LocalNodes:
     """A node's replica is made when it is first needed, which the fast paths without `optimizer=` never do."""
 
-    def __init__(self, replicas: Replicas, precision: Precision, optimizer: Optimizer | None) -> None:
-        self._replicas, self._attributes = replicas, replicas.attributes
+    def __init__(
+        self, replicas: Replicas, precision: Precision, optimizer: Optimizer | None, client_state: ClientState
+    ) -> None:
+        self._replicas, self._attributes, self._client_state = replicas, replicas.attributes, client_state
         self._modes, self._optimizer = precision.step, optimizer
         self.made: dict[int, Replica] = {}
         self.locks: dict[int, Any] = collections.defaultdict(threading.Lock)
@@ -58,6 +61,9 @@ class LocalNodes:
                 self.made[node].context._place = rows.choice[:3]
                 if self._optimizer:
                     self._optimizer.attach(self.made[node], rows, seed + 1)
+        elif (last := self.made[node].context._place) and last[1] != rows.choice.client:
+            with self._modes():
+                self._client_state.check_hand_over(self.made[node])
         self.made[node].context._place = rows.choice[:3]
         return self.made[node]
 

@@ -40,10 +40,11 @@ from consim._gradients.nodes import LocalNodes, Nodes
 from consim._gradients.plain_mlp import PlainMlp
 from consim._gradients.worker import Worker
 from consim._state import node_state, reach
+from consim._state.client_state import ClientState
 from consim._state.findings import Findings, RepeatTrial
 from consim._state.frozen import size_of
 from consim._state.replica import Rows
-from consim._state.replicas import Replicas
+from consim._state.replicas import Replicas, lock_of
 from consim._task import timing, trial
 from consim._task.task import Options, Task
 from consim._torch import torch_state
@@ -73,6 +74,7 @@ class Runner:
     library = torch.__version__
     has_identity = False
     learning_rate, has_step_time = 0.0, False  # the engine sets these from the scenario
+    client_state = ClientState()
 
     def __init__(self, task: Task, options: Options) -> None:
         self.task, self.options, self.metric_names = task, options, list(task.metrics)
@@ -114,6 +116,11 @@ class Runner:
     def keep_state(self, shapes: Mapping[str, Sequence[int]]) -> None:
         """Makes the rows hold the state that a result file has arrays for."""
         self.findings.in_row = {**node_state.forms_in(shapes), **self.findings.in_row}
+
+    def declare_client_state(self, is_private: Callable[[str], bool], moves_attributes: bool | None) -> None:
+        self.client_state = ClientState(is_private, moves_attributes)
+        with lock_of(self.task.model):
+            self.client_state.check_ties(self.task.model)
 
     def replicas_for(self, loss: Loss) -> Replicas:
         if self.replicas is None:
@@ -241,7 +248,7 @@ class Training:
         torch_state.release_freed_memory()  # that of the trial steps, which other threads and processes can't reuse
         self._pool.hosts = min(nodes, self._workers)
         self.replicas.common.keeps_rows = 4 * self.replicas.first.size * nodes <= _KEPT_BYTES
-        self.local_nodes = LocalNodes(self.replicas, self.precision, self.optimizer)
+        self.local_nodes = LocalNodes(self.replicas, self.precision, self.optimizer, self._runner.client_state)
 
     def host_of(self, node: int) -> Any:
         is_local = self._only_worker or not self._plan.in_processes
@@ -292,6 +299,7 @@ class Training:
         trial.train_node(self, self.optimizer, batch, self._holds_rows)
         if runner.plan:
             return runner.plan
+        runner.client_state.extend_row(self.replicas.first)
         self.uses_kernels = self.uses_kernels and self._suits_kernels()
         if self.uses_kernels and not (runner.is_built_in or PlainMlp.of(self.replicas.first)):
             self.uses_kernels = trial.kernels_agree(self, batch)  # the native build always uses them

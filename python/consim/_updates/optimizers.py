@@ -211,6 +211,9 @@ class Optimizer:
                 for change in before.changes():
                     if state or change.name.endswith("_hooks"):
                         raise _engine.InputError(_NOT_RESTORED if state else _HOOKS_AGAIN)
+            first = groups_of(own.optimizers)[0]
+            if not state and self._unscheduled and first.get("lr") != self._unscheduled[0].get("lr"):
+                self._findings.note(_OTHER_RATE)
         if state:
             with replica.active(runs_code=False):
                 _archive(replica, own).load(state)
@@ -294,6 +297,10 @@ class Optimizer:
 _LATE_DRAW = (
     "optimizer: random numbers were drawn during a later update, though not in the first ones; if the optimizer draws "
     "them, the run isn't reproducible unless it draws one in its first step too"
+)
+_OTHER_RATE = (
+    "optimizer: its learning rate differs between rounds or clients; the updates follow it, but algorithms and the "
+    "column learning_rate have that of the first optimizer; for a rate that changes over time, use scheduler="
 )
 _HOOKS_AGAIN = (
     "optimizer: the function adds hooks to the model, which would pile up, since each round or client gets a new "
