@@ -195,12 +195,18 @@ class Training(unittest.TestCase):
         torch.testing.assert_close(seen[-1], result.state_dict()["head.bias"])
 
 
+def with_buffer(value, **options):
+    model = Model()
+    model.norm.register_buffer("seen", value, **options)
+    return model
+
+
 class LateChanges(unittest.TestCase):
     """State that first changes after a warm-up, which trial steps don't reach."""
 
-    def run_with(self, model, change, keys=None, **arguments):
+    def run_with(self, model, change, keys=None, start=2 * PERIOD, **arguments):
         def step(model, batch, context):
-            if model.training and context.step >= 2 * PERIOD:
+            if model.training and context.step >= start:
                 change(model.norm)
             return nn.functional.cross_entropy(model(batch[0]), batch[1])
 
@@ -213,25 +219,30 @@ class LateChanges(unittest.TestCase):
         self.assertEqual(found, [PERIOD * (rounds == client).sum() for client in rounds[-1]])
         self.assertNotIn("inherits", " ".join(result.notes))
 
-    def test_private_buffers_of_any_type_follow_their_clients(self):
-        for dtype in (torch.int64, torch.float64, torch.float16):
-            with self.subTest(dtype):
-                model = Model()
-                model.norm.register_buffer("seen", torch.zeros(1, dtype=dtype))
-                self.assert_counts_own_steps(self.run_with(model, lambda norm: norm.seen.add_(1)))
+    def test_other_tensors_than_float32_buffers_need_the_attributes_to_move(self):
+        def count(norm):
+            norm.seen.add_(1)
 
-    def test_other_private_tensors_need_the_attributes_to_move(self):
-        frozen, growing = Model(), Model()
+        self.assert_counts_own_steps(self.run_with(with_buffer(torch.zeros(1)), count))
+        frozen = Model()
         frozen.norm.seen = nn.Parameter(torch.zeros(1), requires_grad=False)
-        growing.norm.register_buffer("seen", torch.zeros(1))
-        for model, change in (
-            (frozen, lambda norm: norm.seen.data.add_(1)),
-            (growing, lambda norm: setattr(norm, "seen", torch.ones(len(norm.seen) + 1))),
-            (PLAIN, lambda norm: norm.register_buffer("seen", torch.ones(1))),
+        for model in (frozen, with_buffer(torch.zeros(1).long()), with_buffer(torch.zeros(1).double())):
+            with self.assertRaisesRegex(consim.InputError, "norm.seen can't follow its client"):
+                self.run_with(model, count)
+            self.assert_counts_own_steps(self.run_with(model, count, OWN))
+
+    def test_a_buffer_that_is_new_resized_or_too_large_is_rejected(self):
+        for model, change, start in (
+            (PLAIN, lambda norm: norm.register_buffer("seen", torch.ones(1)), 2 * PERIOD),
+            (with_buffer(torch.zeros(1)), lambda norm: setattr(norm, "seen", torch.ones(2)), 2 * PERIOD),
+            (with_buffer(torch.tensor([3**38])), lambda norm: norm.seen.add_(1), 0),
         ):
             with self.assertRaisesRegex(consim.InputError, "norm.seen can't follow its client"):
-                self.run_with(model, change)
-        self.assert_counts_own_steps(self.run_with(frozen, lambda norm: norm.seen.add_(1), OWN))
+                self.run_with(model, change, start=start)
+
+    def test_a_cache_outside_the_state_dict_is_an_attribute(self):
+        result = self.run_with(with_buffer(None, persistent=False), lambda norm: setattr(norm, "seen", torch.ones(2)))
+        self.assertIn("inherits attributes", " ".join(result.notes))
 
     def test_an_inherited_attribute_gets_a_note(self):
         def notes(keys=None, **arguments):
@@ -242,14 +253,13 @@ class LateChanges(unittest.TestCase):
         self.assertNotIn("inherits", notes({"cluster.client_state.attributes": "node"}))
 
     def test_a_rate_that_differs_by_round_gets_a_note(self):
-        def notes(decay):
-            def optimizer(model, context):
-                return torch.optim.SGD(model.parameters(), RATE * decay**context.step)
-
-            return " ".join(run({"algorithm.optimizer_state": "fresh", "optimizer": None}, optimizer=optimizer).notes)
-
-        self.assertIn("differs between rounds", notes(0.9))
-        self.assertNotIn("differs between rounds", notes(1))
+        for optimizer, differs in (
+            (lambda model, context: torch.optim.SGD(model.parameters(), RATE * 0.9**context.step), True),
+            (lambda model, lr, context: torch.optim.SGD(model.parameters(), lr * 0.9**context.step), True),
+            (lambda model, lr: torch.optim.SGD(model.parameters(), lr / 2), False),
+        ):
+            result = run({"algorithm.optimizer_state": "fresh", "optimizer": None}, optimizer=optimizer)
+            self.assertEqual("differs between rounds" in " ".join(result.notes), differs)
 
 
 class Messages(unittest.TestCase):

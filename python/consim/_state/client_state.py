@@ -10,7 +10,7 @@ from typing import NamedTuple
 from torch import nn
 
 from consim import _engine
-from consim._state.findings import RepeatTrial
+from consim._state.node_state import is_saved
 from consim._state.replica import Replica
 
 _TIED = (
@@ -18,8 +18,8 @@ _TIED = (
     "private, or by neither name to share it"
 )
 _STAYS = (
-    "cluster.client_state.tensors: {} can't follow its client, since it is frozen or new, or has changed its shape or "
-    'type; set cluster.client_state.attributes to "client"'
+    "cluster.client_state.tensors: {} can't follow its client, since it is neither trained nor a float32 buffer of "
+    'fixed shape; set cluster.client_state.attributes to "client"'
 )
 _INHERITED = (
     "cluster.clients: a sampled client inherits attributes that another client has changed later in the run; set "
@@ -33,21 +33,14 @@ class ClientState(NamedTuple):
     is_private: Callable[[str], bool] = lambda name: False
     moves_attributes: bool | None = None  # None if their owner isn't declared
 
-    def extend_row(self, replica: Replica) -> None:
-        """Adds the private buffers that the trial steps haven't changed."""
-        findings = replica.findings
-        private = {name for name, _ in replica.model.named_buffers() if self.is_private(name)}
-        if not findings.is_layout_stored and (new := private - {*replica.state.entries, *findings.in_row}):
-            findings.in_row.update(dict.fromkeys(new))
-            raise RepeatTrial
-
     def check_ties(self, model: nn.Module) -> None:
         """Rejects a tensor that is listed only by a later name, which the engine would average."""
         first: dict[int, str] = {}
         for prefix, module in model.named_modules(remove_duplicate=False):
-            for key, tensor in [*module._parameters.items(), *module._buffers.items()]:
+            trained = [(key, one) for key, one in module._parameters.items() if one is not None and one.requires_grad]
+            for key, tensor in [*trained, *module.named_buffers(recurse=False)]:
                 name = f"{prefix}.{key}" if prefix else key
-                known = name if tensor is None else first.setdefault(id(tensor), name)
+                known = first.setdefault(id(tensor), name)
                 if self.is_private(name) and not self.is_private(known):
                     raise _engine.InputError(_TIED.format(name, known))
 
@@ -57,10 +50,9 @@ class ClientState(NamedTuple):
             return
         with replica.active(runs_code=False):
             for change in replica.changes(thorough=False):
-                is_registered, entry = change.slot.container.is_registry, replica.state.entries.get(change.name)
-                if is_registered and entry and entry.form.fits(change.value):
+                if change.slot.container.is_registry and replica.state.carries(change.name):
                     continue
-                if is_registered and self.is_private(change.name):
+                if is_saved(change.slot, replica.inside) and self.is_private(change.name):
                     raise _engine.InputError(_STAYS.format(change.name))
                 if self.moves_attributes is None and not replica.findings.attribute_bytes:  # else the engine has a note
                     replica.findings.note(_INHERITED)

@@ -267,6 +267,12 @@ class NodeState:
             and not (value.requires_grad or self._is_view(value))
         )
 
+    def carries(self, name: str) -> bool:
+        """Whether the row has a registered tensor's value: exactly for integers, and otherwise to 48 bits."""
+        if (entry := self.entries.get(name)) is None or not entry.form.fits(value := entry.slot.get()):
+            return False
+        return value.dtype != torch.int64 or _largest(value) < _EXACT**2
+
     def columns(self, prefixes: Iterable[str]) -> list[slice]:
         """The parts of the row that hold the buffers of the named modules."""
         modules = set(prefixes)

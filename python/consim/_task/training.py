@@ -299,7 +299,6 @@ class Training:
         trial.train_node(self, self.optimizer, batch, self._holds_rows)
         if runner.plan:
             return runner.plan
-        runner.client_state.extend_row(self.replicas.first)
         self.uses_kernels = self.uses_kernels and self._suits_kernels()
         if self.uses_kernels and not (runner.is_built_in or PlainMlp.of(self.replicas.first)):
             self.uses_kernels = trial.kernels_agree(self, batch)  # the native build always uses them

@@ -88,7 +88,8 @@ class Optimizer:
         self._rates: list[float] = []
         self._draws = False
         self.wait_for_buffers: Callable[[], None] = lambda: None
-        if recipe.takes_rate and self._rates_for(rate) == self._rates_for(rate / 2):
+        self._first_rates = self._rates_for(rate) if recipe.takes_rate else []  # by group, as node 0 starts
+        if recipe.takes_rate and self._first_rates == self._rates_for(rate / 2):
             self._findings.note(
                 "optimizer.learning_rate has no effect on the peak rate, since optimizer= doesn't use its lr"
             )
@@ -100,6 +101,7 @@ class Optimizer:
             return []
         with recipe.example_of(self._replicas, self._rate) as (_, optimizers):
             self._unscheduled = [{**group, "params": None} for group in groups_of(optimizers)]
+            self._first_rates = [group.get("lr") for group in self._unscheduled]
             if recipe.scheduler:
                 context = keyword(recipe.scheduler, 1, value=Context(recipe.params))
                 self._schedule = scheduled(optimizers, functools.partial(recipe.scheduler, **context), steps)
@@ -211,8 +213,7 @@ class Optimizer:
                 for change in before.changes():
                     if state or change.name.endswith("_hooks"):
                         raise _engine.InputError(_NOT_RESTORED if state else _HOOKS_AGAIN)
-            first = groups_of(own.optimizers)[0]
-            if not state and self._unscheduled and first.get("lr") != self._unscheduled[0].get("lr"):
+            if not state and self._first_rates and groups_of(own.optimizers)[0].get("lr") != self._first_rates[0]:
                 self._findings.note(_OTHER_RATE)
         if state:
             with replica.active(runs_code=False):
@@ -300,7 +301,7 @@ _LATE_DRAW = (
 )
 _OTHER_RATE = (
     "optimizer: its learning rate differs between rounds or clients; the updates follow it, but algorithms and the "
-    "column learning_rate have that of the first optimizer; for a rate that changes over time, use scheduler="
+    "column learning_rate don't; for a rate that changes over time, use scheduler="
 )
 _HOOKS_AGAIN = (
     "optimizer: the function adds hooks to the model, which would pile up, since each round or client gets a new "
