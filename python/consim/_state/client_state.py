@@ -1,4 +1,4 @@
-"""Applies `cluster.client_state` to the parts of a custom model that the engine can't see.
+"""Checks `cluster.client_state` against the parts of a custom model that the engine can't see.
 
 The engine moves the private columns of a node's rows, and knows each tensor by its first name."""
 
@@ -22,7 +22,7 @@ _STAYS = (
     'fixed shape; set cluster.client_state.attributes to "client"'
 )
 _INHERITED = (
-    "cluster.clients: a sampled client inherits attributes that another client has changed later in the run; set "
+    "cluster.clients: a sampled client inherits attributes of the model that another client has changed; set "
     'cluster.client_state.attributes to "client" or "node"'
 )
 
