@@ -154,9 +154,10 @@ class LocalNodes:
 
     def _saved(self, replica: Replica, with_changes: bool = True) -> bytes:
         """The optimizers are saved with the model if possible, since they may refer to each other."""
-        if self._optimizer is None:
-            return self._attributes.save(replica) if with_changes else b""
         rest = replica.context._place, replica.parameters.sparse
+        if self._optimizer is None:
+            has_state = with_changes and not replica.is_unchanged(thorough=True)
+            return self._attributes.save(replica, ({}, *rest)) if has_state else b""
         with contextlib.suppress(Exception):
             whole = {owner: one.as_saved() for owner, one in replica.optimizers.items()}
             return self._attributes.save(replica, (whole, *rest), with_changes)
