@@ -16,6 +16,7 @@
 #include "run/method_notes.h"
 #include "run/private_state.h"
 #include "run/ring_note.h"
+#include "run/tied_names.h"
 #include "run/unused_keys.h"
 #include "scenarios/scenario.h"
 #include "sim/algorithms/async_gossip.h"
@@ -249,6 +250,7 @@ std::vector<std::string> notes_on(const Scenario& scenario, const Assembly& part
   for (const std::string& note : method_notes(scenario, parts)) add(note);
   for (const std::string& note : federated_notes(scenario, parts)) add(note);
   for (const std::string& note : private_state_notes(scenario, parts)) add(note);
+  for (const std::string& note : tied_name_notes(scenario, parts)) add(note);
   add(ring_note(parts));
   add(parts.machine.data_note);
   for (const std::string& note :

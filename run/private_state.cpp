@@ -8,6 +8,7 @@
 
 #include "base/errors.h"
 #include "run/federated.h"
+#include "run/tied_names.h"
 #include "run/unused_keys.h"
 #include "sim/algorithms/list.h"
 
@@ -123,6 +124,7 @@ sim::PrivateColumns checked_private_columns(const Scenario& scenario, const Asse
   if (!parts.machine.learner) return {};
   const sim::ParameterLayout& layout = parts.machine.learner->layout();
   const sim::PrivateState& state = scenario.cluster.client_state;
+  require_first_names(state, layout);
   // A large model that is only timed doesn't list its buffers, so that case gets a note.
   if (const auto pattern = unmatched_pattern(state, layout);
       pattern && (!scenario.run.timing_only || !layout.buffer_blocks.empty()))

@@ -106,10 +106,16 @@ Model model_of(const std::shared_ptr<ScriptedNetwork>& network) {
               .set_training = [network](bool on) { network->module.train(on); },
               .move_to = [network](at::Device device) { network->module.to(device); },
               .save = [network](const std::string& file) { network->module.save(file); }};
+  const auto add = [&](std::vector<NamedTensor>& tensors, const std::string& name,
+                       const at::Tensor& tensor) {
+    for (const NamedTensor& earlier : tensors)
+      if (earlier.tensor.is_same(tensor)) model.aliases.push_back({name, earlier.name});
+    add_tensor(tensors, name, tensor);
+  };
   for (const auto& [name, tensor] : network->module.named_parameters())
-    if (tensor.requires_grad()) add_tensor(model.parameters, name, tensor);
+    if (tensor.requires_grad()) add(model.parameters, name, tensor);
   for (const auto& [name, tensor] : network->module.named_buffers())
-    add_tensor(model.buffers, name, tensor);
+    add(model.buffers, name, tensor);
   return model;
 }
 

@@ -32,6 +32,7 @@ Model make_model(const NetworkConfig& config, const DataShape& data, std::uint64
 
 sim::ParameterLayout layout_of(const Model& model) {
   sim::ParameterLayout layout;
+  layout.aliases = model.aliases;
   for (const auto& [name, tensor] : model.parameters) {
     layout.blocks.push_back({name, tensor.sizes().vec(), layout.dimension, tensor.numel()});
     layout.dimension += tensor.numel();

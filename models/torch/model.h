@@ -43,6 +43,7 @@ struct Model {
   /// models where this is faster.
   std::function<double(const LabelledBatch&, const float* parameters, float* gradient)>
       differentiate = {};
+  std::vector<sim::TensorAlias> aliases = {};  ///< set only for TorchScript models
 };
 
 /// Appends a tensor unless it is already listed (a tied parameter) or has an integer dtype. Integer

@@ -326,6 +326,9 @@ PythonLearner::InitialModel PythonLearner::initial_model() const {
   model.layout.blocks = blocks_of(training_.attr("parameters"));
   model.layout.buffer_blocks = blocks_of(training_.attr("buffers"));
   for (const sim::ParameterBlock& block : model.layout.blocks) model.layout.dimension += block.size;
+  for (nb::handle names : training_.attr("aliases"))
+    model.layout.aliases.push_back(
+        {nb::cast<std::string>(names[0]), nb::cast<std::string>(names[1])});
   model.layout.has_effects = is_custom(config());
   if (config().start.tensors.empty()) return model;  // the caller's model has the parameters
   model.parameters.resize(static_cast<std::size_t>(model.layout.dimension));

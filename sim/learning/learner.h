@@ -137,6 +137,12 @@ struct ParameterBlock {
   std::int64_t size = 0;
 };
 
+/// A later name of a tied tensor. Its block has the first name.
+struct TensorAlias {
+  std::string name;
+  std::string first;
+};
+
 /// Describes how tensors are laid out in a row. Blocks are contiguous.
 struct ParameterLayout {
   Scalar scalar = Scalar::kFloat;
@@ -145,6 +151,7 @@ struct ParameterLayout {
   std::vector<ParameterBlock> blocks;
   std::vector<ParameterBlock> buffer_blocks = {};  ///< tensors of the buffer row
   bool has_effects = false;  ///< workers report StepEffects, which requires Scalar::kFloat
+  std::vector<TensorAlias> aliases = {};
 };
 
 /// Side effects of a training step, besides its gradient. The next optimizer update accounts for

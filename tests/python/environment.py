@@ -20,3 +20,5 @@ launches = unittest.skipUnless(CAN_LAUNCH, "needs a current PyTorch")
 _HAS_FORKS = not ("debian" in torch.__version__ and _VERSION >= (2, 6))
 forks = unittest.skipUnless(_HAS_FORKS, "this PyTorch can't train in forked processes")
 PROCESSES = {"threads": None, "processes": 2} if _HAS_FORKS else {"threads": 2}
+
+DEVICE = {"backend": "device" if _VERSION >= (2, 6) else "host", "threads": 1}  # older ones lack the device backend

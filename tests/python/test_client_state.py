@@ -2,6 +2,7 @@
 
 import copy
 import fnmatch
+import os
 import tempfile
 import unittest
 import warnings
@@ -9,7 +10,7 @@ import warnings
 import interruption
 import numpy
 import torch
-from environment import PROCESSES
+from environment import DEVICE, PROCESSES
 from schema_cases import changed
 from torch import nn
 
@@ -129,7 +130,7 @@ class Training(unittest.TestCase):
     def test_private_tensors_follow_their_clients(self):
         with tempfile.TemporaryDirectory() as folder:
             scratch = {"run.scratch": folder, "run.measure": "recorded", "run.record_every_steps": 9}
-            for keys, arguments in (({}, {}), (scratch, {}), ({}, {"backend": "device", "threads": 1})):
+            for keys, arguments in (({}, {}), (scratch, {}), ({}, DEVICE)):
                 with self.subTest(keys=keys, **arguments):
                     self.assert_all_clients(run({**ALL, **keys}, **arguments), PLAIN)
 
@@ -144,7 +145,7 @@ class Training(unittest.TestCase):
         self.assert_losses(result, scores_by_round(PLAIN, [range(5)] * ROUNDS)[..., 0])
 
     def test_attributes_follow_their_clients(self):
-        for arguments in ({"threads": 1}, PROCESSES, {"backend": "device", "threads": 1}):
+        for arguments in ({"threads": 1}, PROCESSES, DEVICE):
             with self.subTest(**arguments):
                 self.assert_all_clients(run(OWN, model=REMEMBERING, **arguments), REMEMBERING)
 
@@ -231,6 +232,17 @@ class LateChanges(unittest.TestCase):
                 self.run_with(model, count)
             self.assert_counts_own_steps(self.run_with(model, count, OWN))
 
+    def test_resuming_does_not_bypass_the_error(self):
+        """The checkpoint is at the start of the last round, where the changed buffer first meets another client."""
+        model, last = with_buffer(torch.zeros(1).long()), (ROUNDS - 1) * PERIOD
+        with tempfile.TemporaryDirectory() as folder:
+            keys = {"run.checkpoint_every_steps": last}
+            arguments = {"start": last - 1, "output": f"{folder}/result.h5", "resume": True}
+            for _ in range(2):
+                with self.assertRaisesRegex(consim.InputError, "norm.seen can't follow its client"):
+                    self.run_with(model, lambda norm: norm.seen.add_(1), keys, **arguments)
+                self.assertTrue(os.path.exists(f"{folder}/result.h5.checkpoint"))
+
     def test_a_buffer_that_is_new_resized_or_too_large_is_rejected(self):
         for model, change, start in (
             (PLAIN, lambda norm: norm.register_buffer("seen", torch.ones(1)), 2 * PERIOD),
@@ -248,7 +260,7 @@ class LateChanges(unittest.TestCase):
         def notes(keys=None, **arguments):
             return " ".join(self.run_with(PLAIN, lambda norm: setattr(norm, "eps", 0.1), keys, **arguments).notes)
 
-        for arguments in ({}, PROCESSES, {"backend": "device", "threads": 1}):
+        for arguments in ({}, PROCESSES, DEVICE):
             self.assertIn("inherits attributes", notes(**arguments))
         self.assertNotIn("inherits", notes({"cluster.client_state.attributes": "node"}))
 
@@ -299,6 +311,23 @@ class Messages(unittest.TestCase):
             run({"cluster.client_state.tensors": ["1.*"]}, model=model)
         result = run({"cluster.client_state.tensors": ["1.*", "0.weight"], "output.models": "all"}, model=model)
         self.assertFalse(torch.equal(result.state_dict(0)["1.weight"], result.state_dict(1)["1.weight"]))
+
+    def test_other_keys_note_a_tied_parameter_that_they_miss(self):
+        model = nn.Sequential(nn.Linear(4, 4), nn.Sequential(nn.Linear(4, 4), nn.Linear(4, 4)))
+        model[1][0].weight = model[0].weight
+        unsampled = {"topology.nodes": 5, "cluster": None, "algorithm": None}
+        for first in ([], ["0.weight"]):
+            diloco = {"kind": "decoupled_diloco", "radial_average": True, "plain_average_for": ["1", *first]}
+            including = FedBN([])
+            including.variables["shared"]["include"] = ["1.*", *first]
+            for key, keys, arguments in (
+                ("variables.shared.exclude", {}, {"rule": FedBN(["1.*", *first])}),
+                ("variables.shared.include", {}, {"rule": including}),
+                ("optimizer.adamw_for", {"optimizer": {"kind": "muon", "adamw_for": ["1", *first]}}, {}),
+                ("algorithm.plain_average_for", {"algorithm": diloco}, {}),
+            ):
+                result = run({**unsampled, **keys}, model=model, **arguments)
+                self.assertEqual(f"{key} lists 1.0.weight but not 0.weight" in " ".join(result.notes), not first, key)
 
     def test_a_run_without_sampling_lists_no_clients(self):
         with self.assertRaises(KeyError):

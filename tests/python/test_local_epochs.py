@@ -14,6 +14,7 @@ import warnings
 import numpy
 import reference
 import torch
+from environment import DEVICE
 from schema_cases import changed
 from torch import nn
 
@@ -101,7 +102,7 @@ class Training(unittest.TestCase):
             (False, {}, {}),
             (True, {}, {}),
             (False, {"optimizer": None}, sgd),
-            (False, {}, {"backend": "device"}),
+            (False, {}, DEVICE),
         ):
             with self.subTest(drop_last=drop_last, arguments=[*arguments]):
                 orders = recorded({"algorithm.drop_last": drop_last})[1]

@@ -160,6 +160,17 @@ class Measures(InFolder):
         for name, tensor in {**expected.state_dict(), "second.weight": exported["first.weight"]}.items():
             self.assertTrue(torch.equal(exported[name], tensor), name)
 
+    @unittest.skipUnless(hasattr(torch.jit, "load"), "this PyTorch has no TorchScript")
+    def test_a_tie_in_torchscript_is_not_private_by_its_later_name(self) -> None:
+        torch.jit.script(Scripted()).save("net.pt")
+        given = scenario({**RESNET, "model": {"name": "torchscript", "file": "net.pt"}}, epochs=1)
+        given["cluster"] = {"client_state": {"tensors": ["second.*"]}}
+        pathlib.Path("scenario.toml").write_text(consim._engine.toml(given), encoding="utf-8")
+        for build in (NATIVE, PIP):
+            done = command(build, "scenario.toml")
+            self.assertEqual(done.returncode, 2)
+            self.assertIn("lists second.weight but not first.weight", done.stderr)
+
 
 class Resuming(InFolder):
     def test_the_builds_take_turns(self) -> None:

@@ -1,22 +1,16 @@
 """Checks `cluster.client_state` against the parts of a custom model that the engine can't see.
 
-The engine moves the private columns of a node's rows, and knows each tensor by its first name."""
+The engine moves only the private columns of a node's rows."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from typing import NamedTuple
 
-from torch import nn
-
 from consim import _engine
 from consim._state.node_state import is_saved
 from consim._state.replica import Replica
 
-_TIED = (
-    "cluster.client_state.tensors: it lists {0} but not {1}, which is the same tensor; list it as {1} to keep it "
-    "private, or by neither name to share it"
-)
 _STAYS = (
     "cluster.client_state.tensors: {} can't follow its client, since it is neither trained nor a float32 buffer of "
     'fixed shape; set cluster.client_state.attributes to "client"'
@@ -32,17 +26,6 @@ class ClientState(NamedTuple):
 
     is_private: Callable[[str], bool] = lambda name: False
     moves_attributes: bool | None = None  # None if their owner isn't declared
-
-    def check_ties(self, model: nn.Module) -> None:
-        """Rejects a tensor that is listed only by a later name, which the engine would average."""
-        first: dict[int, str] = {}
-        for prefix, module in model.named_modules(remove_duplicate=False):
-            trained = [(key, one) for key, one in module._parameters.items() if one is not None and one.requires_grad]
-            for key, tensor in [*trained, *module.named_buffers(recurse=False)]:
-                name = f"{prefix}.{key}" if prefix else key
-                known = first.setdefault(id(tensor), name)
-                if self.is_private(name) and not self.is_private(known):
-                    raise _engine.InputError(_TIED.format(name, known))
 
     def check_hand_over(self, replica: Replica) -> None:
         """Reports what a client leaves behind in its node's replica, which must not be active."""

@@ -21,7 +21,7 @@ from consim._data.batches import Batches, Settings
 from consim._state.findings import Findings
 from consim._state.skeleton import IS_AVAILABLE, is_large, is_meta, skeleton
 from consim._task.task import Task
-from consim._torch import torch_state
+from consim._torch import ties, torch_state
 from consim._torch.nested import each, tensors_in
 from consim._torch.precision import Precision
 from consim._updates.optimizers import count_by_loop
@@ -45,6 +45,7 @@ class Timing:
             self._batches = batches = Batches(task.data, settings, findings.note)
         named = task.model.named_parameters()
         self.parameters = [(name, list(one.shape)) for name, one in named if one.requires_grad]
+        self.aliases = ties.aliases(task.model)
         self.train_samples, self.test_samples = len(batches.train), len(batches.test)
         self.node_samples, self.labels, self.inputs = batches.node_samples, batches.train.labels, batches.inputs
         self.classes = self.inputs.outputs if len(self.labels) else 0

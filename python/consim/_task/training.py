@@ -47,7 +47,7 @@ from consim._state.replica import Rows
 from consim._state.replicas import Replicas, lock_of
 from consim._task import timing, trial
 from consim._task.task import Options, Task
-from consim._torch import torch_state
+from consim._torch import ties, torch_state
 from consim._torch.precision import Precision
 from consim._updates.optimizers import Optimizer
 
@@ -119,8 +119,6 @@ class Runner:
 
     def declare_client_state(self, is_private: Callable[[str], bool], moves_attributes: bool | None) -> None:
         self.client_state = ClientState(is_private, moves_attributes)
-        with lock_of(self.task.model):
-            self.client_state.check_ties(self.task.model)
 
     def replicas_for(self, loss: Loss) -> Replicas:
         if self.replicas is None:
@@ -215,6 +213,8 @@ class Training:
         first, local_test = self.replicas.first, self._runner.task.data.local_test
         self.parameters = [(name, list(one.shape)) for name, one in first.trained.items()]
         self.buffers, self.initial_buffers = first.state.blocks, self.replicas.initial_state
+        with lock_of(self._runner.task.model):
+            self.aliases = ties.aliases(self._runner.task.model)
         self.train_samples, self.test_samples = len(self.batches.train), len(self.batches.test)
         self.node_samples = self.batches.node_samples
         self.local_samples = local_test.sizes if local_test else numpy.zeros(0, numpy.int64)
