@@ -48,8 +48,14 @@ class SentVariables {
 
 std::optional<std::string> unmatched_pattern(const sim::PrivateState& state,
                                              const sim::ParameterLayout& layout) {
-  for (const std::string& pattern : state.tensors)
-    if (!private_columns({.tensors = {pattern}}, layout).any()) return pattern;
+  for (const std::string& pattern : state.tensors) {
+    const auto is_match = [&](const sim::TensorAlias& alias) {
+      return sim::DeclaredSize{.include = {pattern}}.selects(alias.name);
+    };
+    if (!private_columns({.tensors = {pattern}}, layout).any() &&
+        std::ranges::none_of(layout.aliases, is_match))
+      return pattern;
+  }
   return {};
 }
 

@@ -55,11 +55,13 @@ void require_matches(const DeclaredSize& declared, const ParameterLayout& layout
       if (std::ranges::none_of(layout.blocks, [&](const ParameterBlock& block) {
             return matches(pattern, block.name);
           }))
-        throw base::InputError({.key = "variables",
-                                .what = "the pattern \"" + pattern + "\" matches no parameter",
-                                .allowed = "expected a name such as \"" +
-                                           layout.blocks.back().name +
-                                           "\", in which * stands for any text"});
+        throw base::InputError(
+            {.key = "variables",
+             .what = "the pattern \"" + pattern + "\" matches no parameter",
+             .allowed =
+                 "expected a name such as \"" + layout.blocks.back().name +
+                 "\", in which * stands for any text" +
+                 (layout.aliases.empty() ? "" : "; a tied parameter has only its first name")});
 }
 
 // Computes the compressed size of one tensor.

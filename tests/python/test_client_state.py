@@ -305,8 +305,10 @@ class Messages(unittest.TestCase):
                 run(keys, **arguments)
 
     def test_a_tied_parameter_must_be_listed_by_its_first_name(self):
-        model = nn.Sequential(nn.Linear(4, 4), nn.Linear(4, 4))
+        model = nn.Sequential(nn.Linear(4, 4), nn.Linear(4, 4, bias=False))
         model[1].weight = model[0].weight
+        with self.assertRaisesRegex(consim.InputError, "a tied parameter has only its first name"):
+            run({"algorithm": None, "cluster.client_state": None}, model=model, rule=FedBN(["1.*"]))
         with self.assertRaisesRegex(consim.InputError, "lists 1.weight but not 0.weight"):
             run({"cluster.client_state.tensors": ["1.*"]}, model=model)
         result = run({"cluster.client_state.tensors": ["1.*", "0.weight"], "output.models": "all"}, model=model)
