@@ -94,9 +94,8 @@ Fields<RunConfig> local_model_keys() {
            {.name = "evaluate_local_models",
             .doc = "when to also evaluate each node's local model: never, in the final evaluation, "
                    "or in every evaluation after step 0; with `stop_when`, `end` acts like "
-                   "`always`, since any "
-                   "evaluation may be the last; costs forward passes over `nodes` × "
-                   "`local_samples` samples"})
+                   "`always`, since any evaluation may be the last; costs forward passes over "
+                   "`nodes` × `local_samples` samples"})
       .add(&RunConfig::evaluates_all_clients, choice<bool>({{"sampled", false}, {"all", true}}),
            {.name = "evaluate_clients",
             .doc =
