@@ -74,6 +74,7 @@ VALUES: dict[str, list[Any]] = {
     "topology.nodes": [4, 8],
     "topology.n": [8],
     "topology.neighbours": [4, 2],
+    "topology.neighbors": [4, 2],
     "topology.mixing": ["lazy_metropolis"],
     "topology.mixing.file": [file("mean.csv"), file("lazy.csv")],
     "topology[torus].sides": ["2x4"],
@@ -130,6 +131,7 @@ VALUES: dict[str, list[Any]] = {
     "phase.0.algorithm": [{"kind": "allreduce"}],
     "phase.0.topology": [{"family": "star", "nodes": 4}],
     "optimizer.learning_rate.decay_fraction": [0.75],
+    "params": [{"mu": 0.1}],
     "run.end_after_phase": [0],
     "output.messages": [[{"from": 0, "to": 1}]],
     "output.path": ["{folder}/other.h5"],
@@ -190,6 +192,7 @@ CONTEXTS: dict[str, dict[str, Any]] = {
     "topology.n": {"topology.nodes": None, "topology.n": 4},
     "topology[torus].sides": {"topology.nodes": None, "topology.sides": "2x2"},
     "topology[watts_strogatz]": {"topology.nodes": 8},
+    "topology[watts_strogatz].neighbors": {"topology.neighbours": None, "topology.neighbors": 4},
     "topology[stochastic_block]": {"topology.nodes": 8},
     "topology[paley]": {"topology.nodes": 5},
     "topology[inner_outer_exponential]": {"topology.size": 3},
@@ -242,8 +245,8 @@ CONTEXTS: dict[str, dict[str, Any]] = {
     "run.epochs": {"run.steps": None},
 }
 
-# Labels that can only warn with a custom model. All others must act.
-NOT_FOR_CUSTOM_MODELS = r"workload\[(?!given)|workload\[given\]\.model|.*\[squared_error|run\.translations"
+# Labels that can only warn with CUSTOM, which reads no params. All others must act.
+NOT_FOR_CUSTOM_MODELS = r"workload\[(?!given)|workload\[given\]\.model|.*\[squared_error|run\.translations|params"
 
 # Labels that aren't tried here, and why.
 EXCEPTIONS = {
@@ -314,6 +317,7 @@ class Outcome:
         named = [
             name for text in self.warnings for name in re.findall(r"[\w.]+", "".join(text.split("no effect")[:-1]))
         ]
+        path = "params.mu" if path == "params" else path  # the only entry that these tests set
         return any(path == name or path.startswith(f"{name}.") for name in named)
 
 
@@ -337,6 +341,10 @@ def outcome(scenario: Scenario) -> Outcome:
 @functools.cache
 def schema() -> dict[str, Any]:
     return json.loads(subprocess.check_output([sys.executable, "-m", "consim", "schema"]))
+
+
+def without_exceptions(cases):
+    return [case for case in cases if not re.fullmatch("|".join(EXCEPTIONS), case.label)]
 
 
 def verdict(case: Case) -> str:
@@ -384,10 +392,14 @@ def tearDownModule() -> None:
 
 class Keys(unittest.TestCase):
     def assert_verdicts(self, cases: list[Case], allowed: tuple[str, ...]) -> None:
-        verdicts = {case.label: verdict(case) for case in cases if not re.fullmatch("|".join(EXCEPTIONS), case.label)}
+        verdicts = {case.label: verdict(case) for case in without_exceptions(cases)}
         wrong = [f"{label} {found}" for label, found in verdicts.items() if not found.startswith(allowed)]
         self.assertTrue(verdicts)
         self.assertFalse(wrong, "\n" + "\n".join(wrong))
+
+    def test_each_key_has_a_value_to_try(self):
+        cases = Cases(VALUES, {**CONTEXTS, **NEEDS}).of(schema(), TINY)
+        self.assertEqual([case.label for case in without_exceptions(cases) if not case.after], [])
 
     def test_each_key_acts_on_a_custom_model_or_warns(self):
         cases = list(Cases(VALUES, {**CONTEXTS, **NEEDS}).of(schema(), TINY))
@@ -466,6 +478,7 @@ class Arguments(unittest.TestCase):
         "callbacks": [lambda row: row["step"] > 0],
         "rule": rules.AllReduce,
         "set": {"topology.nodes": 3},
+        "params": {"mu": 0.1},
         "threads": 3,
     }
     REQUIRED_BY: ClassVar = {
@@ -478,11 +491,13 @@ class Arguments(unittest.TestCase):
     TESTED_APART = ("scenario", "output", "processes", "device", "resume", "overwrite", "version", "progress")
     TESTED_APART += ("kernels", "backend")  # in test_kernels.py and test_backend.py
 
+    def test_each_argument_has_a_value_to_try(self):
+        self.assertEqual({*self.OTHER, *self.TESTED_APART}, set(inspect.signature(consim.run).parameters))
+
     def test_each_argument_acts_or_warns(self):
-        names = [name for name in inspect.signature(consim.run).parameters if name not in self.TESTED_APART]
         for run, (scenario, arguments) in self.RUNS.items():
             before = Outcome(scenario, **arguments, threads=1)
-            for name in names:
+            for name in self.OTHER:
                 if run == "timing only" and name in ("train", "test"):
                     continue  # a model requires both, and only the shape of a batch affects the time
                 with self.subTest(run=run, argument=name):
