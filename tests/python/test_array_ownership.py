@@ -10,12 +10,14 @@ import unittest
 
 import numpy
 import torch
+from environment import DEVICE, forks
 from torch import nn
 
 import consim
 
 X, Y = torch.randn(32, 800), torch.arange(32) % 2
 SCENARIO = {"topology": {"family": "ring", "nodes": 4}, "workload": {"batch_size": 2}, "run": {"steps": 4}}
+BACKENDS = sorted({"host", DEVICE["backend"]})
 
 
 def run(labels=Y, **arguments):
@@ -54,12 +56,13 @@ class Ownership(unittest.TestCase):
         self.assertEqual(os.waitpid(child, 0)[1], 0)
 
     def test_a_traceback_keeps_its_variables(self):
-        for backend in ("host", "device"):
+        for backend in BACKENDS:
             frames = traceback.walk_tb(failure(backend=backend, threads=1).__traceback__)
             values = [value for frame, _ in frames for value in frame.f_locals.values()]
             self.assertIn("array(", repr(values))
             self.assert_valid(arrays_in(values))
 
+    @forks
     def test_a_traceback_keeps_no_worker_process(self):
         before = set(multiprocessing.active_children())
         error = failure(processes=2)
@@ -70,7 +73,7 @@ class Ownership(unittest.TestCase):
             if event == "call" and frame.f_back.f_globals.get("__name__") == "consim.runs":
                 kept.extend(arrays_in(list(frame.f_locals.values())))
 
-        for backend in ("host", "device"):
+        for backend in BACKENDS:
             kept = []
             with tempfile.TemporaryDirectory() as folder:
                 sys.setprofile(keep)
