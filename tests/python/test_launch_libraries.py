@@ -12,7 +12,7 @@ import unittest
 
 import pytest
 import torch
-from environment import current
+from environment import IS_CURRENT
 from launched import libraries
 from numpy.testing import assert_allclose, assert_array_equal
 
@@ -39,7 +39,8 @@ def environment():
     return {**os.environ, "PYTHONPATH": os.pathsep.join([*sys.path, folder]), "HF_HOME": "cache"}
 
 
-@current
+# With unittest's decorator, pytest 7 would still run the fixture, which installs packages.
+@pytest.mark.skipif(not IS_CURRENT, reason="needs a current PyTorch")
 class Libraries(unittest.TestCase):
     @pytest.fixture(autouse=True)
     def use(self, environment):
