@@ -83,6 +83,7 @@ NOT_RUN = {
         "man consim",
     ),
     "measures speed, for minutes and on an idle machine": ("./dev bench", "build/pytorch/bin/python bench/peers.py *"),
+    "is a benchmark that needs a current PyTorch": ("bench/large_models.py *",),
     "runs tests itself": ("./dev test-all", "./dev stress 60", "ctest --preset release -R NAME"),
     "is a server that doesn't end": ("tensorboard --logdir boards",),
 }
@@ -188,7 +189,7 @@ class Pages(program.ProgramTest):
         self.shell(BEFORE.get(name, ""))
 
     def try_command(self, command):
-        self.assertTrue(RUNNABLE.match(command), "no test runs this command: add it to RUNNABLE, ELSEWHERE or NOT_RUN")
+        self.assertTrue(RUNNABLE.match(command), command)
         if mention := MENTION.fullmatch(command):
             self.assertIn(mention[2] or mention[1], re.split(r"[\s,]+", self.shell(f"consim {mention[1]} --help")))
             return
@@ -213,6 +214,10 @@ for page in PAGES:
 
 
 class Lists(unittest.TestCase):
+    def test_each_command_is_run_or_listed(self):
+        unknown = [command for name in PAGES for command in to_run(name) if not RUNNABLE.match(command)]
+        self.assertEqual(unknown, [], "no test runs these commands: add them to RUNNABLE, ELSEWHERE or NOT_RUN")
+
     def test_other_tests_know_all_blocks_that_are_left_to_them(self):
         for language, pages in (("sh", SHELL_BLOCKS), ("python", PYTHON_BLOCKS)):
             for name, (count, *tests) in pages.items():
