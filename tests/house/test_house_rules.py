@@ -1,6 +1,7 @@
 """Each house rule finds what it forbids and lets the allowed pass: a rule that never fires would be no rule."""
 
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -275,9 +276,18 @@ class Compiled(Checkout):
 class Python(Checkout):
     def setUp(self):
         super().setUp()
-        self.write("pyproject.toml", (TOP / "pyproject.toml").read_text().replace("extend-exclude = [",
-                                                                                  'extend-exclude = ["old.py",'))
+        settings = (TOP / "pyproject.toml").read_text().replace("extend-exclude = [", 'extend-exclude = ["old.py",')
+        settings = re.sub(r"(?m)^ignore_imports = \[[^]]*]", "", settings)
+        self.write("pyproject.toml", re.sub(r"(?m)^layers = \[[^]]*]", 'layers = ["upper", "lower"]', settings))
+        for module in ("__init__", "upper", "lower"):
+            self.write(f"python/consim/{module}.py", "")
         self.write("old.py", "import os\n")
+
+    def test_a_module_may_import_only_lower_layers(self):
+        self.write("python/consim/upper.py", "from consim import lower\n\nprint(lower)\n")
+        self.assert_finds(python)
+        self.write("python/consim/lower.py", "from consim import upper\n\nprint(upper)\n")
+        self.assert_finds(python, "consim.lower is not allowed to import consim.upper")
 
     def test_mistakes_are_found_but_in_older_files(self):
         self.write("bench/new.py", "import os\n")
