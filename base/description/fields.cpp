@@ -51,7 +51,7 @@ std::vector<const Entry*> entries_of(const Table& table, const Key& key) {
 
 // Explains how an alias or a former name relates to the key's name.
 std::string explain_name(const Key& key, const std::string& name) {
-  const char* is = former_name(key, name) != nullptr ? "the former name of" : "short for";
+  const char* is = former_name(key, name) != nullptr ? "the former name of" : "another name for";
   return '"' + name + "\" is " + is + " \"" + key.name + '"';
 }
 

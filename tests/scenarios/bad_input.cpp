@@ -203,7 +203,7 @@ const WrongKeys kUnknown[] = {
      "f.toml:3:1: topology.rows: unknown key with family = \"ring\"; expected one of family, "
      "nodes, neighbours, mixing; rows goes with family = \"torus\""},
     {"[topology]\nfamily = 'ring'\nn = 4\nnodes = 4\n" QUADRATIC,
-     "f.toml:4:1: topology.nodes: given twice; \"n\" is short for \"nodes\""},
+     "f.toml:4:1: topology.nodes: given twice; \"n\" is another name for \"nodes\""},
     {"[topology]\nfamily = 'ring'\nn = '4'\n" QUADRATIC,
      "f.toml:3:5: topology.nodes: found \"4\"; expected an integer from 1 to 16777216"},
     {RING QUADRATIC "batch_size = 32",

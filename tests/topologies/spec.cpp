@@ -266,7 +266,7 @@ const Wrong kWrong[] = {
      "graph: \"random_regular:nodes=8,degree=1\" isn't connected: its nodes would never agree; a "
      "connected graph"},
     {"ring:n=4,n=4", "n: given twice"},
-    {"ring:n=4,nodes=4", "nodes: given twice; \"n\" is short for \"nodes\""},
+    {"ring:n=4,nodes=4", "nodes: given twice; \"n\" is another name for \"nodes\""},
     {"ring:n=4,family=star", "family: given twice"},
 };
 
