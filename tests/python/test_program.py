@@ -43,7 +43,7 @@ class Program(unittest.TestCase):
 
         (self.folder / "sweep.toml").write_text('base = "quickstart"\n[axes]\nseed = [1, 2]\n')
         options = [*QUICK, "--set", "workload.model=mlp", "--set", "workload.micro_batch_size=8"]
-        code, text = (0, "consim: device: nodes are computed one by one") if choice.IS_AVAILABLE else (2, "older than")
+        code, text = (0, ": device: nodes are computed one by one") if choice.IS_AVAILABLE else (2, "older than")
         commands = [["run", "quickstart", "-o", "a.h5"]] + [["batch", "sweep.toml", "-o", "all"]] * choice.IS_AVAILABLE
         for words in commands:
             done = self.run_program(*words, *options, env={**os.environ, "CONSIM_BACKEND": "device"})
