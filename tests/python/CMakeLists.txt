@@ -3,11 +3,13 @@ set(path "PYTHONPATH=${PROJECT_BINARY_DIR}/python")
 set(common LABELS training
   ENVIRONMENT "CONSIM_PROGRAM=$<TARGET_FILE:consim>" "CONSIM_NO_LOCKS_LIBRARY=$<TARGET_FILE:consim_test_no_locks>"
     "CONSIM_MARKING_LIBRARY=$<TARGET_FILE:consim_test_marking_rule>")
+math(EXPR timeout "3 * ${CONSIM_TEST_TIMEOUT}")  # some files start dozens of processes, which each import PyTorch
 
 file(GLOB files CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" test_*.py)
 foreach(file IN LISTS files)
   string(REGEX REPLACE "^test_(.*)\\.py$" "\\1" name "${file}")
   consim_add_pytest(python_${name} ${file} PYTHON "${consim_test_python}" ${common} ENVIRONMENT "${path}" LABELS package)
+  set_tests_properties(python_${name} PROPERTIES TIMEOUT ${timeout})
 
   # The second tier repeats the file with Debian's PyTorch.
   if(CONSIM_TEST_PYTHON)
@@ -32,7 +34,6 @@ foreach(file IN LISTS files)
   endif()
 endforeach()
 get_test_property(python_runs ENVIRONMENT environment)
-math(EXPR timeout "3 * ${CONSIM_TEST_TIMEOUT}")
 foreach(shard 1 2 3)
   add_test(NAME python_shard_${shard} CONFIGURATIONS shards
     COMMAND "${consim_test_python}" -B "${CMAKE_CURRENT_SOURCE_DIR}/shared_imports.py" ${shard_${shard}})
