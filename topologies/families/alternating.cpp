@@ -6,6 +6,7 @@
 #include <numeric>
 
 #include "base/check.h"
+#include "base/description/tagged.h"
 #include "topologies/spec.h"
 
 namespace consim::topologies {

@@ -2,6 +2,8 @@
 
 #include <array>
 
+#include "base/description/tagged.h"
+
 namespace consim::topologies {
 
 namespace {
