@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "sim/learning/cosine_blocks.h"
+#include "sim/learning/store.h"
 
 namespace consim::sim {
 namespace {

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "sim/results/file_access.h"
 #include "sim/results/hdf5_handle.h"
 #include "sim/results/schema.h"
 
