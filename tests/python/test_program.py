@@ -48,6 +48,8 @@ class Program(unittest.TestCase):
         for words in commands:
             done = self.run_program(*words, *options, env={**os.environ, "CONSIM_BACKEND": "device"})
             self.assertEqual((done.returncode, done.stderr.count(text)), (code, 1), done.stderr)
+            if choice.IS_AVAILABLE:  # a batch names the run that reported the note first
+                self.assertRegex(done.stderr, ("consim: seed=[12]" if words[0] == "batch" else "consim") + text)
 
     def test_batches_start_their_runs_beside_modules_of_the_user(self):
         (self.folder / "queue.py").write_text("raise RuntimeError('not meant for consim')\n")
