@@ -43,6 +43,11 @@ void read_npy(const std::string& folder) {
     require(std::ssize(array.integers()) == numbers);
 }
 
+void read_text(const std::string& file, const std::string& bytes) {
+  const std::size_t mark = bytes.starts_with("\xEF\xBB\xBF") ? 3 : 0;
+  require(read_utf8_file(file) == bytes.substr(mark) || is_gzipped(bytes));
+}
+
 void read_tar(const std::string& file) {
   constexpr std::size_t kMaxBytes = std::size_t{1} << 20;
   for (const ArchiveMember& member : read_archive(file, {"a.bin", "b.bin"}, kMaxBytes))
@@ -67,7 +72,7 @@ extern "C" int LLVMFuzzerTestOneInput(const unsigned char* data, std::size_t siz
         read_npy(folder);
         break;
       case Format::kText:
-        require(read_utf8_file(file) == bytes || is_gzipped(bytes));
+        read_text(file, bytes);
         break;
       case Format::kTar:
         read_tar(file);
