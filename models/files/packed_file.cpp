@@ -323,7 +323,6 @@ std::string read_utf8_file(const std::string& file) {
   constexpr std::size_t kMaxBytes = std::size_t{1} << 36;
   const std::vector<std::uint8_t> bytes = read_file_unpacked(file, kMaxBytes);
   std::string text(bytes.begin(), bytes.end());
-  text.erase(0, text.size() - base::without_bom(text).size());
   for (auto next = text.cbegin(); next != text.cend();) {
     const auto begin = next;
     if (!boost::locale::utf::is_valid_codepoint(
@@ -331,6 +330,7 @@ std::string read_utf8_file(const std::string& file) {
       throw base::InputError(
           {.file = file, .offset = begin - text.cbegin(), .what = "isn't UTF-8"});
   }
+  text.erase(0, text.size() - base::without_bom(text).size());
   return text;
 }
 

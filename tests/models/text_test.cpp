@@ -157,6 +157,8 @@ BOOST_AUTO_TEST_CASE(what_is_wrong_with_the_files_is_told) {
   folder.write("train.lc.norm.tok.en", "a man\xff\na child\ntwo\n");
   BOOST_TEST(errors() ==
              "train.lc.norm.tok.en:5: isn't UTF-8\ntrain.lc.norm.tok.de:13: isn't UTF-8\n");
+  folder.write("train.lc.norm.tok.en", "\uFEFFa man\xff\na child\ntwo\n");  // a 3-byte mark
+  BOOST_TEST(errors().starts_with("train.lc.norm.tok.en:8: isn't UTF-8\n"));
   std::filesystem::remove(path("train.lc.norm.tok.de"));
   write("train.lc.norm.tok.en", kEnglish);
   BOOST_TEST(errors() == "train.lc.norm.tok.de:-1: no such file, with or without .gz\n");
