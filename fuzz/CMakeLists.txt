@@ -5,6 +5,9 @@ if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   message(FATAL_ERROR "The fuzzers need clang: use the preset fuzz, or ./dev fuzz")
 endif()
 
+set_property(SOURCE ../topologies/graph.cpp ../topologies/files/pajek.cpp TARGET_DIRECTORY consim_topologies
+  APPEND PROPERTY COMPILE_OPTIONS -fsanitize-coverage-ignorelist=${CMAKE_CURRENT_SOURCE_DIR}/no_coverage.txt)
+
 function(consim_add_fuzzer name source)
   set(target fuzz_${name})
   add_executable(${target} ${source})

@@ -8,6 +8,7 @@
 //   *Edgeslist             a vertex and its neighbors; likewise *Arcslist
 //   1 2 3
 //   *Matrix                n rows of n weights, 0 for no arc
+#include <fmt/compile.h>
 #include <fmt/format.h>
 
 #include "topologies/files/graph_source.h"
@@ -24,6 +25,7 @@ class PajekReader {
   SourceGraph read() {
     Lines lines(source_.text);
     while (next_line(lines)) {
+      if (section_ == Section::kOther && !lines.line().starts_with('*')) continue;  // labels
       Words words(source_, lines);
       if (words.at_end()) continue;
       if (!lines.line().starts_with('*'))
@@ -79,7 +81,7 @@ class PajekReader {
         const NodeId to = words.node(graph_.nodes);
         add({from, to}, words.offset(), kNoWeight);
       }
-    } else if (section_ == Section::kMatrix) {
+    } else {
       read_row(words);
     }
   }
@@ -136,7 +138,11 @@ SourceGraph read_pajek(const GraphSource& source) { return PajekReader(source).r
 
 std::string pajek_text(const Graph& graph, std::span<const double> weights) {
   std::string text = fmt::format("*Vertices {}\n", graph.nodes());
-  for (NodeId i = 0; i < graph.nodes(); ++i) text += fmt::format("{} \"{}\"\n", i + 1, i);
+  for (NodeId i = 0; i < graph.nodes(); ++i) {
+    char line[24];  // two numbers of up to 10 digits, and 4 other characters
+    const char* end = fmt::format_to(line, FMT_COMPILE("{} \"{}\"\n"), i + 1, i);
+    text.append(std::string_view(line, end));
+  }
   text += graph.directed() ? "*Arcs\n" : "*Edges\n";
   std::size_t k = 0;
   for (const Edge& edge : graph.edge_list()) {
