@@ -39,7 +39,7 @@ Text subwords_of(const std::string& file, int vocabulary) {
   lines.learnt_from = lines.lines.size();
   if (lines.lines.empty()) base::refuse_file(file, "is empty");
   SubwordTexts split = split_into_subwords(lines);
-  split.pieces[kEnd] = "\n";
+  split.pieces[kEnd] = std::string(1, '\n');
   Text text{.tokens = {}, .pieces = std::move(split.pieces)};
   for (const Tokens& line : split.lines) {
     std::ranges::copy(line, std::back_inserter(text.tokens));

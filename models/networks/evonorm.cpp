@@ -1,5 +1,6 @@
 #include "models/networks/evonorm.h"
 
+#include <torch/csrc/autograd/autograd.h>
 #include <torch/csrc/autograd/custom_function.h>
 
 #include <cmath>

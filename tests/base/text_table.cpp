@@ -4,6 +4,7 @@
 
 #include <boost/test/unit_test.hpp>
 
+using consim::base::csv_field;
 using consim::base::TextTable;
 
 BOOST_AUTO_TEST_SUITE(text_table)

@@ -5,6 +5,8 @@
 #include <map>
 
 #include "models/torch/torch_learner.h"
+#include "sim/learning/optimizer.h"
+#include "tests/support/bare_loop/bare_loop.h"
 
 using namespace consim;
 using namespace consim::models;

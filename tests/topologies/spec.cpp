@@ -1,3 +1,4 @@
+#include <rapidcheck.h>
 
 #include <boost/test/data/monomorphic.hpp>
 #include <boost/test/data/test_case.hpp>

@@ -78,7 +78,8 @@ BOOST_AUTO_TEST_CASE(an_invalid_group_is_rejected) {
 BOOST_AUTO_TEST_CASE(each_group_gets_its_own_mean_also_after_resuming) {
   const Rounds rounds = {{{0, 1, 2}, {3, 4, 5}}, {{0, 3}, {1, 4}, {2, 5}}};
   const tests::ToyLearner learner({.nodes = kSix, .dimension = 1, .scalar = Scalar::kDouble});
-  Swarm swarm(learner, {});
+  const Swarm::Config config;
+  Swarm swarm(learner, config);
   std::vector<double> x;
   for (NodeId node = 0; node < kSix; ++node) x.push_back(swarm.values(node, kModel)[0]);
   const double top = (x[0] + x[1] + x[2]) / 3, bottom = (x[3] + x[4] + x[5]) / 3;

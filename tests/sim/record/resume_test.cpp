@@ -45,10 +45,11 @@ void forget_added(std::span<Row> rows) {
     else
       value = unknown;
   };
+  static const Row blank{};
   for (const results::Column<Row>& column : results::table_of<Row>().columns) {
     if (column.presence != results::Presence::kAdded) continue;
     for (Row& row : rows)
-      std::visit([&](auto member) { forget(row.*member, Row{}.*member); }, column.member);
+      std::visit([&](auto member) { forget(row.*member, blank.*member); }, column.member);
   }
 }
 
