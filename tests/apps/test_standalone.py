@@ -36,8 +36,10 @@ class Standalone(ProgramTest):
         self.make("start", data).rename(self.home / "in/start.h5")
         self.make("arrays", data, 'workload.partition={kind="file",file="in/p.npy"}', "workload.start_from=in/start.h5")
         if FROM_PIP:
-            (self.home / "in/train.py").write_text(SCRIPT)
-            self.run_ok("launch", "--nproc-per-node", 2, "-o", self.home / "out/script.h5", self.home / "in/train.py")
+            cluster, script = self.home / "in/cluster.toml", self.home / "in/train.py"
+            cluster.write_text("topology.nodes = 2\n")
+            script.write_text(SCRIPT)
+            self.run_ok("launch", cluster, "-o", self.home / "out/script.h5", script)
         else:  # a current PyTorch has no TorchScript
             subprocess.run([sys.executable, "-c", MODEL, self.home / "in/m.pt"], check=True)
             self.make("module", data, 'workload.model={name="torchscript",file="in/m.pt"}')
