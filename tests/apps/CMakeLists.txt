@@ -40,7 +40,8 @@ function(consim_add_program_test name)
     list(APPEND test PYTHON ${consim_python_with_disk})
   endif()
   set(environment "CONSIM_SOURCE_DIR=${PROJECT_SOURCE_DIR}" "CONSIM_MOMENT_LIBRARY=$<TARGET_FILE:consim_test_moment>"
-    "CONSIM_NO_LOCKS_LIBRARY=$<TARGET_FILE:consim_test_no_locks>" "CONSIM_MARKING_LIBRARY=$<TARGET_FILE:consim_test_marking_rule>")
+    "CONSIM_NO_LOCKS_LIBRARY=$<TARGET_FILE:consim_test_no_locks>" "CONSIM_MARKING_LIBRARY=$<TARGET_FILE:consim_test_marking_rule>"
+    "CONSIM_TEST_TIMEOUT=${CONSIM_TEST_TIMEOUT}")
   if(CONSIM_TORCH)
     list(APPEND environment "CONSIM_WITH_TORCH=1" "CONSIM_TEST_MODELS=$<TARGET_FILE:test_models_torch>")
   endif()

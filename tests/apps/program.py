@@ -23,6 +23,9 @@ from growing_file import open_growing  # noqa: E402
 PROGRAM = os.environ["CONSIM_PROGRAM"]
 SCENARIOS = pathlib.Path(os.environ["CONSIM_SOURCE_DIR"]) / "scenarios"
 
+# Scales the time after which a process counts as hung, as the sanitizers' presets scale CTest's default limit of 600 s.
+SLOWDOWN = float(os.environ.get("CONSIM_TEST_TIMEOUT", "600")) / 600
+
 # For tests that don't apply to the command that pip installs.
 FROM_PIP = "CONSIM_FROM_PIP" in os.environ
 native_only = unittest.skipIf(FROM_PIP, "tests the native build")
@@ -120,7 +123,7 @@ models = "all"
 def consim(*arguments, limit=500, **options):
     """The finished process of `consim ARGUMENTS`, with its texts."""
     command = [PROGRAM, *map(str, arguments)]
-    return subprocess.run(command, capture_output=True, text=True, timeout=limit, **options)
+    return subprocess.run(command, capture_output=True, text=True, timeout=limit * SLOWDOWN, **options)
 
 
 def with_moment(moment):
@@ -271,7 +274,7 @@ class ProgramTest(unittest.TestCase):
 
 def wait_for(condition, process, limit=120.0):
     """Polls until the condition holds or the process has ended; true if it held first."""
-    end = time.monotonic() + limit
+    end = time.monotonic() + limit * SLOWDOWN
     while time.monotonic() < end and process.poll() is None:
         if condition():
             return True

@@ -313,7 +313,7 @@ class Interruptions(BatchTest):
         later = self.folder / "out" / "epochs=300.h5"
         self.assertTrue(program.wait_for(later.exists, process))
         (self.folder / "out" / "epochs=6.h5").unlink()
-        points = json.loads(process.communicate(timeout=300)[0])["points"]
+        points = json.loads(process.communicate(timeout=300 * program.SLOWDOWN)[0])["points"]
         self.assertEqual(process.returncode, 3)
         self.assertEqual([point["status"] for point in points], ["failed", "complete"])
         self.assertIn("its result has been removed", points[0]["reason"])

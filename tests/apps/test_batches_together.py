@@ -66,7 +66,7 @@ class BatchesTogether(program.ProgramTest):
             with self.subTest(text):
                 sweep = self.sweep(text)
                 batches = [self.start(sweep) for _ in range(3)]
-                texts = [batch.communicate(timeout=300)[1] for batch in batches]
+                texts = [batch.communicate(timeout=300 * program.SLOWDOWN)[1] for batch in batches]
                 self.assertEqual([batch.returncode for batch in batches], [0, 0, 0], texts)
                 self.assertEqual(sum(len(ENDED.findall(text)) for text in texts), runs)
                 self.assert_same_as_alone(sweep)
@@ -95,32 +95,32 @@ class BatchesTogether(program.ProgramTest):
             victim.stderr.close()
         batches.append(self.start(sweep))  # the other one may have left a run to its victim
         for batch in batches:
-            batch.communicate(timeout=300)
+            batch.communicate(timeout=300 * program.SLOWDOWN)
             self.assertEqual(batch.returncode, 0)
         self.assert_same_as_alone(sweep)
 
     def test_a_diverged_point_is_tried_by_one_of_them(self):
         sweep = self.sweep(SWEEP + "[set]\noptimizer.learning_rate = 1000.0\n")
         batches = [self.start(sweep) for _ in range(2)]
-        texts = [batch.communicate(timeout=300)[1] for batch in batches]
+        texts = [batch.communicate(timeout=300 * program.SLOWDOWN)[1] for batch in batches]
         self.assertEqual([batch.returncode for batch in batches], [3, 3])
         self.assertEqual(len(DIVERGED.findall("".join(texts))), 8, texts)
 
     def test_what_another_has_retried_since_the_plan_is_not_retried_again(self):
         """A batch that plans later rightly retries all, so the first one is held until the second has ended."""
         sweep, out = self.sweep(SWEEP + "[set]\noptimizer.learning_rate = 1000.0\n"), self.folder / "out"
-        self.start(sweep).communicate(timeout=300)
+        self.start(sweep).communicate(timeout=300 * program.SLOWDOWN)
         (out / "batch.json").unlink()  # a batch writes it once it has planned
         first = self.start(sweep, "--retry-failed")
         program.wait_for((out / "batch.json").exists, first)
         first.send_signal(signal.SIGSTOP)
         try:
             second = self.start(sweep, "--retry-failed")
-            retried = DIVERGED.findall(second.communicate(timeout=300)[1])
+            retried = DIVERGED.findall(second.communicate(timeout=300 * program.SLOWDOWN)[1])
             written = [(out / f"{name}.h5").stat().st_mtime_ns for name in retried]
         finally:
             first.send_signal(signal.SIGCONT)
-        others = DIVERGED.findall(first.communicate(timeout=300)[1])
+        others = DIVERGED.findall(first.communicate(timeout=300 * program.SLOWDOWN)[1])
         self.assertEqual([first.returncode, second.returncode], [3, 3])
         self.assertEqual(len({*retried, *others}), 8)
         self.assertEqual([(out / f"{name}.h5").stat().st_mtime_ns for name in retried], written)
@@ -137,7 +137,7 @@ class BatchesTogether(program.ProgramTest):
         """None waits for what another one has given up."""
         sweep = self.sweep(TUNED + "[tune.set]\nworkload.steps_per_epoch = 50\nphase = [{ until = 0.0001 }, { until = 0.0002 }, {}]\n")
         batches = [self.start(sweep) for _ in range(2)]
-        texts = [batch.communicate(timeout=60)[1] for batch in batches]
+        texts = [batch.communicate(timeout=60 * program.SLOWDOWN)[1] for batch in batches]
         self.assertEqual([batch.returncode for batch in batches], [3, 3], texts)
         self.assertIn("some trial runs have failed", texts[0])
 
@@ -147,7 +147,7 @@ class BatchesTogether(program.ProgramTest):
         self.assertTrue(program.wait_for(lambda: any((self.folder / "out").glob("*.checkpoint")), first))
         other = self.sweep(SWEEP.replace("[1, 2, 3, 4]", "[4]") + "[set]\noptimizer.momentum = 0.25\n")
         self.run_ok("batch", other, "-o", self.folder / "out")
-        text = first.communicate(timeout=300)[1]
+        text = first.communicate(timeout=300 * program.SLOWDOWN)[1]
         self.assertEqual(first.returncode, 3)
         self.assertEqual(len(ENDED.findall(text)), 6, text)
 
@@ -156,7 +156,7 @@ class BatchesTogether(program.ProgramTest):
         sweep = self.sweep(SWEEP)
         command = ["mpirun", "--allow-run-as-root", "--oversubscribe", "--bind-to", "none", "-n", "2", program.PROGRAM, "batch", str(sweep),
                    "--output-dir", str(self.folder / "out")]
-        done = subprocess.run(command, capture_output=True, text=True, timeout=300, check=True)
+        done = subprocess.run(command, capture_output=True, text=True, timeout=300 * program.SLOWDOWN, check=True)
         self.assertEqual(done.stdout.count(": 8 complete"), 1)
         self.assertEqual(len(ENDED.findall(done.stderr)), 8, done.stderr)
         self.assert_same_as_alone(sweep)

@@ -28,7 +28,7 @@ class Moments(program.ProgramTest):
 
     def killed_at(self, moment, *options):
         process = self.run_with(moment, *options)
-        _, errors = process.communicate(timeout=120)
+        _, errors = process.communicate(timeout=120 * program.SLOWDOWN)
         self.assertEqual(process.returncode, -signal.SIGKILL, errors)
 
     def files(self):

@@ -99,7 +99,7 @@ class Stops(PilotTest):
         process = program.subprocess.Popen(command, stdout=program.subprocess.PIPE, stderr=program.subprocess.PIPE, text=True)
         program.wait_for(lambda: list(out.glob("*.pilot-0.h5.checkpoint")), process)
         process.send_signal(signal.SIGTERM)
-        stdout, stderr = process.communicate(timeout=300)
+        stdout, stderr = process.communicate(timeout=300 * program.SLOWDOWN)
         self.assertEqual([point["status"] for point in json.loads(stdout)["points"]], ["interrupted"], stderr)
         self.assertEqual([path.name for path in out.glob("*.h5")], ["seed=1.pilot-0.h5"])
         plan = json.loads(self.run_ok("batch", sweep, "--output-dir", out, "--json", "--dry-run").stdout)["points"]
