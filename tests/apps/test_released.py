@@ -191,13 +191,13 @@ class PausedBy5e45d5a9(program.ProgramTest):
                     numpy.testing.assert_allclose(*losses, atol=0.01)
 
 
-class PausedBy4e3e7dc3(program.ProgramTest):
-    """tests/python/test_released.py resumes the runs of custom models."""
+class PausedRuns:
+    """Tests of the releases with run identities. tests/python/test_released.py resumes the runs of custom models."""
 
     def setUp(self):
         super().setUp()
-        self.stored = program.unpack_released("4e3e7dc3", self.folder)
-        sections = re.split(r"^== consim run (\S+).*\n", (self.stored / "told.txt").read_text(), flags=re.M)[1:]
+        self.stored = program.unpack_released(self.REVISION, self.folder)
+        sections = re.split(r"^== consim \w+ (\S+).*\n", (self.stored / "told.txt").read_text(), flags=re.M)[1:]
         self.recorded = dict(zip(sections[::2], map(lines_of, sections[1::2])))
 
     def resume(self, name):
@@ -210,7 +210,7 @@ class PausedBy4e3e7dc3(program.ProgramTest):
 
     def test_every_result_opens_with_its_stored_losses(self):
         results = sorted(self.stored.rglob("*.h5"))
-        self.assertEqual(len(results), 12)
+        self.assertEqual(len(results), self.RESULTS)
         for result in results:
             with self.subTest(result.name):
                 self.run_ok("info", result)
@@ -219,11 +219,6 @@ class PausedBy4e3e7dc3(program.ProgramTest):
                 with h5py.File(result) as file, open(steps, encoding="ascii") as table:
                     losses = [float(row["train_loss"] or "nan") for row in csv.DictReader(table)]
                     numpy.testing.assert_array_equal(losses, file["steps/train_loss"])
-
-    def test_paused_runs_end_with_the_values_that_the_release_reported(self):
-        for name in ("server.h5", "pipelined.h5", "regions.h5"):
-            with self.subTest(name):
-                self.assertEqual(set(self.recorded[name]) - set(self.resume(name)), set())
 
     @unittest.skipUnless("CONSIM_WITH_TORCH" in os.environ, "without LibTorch")
     def test_paused_runs_of_a_model_from_both_builds_end_like_the_uninterrupted_one(self):
@@ -234,6 +229,23 @@ class PausedBy4e3e7dc3(program.ProgramTest):
                 with h5py.File(self.stored / name) as file:
                     # Other kernels and CPUs round differently: the two builds' own runs end 0.003 apart.
                     self.assertAlmostEqual(file["evaluations/test_loss"][-1], float(test_loss.split()[-1]), delta=0.01)
+
+
+class PausedBy4e3e7dc3(PausedRuns, program.ProgramTest):
+    REVISION, RESULTS = "4e3e7dc3", 12
+
+    def test_paused_runs_end_with_the_values_that_the_release_reported(self):
+        for name in ("server.h5", "pipelined.h5", "regions.h5"):
+            with self.subTest(name):
+                self.assertEqual(set(self.recorded[name]) - set(self.resume(name)), set())
+
+
+class PausedByE62740f4(PausedRuns, program.ProgramTest):
+    REVISION, RESULTS = "e62740f4", 8
+
+    def test_its_result_has_the_explanation_that_the_release_gave(self):
+        explained = lines_of(self.run_ok("explain", self.stored / "sites.h5").stdout)
+        self.assertEqual(set(self.recorded["sites.h5"]) - set(explained), set())
 
 
 if __name__ == "__main__":

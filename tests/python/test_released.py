@@ -108,5 +108,32 @@ class Release4e3e7dc3(unittest.TestCase):
         self.assertEqual((result.status, list(result.table("nodes").steps)), ("complete", [24] * 3))
 
 
+class ReleaseE62740f4(unittest.TestCase):
+    @current
+    def test_its_program_keeps_the_sweep_and_resumes_the_paused_runs(self):
+        enter_archive(self, "e62740f4")
+        finished = {path: path.read_bytes() for path in pathlib.Path("sweep").glob("*.h5")}
+        paused = {}
+        for name in ("snapshots.h5", "private.h5", "local-epochs.h5"):
+            result = consim.open_result(name)
+            paused[name] = result.attributes["created"], result.steps
+        done = subprocess.run([sys.executable, "program.py"], capture_output=True, text=True)
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+        self.assertEqual([path.read_bytes() == stored for path, stored in finished.items()], [True, True])
+        for name, (created, first_rows) in paused.items():
+            resumed = consim.open_result(name)
+            self.assertEqual(resumed.attributes["created"], created, name)  # it didn't start over
+            self.assertTrue(resumed.steps[: len(first_rows)].equals(first_rows), name)
+
+        recorded = pathlib.Path("told.txt").read_text().split("== ")[1].splitlines()[1:]
+        self.assertEqual(len(done.stdout.splitlines()), len(recorded), done.stdout)
+        for found, expected in zip(map(str.split, done.stdout.splitlines()), map(str.split, recorded)):
+            if expected[0] in paused:
+                # Losses have four decimals. These smooth models don't amplify another CPU's rounding beyond the last.
+                self.assertAlmostEqual(float(found.pop(2)), float(expected.pop(2)), delta=2e-4)
+            self.assertEqual(found, expected)
+
+
 if __name__ == "__main__":
     unittest.main()
