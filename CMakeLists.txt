@@ -23,6 +23,7 @@ add_subdirectory(scenarios)
 add_subdirectory(run)
 add_subdirectory(analysis)
 add_subdirectory(run/batch)
+add_subdirectory(run/study)
 add_subdirectory(apps)
 
 if(CONSIM_PYTHON)

@@ -1,14 +1,13 @@
 #include "analysis/chart.h"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <array>
 #include <cmath>
 #include <limits>
+#include <numbers>
 #include <string_view>
 
+#include "analysis/chart_layout.h"
 #include "analysis/legend.h"
 #include "analysis/svg.h"
 #include "base/check.h"
@@ -17,8 +16,9 @@ namespace consim::analysis {
 
 namespace {
 
-constexpr double kFont = 8, kSmall = 7, kGap = 4, kBetween = 10, kRight = 8;
+constexpr double kFont = 8, kSmall = 7, kSmallest = 5, kGap = 4, kBetween = 10, kRight = 8;
 constexpr std::string_view kGrid = "#e2e2e2";
+constexpr Stroke kMark{.stroke = kGuideColor, .dashes = Dashes::kLong};
 
 // The range of all values on an axis, with a margin on both sides.
 class Extent {
@@ -82,56 +82,129 @@ double widest(const std::vector<Tick>& ticks) {
   return width;
 }
 
-struct Style {
-  std::string_view colour;
-  Dashes dashes = Dashes::kNone;
-  Marker marker;
+// An axis label or a panel's title, slightly shrunk and then wrapped to fit.
+struct Title {
+  Title() = default;
+  Title(const std::string& text, double room)
+      : size(std::clamp(0.99 * kFont * room / std::max(1.0, text_width(text, kFont)), 6.5, kFont)),
+        lines(wrapped(text, size, room)) {}
+
+  /// Returns the height of the lines after the first.
+  double extra() const { return size * static_cast<double>(lines.size() - 1); }
+
+  /// `at` is the middle of the first line's baseline.
+  void draw(Svg& svg, Point at, bool upwards = false) const {
+    for (const std::string& line : lines) {
+      svg.text(at, line, {.size = size, .anchor = "middle", .upwards = upwards});
+      (upwards ? at.x : at.y) += size;
+    }
+  }
+
+  double size = kFont;
+  std::vector<std::string> lines = {""};
 };
 
-// Cycles through 3 line styles and 10 markers, which gives 30 different pairs.
-Style series_style(std::size_t index) {
-  return {kColours[index % kColours.size()],
-          static_cast<Dashes>(index % 3),
-          {static_cast<Shape>(index % 5), index % 10 >= 5}};
+double most_extra(const std::vector<Title>& titles) {
+  return std::ranges::max(titles, {}, &Title::extra).extra();
+}
+
+// The placement of the tick labels below the panels.
+struct TickLabels {
+  double size = kSmall;
+  int angle = 0;           ///< degrees
+  double height = kSmall;  ///< points
+  std::size_t every = 1;   ///< where names would overlap, only some are shown
+};
+
+// Rotates category names that don't fit side by side. Each has `room` along the axis, and the first
+// may reach into the `margin` on its left.
+TickLabels place_names(const std::vector<Tick>& ticks, double room, double margin) {
+  constexpr double kSlope = std::numbers::sqrt2 / 2, kLeastUpright = 6;
+  const double width = widest(ticks), size = kSmall * std::min(1.0, room / (width + kGap));
+  if (size >= kLeastUpright) return {.size = size};
+  const auto stays_on_page = [&](const Tick& tick) {
+    return kSlope * text_width(tick.text, kSmall) <= margin + (tick.at + 0.5) * room;
+  };
+  if (kSlope * room >= kSmall && std::ranges::all_of(ticks, stays_on_page))
+    return {.angle = 45, .height = kSlope * (width + kSmall)};
+  const double fitting = std::clamp(room, kSmallest, kSmall);
+  return {fitting, 90, width * fitting / kSmall,
+          static_cast<std::size_t>(std::ceil(fitting / room))};
 }
 
 class Drawing {
  public:
-  explicit Drawing(const Chart& chart) : chart_(chart), x_range_(range_of_x()) {
+  explicit Drawing(const Chart& chart) : chart_(chart) {
     for (std::size_t row = 0; row < chart.y.size(); ++row) {
       y_ranges_.push_back(range_of_y(row));
       y_ticks_.push_back(ticks_of(chart.y[row], y_ranges_.back(), 7));
       left_ = std::max(left_, widest(y_ticks_.back()));
     }
-    left_ += kFont + 3 * kGap;
-    const auto count = static_cast<double>(chart.columns.size());
-    panel_width_ = (chart.width - left_ - kRight - kBetween * (count - 1)) / count;
-    panel_height_ = std::min(panel_width_, 200.0) * 0.68;
-    x_ticks_ =
-        ticks_of(chart.x, x_range_, static_cast<int>(std::clamp(panel_width_ / 26, 2.0, 9.0)));
-    if (const double room = panel_width_ / static_cast<double>(chart.x.names.size());
-        !chart.x.names.empty())
-      x_size_ = kSmall * std::min(1.0, room / (widest(x_ticks_) + kGap));
+    widen_margin(kFont + 3 * kGap);
+    for (const Axis& axis : chart.y) y_titles_.emplace_back(axis.label, panel_height_);
+    widen_margin(most_extra(y_titles_));
+    x_title_ = Title(chart.x.label, chart.width - left_ - kRight);
+    for (std::size_t column = 0; column < chart.columns.size(); ++column) {
+      titles_.emplace_back(chart.columns[column], panel_width_ + kBetween / 2);
+      x_ranges_.push_back(range_of_x(column));
+      x_ticks_.push_back(ticks_of(chart.x, x_ranges_.back(),
+                                  static_cast<int>(std::clamp(panel_width_ / 26, 2.0, 9.0))));
+    }
+    if (const auto names = static_cast<double>(chart.x.names.size()); names > 0)
+      x_labels_ = place_names(x_ticks_.front(), panel_width_ / names, left_);
     const bool has_titles =
         std::ranges::any_of(chart.columns, [](const auto& title) { return !title.empty(); });
-    top_ = has_titles ? kFont + 2 * kGap : kGap;
+    top_ = has_titles ? kFont + most_extra(titles_) + 2 * kGap : kGap;
     if (has_legend()) add_legend();
   }
 
-  const Legend& legend() const { return legend_; }
+  ChartLayout layout() const {
+    ChartLayout layout{height(), legend_, x_labels_.angle};
+    for (std::size_t panel = 0; panel < chart_.curves.size(); ++panel)
+      for (const Curve& curve : chart_.curves[panel])
+        layout.marked.push_back(marked_points(curve, panel % chart_.columns.size()));
+    return layout;
+  }
+
+  std::vector<std::string> omitted() const {
+    std::vector<std::string> labels = legend_.omitted;
+    for (std::size_t i = 0; i < legend_.texts.size(); ++i)
+      if (legend_entry(i).text != legend_.texts[i]) labels.push_back(legend_.texts[i]);
+    return labels;
+  }
+
+  std::string finish() {
+    Svg svg(chart_.width, std::ceil(height()), "pt");
+    draw_legend(svg);
+    for (std::size_t row = 0; row < chart_.y.size(); ++row)
+      for (std::size_t column = 0; column < chart_.columns.size(); ++column)
+        draw_panel(svg, row, column);
+    x_title_.draw(svg, {left_ + (chart_.width - left_ - kRight) / 2,
+                        std::ceil(height()) - kGap - x_title_.extra()});
+    return svg.finish();
+  }
+
+ private:
+  void widen_margin(double more) {
+    left_ += more;
+    const auto count = static_cast<double>(chart_.columns.size());
+    panel_width_ = (chart_.width - left_ - kRight - kBetween * (count - 1)) / count;
+    panel_height_ = std::min(panel_width_, 200.0) * 0.68;
+  }
 
   double height() const {
     const auto rows = static_cast<double>(chart_.y.size());
-    return top_ + rows * panel_height_ + (rows - 1) * kBetween + kSmall + kFont + 3 * kGap;
+    return top_ + rows * panel_height_ + (rows - 1) * kBetween + x_labels_.height + kFont +
+           x_title_.extra() + 3 * kGap;
   }
 
   // Returns the indices of the points that get a marker. Long curves get a few, evenly spaced on
   // the page and staggered so that coinciding curves stay visible.
-  std::vector<std::size_t> marked_points(const Curve& curve) const {
+  std::vector<std::size_t> marked_points(const Curve& curve, std::size_t column) const {
     constexpr std::size_t kFewPoints = 15;
-    const bool all = !chart_.lines || curve.x.size() <= kFewPoints;
+    const bool all = chart_.has_error_bars() || curve.x.size() <= kFewPoints;
     if (!all && chart_.labels.size() == 1) return {};
-    const Scale x{chart_.x.logarithmic, x_range_, 0, panel_width_};
+    const Scale x{chart_.x.logarithmic, x_ranges_[column], 0, panel_width_};
     const double spacing = all ? 0 : std::min(40.0, x(curve.x.back()) - x(curve.x.front()));
     double next = spacing * (static_cast<double>(index_of(curve.label)) + 0.5) /
                   static_cast<double>(chart_.labels.size());
@@ -145,29 +218,28 @@ class Drawing {
     return marked;
   }
 
-  std::string finish() {
-    Svg svg(chart_.width, std::ceil(height()), "pt");
-    draw_legend(svg);
-    for (std::size_t row = 0; row < chart_.y.size(); ++row)
-      for (std::size_t column = 0; column < chart_.columns.size(); ++column)
-        draw_panel(svg, row, column);
-    svg.text({left_ + (chart_.width - left_ - kRight) / 2, std::ceil(height()) - kGap},
-             chart_.x.label, {.size = kFont, .anchor = "middle"});
-    return svg.finish();
+  Guides guides_at(std::size_t row, std::size_t column) const {
+    return chart_.guides.empty() ? Guides() : chart_.guides[row * chart_.columns.size() + column];
   }
 
- private:
-  Range range_of_x() const {
+  Range range_of_x(std::size_t own_column) const {
     Extent extent(chart_.x);
-    for (const std::vector<Curve>& panel : chart_.curves)
-      for (const Curve& curve : panel) extent.add(curve.x);
+    for (std::size_t row = 0; row < chart_.y.size(); ++row)
+      for (std::size_t column = 0; column < chart_.columns.size(); ++column) {
+        if (!chart_.shares_x && column != own_column) continue;
+        for (const Curve& curve : chart_.at(row, column))
+          for (const auto* values : {&curve.x, &curve.left, &curve.right}) extent.add(*values);
+        if (const auto mark = guides_at(row, column).mark) extent.add({*mark});
+      }
     return extent.range();
   }
   Range range_of_y(std::size_t row) const {
     Extent extent(chart_.y[row]);
-    for (std::size_t column = 0; column < chart_.columns.size(); ++column)
+    for (std::size_t column = 0; column < chart_.columns.size(); ++column) {
       for (const Curve& curve : chart_.at(row, column))
         for (const auto* values : {&curve.y, &curve.low, &curve.high}) extent.add(*values);
+      if (const auto band = guides_at(row, column).band) extent.add({band->low, band->high});
+    }
     return extent.range();
   }
 
@@ -197,6 +269,8 @@ class Drawing {
     std::vector<std::string> labels;
     for (const std::string& label : chart_.labels)
       if (has_curve(label)) labels.push_back(label);
+    for (const std::string& label : {chart_.band_label, chart_.mark_label})
+      if (!label.empty()) labels.push_back(label);
     constexpr double kRatio = 4;  // of the rest of the figure to the legend
     const double width = chart_.width - 2 * kGap, rest = height();
     const auto rows = static_cast<double>(chart_.y.size());
@@ -208,61 +282,99 @@ class Drawing {
     panel_height_ += std::max(0.0, kRatio * legend_.height - rest) / rows;
     top_ += legend_.height;
   }
-  void draw_legend(Svg& svg) const {
-    const double font = legend_.font, handle = Legend::kHandle * font;
+
+  struct LegendEntry {
+    Point handle, begin;  ///< left ends of the sample line and of the text's baseline
+    double size = 0;
+    std::string text = {};
+  };
+  // A label that is wider than the page shrinks, and then loses its end.
+  LegendEntry legend_entry(std::size_t i) const {
+    const double font = legend_.font;
     const double left = std::clamp(chart_.width - kGap - legend_.width, kGap, left_);
+    const Point at{left + legend_.places[i].x, legend_.places[i].y};
+    LegendEntry entry{{at.x, at.y - 0.35 * font},
+                      {at.x + (Legend::kHandle + Legend::kPad) * font, at.y}};
+    const double room = chart_.width - entry.begin.x;
+    const double fitting = font * room / text_width(legend_.texts[i], font);
+    entry.size = std::clamp(fitting, kSmallest, font);
+    entry.text = fitting >= kSmallest
+                     ? legend_.texts[i]
+                     : wrapped(legend_.texts[i], kSmallest, room - kSmallest).front() + "…";
+    return entry;
+  }
+  void draw_legend(Svg& svg) const {
     for (std::size_t i = 0; i < legend_.texts.size(); ++i) {
-      const std::string& label = legend_.texts[i];
-      const Point at{left + legend_.places[i].x, legend_.places[i].y};
-      const double begin = at.x + handle + Legend::kPad * font, middle = at.y - 0.35 * font;
-      svg.text({begin, at.y}, label,
-               {.size = font * std::min(1.0, (chart_.width - begin) / text_width(label, font))});
+      const LegendEntry entry = legend_entry(i);
+      svg.text(entry.begin, entry.text, {.size = entry.size});
       if (!legend_.omitted.empty() && i + 1 == legend_.texts.size()) break;
-      const Style style = series_style(index_of(label));
-      if (chart_.lines)
-        svg.line({at.x, middle}, {at.x + handle, middle},
-                 {.stroke = style.colour, .width = 1.2, .dashes = style.dashes});
-      if (!chart_.lines || chart_.labels.size() > 1)
-        svg.marker({at.x + handle / 2, middle}, marker_radius(), style.marker, style.colour);
+      draw_handle(svg, legend_.texts[i], entry.handle);
     }
   }
-  double marker_radius() const { return chart_.lines ? 1.6 : 2; }
+  void draw_handle(Svg& svg, const std::string& label, Point from) const {
+    const Point to{from.x + Legend::kHandle * legend_.font, from.y};
+    if (!has_curve(label)) {
+      if (label == chart_.mark_label) return svg.line(from, to, kMark);
+      return draw_band(svg, {from.x, to.x}, {from.y - 3, from.y, from.y + 3});
+    }
+    const SeriesStyle style = series_style(index_of(label));
+    if (chart_.lines)
+      svg.line(from, to, {.stroke = style.colour, .width = 1.2, .dashes = style.dashes});
+    if (chart_.has_error_bars() || chart_.labels.size() > 1)
+      svg.marker({(from.x + to.x) / 2, from.y}, marker_radius(), style.marker, style.colour);
+  }
+  double marker_radius() const { return chart_.has_error_bars() ? 2 : 1.6; }
 
   void draw_panel(Svg& svg, std::size_t row, std::size_t column) const {
     const double left = left_ + static_cast<double>(column) * (panel_width_ + kBetween);
     const double top = top_ + static_cast<double>(row) * (panel_height_ + kBetween);
-    const Scale x{chart_.x.logarithmic, x_range_, left, left + panel_width_};
+    const Scale x{chart_.x.logarithmic, x_ranges_[column], left, left + panel_width_};
     const Scale y{chart_.y[row].logarithmic, y_ranges_[row], top + panel_height_, top};
-    draw_axes(svg, row, {x, y});
+    draw_axes(svg, row, column, {x, y});
     if (row == 0)
-      svg.text({(x.begin + x.end) / 2, top - kGap}, chart_.columns[column],
-               {.size = kFont, .anchor = "middle"});
+      titles_[column].draw(svg, {(x.begin + x.end) / 2, top - kGap - titles_[column].extra()});
     if (column == 0) {
       for (const Tick& tick : y_ticks_[row])
         svg.text({left - kGap, y(tick.at) + 0.35 * kSmall}, tick.text,
                  {.size = kSmall, .anchor = "end"});
-      const std::string& label = chart_.y[row].label;
-      const double fitting = kFont * std::min(1.0, panel_height_ / text_width(label, kFont));
-      svg.text({kFont, (y.begin + y.end) / 2}, label,
-               {.size = fitting, .anchor = "middle", .upwards = true});
+      y_titles_[row].draw(svg, {kFont, (y.begin + y.end) / 2}, /*upwards=*/true);
     }
-    for (const Curve& curve : chart_.at(row, column)) draw_curve(svg, curve, {x, y});
+    const auto [band, mark] = guides_at(row, column);
+    if (band) draw_band(svg, {x.begin, x.end}, {y(band->low), y(band->middle), y(band->high)});
+    if (mark) svg.line({x(*mark), y.begin}, {x(*mark), y.end}, kMark);
+    for (const Curve& curve : chart_.at(row, column)) draw_curve(svg, curve, column, {x, y});
+  }
+
+  // Takes page coordinates.
+  static void draw_band(Svg& svg, const Range& x, const Guides::Band& y) {
+    const std::array<Point, 4> corners = {
+        {{x.low, y.low}, {x.high, y.low}, {x.high, y.high}, {x.low, y.high}}};
+    svg.area(corners, kGuideColor, kGuideOpacity);
+    svg.line({x.low, y.middle}, {x.high, y.middle}, {.stroke = kGuideColor, .width = 0.7});
   }
 
   struct Scales {
     Scale x, y;
   };
 
-  void draw_axes(Svg& svg, std::size_t row, const Scales& at) const {
+  // `at` is the tick's place on the axis.
+  void draw_x_label(Svg& svg, Point at, const std::string& text) const {
+    const auto& [size, angle, height, every] = x_labels_;
+    if (angle == 0)
+      return svg.text({at.x, at.y + kSmall + kGap}, text, {.size = size, .anchor = "middle"});
+    svg.text({at.x + 0.35 * size, at.y + kGap + (angle == 45 ? size / 2 : 0)}, text,
+             {.size = size, .anchor = "end", .upwards = angle == 90, .tilted = angle == 45});
+  }
+
+  void draw_axes(Svg& svg, std::size_t row, std::size_t column, const Scales& at) const {
     const Stroke grid{.stroke = kGrid, .width = 0.5};
     for (const Tick& tick : y_ticks_[row])
       svg.line({at.x.begin, at.y(tick.at)}, {at.x.end, at.y(tick.at)}, grid);
-    for (const Tick& tick : x_ticks_) {
-      if (chart_.x.names.empty())
-        svg.line({at.x(tick.at), at.y.begin}, {at.x(tick.at), at.y.end}, grid);
-      if (row + 1 == chart_.y.size())
-        svg.text({at.x(tick.at), at.y.begin + kSmall + kGap}, tick.text,
-                 {.size = x_size_, .anchor = "middle"});
+    for (std::size_t i = 0; i < x_ticks_[column].size(); i += x_labels_.every) {
+      const Tick& tick = x_ticks_[column][i];
+      const Point foot{at.x(tick.at), at.y.begin};
+      if (chart_.x.names.empty()) svg.line(foot, {foot.x, at.y.end}, grid);
+      if (row + 1 == chart_.y.size()) draw_x_label(svg, foot, tick.text);
     }
     const Point corner{at.x.begin, at.y.begin};
     const Stroke frame{.stroke = kInk, .width = 0.7};
@@ -270,8 +382,8 @@ class Drawing {
     svg.line(corner, {at.x.begin, at.y.end}, frame);
   }
 
-  void draw_curve(Svg& svg, const Curve& curve, const Scales& at) const {
-    const Style style = series_style(index_of(curve.label));
+  void draw_curve(Svg& svg, const Curve& curve, std::size_t column, const Scales& at) const {
+    const SeriesStyle style = series_style(index_of(curve.label));
     std::vector<Point> line, shade;
     const double aside = place_beside(curve.label);
     for (std::size_t i = 0; i < curve.x.size(); ++i)
@@ -280,24 +392,26 @@ class Drawing {
       shade.push_back({line[i].x, at.y(curve.low[i])});
     for (std::size_t i = curve.high.size(); i-- > 0;)
       shade.push_back({line[i].x, at.y(curve.high[i])});
-    if (chart_.lines) {
-      if (!shade.empty()) svg.area(shade, style.colour, 0.18);
+    if (!shade.empty() && !chart_.has_error_bars()) svg.area(shade, style.colour, 0.18);
+    if (chart_.lines)
       svg.polyline(line, {.stroke = style.colour, .width = 1.2, .dashes = style.dashes});
-    }
-    for (const std::size_t i : marked_points(curve)) {
-      if (!shade.empty() && !chart_.lines)
+    for (const std::size_t i : marked_points(curve, column)) {
+      if (!shade.empty() && chart_.has_error_bars())
         svg.line(shade[i], shade[shade.size() - 1 - i], {.stroke = style.colour});
+      if (!curve.left.empty())
+        svg.line({at.x(curve.left[i]), line[i].y}, {at.x(curve.right[i]), line[i].y},
+                 {.stroke = style.colour});
       svg.marker(line[i], marker_radius(), style.marker, style.colour);
     }
   }
 
   const Chart& chart_;
-  Range x_range_;
   Legend legend_;
-  std::vector<Range> y_ranges_;
-  std::vector<Tick> x_ticks_;
-  std::vector<std::vector<Tick>> y_ticks_;
-  double x_size_ = kSmall;     ///< font size of the x tick labels
+  std::vector<Range> x_ranges_, y_ranges_;  ///< by column, and by row
+  std::vector<std::vector<Tick>> x_ticks_, y_ticks_;
+  std::vector<Title> titles_, y_titles_;
+  Title x_title_;
+  TickLabels x_labels_;
   double left_ = 0, top_ = 0;  ///< corner of the first panel
   double panel_width_ = 0, panel_height_ = 0;
 };
@@ -309,135 +423,14 @@ std::string draw(const Chart& chart) {
   return Drawing(chart).finish();
 }
 
-std::vector<std::string> omitted_labels(const Chart& chart) {
-  return Drawing(chart).legend().omitted;
-}
+std::vector<std::string> omitted_labels(const Chart& chart) { return Drawing(chart).omitted(); }
 
-// The script that matplotlib_script() writes: the data, followed by the plotting code.
+ChartLayout layout_of(const Chart& chart) { return Drawing(chart).layout(); }
 
-namespace {
-
-// Quotes text as a Python string literal.
-std::string literal(const std::string& words) {
-  std::string text = "\"";
-  for (const char c : words) {
-    if (c == '"' || c == '\\')
-      text += fmt::format("\\{}", c);
-    else if (static_cast<unsigned char>(c) < 0x20 || c == 0x7f)
-      text += fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
-    else
-      text += c;
-  }
-  return text + '"';
-}
-
-// Also escapes dollar signs, which matplotlib would parse as math.
-std::string shown(std::string words) {
-  for (std::size_t at = 0; (at = words.find('$', at)) != std::string::npos; at += 2)
-    words.insert(at, 1, '\\');
-  return literal(words);
-}
-
-std::string list(const std::vector<std::string>& words) {
-  std::vector<std::string> literals;
-  for (const std::string& one : words) literals.push_back(shown(one));
-  return fmt::format("[{}]", fmt::join(literals, ", "));
-}
-
-std::string text_of(const Axis& axis) {
-  return fmt::format("({}, {}, {}, {})", shown(axis.label),
-                     axis.logarithmic ? "\"log\"" : "\"linear\"", axis.bytes ? "True" : "False",
-                     list(axis.names));
-}
-
-std::string script_styles(std::size_t count) {
-  constexpr std::array kLineStyles = {"-", "--", ":"};
-  constexpr std::string_view kShapes = "os^Dv";
-  std::string text = "STYLES = [  # for each label: color, line style, marker, hollow\n";
-  for (std::size_t i = 0; i < count; ++i) {
-    const Style style = series_style(i);
-    text += fmt::format("    (\"{}\", \"{}\", \"{}\", {}),\n", style.colour,
-                        kLineStyles[static_cast<std::size_t>(style.dashes)],
-                        kShapes[static_cast<std::size_t>(style.marker.shape)],
-                        style.marker.hollow ? "True" : "False");
-  }
-  return text + "]\n";
-}
-
-std::string script_legend(const Legend& legend) {
-  return fmt::format(
-      "LEGEND = {}\nLEGEND_HEIGHT = {:g}\n"
-      "LEGEND_STYLE = dict(ncols={}, fontsize={:g}, handlelength={:g}, handletextpad={:g}, "
-      "columnspacing={:g})\n",
-      list(legend.texts), legend.height, legend.columns, legend.font, Legend::kHandle, Legend::kPad,
-      Legend::kColumnGap);
-}
-
-constexpr const char* kDrawing = R"(
-pyplot.rcParams.update({"font.size": 8, "pdf.fonttype": 42, "axes.spines.top": False,
-                        "axes.spines.right": False})
-figure, panels = pyplot.subplots(len(ROWS), len(COLUMNS), sharex=True, sharey="row", squeeze=False,
-                                 figsize=(WIDTH / 72, HEIGHT / 72), layout="constrained")
-figure.get_layout_engine().set(rect=(0, 0, 1, 1 - LEGEND_HEIGHT / HEIGHT))
-lines = {}
-for row, column, label, x, y, low, high, marked in CURVES:
-    colour, dashes, marker, hollow = STYLES[LABELS.index(label)]
-    panel = panels[row][column]
-    lines[label], = panel.plot(x, y, label=label, color=colour, linewidth=1.2,
-                               linestyle=dashes if LINES else "none",
-                               marker=marker if marked else "",
-                               markevery=marked or None, markersize=3.5, markeredgewidth=0.6,
-                               markerfacecolor="white" if hollow else colour)
-    if low and not LINES:
-        panel.vlines(x, low, high, color=colour, linewidth=1)
-    elif low:
-        panel.fill_between(x, low, high, color=colour, alpha=0.18, linewidth=0)
-for row, (label, scale, in_bytes, _) in enumerate(ROWS):
-    panels[row][0].set(ylabel=label, yscale=scale)
-    if in_bytes:
-        panels[row][0].yaxis.set_major_formatter(EngFormatter("B"))
-for column, title in enumerate(COLUMNS):
-    panels[0][column].set_title(title, fontsize=8)
-    panels[-1][column].set(xscale=X[1])
-    if X[2]:
-        panels[-1][column].xaxis.set_major_formatter(EngFormatter("B"))
-    if X[3]:
-        panels[-1][column].set_xticks(range(len(X[3])), X[3])
-figure.supxlabel(X[0], fontsize=8)
-if LEGEND:
-    blank = pyplot.Line2D([], [], linestyle="none")
-    figure.legend([lines.get(label, blank) for label in LEGEND], LEGEND, loc="upper center",
-                  frameon=False, borderpad=0, borderaxespad=0.25, labelspacing=0.2, **LEGEND_STYLE)
-figure.savefig(FILE, dpi=300)
-)";
-
-}  // namespace
-
-std::string matplotlib_script(const Chart& chart, const std::string& file) {
-  std::string text =
-      "\"\"\"Draws a figure with matplotlib. Edit it, then run it with python3.\"\"\"\n\n"
-      "import matplotlib.pyplot as pyplot\n"
-      "from matplotlib.ticker import EngFormatter\n\n";
-  const Drawing drawing(chart);
-  constexpr double kLargerMargins = 12;  // matplotlib needs more room around the panels
-  text += fmt::format(
-      "FILE = {}\nWIDTH = {:g}  # in points, 72 per inch\nHEIGHT = {:.0f}\nLINES = {}\n",
-      literal(file), chart.width, drawing.height() + kLargerMargins,
-      chart.lines ? "True" : "False");
-  text += script_styles(chart.labels.size()) + script_legend(drawing.legend());
-  text += fmt::format("X = {}  # label, scale, in bytes, names\nROWS = [", text_of(chart.x));
-  for (const Axis& axis : chart.y) text += text_of(axis) + ", ";
-  text += fmt::format(
-      "]\nCOLUMNS = {}\nLABELS = {}\nCURVES = [  # row, column, label, x, y, low, high, marked\n",
-      list(chart.columns), list(chart.labels));
-  for (std::size_t panel = 0; panel < chart.curves.size(); ++panel)
-    for (const Curve& curve : chart.curves[panel])
-      text += fmt::format(
-          "    ({}, {}, {},\n     [{}],\n     [{}],\n     [{}],\n     [{}],\n     [{}]),\n",
-          panel / chart.columns.size(), panel % chart.columns.size(), shown(curve.label),
-          fmt::join(curve.x, ", "), fmt::join(curve.y, ", "), fmt::join(curve.low, ", "),
-          fmt::join(curve.high, ", "), fmt::join(drawing.marked_points(curve), ", "));
-  return text + "]\n" + kDrawing;
+SeriesStyle series_style(std::size_t index) {
+  return {kColours[index % kColours.size()],
+          static_cast<Dashes>(index % 3),
+          {static_cast<Shape>(index % 5), index % 10 >= 5}};
 }
 
 }  // namespace consim::analysis

@@ -20,7 +20,8 @@ namespace {
 
 using results::ResultFile;
 
-constexpr std::string_view kTotals[] = {"steps_done", "simulated_seconds", "host_seconds", "seed"};
+constexpr std::string_view kTotals[] = {"steps_done", "simulated_seconds", "host_seconds",
+                                        "seed",       kSpectralGap,        kMixingTime};
 
 struct NamedReduction {
   std::string_view name;
@@ -35,7 +36,7 @@ constexpr std::string_view kAcross[] = {"min", "max", "mean", "sum"};
 
 constexpr const char* kAllowed =
     "a column of /steps, /evaluations, /phases or /nodes, or of /layers or /node_evaluations with "
-    "[WHICH], or steps_done, simulated_seconds, host_seconds, seed";
+    "[WHICH], or steps_done, simulated_seconds, host_seconds, seed, spectral_gap, mixing_time";
 
 // Calls visit(table, rows) for each table that quantities can refer to.
 template <class Visit>
@@ -141,6 +142,31 @@ std::optional<double> value_of_rows(std::vector<double> values, const Quantity& 
   else if (quantity.row < values.size())
     value = values[quantity.row];
   return std::isnan(value) ? std::nullopt : std::optional(value);
+}
+
+// Returns an attribute of /topology, or NaN.
+double topology_number(const ResultFile& file, const char* name) {
+  const results::Attribute* found = find(file.topology.attributes, name);
+  if (found == nullptr) return results::kNone;
+  if (const auto* real = std::get_if<double>(&found->value)) return *real;
+  const auto* whole = std::get_if<std::int64_t>(&found->value);
+  return whole == nullptr ? results::kNone : static_cast<double>(*whole);
+}
+
+double topology_value(const ResultFile& file, std::string_view name) {
+  const auto all_phases = [&](const auto& holds) {
+    return !file.phases.empty() && std::ranges::all_of(file.phases, holds);
+  };
+  if (all_phases([](const auto& phase) { return phase.algorithm == "allreduce"; })) return 1;
+  if (all_phases([](const auto& phase) { return phase.mean_rounds == 0; })) return results::kNone;
+  const auto either = [](double first, double second) {
+    return std::isnan(first) ? second : first;
+  };
+  if (name == kSpectralGap)
+    return either(topology_number(file, kSpectralGap),
+                  1 - topology_number(file, "contraction_per_round"));
+  return either(topology_number(file, "rounds_to_agreement_0.1"),
+                topology_number(file, "rounds_to_0.1"));  // earlier versions stored only this
 }
 
 double total(const ResultFile& file, std::string_view name) {
@@ -256,6 +282,8 @@ Text split(std::string_view text) {
   parts.has_group = slash != std::string_view::npos;
   if (parts.has_group) parts.group = name.substr(0, slash);
   parts.column = parts.has_group ? name.substr(slash + 1) : name;
+  if (parts.column == "topology.spectral_gap") parts.column = kSpectralGap;
+  if (parts.column == "topology.mixing_time") parts.column = kMixingTime;
   if (parts.column == "logged") parts.column = "test";  // a script's values are custom metrics
   return parts;
 }
@@ -434,6 +462,7 @@ std::string outcome_of(const results::ResultSummary& summary) {
 }
 
 std::optional<double> quantity_of(const ResultFile& file, const Quantity& quantity) {
+  if (is_of_topology(quantity)) return value_of_rows({topology_value(file, quantity.column)}, {});
   if (quantity.group.empty()) return total(file, quantity.column);
   Course course = course_of(file, quantity);
   if (quantity.within) {
@@ -455,6 +484,8 @@ std::string in_words(const Quantity& quantity, bool with_group) {
   std::string words = quantity.column;
   if (with_group && !quantity.group.empty()) words += fmt::format(" ({})", quantity.group);
   std::ranges::replace(words, '_', ' ');
+  if (words.starts_with("max "))
+    words.replace(0, 4, quantity.how == Reduction::kMax ? "" : "maximum ");
   if (const std::size_t bleu = words.find("bleu"); bleu != std::string::npos)
     words.replace(bleu, 4, "BLEU");
   if (!quantity.which.empty()) words += fmt::format(" ({})", quantity.which);
@@ -469,6 +500,7 @@ std::string in_words(const Quantity& quantity, bool with_group) {
 std::string label(const Quantity& quantity, bool with_group) {
   std::string label = in_words(quantity, with_group);
   if (quantity.column.starts_with("simulated_time")) label += " [s]";
+  if (quantity.column == kMixingTime) label += " [rounds]";
   if (is_fraction(quantity)) label += " [%]";
   const auto* goal = quantity.within ? std::get_if<Goal>(&*quantity.within) : nullptr;
   if (goal == nullptr) return label;

@@ -25,6 +25,11 @@
 // simulated_time_with_average counts as a column of evaluations. It adds the time of one exact
 // average of the models (ClusterRecord::average_ns), unless the nodes already agree up to rounding.
 //
+// spectral_gap and mixing_time describe the topology of the first phase as `consim topology` does,
+// and may have the prefix "topology.". The mixing time is the number of gossip rounds that shrink
+// any consensus distance to a tenth. A time-varying topology has its long-run gap per round. Both
+// are 1 for all-reduce, and another run that never gossips has neither.
+//
 //   const Quantity accuracy = parse_quantity("test_accuracy");
 //   std::optional<double> value = quantity_of(read_result("ring.h5"), accuracy);
 //
@@ -47,6 +52,9 @@
 namespace consim::analysis {
 
 inline constexpr const char* kTimeWithAverage = "simulated_time_with_average";
+
+inline constexpr const char* kSpectralGap = "spectral_gap";
+inline constexpr const char* kMixingTime = "mixing_time";
 
 enum class Reduction : std::uint8_t { kLast, kFirst, kMin, kMax, kMean, kSum, kRow };
 
@@ -109,6 +117,9 @@ Course course_of(const results::ResultFile& file, const Quantity& quantity);
 bool is_fraction(const Quantity& quantity);
 inline double shown_factor(const Quantity& quantity) { return is_fraction(quantity) ? 100 : 1; }
 bool is_bytes(const Quantity& quantity);
+inline bool is_of_topology(const Quantity& quantity) {
+  return quantity.column == kSpectralGap || quantity.column == kMixingTime;
+}
 
 /// Whether higher or lower values are better. kNeither applies to distances and norms.
 enum class Better : std::uint8_t { kNeither, kMore, kLess };

@@ -7,7 +7,9 @@
 #include <cmath>
 #include <cstdlib>
 #include <nlohmann/json.hpp>
+#include <numeric>
 #include <optional>
+#include <set>
 
 #include "analysis/explanation_figures.h"
 #include "analysis/quantity.h"
@@ -99,15 +101,25 @@ bool varies(const Json& data, const std::string& column) {
   });
 }
 
-// Returns the mean over the complete runs that have the value, or null.
-Json at_end(const ReportSeries& series, const Quantity& value) {
-  double sum = 0, count = 0;
+// Returns the mean, minimum and maximum over the complete runs that have the value, or null.
+Json spread_at_end(const ReportSeries& series, const Quantity& value) {
+  std::vector<double> values;
   for (const results::ResultFile* seed : series.seeds)
-    if (const auto one = quantity_of(*seed, value); one && outcome_of(seed->summary).empty()) {
-      sum += shown_factor(value) * *one;
-      ++count;
-    }
-  return count == 0 ? Json() : number(sum / count);
+    if (const auto one = quantity_of(*seed, value); one && outcome_of(seed->summary).empty())
+      values.push_back(shown_factor(value) * *one);
+  if (values.empty()) return nullptr;
+  const auto [low, high] = std::ranges::minmax(values);
+  const double sum = std::accumulate(values.begin(), values.end(), 0.0);
+  return list({sum / static_cast<double>(values.size()), low, high});
+}
+
+// Returns whether the value differs between the series that have it.
+bool differs(const Json& data, const char* name) {
+  std::set<double> means;
+  for (const Json& series : data["series"])
+    if (const Json& value = series["end"][name]; !value.is_null() && value[0].is_number())
+      means.insert(value[0].get<double>());
+  return means.size() > 1;
 }
 
 // Returns the main metric, or nothing if no run has one.
@@ -143,11 +155,17 @@ void add_times(const ReportSeries& series, Json& out) {
     out["time"] = {number(mean[0] / count), number(mean[1] / count), number(mean[2] / count)};
 }
 
-void add_generalization(const ReportSeries& series, Json& out) {
-  out["gap"] = at_end(series, parse_quantity("generalization_gap"));
-  out["distances"] = Json::array();
+// Adds the final values that the scatter plots show.
+void add_final_values(const ReportSeries& series, const std::optional<Quantity>& score, Json& out) {
+  Json& end = out["end"];
+  end["score"] = score ? spread_at_end(series, *score) : Json();
+  end["simulated_time"] = spread_at_end(series, parse_quantity("simulated_seconds"));
+  end["bytes_sent"] = spread_at_end(series, parse_quantity("steps/bytes_sent"));
+  for (const char* name : {"generalization_gap", kSpectralGap, kMixingTime})
+    end[name] = spread_at_end(series, parse_quantity(name));
+  end["distances"] = Json::array();
   for (std::size_t i = 0; i < series.seeds.front()->phases.size(); ++i)
-    out["distances"].push_back(at_end(series, distance_in_phase(i)));
+    end["distances"].push_back(spread_at_end(series, distance_in_phase(i)));
 }
 
 // Explains the first seed of each series. Only the first few get figures, to keep the page small.
@@ -226,6 +244,7 @@ Json data_of(const Report& report) {
   Json data{{"title", report.title}, {"notes", report.notes},   {"topologies", report.topologies},
             {"colours", kColours},   {"series", Json::array()}, {"figures", Json::array()}};
   const std::vector<Quantity> metrics = own_metrics(report);
+  const std::optional<Quantity> score = score_of(report);
   std::size_t together = 1;
   for (const ReportSeries& series : report.series) {
     Json& one =
@@ -234,7 +253,7 @@ Json data_of(const Report& report) {
       add_rows(series, rows, metrics, one);
     together = std::max(together, one["rows_a_point"].get<std::size_t>());
     add_times(series, one);
-    add_generalization(series, one);
+    add_final_values(series, score, one);
     one["scenario"] = series.seeds.front()->scenario;
   }
   std::vector<Column> columns;
@@ -249,20 +268,21 @@ Json data_of(const Report& report) {
     const auto rows = first["values"][shown.column]["rows"].get<std::string>();
     if (columns.size() < 3) columns.push_back({title, {.group = rows, .column = shown.column}});
   }
-  const Quantity time{.column = "simulated_seconds"},
-      sent{.group = "steps", .column = "bytes_sent"};
-  if (const std::optional<Quantity> score = score_of(report)) {
+  if (score)
     data["score"] = {{"name", score->column},
                      {"title", label_of(*score)},
                      {"percent", is_fraction(*score)},
                      {"rises", !score->column.ends_with("loss")}};
-    for (std::size_t i = 0; i < report.series.size(); ++i)
-      data["series"][i]["end"] = {{"simulated_time", at_end(report.series[i], time)},
-                                  {"bytes_sent", at_end(report.series[i], sent)},
-                                  {"score", at_end(report.series[i], *score)}};
-  }
-  columns.push_back({"simulated seconds", time});
-  columns.push_back({"bytes sent", sent});
+  columns.push_back({"simulated seconds", {.column = "simulated_seconds"}});
+  columns.push_back({"bytes sent", {.group = "steps", .column = "bytes_sent"}});
+  data["graph_axes"] = data["studies"] = Json::array();
+  for (const char* name : {kSpectralGap, kMixingTime})
+    if (differs(data, name)) {
+      columns.push_back({label_of({.column = name}), {.column = name}});
+      data["graph_axes"].push_back(name);
+    }
+  for (const auto& [sentences, table, figure] : report.studies)
+    data["studies"].push_back({{"sentences", sentences}, {"table", table}, {"figure", figure}});
   add_metrics(metrics, data, columns);
   data["table"] = table_of(report, columns);
   data["explanations"] = explanations(report);

@@ -43,26 +43,31 @@ std::optional<double> number(const std::string& text) {
 // The axis is numeric if all values are plain numbers. Otherwise it is categorical, in order of
 // appearance, or sorted by value if they have units.
 Axis axis_of(const KeyAxis& key, const std::vector<ChartRun>& runs) {
-  Axis axis{.label = key.key};
+  Axis axis{.label = key.label.empty() ? key.key : key.label};
   for (const ChartRun& run : runs)
     if (std::ranges::find(axis.names, run.key) == axis.names.end()) axis.names.push_back(run.key);
   if (std::ranges::all_of(axis.names, [](const auto& name) { return number(name).has_value(); }))
     axis.names.clear();
-  std::ranges::stable_sort(axis.names, {}, magnitude_of);
+  std::ranges::stable_sort(axis.names, {}, [&](const std::string& name) {
+    return std::pair(!key.last.empty() && name == key.last, magnitude_of(name));
+  });
   return axis;
+}
+
+// The mean, minimum and maximum over seeds.
+struct Spread {
+  double mean, low, high;
+};
+
+Spread spread_of(const std::vector<double>& values) {
+  const auto [low, high] = std::ranges::minmax(values);
+  return {std::accumulate(values.begin(), values.end(), 0.0) / static_cast<double>(values.size()),
+          low, high};
 }
 
 class Builder {
  public:
   Builder(const ChartRequest& request, const Axis& x) : request_(request), x_(x) {}
-
-  // Adds a point with the mean, minimum and maximum over seeds.
-  void add_seeds(Curve& curve, double x, const std::vector<double>& values) {
-    const auto [least, greatest] = std::ranges::minmax(values);
-    add(curve, x,
-        {std::accumulate(values.begin(), values.end(), 0.0) / static_cast<double>(values.size()),
-         least, greatest});
-  }
 
   Curve over_training(const Seeds& seeds, const Quantity& value) {
     std::vector<const results::ResultFile*> files;
@@ -92,21 +97,36 @@ class Builder {
         ++without;
     }
     Curve curve;
-    for (const auto& [x, y] : values) add_seeds(curve, x, y);
+    for (const auto& [x, y] : values) add(curve, x, spread_of(y));
     return curve;
   }
 
   Curve scattered(const Seeds& seeds, const Quantity& value) {
     const Quantity against = seeds.front()->against.value_or(std::get<Quantity>(request_.against));
-    Curve curve;
+    struct Values {
+      std::string config;
+      std::vector<double> x = {}, y = {};
+    };
+    std::vector<Values> points;
     for (const ChartRun* seed : seeds) {
       if (!outcome_of(seed->file->summary).empty()) continue;
       const auto x = quantity_of(*seed->file, against), y = quantity_of(*seed->file, value);
-      if (x && y)
-        add_seeds(curve, shown_factor(against) * *x, {shown_factor(value) * *y});
-      else
-        ++without;
+      without += x && y ? 0 : 1;
+      if (!x || !y) continue;
+      auto point = std::ranges::find(points, seed->config, &Values::config);
+      if (point == points.end() || seed->config.empty())
+        point = points.insert(points.end(), {seed->config});
+      point->x.push_back(shown_factor(against) * *x);
+      point->y.push_back(shown_factor(value) * *y);
     }
+    if (!seeds.front()->config.empty()) {
+      std::ranges::stable_sort(points, {}, [](const Values& one) { return spread_of(one.x).mean; });
+      joins_points |= points.size() > 1;
+    }
+    Curve curve;
+    for (const Values& point : points)
+      add_with_range(curve, spread_of(point.x), spread_of(point.y));
+    if (curve.left == curve.right) curve.left = curve.right = {};
     return curve;
   }
 
@@ -126,12 +146,15 @@ class Builder {
   std::size_t rows_a_point = 1;
   std::vector<std::string> left_out = {};
   std::size_t without = 0;
+  bool joins_points = false;  ///< whether a label of a scatter plot has several configurations
 
  private:
-  struct Point {
-    double mean, low, high;
-  };
-  void add(Curve& curve, double x, const Point& y) {
+  void add_with_range(Curve& curve, const Spread& x, const Spread& y) {
+    add(curve, x_.logarithmic && x.low <= 0 ? x.low : x.mean, y);
+    curve.left.resize(curve.x.size(), x.low);
+    curve.right.resize(curve.x.size(), x.high);
+  }
+  void add(Curve& curve, double x, const Spread& y) {
     if (!std::isfinite(x) || !std::isfinite(y.mean)) return;
     if ((x_.logarithmic && x <= 0) || (y_->logarithmic && y.low <= 0)) {
       is_cut_ = true;
@@ -221,6 +244,7 @@ RunChart chart_of(const std::vector<ChartRun>& runs, const ChartRequest& request
     }
     if (!any) refuse(value);
   }
+  if (builder.joins_points) chart.lines = chart.error_bars = true;
   return {std::move(chart), builder.rows_a_point, builder.left_out, builder.without};
 }
 
@@ -232,8 +256,8 @@ RunChart chart_by_phase(const std::vector<ChartRun>& runs, ChartRequest request)
   std::vector<ChartRun> points;
   for (const ChartRun& run : runs)
     for (std::size_t i = 0; i < run.file->phases.size(); ++i)
-      points.push_back(
-          {run.file, run.label, "phase " + std::to_string(i), "", distance_in_phase(i)});
+      points.push_back({run.file, run.label, "phase " + std::to_string(i), "", distance_in_phase(i),
+                        run.config});
   request.against = distance_in_phase(0);
   RunChart made = chart_of(points, request);
   made.chart.x.label = "maximum consensus distance";

@@ -1,4 +1,4 @@
-// Builds charts from results: training curves, or one point per run.
+// Builds charts from results: training curves, or final values.
 //
 // Runs with the same label and column are treated as seeds of one configuration. Their curve is the
 // mean, with a shaded band from the minimum to the maximum. The x axis is one of:
@@ -7,7 +7,8 @@
 //   KeyAxis      a scenario key, such as topology.nodes; numeric or categorical
 //   Quantity     another per-run value, for a scatter plot
 //
-// The last two use complete runs only.
+// The last two use complete runs only. In a scatter plot, the seeds of a ChartRun::config form one
+// point, with error bars in both directions, and a line joins the points that share a label.
 //
 //   std::vector<ChartRun> runs = {{&ring, "ring"}, {&torus, "torus"}};
 //   const std::vector<Quantity> values = {parse_quantity("test_accuracy")};
@@ -40,11 +41,15 @@ struct ChartRun {
   std::string column = {};               ///< title of its column of panels
   std::string key = {};                  ///< its value of KeyAxis::key
   std::optional<Quantity> against = {};  ///< replaces the quantity of a scatter plot's x axis
+  /// Identifies the seeds that a scatter plot averages. If it is empty, the run is its own point.
+  std::string config = {};
 };
 
 enum class Progress : std::uint8_t { kEpoch, kStep, kTime, kBytes };
 struct KeyAxis {
   std::string key;
+  std::string label = {};  ///< default: the key
+  std::string last = {};   ///< a value that is placed after all others
 };
 
 struct ChartRequest {
@@ -68,8 +73,8 @@ RunChart chart_of(const std::vector<ChartRun>& runs, const ChartRequest& request
 
 /// Returns the maximum consensus distance of a phase, counted from 0.
 Quantity distance_in_phase(std::size_t phase);
-/// Plots the values against that distance, with a column of panels for each phase and a point for
-/// each run. The runs' own columns and `request.against` are ignored.
+/// Plots the values against that distance, with a column of panels for each phase. The runs' own
+/// columns and `request.against` are ignored.
 RunChart chart_by_phase(const std::vector<ChartRun>& runs, ChartRequest request);
 
 }  // namespace consim::analysis

@@ -68,6 +68,23 @@ double text_width(std::string_view words, double size) {
   return sum * size / 100;
 }
 
+std::vector<std::string> wrapped(std::string_view words, double size, double width) {
+  std::vector<std::string> lines(1);
+  for (const char c : words) {
+    std::string& line = lines.back();
+    const bool continues = (static_cast<unsigned char>(c) & 0xC0U) == 0x80U;
+    if (continues || line.empty() || text_width(line + c, size) <= width) {
+      line += c;
+      continue;
+    }
+    const std::size_t space = c == ' ' ? line.size() : (line + c).rfind(' ');
+    std::string next = (line + c).substr(space == std::string::npos ? line.size() : space + 1);
+    line.resize(std::min(space, line.size()));
+    lines.push_back(std::move(next));
+  }
+  return lines;
+}
+
 Svg::Svg(double width, double height, std::string_view unit) {
   CONSIM_ASSERT(width > 0 && height > 0, width, height);
   text_ = fmt::format(
@@ -129,12 +146,13 @@ void Svg::marker(Point center, double radius, Marker kind, std::string_view colo
 }
 
 void Svg::text(Point at, std::string_view words, const TextStyle& style) {
+  const int angle = style.upwards ? -90 : style.tilted ? -45 : 0;
   fmt::format_to(
       std::back_inserter(text_),
       "<text x=\"{:.2f}\" y=\"{:.2f}\" font-size=\"{:.3g}\" text-anchor=\"{}\" "
       "fill=\"{}\"{}{}>{}</text>\n",
       at.x, at.y, style.size, style.anchor, style.fill, style.bold ? " font-weight=\"bold\"" : "",
-      style.upwards ? fmt::format(" transform=\"rotate(-90 {:.2f} {:.2f})\"", at.x, at.y) : "",
+      angle != 0 ? fmt::format(" transform=\"rotate({} {:.2f} {:.2f})\"", angle, at.x, at.y) : "",
       escaped(words));
 }
 

@@ -47,6 +47,7 @@ struct TextStyle {
   std::string_view fill = "#333333";
   bool bold = false;
   bool upwards = false;  ///< rotated 90° counterclockwise
+  bool tilted = false;   ///< rotated 45° counterclockwise
 };
 
 /// A colorblind-safe palette based on Okabe and Ito's.
@@ -57,6 +58,9 @@ inline constexpr std::string_view kInk = "#333333";
 
 /// Estimates the width of a line of text in DejaVu Sans, the widest of the fonts used.
 double text_width(std::string_view words, double size);
+/// Breaks a text into lines of at most `width`, at spaces where possible. Returns at least one
+/// line.
+std::vector<std::string> wrapped(std::string_view words, double size, double width);
 
 class Svg {
  public:

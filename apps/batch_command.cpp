@@ -3,12 +3,12 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstdlib>
 #include <filesystem>
 #include <memory>
 #include <set>
 
 #include <functional>
+#include "apps/batch/jobs.h"
 #include "apps/batch/run_batch.h"
 #include "apps/batch/shared_folder.h"
 #include "apps/command.h"
@@ -17,10 +17,7 @@
 #include "apps/print.h"
 #include "apps/progress.h"
 #include "apps/run_summary.h"
-#include "base/cores.h"
 #include "base/errors.h"
-#include "models/module_file.h"
-#include "models/subwords.h"
 #include "run/batch/halving.h"
 #include "run/batch/tuned_batch.h"
 #include "run/numerics.h"
@@ -38,26 +35,10 @@ using run::RunStatus;
 using run::TunedBatch;
 using Points = std::vector<PointReport>;
 
-/// Prints each note once, although many runs have it and planning may have found it first.
-class NotePrinter {
- public:
-  void of_plan(const std::string& note) { print_note(printed_.emplace_back("consim: " + note)); }
-  void of_run(const std::string& name, const std::string& note) {
-    const std::string ending = ": " + note;
-    if (std::ranges::none_of(printed_, [&](const auto& line) { return line.ends_with(ending); }))
-      of_plan(name + ending);
-  }
-
- private:
-  std::vector<std::string> printed_;
-};
-
 struct BatchCommandOptions {
   std::string sweep;
   std::string folder;
-  int jobs = 0;  ///< 0: one per core
-  std::string device = "auto";
-  bool retry_failed = false;
+  JobOptions work;
   bool dry_run = false;
   bool json = false;
   std::vector<std::string> overrides;
@@ -69,46 +50,8 @@ struct BatchCommandOptions {
   }
 };
 
-std::ptrdiff_t count(const Points& points, RunStatus status) {
-  return std::ranges::count_if(points,
-                               [status](const PointReport& p) { return p.state.status == status; });
-}
-
-Json to_json(const PointReport& point) {
-  Json object;
-  object["name"] = point.name;
-  object["result"] = point.file.string();
-  object["status"] = to_string(point.state.status);
-  object["reason"] = point.state.reason;
-  object["action"] = to_string(point.action);
-  object["steps_done"] = point.state.totals.steps_done;
-  object["simulated_seconds"] = number(point.state.totals.simulated_seconds);
-  object["host_seconds"] = number(point.state.totals.host_seconds);
-  object["wall_seconds"] = number(point.times.wall_seconds);
-  object["trunk"] = point.begins_as.empty() ? Json(nullptr) : Json(point.begins_as);
-  object["trunk_phase"] = point.begins_as.empty() ? Json(nullptr) : Json(point.shared_phase);
-  object["saved_seconds"] = number(point.times.saved_seconds);
-  Json pilots = Json::array();
-  for (const run::PilotReport& pilot : point.pilots)
-    pilots.push_back({{"phase", pilot.phase},
-                      {"result", pilot.file.string()},
-                      {"action", to_string(pilot.action)}});
-  object["pilots"] = pilots;
-  return object;
-}
-
-Json to_json(const Points& points) {
-  Json object;
-  object["complete"] = count(points, RunStatus::kComplete);
-  object["not_complete"] = std::ssize(points) - count(points, RunStatus::kComplete);
-  Json list = Json::array();
-  for (const PointReport& point : points) list.push_back(to_json(point));
-  object["points"] = list;
-  return object;
-}
-
 Json to_json(const Points& points, const BatchReport& report) {
-  Json object = to_json(points);
+  Json object = points_json(points);
   object["jobs"] = report.jobs;
   object["wall_seconds"] = number(report.wall_seconds);
   object["run_seconds"] = number(report.child_seconds);
@@ -116,34 +59,6 @@ Json to_json(const Points& points, const BatchReport& report) {
   object["overhead"] = report.child_seconds > 0 ? number(report.overhead()) : Json(nullptr);
   object["signal"] = report.signal;
   return object;
-}
-
-// Returns a suffix such as " (its trials choose peak)". Until the trials finish, point names show
-// the first candidate value.
-std::string open_choice(const scenarios::SweepPoint& point) {
-  std::vector<std::string> keys;
-  for (const description::Change& change : point.tuned)
-    keys.push_back(change.key.substr(change.key.rfind('.') + 1));
-  return keys.empty() ? "" : fmt::format("  (its trials choose {})", fmt::join(keys, " and "));
-}
-
-// Prints all runs, except pilots that already exist or aren't needed.
-void print_plan(const Batch& batch, const std::set<std::string>& open) {
-  const auto name = [&](std::size_t run) { return batch.runs[run].output.stem().string(); };
-  for (const run::PlannedRun& run : batch.runs) {
-    if (run.is_pilot() && run.action == run::Action::kSkip) continue;
-    std::string line = fmt::format("{:<11} {:<10} {}", to_string(run.state.status),
-                                   to_string(run.action), run.output.string());
-    for (const std::size_t need : run.needs)
-      line += fmt::format("  {} {}", run.copy_of ? "as" : "after", name(need));
-    if (run.begins_at)
-      line += fmt::format("  from phase {} of {}", run.begins_at->phase, name(run.begins_at->run));
-    if (open.contains(batch.point_of(run).tunes)) line += open_choice(batch.point_of(run));
-    if (!run.state.reason.empty()) line += ": " + run.state.reason;
-    print_line(line);
-  }
-  print_line(fmt::format("{} {}, {} to run", batch.points.size(),
-                         batch.points.size() == 1 ? "point" : "points", batch.to_run()));
 }
 
 // Prints the successive-halving schedule for each grid size. "to 25 %" refers to a run's steps.
@@ -167,7 +82,7 @@ void print_summary(const Points& points, const BatchReport& report) {
   for (const RunStatus status :
        {RunStatus::kComplete, RunStatus::kRunning, RunStatus::kDiverged, RunStatus::kFailed,
         RunStatus::kBlocked, RunStatus::kInterrupted, RunStatus::kPaused, RunStatus::kNew})
-    if (const auto n = count(points, status); n > 0)
+    if (const auto n = count_points(points, status); n > 0)
       counts += fmt::format("{}{} {}", counts.empty() ? "" : ", ", n, to_string(status));
   print_line(fmt::format("points             {}: {}", points.size(), counts));
   print_line(fmt::format("wall time          {:.1f} s ({})", report.wall_seconds,
@@ -183,13 +98,6 @@ void print_summary(const Points& points, const BatchReport& report) {
     if (point.state.status != RunStatus::kComplete && !point.state.reason.empty())
       print_line(fmt::format("{:<18} {}: {}", to_string(point.state.status), point.name,
                              point.state.reason));
-}
-
-// Points that another batch is still running don't count as failures.
-int exit_code(const Points& points, const BatchReport& report) {
-  if (report.signal != 0) return 128 + report.signal;
-  const auto well = count(points, RunStatus::kComplete) + count(points, RunStatus::kRunning);
-  return well == std::ssize(points) ? kDone : kEndedEarly;
 }
 
 // Detects a scenario file, which would otherwise be reported as a sweep with only invalid keys.
@@ -212,21 +120,12 @@ std::vector<scenarios::SweepPoint> load(const BatchCommandOptions& options,
   }
 }
 
-// Marks runs as failed if their result was deleted while the batch was running.
-void fail_lost(Batch& batch) {
-  for (run::PlannedRun& run : batch.runs)
-    if (!run.is_pilot() && run.state.status == RunStatus::kComplete && !fs::exists(run.output))
-      run.state = {
-          .status = RunStatus::kFailed,
-          .reason = "its result has been removed; run the same command again to recreate it"};
-}
-
 TunedBatch make_plan(const BatchCommandOptions& options) {
   std::vector<std::string> notes;
   std::vector<scenarios::SweepPoint> sweep = load(options, &notes);
   if (own_rank().number == 0) print_notes(notes);
   run::BatchRequest request{.sweep = options.request()};
-  request.existing.retry_failed = options.retry_failed;
+  request.existing.retry_failed = options.work.retry_failed;
   if (own_rank().number == 0)
     request.note = std::bind_front(&NotePrinter::of_plan, options.notes.get());
   return plan_tuned(std::move(sweep), std::move(request));
@@ -240,25 +139,16 @@ int dry_run(const BatchCommandOptions& options) {
     print_plan(plan.batch, plan.open);
     return kDone;
   }
-  Json object = to_json(reports(plan.batch));
-  if (!plan.trials.points.empty()) object["trials"] = to_json(reports(plan.tried));
+  Json object = points_json(reports(plan.batch));
+  if (!plan.trials.points.empty()) object["trials"] = points_json(reports(plan.tried));
   print_json(object);
   return kDone;
 }
 
 BatchReport execute(Batch& batch, const BatchCommandOptions& options, const SharedFolder& folder,
                     BatchOptions how) {
-  const int cores = base::usable_cores();
-  const int batches = own_rank().count;
-  const int share = std::max(1, (static_cast<int>(batch.to_run()) + batches - 1) / batches);
-  how.jobs = std::min(options.jobs > 0 ? options.jobs : cores, share);
-  how.cores = cores;
-  if (own_rank().number == 0) how.note = std::bind_front(&NotePrinter::of_run, options.notes.get());
-  how.device = options.device;
-  how.retry_failed = options.retry_failed;
-  const BatchReport report = run_batch(batch, folder, how);
-  fail_lost(batch);
-  return report;
+  how.note = std::bind_front(&NotePrinter::of_run, options.notes.get());
+  return run_jobs(batch, options.work, folder, std::move(how));
 }
 
 void print_tuned(const std::vector<run::Tuned>& all) {
@@ -316,26 +206,6 @@ const Batch& execute(TunedBatch& plan, BatchReport& report, const BatchCommandOp
   return plan.batch;
 }
 
-// Slurm runs a job's script on the first of its machines.
-void note_idle_machines() {
-  const char* machines = std::getenv("SLURM_JOB_NUM_NODES");
-  if (machines != nullptr && std::atoi(machines) > 1 && own_rank().count == 1)
-    print_note(fmt::format(
-        "consim: only one of the job's {} machines is used; srun consim batch uses all", machines));
-}
-
-// Without locks, the batches of one srun or mpirun would all write the same results.
-void check_locks(const SharedFolder& folder, const std::string& name) {
-  if (folder.has_locks()) return;
-  if (own_rank().count > 1)
-    base::refuse_file(name, "its file system doesn't support locks, so batches can't share it",
-                      "start a single consim batch, or choose another --output-dir");
-  print_note(fmt::format(
-      "consim: the file system of {} doesn't support locks: don't start a second batch there while "
-      "this one is running",
-      name));
-}
-
 // Notes mixed numerics: results from another version are kept, and its unfinished runs are resumed.
 void note_numerics(const Points& points) {
   std::vector<results::ResultSummary> summaries;
@@ -350,9 +220,7 @@ void note_numerics(const Points& points) {
 }
 
 int run(const BatchCommandOptions& options) {
-  // Keep the modules available to later runs, in case the installation is replaced meanwhile.
-  models::keep_torch_module();
-  models::keep_subwords_module();
+  keep_modules();
   if (options.dry_run) return dry_run(options);
   const Clock::time_point begin = Clock::now();
   load(options);  // validate first, so that an invalid sweep creates no folder
@@ -361,7 +229,7 @@ int run(const BatchCommandOptions& options) {
   TunedBatch plan = make_plan(options);
   folder.mark();
   if (folder.is_new()) print_note("consim: created the folder " + options.folder);
-  note_idle_machines();
+  note_idle_machines("batch");
   BatchReport report;
   const Batch& made = execute(plan, report, options, folder);
   const Points last = reports(made);
@@ -391,10 +259,7 @@ Command batch_command(CLI::App& program) {
   app->add_option("sweep", options->sweep, "sweep file (TOML)")->required();
   app->add_option("-o,--output-dir", options->folder, "folder for the result files")->required();
   add_sweep_options(*app, options->overrides, options->only);
-  app->add_option("--jobs", options->jobs, "number of concurrent runs (default: number of cores)")
-      ->check(CLI::Range(1, 1024));
-  add_device_option(*app, options->device);
-  app->add_flag("--retry-failed", options->retry_failed, "run failed and diverged points again");
+  add_job_options(*app, options->work);
   app->add_flag("--dry-run", options->dry_run, "print the plan without running it");
   app->add_flag("--json", options->json, "print one JSON object");
   app->footer(

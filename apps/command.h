@@ -43,6 +43,7 @@ std::vector<std::string> take_script_words(std::vector<char*>& words);
 Command launch_command(CLI::App& program, const std::vector<std::string>& script_words);
 Command validate_command(CLI::App& program);
 Command batch_command(CLI::App& program);
+Command study_command(CLI::App& program);
 Command estimate_command(CLI::App& program);
 Command topology_command(CLI::App& program);
 Command info_command(CLI::App& program);

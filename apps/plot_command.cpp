@@ -13,7 +13,10 @@
 #include "apps/print.h"
 #include "apps/run_summary.h"
 #include "apps/write_file.h"
+#include "base/description/overrides.h"
 #include "base/errors.h"
+#include "run/numerics.h"
+#include "run/phases.h"
 #include "scenarios/load.h"
 
 namespace consim::apps {
@@ -50,6 +53,22 @@ analysis::ResultFiles plotted_files(const std::vector<ComparedRun>& runs) {
   return files;
 }
 
+// Names a key in words: "phase.0.algorithm.control.fraction" is "control fraction in phase 0".
+std::string key_label(const std::string& key) {
+  const std::vector<std::string> parts = description::parts_of(key);
+  const bool in_phase = parts.size() > 2 && parts[0] == "phase";
+  const auto words = std::min<std::ptrdiff_t>(2, std::ssize(parts) - (in_phase ? 2 : 0));
+  std::string label = fmt::format("{}", fmt::join(parts.end() - words, parts.end(), " "));
+  std::ranges::replace(label, '_', ' ');
+  return in_phase && parts[1] != "*" ? fmt::format("{} in phase {}", label, parts[1]) : label;
+}
+
+// A run without consensus control is the loosest, so it follows the largest target.
+analysis::KeyAxis key_axis(const std::string& key) {
+  const bool is_of_control = key.find("algorithm.control.") != std::string::npos;
+  return {key, key_label(key), is_of_control ? "no control" : ""};
+}
+
 Against against_of(const std::string& text, const std::vector<ComparedRun>& runs) {
   using enum analysis::Progress;
   const auto is_script = [](const ComparedRun& run) { return run.scenario.script.has_value(); };
@@ -58,7 +77,7 @@ Against against_of(const std::string& text, const std::vector<ComparedRun>& runs
   if (text == "step") return kStep;
   if (text == "simulated_time") return kTime;
   if (text == "bytes_sent") return kBytes;
-  if (is_key(text, runs)) return analysis::KeyAxis{text};
+  if (is_key(text, runs)) return key_axis(text);
   try {
     return analysis::parse_quantity(text, plotted_files(runs));
   } catch (const base::InputError& error) {
@@ -72,10 +91,17 @@ Against against_of(const std::string& text, const std::vector<ComparedRun>& runs
 std::vector<analysis::ChartRun> chart_runs(const std::vector<ComparedRun>& runs,
                                            const Against& against) {
   const auto* axis = std::get_if<analysis::KeyAxis>(&against);
+  const std::vector<std::string> keys = different_keys(runs);
   std::vector<analysis::ChartRun> result;
-  for (const ComparedRun& run : runs)
-    result.push_back({&run.file, run.row, run.column,
-                      axis != nullptr ? scenarios::heading_of(run.scenario, axis->key) : ""});
+  for (const ComparedRun& run : runs) {
+    analysis::ChartRun& one =
+        result.emplace_back(analysis::ChartRun{&run.file, run.row, run.column});
+    if (axis != nullptr) one.key = scenarios::heading_of(run.scenario, axis->key);
+    if (one.key == scenarios::kNotGiven && !axis->last.empty())
+      one.key = run::uses_graph(run.scenario) ? axis->last : "no gossip";
+    one.config = run::calculations_of(run.file.summary.attributes) + '\n';
+    for (const std::string& key : keys) one.config += scenarios::value_of(run.scenario, key) + '\n';
+  }
   return result;
 }
 
@@ -179,8 +205,11 @@ int run(const PlotOptions& options) {
     values = {
         analysis::parse_quantity(options.by_phase ? "generalization_gap" : default_metric(runs))};
   require_values_exist(values, runs);
-  print_notes(budget_notes(runs, values));
   const Against against = against_of(options.against, runs);
+  const auto* x_value = std::get_if<analysis::Quantity>(&against);
+  std::vector<analysis::Quantity> all = values;
+  if (x_value != nullptr) all.push_back(*x_value);
+  print_notes(budget_notes(runs, all));
   require_room(options, runs);
   const auto* axis = std::get_if<analysis::KeyAxis>(&against);
   label_runs(runs,
@@ -188,7 +217,8 @@ int run(const PlotOptions& options) {
   if (!options.columns.empty())
     for (ComparedRun& one : runs) one.column = column_title(options.columns, one.column);
   rename_runs(runs, options.labels);
-  note_mixed_configs(runs, axis == nullptr ? "" : axis->key);
+  const bool averages_only_seeds = options.by_phase || x_value != nullptr;
+  if (!averages_only_seeds) note_mixed_configs(runs, axis == nullptr ? "" : axis->key);
   const analysis::ChartRequest request{.values = values,
                                        .against = against,
                                        .log_x = options.logarithmic.find('x') != std::string::npos,
@@ -249,11 +279,13 @@ Command plot_command(CLI::App& program) {
     app->get_option("--timeline")->excludes(curves);
   app->footer(
       "Runs that differ only in their seeds form one curve: their mean, with a shaded band from\n"
-      "the minimum to the maximum.\n\n"
+      "the minimum to the maximum. Against a per-run metric, they form one point with error "
+      "bars.\n\n"
       "Examples:\n"
       "  consim plot results/ -o accuracy.pdf\n"
       "  consim plot results/ -o time.pdf --against simulated_time --columns topology.family\n"
       "  consim plot results/ -o distance.svg --value consensus_distance --log y --wide\n"
+      "  consim plot results/ -o gap.pdf --against spectral_gap --log x\n"
       "  consim plot results/ -o nodes.pdf --against topology.nodes \\\n"
       "    --value 'simulated_time_with_average@test_accuracy>=80%'");
   return {app, [options] { return run(*options); }};

@@ -12,6 +12,7 @@
 #include "apps/command.h"
 #include "apps/compared_runs.h"
 #include "apps/write_file.h"
+#include "run/study/study.h"
 #include "scenarios/load.h"
 #include "topologies/report.h"
 
@@ -149,7 +150,11 @@ Command report_command(CLI::App& program) {
             label_runs(runs, {.for_figure = true});
             mark_tuned_at_border(runs);
             rename_runs(runs, options->labels);
-            write_file(options->output, report_page(report_of(runs)), options->overwrite);
+            analysis::Report report = report_of(runs);
+            for (const std::string& given : options->results)
+              if (auto study = run::stored_answer(given))
+                report.studies.push_back(std::move(*study));
+            write_file(options->output, report_page(report), options->overwrite);
             return int{kDone};
           }};
 }

@@ -92,7 +92,10 @@ class UnusedKeys {
       keys.emplace_back(key, every_phase_has(in_phase) &&
                                  (differs_from_default || scenario_.overridden.contains(key)));
     };
-    if (!may_be_pilot)
+    const bool lends_its_rule = std::ranges::any_of(parts_.phases, [](const PhaseParts& phase) {
+      return std::holds_alternative<sim::GivenRule::Config>(phase.algorithm.rule);
+    });
+    if (!may_be_pilot && !lends_its_rule)
       check("algorithm", &Phase::algorithm, scenario_.algorithm != AlgorithmConfig{});
     check("topology.family", &Phase::topology, true);
     if (!rate_has_other_use && decay_ends_phase())

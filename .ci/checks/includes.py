@@ -40,6 +40,8 @@ TABLE = {
                 "recorder", "models", "models_torch", "scenarios"}, {"fmt"}),
     "analysis": Row({"base", "topologies", "cluster", "results"}, {"fmt", "Eigen"}, {"JSON", "Boost"}),
     "batch": Row({"base", "description", "results", "scenarios", "run", "analysis"}, {"fmt"}, {"JSON"}),
+    "study": Row({"base", "description", "topologies", "learning", "algorithms", "results", "scenarios", "run", "analysis"},
+                 {"fmt"}, {"JSON"}),
     "svg": Row({"base", "analysis"}, {"fmt"}, {"librsvg"}),
     "mpi": Row(set(), set(), {"MPI"}),
 }

@@ -4,6 +4,7 @@
 const data = JSON.parse(document.getElementById("data").textContent);
 const COLOURS = data.colours;
 const AXES = {epoch: "epochs", step: "steps", simulated_time: "simulated time [s]", bytes_sent: "bytes sent"};
+const NAMES = {...AXES, spectral_gap: "spectral gap", mixing_time: "mixing time [rounds]"};
 const shown = data.series.map(() => true);
 const lacks_epochs = data.series.some(one => one.axes.steps.epoch.includes(null));  // as launched scripts do
 const state = {axis: lacks_epochs ? "step" : "epoch", logarithmic: false};
@@ -37,7 +38,7 @@ function bytes(value) {
 const number = value => value === null ? "–" : String(+value.toPrecision(6));
 const format_value = (name, value) => name === "bytes_sent" && value !== null ? bytes(value) : number(value);
 
-// ---- Figures: scatter plots, or curves with a band from the minimum to the maximum over seeds.
+// ---- Figures: scatter plots with error bars, or curves with a band, from the minimum to the maximum over seeds.
 
 class Figure {
   constructor(parent, options) {
@@ -80,7 +81,7 @@ class Figure {
     }
     const all = this.lines.flatMap(line => line.points);
     const ends = all.flatMap(p => [usable(p.low) ? p.low : p.y, p.high ?? p.y]);
-    this.x = scale_for(all.map(p => p.x), [0, width - this.left - right]);
+    this.x = scale_for(all.flatMap(p => [p.left ?? p.x, p.right ?? p.x]), [0, width - this.left - right]);
     this.y = scale_for(ends, [height - bottom, top], logarithmic);
     const panel = this.panel = shape(svg, "g", {transform: `translate(${this.left},0)`});
     this.draw_axes(height - bottom);
@@ -90,16 +91,23 @@ class Figure {
         const above = points.map(p => this.place(p, p.high)), below = points.map(p => this.place(p, Math.max(p.low, this.y.low)));
         shape(panel, "path", {d: path([...above, ...below.reverse()]), fill: ink, "fill-opacity": 0.18});
       }
+      if (options.points) for (const p of points) this.draw_error_bars(p, ink);
       if (is_line)
         shape(panel, "path", {d: path(points.map(p => this.place(p))), ...line_style(series)});
       if (!is_line || points.length <= 15)  // short curves get markers
         for (const [cx, cy] of points.map(p => this.place(p))) shape(panel, "circle", {cx, cy, r: is_line ? 2.5 : 4.5, fill: ink});
     }
-    if ("rises" in options) this.draw_front();
+    if (options.front) this.draw_front();
     this.guide = shape(panel, "line",
       {stroke: "currentColor", "stroke-opacity": 0.5, y1: top, y2: height - bottom, visibility: "hidden"});
   }
   place(p, value = p.y) { return [this.x.pixel_of(p.x), this.y.pixel_of(value)]; }
+
+  draw_error_bars(p, stroke) {
+    const across = [this.place({...p, x: p.left}), this.place({...p, x: p.right})];
+    const upwards = [this.place(p, Math.max(p.low, this.y.low)), this.place(p, p.high)];
+    shape(this.panel, "path", {d: path(across) + path(upwards), stroke, "stroke-width": 1.4, class: "error-bars"});
+  }
 
   draw_axes(bottom) {
     const {panel, x, y, options} = this, width = x.end, axis = options.x_name || state.axis;
@@ -116,7 +124,7 @@ class Figure {
       rule(at, bottom, at, bottom + 4);
       words(at, bottom + 16, format_value(axis, tick), "middle");
     }
-    words(width / 2, bottom + 31, AXES[axis] ?? axis, "middle");
+    words(width / 2, bottom + 31, NAMES[axis] ?? axis, "middle");
   }
 
   // Draws the Pareto front of score against cost.
@@ -147,7 +155,7 @@ class Figure {
     this.values.textContent = "";
     const table = element(this.values, "table"), axis = this.options.x_name || state.axis;
     const head = element(table, "tr");
-    element(head, "th", AXES[axis] ?? axis);
+    element(head, "th", NAMES[axis] ?? axis);
     element(head, "td", format_value(axis, at));
     for (const p of there.sort((a, b) => b.y - a.y).slice(0, 12)) {
       const row = element(table, "tr");
@@ -292,16 +300,45 @@ function critical_paths(parent) {
   }
 }
 
+// Returns a point for each series. `x_of` and `y_of` select a [mean, minimum, maximum] from its final values.
+function final_points(x_of, y_of) {
+  return data.series.flatMap(({end}, series) => {
+    if (!x_of(end) || !y_of(end)) return [];
+    const [x, left, right] = x_of(end), [y, low, high] = y_of(end);
+    return [{series, points: [{x, left, right, y, low, high}]}];
+  });
+}
+
+function score_against(parent, heading, text, names, options = {}) {
+  if (data.series.length < 2 || !data.score || !names.length) return;
+  element(parent, "h2", heading);
+  element(parent, "p", `Final values: the mean and the range over seeds. ${text}`);
+  const grid = element(parent, "div", undefined, {class: "figures"}), {name, title, percent} = data.score;
+  for (const x_name of names)
+    new Figure(grid, {name, percent, title: `${title} against ${NAMES[x_name]}`, x_name, points: true, ...options,
+      curves: () => final_points(end => end[x_name], end => end.score)});
+}
+
 function generalization(parent) {
-  const points = phase => data.series.flatMap(({gap, distances}, k) =>
-    gap === null || !Number.isFinite(distances[phase]) ? [] : [{series: k, points: [{x: distances[phase], y: gap}]}]);
+  const points = phase => final_points(end => end.distances[phase], end => end.generalization_gap);
   if (points(0).length < 2) return;
   element(parent, "h2", "Generalization versus consensus distance");
-  element(parent, "p", "The final training accuracy minus the test accuracy, as the mean over seeds.");
+  element(parent, "p", "The final training accuracy minus the test accuracy: the mean and the range over seeds.");
   const grid = element(parent, "div", undefined, {class: "figures"});
   for (let phase = 0; points(phase).length > 1; ++phase)
     new Figure(grid, {name: "generalization_gap", title: `generalization gap [%], phase ${phase}`, percent: true,
       x_name: "maximum consensus distance", points: true, curves: () => points(phase)});
+}
+
+function studies(parent) {
+  for (const {sentences, table, figure} of data.studies) {
+    const section = element(parent, "section", undefined, {class: "study"});
+    element(section, "h2", "How much consensus does the training need?");
+    for (const sentence of sentences) element(section, "p", sentence);
+    drawing(section, figure, "the metric against the consensus distance in each phase");
+    table_of(section, table);
+  }
+  if (data.studies.length) element(parent, "h2", "Runs");
 }
 
 function draw_all() { for (const figure of figures) figure.draw(); }
@@ -313,19 +350,15 @@ function build() {
     document.getElementById("notes").appendChild(document.createElement("li")).textContent = note;
   document.querySelector("footer").textContent = data.footer;
   const main = document.querySelector("main");
+  studies(main);
   table_of(main, data.table);
   controls(main);
   const grid = element(main, "div", undefined, {class: "figures"});
   for (const figure of data.figures) new Figure(grid, {...figure, curves: curves_of(figure.name)});
-  if (data.series.length > 1 && data.score) {
-    element(main, "h2", "Quality versus cost");
-    element(main, "p", "Final values of each run. The dotted line is the Pareto front.");
-    const costs = element(main, "div", undefined, {class: "figures"});
-    for (const cost of ["simulated_time", "bytes_sent"])
-      new Figure(costs, {...data.score, title: `${data.score.title} against ${AXES[cost]}`, x_name: cost, points: true,
-        curves: () => data.series.flatMap((series, k) => series.end[cost] === null || series.end.score === null ? [] :
-          [{series: k, points: [{x: series.end[cost], y: series.end.score}]}])});
-  }
+  score_against(main, "Quality versus cost", "The dotted line is the Pareto front.", ["simulated_time", "bytes_sent"],
+    {front: true});
+  score_against(main, "Quality versus topology",
+    "The mixing time is the number of gossip rounds that shrink the consensus distance to a tenth.", data.graph_axes);
   generalization(main);
   times(main);
   critical_paths(main);

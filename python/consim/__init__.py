@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from consim.results import Result, open_result
     from consim.rule import Exchange, Message, Outbox, Rule, Step, Variable
     from consim.runs import run
+    from consim.studies import Study, study
     from consim.sweeps import Sweep, sweep, table
     from consim.topologies import Topology, topology
 
@@ -41,6 +42,7 @@ __all__ = [
     "Result",
     "Rule",
     "Step",
+    "Study",
     "Sweep",
     "Topology",
     "Variable",
@@ -54,6 +56,7 @@ __all__ = [
     "network",
     "open_result",
     "run",
+    "study",
     "sweep",
     "table",
     "topology",
@@ -72,6 +75,7 @@ _MODULES = {
     "results": ("Result", "open_result"),
     "rule": ("Exchange", "Message", "Outbox", "Rule", "Step", "Variable"),
     "runs": ("run",),
+    "studies": ("Study", "study"),
     "sweeps": ("Sweep", "sweep", "table"),
     "topologies": ("Topology", "topology"),
 }

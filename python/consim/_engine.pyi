@@ -206,6 +206,38 @@ class Data:
         self, of_training: bool, indices: numpy.ndarray, place: tuple[int, int] | None
     ) -> tuple[numpy.ndarray, numpy.ndarray]: ...
 
+class StudyOptions:
+    boundaries: Sequence[float]
+    phases: Sequence[int]
+    fractions: Sequence[float]
+    seeds: int
+    metric: str
+    goal: str
+    tolerance: str
+    def __init__(self) -> None: ...
+
+class Study:
+    notes: list[str]
+    folder: str
+    sweep_file: str
+    sweep_text: str
+    base_text: str
+    def __init__(
+        self,
+        scenario: str,
+        file: str,
+        set: dict[str, Any],
+        rule: Any,
+        has_model: bool,
+        options: StudyOptions,
+        folder: str,
+    ) -> None: ...
+    def has_caused(self, note: str) -> bool: ...
+    def write_sweep(self) -> None: ...
+    def advance(self) -> bool: ...
+    def json(self) -> str: ...
+    def text(self) -> str: ...
+
 class Sweep:
     is_tuning: bool
     def __init__(

@@ -72,6 +72,18 @@ class Sweep:
         return "\n".join([*lines, *(f"{name}: {reason}" for name, reason in self.failures.items())])
 
 
+class Warner:
+    """Warns the caller of `sweep` or `study` once about each note that `is_noise` doesn't select."""
+
+    def __init__(self, is_noise: Callable[[str], bool] = lambda _: False) -> None:
+        self._is_noise, self._warned = is_noise, {""}
+
+    def __call__(self, note: str, stacklevel: int = 5) -> None:
+        if note not in self._warned and not self._is_noise(note):
+            self._warned.add(note)
+            warnings.warn(note, stacklevel=stacklevel)
+
+
 def sweep(
     scenario: runs.Scenario,
     *,
@@ -156,24 +168,32 @@ def sweep(
         >>> done = consim.sweep("quadratic-ring", axes={"seed": [1, 2]}, tune=tune, output_dir="results")
         >>> best = done.tuned[""]["optimizer.learning_rate"]
     """
-    work = runs.Work.of(locals())
-    folder = pathlib.Path(output_dir).absolute()
-    source = _source(scenario, axes, tune and _with_metrics(tune, metrics))
+    return execute(dict(locals()), _source(scenario, axes, tune and _with_metrics(tune, metrics)))
+
+
+def execute(
+    arguments: Mapping[str, Any],
+    source: Mapping[str, Any],
+    warn_once: Warner | None = None,
+    begin: Callable[[], None] | None = None,
+) -> Sweep:
+    """Runs the sweep in `source` with the arguments of `sweep`. Calls `begin` once its plan fits the folder."""
+    work = runs.Work.of(arguments)
+    folder = pathlib.Path(arguments["output_dir"]).absolute()
+    set, tune, overwrite = arguments["set"], arguments["tune"], arguments["overwrite"]
+    model, rule, retry_failed = work.model, work.rule, arguments["retry_failed"]
+    warn_once = warn_once or Warner()
     how: dict[str, Any] = {"set": runs.with_graphs(set or {}), "retry_failed": retry_failed, "overwrite": overwrite}
     if model is not None and isinstance(how["set"].get("workload"), Mapping):  # it replaces the completed table
         how["set"]["workload"] = {"dataset": "given", "model": "given", **how["set"]["workload"]}
-    if program is not None:
+    if work.program is not None:
         how["set"]["script.function"] = _program_name(work)
-    warned: dict[str, None] = {}
 
     def warn(notes: Iterable[str]) -> None:
         for note in notes:
-            text = _in_terms_of_arguments(note, source)
-            if text and text not in warned:
-                warned[text] = None
-                warnings.warn(text, stacklevel=3)
+            warn_once(_in_terms_of_arguments(note, source))
 
-    if local_test is not None and "local_test" in repr(tune):
+    if work.local_test is not None and "local_test" in repr(tune):
         warn(["tune: trials are compared on local_test, which validation samples don't replace; pass validation sets"])
     reuse_notes: list[str] = []
     latest: dict[str, tuple[Any, ...]] = {}
@@ -183,7 +203,8 @@ def sweep(
         own = work.for_params(values, clients)
         if (key := repr((values, own.clients))) not in latest:
             task, made = runs.task_of(own.for_seed(identity.REFERENCE_SEED)), runs.instance_of(rule, own.params)
-            found = identity.of_sweep(identity.Identity(task, made, version), folder, [scenario, axes, set], overwrite)
+            keys = [arguments["scenario"], arguments["axes"], set]
+            found = identity.of_sweep(identity.Identity(task, made, work.version), folder, keys, overwrite)
             latest.clear()
             latest[key] = task, made and rule_state.Instances(made), found.labels
             found.notes = reuse_notes
@@ -193,11 +214,14 @@ def sweep(
         if not (is_custom := model is not None or rule is not None):
             parts_of({})  # reports the arguments that need custom code
         how.update(parts_of=parts_of if is_custom else None, has_model=model is not None)
-        planned = _engine.Sweep(**source, **how, params=runs.settings(None, params), folder=str(folder))
+        params = runs.settings(None, arguments["params"])
+        planned = _engine.Sweep(**source, **how, params=params, folder=str(folder))
     folder.mkdir(parents=True, exist_ok=True)
+    if begin is not None:
+        begin()
     while True:
         warn([*notes, *planned.notes(), *reuse_notes])
-        with Execution(planned, folder, executor, work, progress) as stage:
+        with Execution(planned, folder, arguments["executor"], work, arguments["progress"]) as stage:
             warn(stage.run())
         if not planned.is_tuning:
             break

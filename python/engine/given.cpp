@@ -123,16 +123,6 @@ std::vector<std::string> missing_workload(const description::Value& root) {
   return {"workload.dataset=\"given\"", "workload.model=\"given\""};
 }
 
-// Returns the caller's overrides, surrounded by those that complete the workload. These are
-// repeated afterwards because the caller's may replace the workload table.
-std::vector<std::string> settings_with_workload(const RunRequest& request) {
-  std::vector<std::string> settings = given_workload(request.text, request.file);
-  settings.insert(settings.end(), request.settings.begin(), request.settings.end());
-  for (std::string& setting : missing_workload(document_of(request, settings)))
-    settings.push_back(std::move(setting));
-  return settings;
-}
-
 Scenario parsed(const RunRequest& request, const std::vector<std::string>& settings) {
   const std::string file = request.file.empty() ? kDictFile : request.file;
   return scenarios::parse_scenario(
@@ -150,6 +140,14 @@ std::string note_on_tests(scenarios::RunConfig config, const nb::object& data) {
 
 std::vector<std::string> given_workload(const std::string& text, const std::string& file) {
   return missing_workload(description::parse_document(text, file));
+}
+
+std::vector<std::string> settings_with_workload(const RunRequest& request) {
+  std::vector<std::string> settings = given_workload(request.text, request.file);
+  settings.insert(settings.end(), request.settings.begin(), request.settings.end());
+  for (std::string& setting : missing_workload(document_of(request, settings)))
+    settings.push_back(std::move(setting));
+  return settings;
 }
 
 base::InputError for_python(const base::InputError& error) {
@@ -224,10 +222,15 @@ void put(const Given& given, Scenario& scenario, bool has_rate_key) {
     if (scenario.output.models == scenarios::StoredModels::kNone && !scenario.run.timing_only)
       scenario.output.models = scenarios::StoredModels::kAveraged;  // for state_dict()
   }
-  if (!given.rule.is_none()) {
-    const auto rule = std::make_shared<PythonRule>(given.rule);
-    scenario.algorithm.rule = sim::GivenRule::Config{labels[2], rule, labels[3]};
-  }
+  if (!given.rule.is_none())
+    put_rule({labels[2], std::make_shared<PythonRule>(given.rule), labels[3]}, scenario);
+}
+
+void put_rule(const sim::GivenRule::Config& rule, Scenario& scenario) {
+  scenario.algorithm.rule = rule;
+  for (scenarios::Phase& phase : scenario.phase)
+    if (phase.algorithm && std::holds_alternative<sim::GivenRule::Config>(phase.algorithm->rule))
+      phase.algorithm->rule = rule;
 }
 
 run::Task task_of(const Scenario& scenario, const Given& given, const std::string& device) {

@@ -43,6 +43,9 @@ struct RunRequest {
 /// Returns the overrides that prepare a scenario for a custom model; none if it names a dataset and
 /// a model.
 std::vector<std::string> given_workload(const std::string& text, const std::string& file);
+/// Returns the caller's overrides, surrounded by those that complete the workload. These are
+/// repeated afterwards because the caller's may replace the workload table.
+std::vector<std::string> settings_with_workload(const RunRequest& request);
 /// Returns the seed of the run. For an invalid one, which scenario_of() rejects, it is the default.
 std::uint64_t seed_of(const RunRequest& request);
 /// Returns the number of clients, or else nodes, of a run with a custom model. Throws InputError.
@@ -54,6 +57,8 @@ scenarios::Scenario scenario_of(const RunRequest& request);
 /// Replaces the scenario's model, data and rule by the caller's. Requires the GIL, and for a custom
 /// model a scenario with a neural network workload. For `has_rate_key`, see put_optimizer().
 void put(const Given& given, scenarios::Scenario& scenario, bool has_rate_key = false);
+/// Makes the rule the scenario's algorithm, and that of each phase whose kind is "given".
+void put_rule(const sim::GivenRule::Config& rule, scenarios::Scenario& scenario);
 /// Returns the training task: the caller's model, or else the scenario's built-in one.
 run::Task task_of(const scenarios::Scenario& scenario, const Given& given,
                   const std::string& device);

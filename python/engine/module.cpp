@@ -30,6 +30,7 @@
 #include "python/engine/results.h"
 #include "python/engine/script.h"
 #include "python/engine/stop_request.h"
+#include "python/engine/study.h"
 #include "python/engine/sweep.h"
 #include "python/engine/topology.h"
 #include "python/engine/values.h"
@@ -195,6 +196,7 @@ NB_MODULE(_engine, module) {
   bind_rules(module);
   bind_topology(module);
   bind_sweep(module);
+  bind_study(module);
   bind_results(module);
   bind_data(module);
   bind_counted_work(module);

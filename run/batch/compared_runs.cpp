@@ -229,6 +229,14 @@ std::vector<std::string> tuned_values_at_border(const fs::path& folder, const No
   }
 }
 
+bool changes_topology(const ComparedRun& run) {
+  const auto topology_of = [&](const scenarios::Phase& phase) {
+    return phase.topology.value_or(run.scenario.topology);
+  };
+  return std::ranges::adjacent_find(run.scenario.phase, std::not_equal_to(), topology_of) !=
+         run.scenario.phase.end();
+}
+
 void note_skipped(ResultFiles files, const std::vector<std::string>& given, const Notify& note) {
   std::erase_if(files.further_folders, [&](const fs::path& folder) {
     return std::ranges::any_of(given, [&](const auto& one) { return is_among(folder, {one}); });
@@ -251,6 +259,10 @@ std::vector<std::string> budget_notes(const std::vector<ComparedRun>& runs,
   std::vector<std::string> notes;
   for (const analysis::Quantity& value : values) {
     std::ranges::copy(time_to_target_notes(runs, value), std::back_inserter(notes));
+    if (is_of_topology(value) && std::ranges::any_of(runs, changes_topology))
+      notes.push_back(label_of(value) +
+                      ": where phases have different topologies, this is the "
+                      "value of the first phase");
     if (!value.within || std::holds_alternative<analysis::Goal>(*value.within)) continue;
     if (value.group != "evaluations" && value.group != "metrics") continue;
     const analysis::Quantity step{.group = "evaluations", .column = "step", .within = value.within};

@@ -372,6 +372,22 @@ ResultSummary read_summary(const std::filesystem::path& path) {
   return std::move(read(path, [](Inspection&, ResultFile&) {}).summary);
 }
 
+std::vector<double> read_class_counts(const std::filesystem::path& path) {
+  std::vector<double> counts;
+  read(path, [&](Inspection& inspection, ResultFile&) {
+    if (!exists(inspection.file(), "samples")) return;
+    const auto add_nodes = [&](const DatasetReader& reader) {
+      if (reader.shape().size() != 2) throw UnexpectedForm("isn't a matrix");
+      counts.resize(reader.shape()[1]);
+      const std::vector<std::int64_t> by_node = reader.integers();
+      for (std::size_t i = 0; i < by_node.size(); ++i)
+        counts[i % counts.size()] += static_cast<double>(by_node[i]);
+    };
+    with_dataset(inspection, fixed_dataset("samples", "count_of_class"), add_nodes);
+  });
+  return counts;
+}
+
 namespace {
 
 // Names of the datasets of a group that aren't scales.

@@ -85,6 +85,38 @@ BOOST_AUTO_TEST_CASE(a_number_of_each_run_is_an_axis_of_points) {
   BOOST_TEST(chart.x.label == "simulated time [s] until test accuracy ≥ 25 %");
 }
 
+BOOST_AUTO_TEST_CASE(seeds_of_a_configuration_are_one_point_with_error_bars) {
+  const results::ResultFile a = run_with(0.1, 2, 3), b = run_with(0.3, 2, 5), c = run_with(0, 2, 1);
+  const auto seed = [](const results::ResultFile& file, const char* config) {
+    return ChartRun{.file = &file, .label = "", .config = config};
+  };
+  const Chart chart = chart_of({seed(a, "slow"), seed(c, "fast"), seed(b, "slow")},
+                               {.values = kAccuracy, .against = parse_quantity("simulated_time")})
+                          .chart;
+  const Curve& curve = chart.at(0, 0).front();
+  check(curve.x, {10, 40});
+  check(curve.left, {10, 30});
+  check(curve.right, {10, 50});
+  check(curve.y, {10, 30});
+  check(curve.low, {10, 20});
+  check(curve.high, {10, 40});
+  BOOST_TEST((chart.lines && chart.error_bars));
+}
+
+BOOST_AUTO_TEST_CASE(long_texts_are_wrapped_or_rotated_instead_of_shrunk) {
+  const std::string text = "a very long label of which no single line can ever hold all the words";
+  Chart chart{.x = {text}, .y = {{text}}, .columns = {text, text, text}, .labels = {text + text}};
+  for (int k = 0; k < 40; ++k) chart.x.names.push_back("category number " + std::to_string(k));
+  chart.curves.assign(3, {{.label = text + text, .x = {0, 39}, .y = {1, 2}}});
+  const std::string svg = draw(chart), mark = "font-size=\"";
+  for (std::size_t at = 0; (at = svg.find(mark, at)) != std::string::npos; ++at)
+    BOOST_TEST(std::stod(svg.substr(at + mark.size(), 6)) >= 5);
+  BOOST_TEST(omitted_labels(chart).size() == 1);
+  BOOST_TEST(
+      wrapped("aa bb cccccccc", 10, 33) == std::vector<std::string>({"aa bb", "cccccc", "cc"}),
+      boost::test_tools::per_element());
+}
+
 BOOST_AUTO_TEST_CASE(what_is_not_there_is_an_error_and_what_is_not_positive_is_told) {
   const results::ResultFile a = run_with(0, 3, 1);
   BOOST_CHECK_THROW(chart_of({{&a, ""}}, {.values = {parse_quantity("test_bleu")}}),

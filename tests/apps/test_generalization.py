@@ -43,7 +43,8 @@ class Generalization(program.ProgramTest):
     def test_a_report_has_the_same_points(self):
         self.run_ok("report", *self.files, "-o", self.folder / "page.html")
         data = json.loads(re.search(r'id="data"[^>]*>(.*?)</script>', (self.folder / "page.html").read_text())[1])
-        found = sorted([*one["distances"], one["gap"]] for one in data["series"])
+        found = sorted([mean for mean, _, _ in (*one["end"]["distances"], one["end"]["generalization_gap"])]
+                       for one in data["series"])
         numpy.testing.assert_allclose(found, sorted(map(point, self.files)), rtol=1e-8)  # the page has nine digits
 
 

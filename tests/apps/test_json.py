@@ -84,7 +84,7 @@ class Documented(program.ProgramTest):
         plan = valid(self.run_ok("batch", sweep, "--output-dir", out, "--json", "--dry-run"), "batch")
         answer = valid(self.run_ok("batch", sweep, "--output-dir", out, "--json"), "batch")
         told = documented("consim batch")
-        self.assertEqual(keys(answer, ["points"]) + ["trials"], told)
+        self.assertEqual(keys(answer, ["points"]) + ["cost", "trials"], told)
         self.assertEqual(keys(plan, ["points"]), told[:told.index("jobs")])
         self.assertEqual([point["status"] for point in plan["points"] + answer["points"]],
                          ["new", "new", "complete", "complete"])

@@ -130,7 +130,7 @@ class Plot(program.ComparisonTest):
     def test_a_key_may_be_the_axis(self):
         file = self.plot("key.svg", "--against", "topology.family", "--value", "consensus_distance:max")
         self.assertEqual(len(xml.parse(file).getroot().findall(SVG + "circle")), 2)
-        self.assertLess({"ring", "star", "topology.family", "largest consensus distance"}, set(self.texts(file)))
+        self.assertLess({"ring", "star", "topology family", "largest consensus distance"}, set(self.texts(file)))
 
     def test_labels_name_the_algorithm_first_and_what_is_left_out(self):
         still = ('cluster.jitter={ kind = "none" }',)

@@ -1,0 +1,62 @@
+// Decides whether each of several arms of an experiment differs from a baseline, given the
+// differences between runs with the same seed.
+//
+// With m arms and n seeds, d_as is arm a minus the baseline for seed s, and positive if the arm is
+// better. Each arm gets the interval
+//
+//   mean_s(d_as) ± c · σ_a / √n,    σ_a² = max(2 s², var_s(d_as))
+//
+// s² is the residual variance of the two-way layout of arms (with the baseline) and seeds, which
+// has m (n − 1) degrees of freedom, and c is the two-sided critical value of Dunnett's test. If the
+// errors are normal with equal variance, all m intervals hold together with a probability of at
+// least 95 %. An arm that varies more than the others keeps its own variance, so that pooling never
+// makes it look more certain than it is. For m = 1, this is the paired t-test.
+//
+//   harmless    the interval lies within ± tolerance
+//   harmful     otherwise, if it is below 0 and the mean loss exceeds the tolerance
+//   helpful     otherwise, if it is above 0
+//   undecided   in all other cases, and always with one seed
+//
+//   const std::vector<Effect> effects = paired_effects({{-3.1, -2.8, -3.3}, {0.1, -0.2, 0.1}});
+//   verdict_of(effects[0], 1.0)           // Verdict::kHarmful
+//
+// Source: dunnett1955multiple.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+namespace consim::analysis {
+
+enum class Verdict : std::uint8_t { kHarmless, kHarmful, kHelpful, kUndecided };
+std::string_view to_string(Verdict verdict);
+
+/// The mean difference between an arm and the baseline.
+struct Effect {
+  double mean = 0;
+  double margin = 0;     ///< half the width of the interval; NaN with one seed
+  double deviation = 0;  ///< σ_a; NaN with one seed
+  std::size_t arms = 1, seeds = 1;
+};
+
+/// Returns c with P(max_a |T_a| ≤ c) = 95 %, for t statistics that share their baseline and their
+/// estimate of the variance. Requires arms ≥ 1 and degrees ≥ 1. Its relative error is below 1e-5.
+double dunnett_critical_value(std::size_t arms, std::size_t degrees);
+
+/// `differences` has a row for each arm. Requires rows of one length, at least 1, and finite
+/// values.
+std::vector<Effect> paired_effects(const std::vector<std::vector<double>>& differences);
+
+Verdict verdict_of(const Effect& effect, double tolerance);
+
+/// The largest number that seeds_to_decide() returns.
+inline constexpr std::size_t kMaxAdvisedSeeds = 100;
+
+/// Returns a round number of seeds that would give a verdict if the mean and the deviation stayed
+/// as they are, or nothing if that exceeds kMaxAdvisedSeeds. After one seed, returns 3.
+std::optional<std::size_t> seeds_to_decide(const Effect& effect, double tolerance);
+
+}  // namespace consim::analysis

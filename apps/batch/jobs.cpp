@@ -1,0 +1,167 @@
+#include "apps/batch/jobs.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <filesystem>
+
+#include "apps/own_share.h"
+#include "apps/print.h"
+#include "base/cores.h"
+#include "base/errors.h"
+#include "models/module_file.h"
+#include "models/subwords.h"
+
+namespace consim::apps {
+namespace {
+
+namespace fs = std::filesystem;
+using run::Batch;
+using run::PointReport;
+using run::RunStatus;
+using Points = std::vector<PointReport>;
+
+Json to_json(const PointReport& point) {
+  Json object;
+  object["name"] = point.name;
+  object["result"] = point.file.string();
+  object["status"] = to_string(point.state.status);
+  object["reason"] = point.state.reason;
+  object["action"] = to_string(point.action);
+  object["steps_done"] = point.state.totals.steps_done;
+  object["simulated_seconds"] = number(point.state.totals.simulated_seconds);
+  object["host_seconds"] = number(point.state.totals.host_seconds);
+  object["wall_seconds"] = number(point.times.wall_seconds);
+  object["trunk"] = point.begins_as.empty() ? Json(nullptr) : Json(point.begins_as);
+  object["trunk_phase"] = point.begins_as.empty() ? Json(nullptr) : Json(point.shared_phase);
+  object["saved_seconds"] = number(point.times.saved_seconds);
+  Json pilots = Json::array();
+  for (const run::PilotReport& pilot : point.pilots)
+    pilots.push_back({{"phase", pilot.phase},
+                      {"result", pilot.file.string()},
+                      {"action", to_string(pilot.action)}});
+  object["pilots"] = pilots;
+  return object;
+}
+
+// Returns a suffix such as " (its trials choose peak)". Until the trials finish, point names show
+// the first candidate value.
+std::string open_choice(const scenarios::SweepPoint& point) {
+  std::vector<std::string> keys;
+  for (const description::Change& change : point.tuned)
+    keys.push_back(change.key.substr(change.key.rfind('.') + 1));
+  return keys.empty() ? "" : fmt::format("  (its trials choose {})", fmt::join(keys, " and "));
+}
+
+// Marks runs as failed if their result was deleted while the batch was running.
+void fail_lost(Batch& batch) {
+  for (run::PlannedRun& run : batch.runs)
+    if (!run.is_pilot() && run.state.status == RunStatus::kComplete && !fs::exists(run.output))
+      run.state = {
+          .status = RunStatus::kFailed,
+          .reason = "its result has been removed; run the same command again to recreate it"};
+}
+
+}  // namespace
+
+void add_job_options(CLI::App& app, JobOptions& options) {
+  app.add_option("--jobs", options.jobs, "number of concurrent runs (default: number of cores)")
+      ->check(CLI::Range(1, 1024));
+  add_device_option(app, options.device);
+  app.add_flag("--retry-failed", options.retry_failed, "run failed and diverged points again");
+}
+
+void NotePrinter::of_plan(const std::string& note) {
+  print_note(printed_.emplace_back("consim: " + note));
+}
+
+void NotePrinter::of_run(const std::string& name, const std::string& note) {
+  const std::string ending = ": " + note;
+  if (std::ranges::none_of(printed_, [&](const auto& line) { return line.ends_with(ending); }))
+    of_plan(name + ending);
+}
+
+void keep_modules() {
+  models::keep_torch_module();
+  models::keep_subwords_module();
+}
+
+// Slurm runs a job's script on the first of its machines.
+void note_idle_machines(const std::string& command) {
+  const char* machines = std::getenv("SLURM_JOB_NUM_NODES");
+  if (machines != nullptr && std::atoi(machines) > 1 && own_rank().count == 1)
+    print_note(
+        fmt::format("consim: only one of the job's {} machines is used; srun consim {} uses all",
+                    machines, command));
+}
+
+// Without locks, the batches of one srun or mpirun would all write the same results.
+void check_locks(const SharedFolder& folder, const std::string& name) {
+  if (folder.has_locks()) return;
+  if (own_rank().count > 1)
+    base::refuse_file(name, "its file system doesn't support locks, so batches can't share it",
+                      "start a single consim batch, or choose another --output-dir");
+  print_note(fmt::format(
+      "consim: the file system of {} doesn't support locks: don't start a second batch there while "
+      "this one is running",
+      name));
+}
+
+void print_plan(const Batch& batch, const std::set<std::string>& open) {
+  const auto name = [&](std::size_t run) { return batch.runs[run].output.stem().string(); };
+  for (const run::PlannedRun& run : batch.runs) {
+    if (run.is_pilot() && run.action == run::Action::kSkip) continue;
+    std::string line = fmt::format("{:<11} {:<10} {}", to_string(run.state.status),
+                                   to_string(run.action), run.output.string());
+    for (const std::size_t need : run.needs)
+      line += fmt::format("  {} {}", run.copy_of ? "as" : "after", name(need));
+    if (run.begins_at)
+      line += fmt::format("  from phase {} of {}", run.begins_at->phase, name(run.begins_at->run));
+    if (open.contains(batch.point_of(run).tunes)) line += open_choice(batch.point_of(run));
+    if (!run.state.reason.empty()) line += ": " + run.state.reason;
+    print_line(line);
+  }
+  print_line(fmt::format("{} {}, {} to run", batch.points.size(),
+                         batch.points.size() == 1 ? "point" : "points", batch.to_run()));
+}
+
+Json points_json(const Points& points) {
+  Json object;
+  object["complete"] = count_points(points, RunStatus::kComplete);
+  object["not_complete"] = std::ssize(points) - count_points(points, RunStatus::kComplete);
+  Json list = Json::array();
+  for (const PointReport& point : points) list.push_back(to_json(point));
+  object["points"] = list;
+  return object;
+}
+
+std::ptrdiff_t count_points(const Points& points, RunStatus status) {
+  return std::ranges::count_if(points,
+                               [status](const PointReport& p) { return p.state.status == status; });
+}
+
+BatchReport run_jobs(Batch& batch, const JobOptions& options, const SharedFolder& folder,
+                     BatchOptions how) {
+  const int cores = base::usable_cores();
+  const int batches = own_rank().count;
+  const int share = std::max(1, (static_cast<int>(batch.to_run()) + batches - 1) / batches);
+  how.jobs = std::min(options.jobs > 0 ? options.jobs : cores, share);
+  how.cores = cores;
+  if (own_rank().number > 0) how.note = BatchOptions().note;
+  how.device = options.device;
+  how.retry_failed = options.retry_failed;
+  const BatchReport report = run_batch(batch, folder, how);
+  fail_lost(batch);
+  return report;
+}
+
+int exit_code(const Points& points, const BatchReport& report) {
+  if (report.signal != 0) return 128 + report.signal;
+  const auto well =
+      count_points(points, RunStatus::kComplete) + count_points(points, RunStatus::kRunning);
+  return well == std::ssize(points) ? kDone : kEndedEarly;
+}
+
+}  // namespace consim::apps

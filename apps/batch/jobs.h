@@ -1,0 +1,59 @@
+// The steps that `consim batch` and `consim study` share: they check the output folder, print a
+// plan, and execute it with the user's number of jobs.
+//
+//   const SharedFolder folder("results");
+//   check_locks(folder, "results");
+//   const BatchReport report = run_jobs(batch, {.jobs = 2}, folder, {});
+//   return exit_code(reports(batch), report);
+#pragma once
+
+#include <cstddef>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "apps/batch/run_batch.h"
+#include "apps/command.h"
+#include "apps/json.h"
+
+namespace consim::apps {
+
+struct JobOptions {
+  int jobs = 0;  ///< 0: one per core
+  std::string device = "auto";
+  bool retry_failed = false;
+};
+
+/// Adds --jobs, --device and --retry-failed.
+void add_job_options(CLI::App& app, JobOptions& options);
+
+/// Prints each note once, although many runs have it and planning may have found it first.
+class NotePrinter {
+ public:
+  void of_plan(const std::string& note);
+  void of_run(const std::string& name, const std::string& note);
+
+ private:
+  std::vector<std::string> printed_;
+};
+
+/// Keeps the modules available to later runs, in case the installation is replaced meanwhile.
+void keep_modules();
+/// Warns if the folder's file system has no locks, and throws InputError if other ranks need them.
+void check_locks(const SharedFolder& folder, const std::string& name);
+/// Warns if a Slurm job has machines that this command doesn't run on.
+void note_idle_machines(const std::string& command);
+
+/// Prints all runs, except pilots that already exist or aren't needed. `open` is TunedBatch::open.
+void print_plan(const run::Batch& batch, const std::set<std::string>& open);
+Json points_json(const std::vector<run::PointReport>& points);
+std::ptrdiff_t count_points(const std::vector<run::PointReport>& points, run::RunStatus status);
+
+/// Completes `how` from the options and this machine, and executes the batch. Only rank 0 passes on
+/// the runs' notes.
+BatchReport run_jobs(run::Batch& batch, const JobOptions& options, const SharedFolder& folder,
+                     BatchOptions how);
+/// Points that another batch is still running don't count as failures.
+int exit_code(const std::vector<run::PointReport>& points, const BatchReport& report);
+
+}  // namespace consim::apps

@@ -1,0 +1,196 @@
+"""Finds out how much consensus a training needs, and what that costs.
+
+answer = consim.study(scenario, model=Net, loss=F.cross_entropy, train=train, test=test, output_dir="study")
+print(answer)
+"""
+
+from __future__ import annotations
+
+import inspect
+import json
+import math
+import os
+import pathlib
+import re
+from collections.abc import Iterable, Mapping
+from typing import TYPE_CHECKING, Any
+
+from consim import _engine, runs, sweeps
+from consim._output import metric_names
+from consim._resume import rule_state
+from consim.context import Params
+
+if TYPE_CHECKING:
+    import pandas
+
+_NOT_FOR_STUDIES = {
+    "axes": "a study derives its own sweep; use seeds= for the seeds, and a study in its own folder for other values",
+    "tune": "a study compares runs with the same hyperparameters; tune them with consim.sweep first",
+    "program": "a script has its own communication, which a study can't control; pass model= instead",
+}
+_NUMBERS = ("fraction", "distance", "value", "difference", "low", "high", "train_loss", "rounds", "bytes_sent")
+
+
+class Study:
+    """The answer of `consim.study`. It prints like `consim study`, and a notebook also shows its figure.
+
+    docs/consensus-study.md explains the answer, and docs/json.md the columns.
+
+    Attributes:
+        summary: The answer in a few sentences.
+        caveats: Sentences that limit the answer, such as that it was chosen on the test set.
+        baseline_problems: The sentences of the summary that say what is wrong with the all-reduce baseline.
+        tolerance: The largest harmless difference, in the metric's units.
+        arms: A row for each arm, with its distance, metric, difference from the baseline, verdict and cost.
+        phases: The steps and the estimated critical distance of each phase that was studied.
+        schedule: The recommendation for each phase; empty if the baseline is unusable.
+        confirmation: The rows of all-reduce and of that schedule with fresh seeds; empty if it has no gossip.
+        all_reduce_is_as_fast: Whether the schedule saves at most 1 % of the simulated time, or None if that is unknown.
+        recommended: The path of the recommended scenario, or None.
+        figure: The path of the figure in SVG, or None if no arm has a value.
+        runs: The results and the failures of the study's sweep, without the confirmation.
+    """
+
+    def __init__(self, planned: _engine.Study, folder: pathlib.Path, done: sweeps.Sweep) -> None:
+        import pandas
+
+        found = json.loads(planned.json())
+        self._text = planned.text()
+        self.summary: list[str] = found["summary"]
+        self.caveats: list[str] = found["caveats"]
+        self.baseline_problems: list[str] = found["baseline_problems"]
+        self.tolerance: float = math.nan if found["tolerance"] is None else found["tolerance"]
+        self.arms: pandas.DataFrame = _frame(found["arms"])
+        self.phases: pandas.DataFrame = pandas.DataFrame(found["phases"]).astype({"critical_distance": float})
+        schedule = pandas.DataFrame(found["schedule"] or [], columns=["phase", "gossips", "fraction", "distance"])
+        self.schedule: pandas.DataFrame = schedule.astype({"fraction": float, "distance": float})
+        self.confirmation: pandas.DataFrame = (
+            _frame(found["confirmation"]["arms"]) if found["confirmation"] else self.arms.iloc[:0]
+        )
+        self.all_reduce_is_as_fast: bool | None = found["all_reduce_is_as_fast"]
+        self.recommended: pathlib.Path | None = _existing(folder / "recommended.toml")
+        self.figure: pathlib.Path | None = _existing(folder / "study.svg")
+        self.runs: sweeps.Sweep = done
+
+    def __repr__(self) -> str:
+        return self._text.rstrip("\n")
+
+    def _repr_html_(self) -> str:
+        import html
+
+        figure = self.figure.read_text(encoding="utf-8") if self.figure and self.figure.exists() else ""
+        return f'<pre style="white-space: pre-wrap">{html.escape(self._text)}</pre>{figure}'
+
+
+def study(
+    scenario: runs.Scenario,
+    *,
+    output_dir: str | os.PathLike[str],
+    boundaries: Iterable[float] = (),
+    phases: Iterable[int] | None = None,
+    fractions: Iterable[float] = (1 / 2, 1 / 4, 1 / 8),
+    seeds: int = 3,
+    metric: str | None = None,
+    goal: str | None = None,
+    tolerance: float | str = "1%",
+    **arguments: Any,
+) -> Study:
+    """Compares all-reduce with gossip at several consensus distances, one phase at a time, and recommends a schedule.
+
+    Call it again to resume it, to add seeds, or to judge the same runs by another metric or tolerance.
+
+    Args:
+        scenario: A scenario with a gossip algorithm, as for `consim.run`.
+        output_dir: The folder for the results, the figure and `recommended.toml`.
+        boundaries: Where phases end, as fractions of the run. The default is the scenario's phases, or else
+            `optimizer.learning_rate.decay_at`. With `scheduler=`, give its milestones here.
+        phases: The phases to study, counted from 0. The default is all.
+        fractions: The targets of consensus control, as fractions of a phase's largest uncontrolled distance.
+        seeds: The number of seeds, counted up from the scenario's.
+        metric: The quantity to compare, as for `consim.table`, or the name of a custom metric. The default is the test
+            accuracy, or else the test BLEU score, the test loss or the training loss.
+        goal: "highest" or "lowest", whichever is best. A custom metric needs it.
+        tolerance: The largest harmless difference. A number is in the metric's units, so 0.01 is one point of accuracy.
+            A percentage means points of an accuracy, and otherwise a share of the baseline's value.
+        **arguments: The arguments of `consim.sweep`, such as `model`, `loss`, `train`, `test`, `set` and `executor`,
+            except for `axes`, `tune` and `program`.
+
+    Returns:
+        The verdicts, the recommendation and the results.
+
+    Raises:
+        InputError: An option is invalid, the scenario's consensus distance can't be varied, or the folder has results
+            of other settings.
+
+    Example:
+        >>> answer = consim.study("quadratic-ring", fractions=[0.5], seeds=2, output_dir="study")
+        >>> list(answer.arms.verdict[1:])
+        ['harmless', 'harmless']
+    """
+    given = _sweep_arguments(scenario, output_dir, arguments)
+    names = list(given["metrics"].keys()) if hasattr(given["metrics"], "keys") else []
+    options = _engine.StudyOptions()
+    if phases is not None and not (phases := _listed(phases)):
+        raise _engine.InputError("phases: is empty; expected at least one phase, or None for all")
+    for name, value, expected in (
+        ("boundaries", _listed(boundaries), "a list of fractions"),
+        ("phases", phases or [], "a list of integers"),
+        ("fractions", _listed(fractions), "a list of fractions"),
+        ("seeds", seeds, "the number of seeds"),
+        ("metric", metric_names.as_quantity(metric, names) if isinstance(metric, str) else metric or "", "a name"),
+        ("goal", goal or "", '"highest" or "lowest"'),
+        ("tolerance", str(tolerance), "a number"),
+    ):
+        try:
+            setattr(options, name, value)
+        except TypeError:
+            raise _engine.InputError(f"{name}: found {value!r}; expected {expected}") from None
+    folder = pathlib.Path(output_dir).absolute()
+    planned = _plan(given, options, folder)
+    warn = sweeps.Warner(planned.has_caused)
+    for note in planned.notes:
+        warn(note, stacklevel=3)
+    stages = []
+    while not stages or planned.advance():
+        source = {"file": planned.sweep_file, "text": planned.sweep_text, "base_text": planned.base_text}
+        stage = {**given, "output_dir": planned.folder, "set": None, "params": None}  # the base has these keys
+        try:
+            stages.append(sweeps.execute(stage, source, warn, planned.write_sweep))
+        except _engine.InputError as error:
+            generated = r"(?m)^.*?(study-sweep|study-base|recommended)\.toml(:\d+){2}: "
+            raise _engine.InputError(re.sub(generated, "", str(error))) from None
+    return Study(planned, folder, stages[0])
+
+
+def _sweep_arguments(
+    scenario: runs.Scenario, output_dir: str | os.PathLike[str], arguments: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Returns all arguments of `sweep`, with its defaults."""
+    for name, cause in _NOT_FOR_STUDIES.items():
+        if arguments.get(name) is not None:
+            raise _engine.InputError(f"{name}: {cause}")
+    bound = inspect.signature(sweeps.sweep).bind(scenario, output_dir=output_dir, **arguments)
+    bound.apply_defaults()
+    return dict(bound.arguments)
+
+
+def _plan(given: Mapping[str, Any], options: _engine.StudyOptions, folder: pathlib.Path) -> _engine.Study:
+    text, file = runs.read(given["scenario"])
+    keys = text, file, runs.settings(given["set"], given["params"])
+    rule = runs.instance_of(given["rule"], Params(_engine.params_of(*keys)))
+    return _engine.Study(*keys, rule and rule_state.Instances(rule), given["model"] is not None, options, str(folder))
+
+
+def _listed(values: Any) -> list[Any]:
+    return list(values) if isinstance(values, Iterable) and not isinstance(values, str) else [values]
+
+
+def _frame(arms: list[dict[str, Any]]) -> pandas.DataFrame:
+    import pandas
+
+    types = {**dict.fromkeys([*_NUMBERS, "simulated_seconds"], "float64"), "phase": "Int64", "seeds_to_decide": "Int64"}
+    return pandas.DataFrame(arms).astype(types).set_index("name")
+
+
+def _existing(path: pathlib.Path) -> pathlib.Path | None:
+    return path if path.exists() else None

@@ -1,0 +1,73 @@
+#include "python/engine/study.h"
+
+#include <nanobind/stl/string.h>
+#include <nanobind/stl/vector.h>
+
+#include <memory>
+#include <string>
+
+#include "python/engine/given.h"
+#include "python/engine/python_rule.h"
+#include "python/engine/values.h"
+#include "run/study/study.h"
+
+namespace consim::python {
+namespace {
+
+using namespace nb::literals;
+using run::Study;
+using run::StudyOptions;
+
+// `request.given.rule` is the caller's rule, or None. The sweep inserts the caller's other objects.
+run::StudySubject subject_of(const RunRequest& request, bool has_model) {
+  run::StudySubject subject =
+      run::load_study_subject({request.file.empty() ? "scenario" : request.file, request.text},
+                              has_model ? settings_with_workload(request) : request.settings);
+  if (request.given.rule.is_none()) return subject;
+  const auto rule = std::make_shared<PythonRule>(request.given.rule);
+  put_rule({rule->name(), rule}, subject.scenario);
+  return subject;
+}
+
+void bind_study_options(nb::module_& module) {
+  nb::class_<StudyOptions>(module, "StudyOptions")
+      .def(nb::init<>())
+      .def_rw("boundaries", &StudyOptions::boundaries)
+      .def_rw("phases", &StudyOptions::phases)
+      .def_rw("fractions", &StudyOptions::fractions)
+      .def_rw("seeds", &StudyOptions::seeds)
+      .def_rw("metric", &StudyOptions::metric)
+      .def_rw("goal", &StudyOptions::goal)
+      .def_rw("tolerance", &StudyOptions::tolerance);
+}
+
+}  // namespace
+
+void bind_study(nb::module_& module) {
+  bind_study_options(module);
+  const auto make = [](Study* place, const std::string& text, const std::string& file,
+                       const nb::dict& set, nb::object rule, bool has_model,
+                       const StudyOptions& options, const std::string& folder) {
+    try {
+      const RunRequest request{text, file, settings_of(set), {nb::none(), std::move(rule)}};
+      new (place) Study(subject_of(request, has_model), options, folder);
+    } catch (const base::InputError& error) {
+      throw for_python(error);
+    }
+  };
+  nb::class_<Study>(module, "Study")
+      .def("__init__", make, "scenario"_a, "file"_a, "set"_a, "rule"_a.none(), "has_model"_a,
+           "options"_a, "folder"_a)
+      .def_prop_ro("notes", [](const Study& study) { return study.design().notes; })
+      .def_prop_ro("folder", [](const Study& study) { return study.sweep().directory.string(); })
+      .def_prop_ro("sweep_file", [](const Study& study) { return study.sweep().file.string(); })
+      .def_prop_ro("sweep_text", [](const Study& study) { return *study.sweep().text; })
+      .def_prop_ro("base_text", [](const Study& study) { return *study.sweep().base_text; })
+      .def("has_caused", &Study::has_caused, "note"_a)
+      .def("write_sweep", &Study::write_sweep)
+      .def("advance", &Study::advance)
+      .def("json", &Study::json)
+      .def("text", &Study::text);
+}
+
+}  // namespace consim::python

@@ -1,0 +1,290 @@
+#include "run/study/answer.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <cmath>
+#include <ranges>
+#include <span>
+#include <utility>
+
+#include "analysis/training_faults.h"
+#include "base/errors.h"
+#include "run/numerics.h"
+#include "scenarios/stored.h"
+#include "sim/results/reader.h"
+
+namespace consim::run {
+namespace {
+
+namespace fs = std::filesystem;
+using analysis::Verdict;
+using results::kNone;
+using results::ResultFile;
+using Paths = std::span<const fs::path>;
+
+constexpr const char* kDiverged = "diverged";
+
+std::optional<ResultFile> read_if_present(const fs::path& path) {
+  if (!fs::exists(path)) return std::nullopt;
+  return results::read_result(path, results::Contents::kWithoutEvents);
+}
+
+// Returns why a run can't be compared, or "".
+std::string status_of(const std::optional<ResultFile>& file) {
+  if (!file) return "not run";
+  const std::string outcome = analysis::outcome_of(file->summary);
+  return outcome.empty() && !file->summary.reason.empty() ? "stopped early" : outcome;
+}
+
+double final_value(const ResultFile& file, const char* quantity) {
+  return quantity_of(file, analysis::parse_quantity(quantity)).value_or(kNone);
+}
+
+double median_critical_distance(const ResultFile& file, std::size_t phase) {
+  std::vector<double> values;
+  for (const results::StepRow& row : file.steps)
+    if (std::cmp_equal(row.phase, phase) && std::isfinite(row.critical_distance))
+      values.push_back(row.critical_distance);
+  if (values.empty()) return kNone;
+  std::ranges::sort(values);
+  return (values[(values.size() - 1) / 2] + values[values.size() / 2]) / 2;
+}
+
+// Returns the numbers of a single run, as an arm with one seed.
+StudyArm measure(const ResultFile& file, const analysis::Quantity& metric,
+                 std::optional<std::size_t> phase) {
+  StudyArm run{.name = {},
+               .value = quantity_of(file, metric).value_or(kNone),
+               .train_loss = final_value(file, "evaluations/train_loss"),
+               .bytes_sent = final_value(file, "phases/bytes_sent:sum"),
+               .simulated_seconds = file.summary.totals.simulated_seconds};
+  if (!phase) return run;
+  run.distance = file.phases.at(*phase).max_consensus_distance_after_mixing;
+  run.rounds = file.phases.at(*phase).mean_rounds;
+  run.critical_distance = median_critical_distance(file, *phase);
+  return run;
+}
+
+// Reads one arm, a file at a time. The means cover the seeds that `baseline` has a value for, or
+// without a baseline those that are complete.
+StudyArm read_arm(Paths paths, const analysis::Quantity& metric, const StudyArm* baseline,
+                  std::optional<std::size_t> phase = {}) {
+  const std::string stem = paths.front().stem().string();
+  StudyArm arm{.name = stem.substr(0, stem.rfind(",seed="))};
+  std::vector<StudyArm> runs;
+  for (const fs::path& path : paths) {
+    const bool counts = baseline == nullptr || std::isfinite(baseline->values[arm.values.size()]);
+    const std::optional<ResultFile> file = read_if_present(path);
+    std::string status = status_of(file);
+    const StudyArm run = status.empty() ? measure(*file, metric, phase) : StudyArm{};
+    if (status.empty() && !std::isfinite(run.value)) status = "no value";
+    arm.values.push_back(run.value);
+    if (counts && (status.empty() || baseline != nullptr)) runs.push_back(run);
+    if (!counts || status.empty() || arm.status == kDiverged) continue;
+    arm.status = status;
+    arm.reason = file ? file->summary.reason : "";
+  }
+  for (const auto number : {&StudyArm::value, &StudyArm::train_loss, &StudyArm::bytes_sent,
+                            &StudyArm::simulated_seconds, &StudyArm::distance, &StudyArm::rounds,
+                            &StudyArm::critical_distance}) {
+    double sum = 0;
+    for (const StudyArm& run : runs) sum += run.*number;
+    arm.*number = runs.empty() ? kNone : sum / static_cast<double>(runs.size());
+  }
+  return arm;
+}
+
+// Gives verdicts to arms that are tested together.
+void judge(std::span<StudyArm> arms, const StudyArm& baseline, const StudyAnswer& answer) {
+  const double sign = answer.is_highest_best ? 1 : -1;
+  std::vector<StudyArm*> complete;
+  std::vector<std::vector<double>> gains;
+  for (StudyArm& arm : arms) {
+    if (arm.status == kDiverged) arm.verdict = Verdict::kHarmful;
+    if (!std::isfinite(arm.value)) continue;
+    complete.push_back(&arm);
+    gains.emplace_back();
+    for (std::size_t s = 0; s < arm.values.size(); ++s)
+      if (std::isfinite(baseline.values[s]))
+        gains.back().push_back(sign * (arm.values[s] - baseline.values[s]));
+  }
+  const std::vector<analysis::Effect> effects = analysis::paired_effects(gains);
+  for (std::size_t a = 0; a < effects.size(); ++a) {
+    StudyArm& arm = *complete[a];
+    arm.difference = sign * effects[a].mean;
+    arm.margin = effects[a].margin;
+    arm.verdict = verdict_of(effects[a], answer.tolerance);
+    if (arm.verdict == Verdict::kUndecided)
+      arm.seeds_to_decide = seeds_to_decide(effects[a], answer.tolerance);
+  }
+}
+
+// `file` is a complete run of the baseline, if there is one.
+analysis::Quantity metric_of(const StudyOptions& options, const std::optional<ResultFile>& file) {
+  if (!file)
+    return analysis::parse_quantity(options.metric.empty() ? "train_loss" : options.metric);
+  std::vector<std::string> names = {options.metric};
+  if (options.metric.empty()) names = {analysis::kScores.begin(), analysis::kScores.end()};
+  for (const std::string& name : names)
+    if (auto metric = analysis::parse_quantity(name, {&*file}); quantity_of(*file, metric))
+      return metric;
+  throw base::InputError(
+      {.key = options.prefix + "metric",
+       .what = fmt::format("the baseline has no value of {}", fmt::join(names, " or ")),
+       .allowed = "repeat the study with another metric, which reuses the runs"});
+}
+
+std::string seeds_text(const std::vector<std::uint64_t>& seeds) {
+  return fmt::format("{} {}", seeds.size() == 1 ? "seed" : "seeds", fmt::join(seeds, ", "));
+}
+
+// Adds a sentence for each kind of fault. Returns false if the baseline is no basis for advice.
+bool check_baseline(const StudyDesign& design, Paths paths, const std::vector<std::uint64_t>& seeds,
+                    const StudyArm& arm, std::vector<std::string>& problems) {
+  const auto* quadratic = std::get_if<models::QuadraticConfig>(&design.baseline.workload);
+  const bool starts_at_minimum = quadratic != nullptr && quadratic->initial == 0;
+  std::vector<std::uint64_t> incomplete, at_chance, stuck, spiking;
+  std::optional<analysis::LossSpike> spike;
+  for (std::size_t s = 0; s < paths.size(); ++s) {
+    if (!std::isfinite(arm.values[s])) {
+      incomplete.push_back(seeds[s]);
+      continue;
+    }
+    if (starts_at_minimum) continue;  // its loss can only rise
+    const ResultFile file = results::read_result(paths[s], results::Contents::kWithoutEvents);
+    if (analysis::stays_at_chance(file, results::read_class_counts(paths[s])))
+      at_chance.push_back(seeds[s]);
+    else if (analysis::makes_no_progress(file))
+      stuck.push_back(seeds[s]);
+    else if (const auto found = analysis::loss_spike(file)) {
+      spiking.push_back(seeds[s]);
+      spike = spike.value_or(*found);
+    }
+  }
+  const auto add = [&](const std::vector<std::uint64_t>& some, const std::string& fault,
+                       const std::string& advice) {
+    if (!some.empty())
+      problems.push_back(
+          fmt::format("The all-reduce baseline {} with {}{}.", fault, seeds_text(some), advice));
+  };
+  if (arm.status == kDiverged)
+    add(incomplete, "diverges", "; lower the learning rate, or add a warm-up");
+  else
+    add(incomplete, "is incomplete",
+        fmt::format(" ({}{}{})", arm.status, arm.reason.empty() ? "" : ": ", arm.reason));
+  add(at_chance, "stays at chance accuracy", "; check the learning rate and the data");
+  add(stuck, "doesn't lower its training loss", "; check the learning rate and the data");
+  if (spike)
+    add(spiking, "has a loss spike",
+        fmt::format(", such as from {:.3g} to {:.3g} by step {}, so gossip may look better than it "
+                    "is; lower the learning rate, or clip the gradients",
+                    spike->from, spike->to, spike->step));
+  return incomplete.empty() && at_chance.empty() && stuck.empty();
+}
+
+// The target is the fraction of the mean Ξ_max, to three digits, so that it needs no reference run.
+Schedule schedule_of(const StudyDesign& design, const std::vector<PhaseAnswer>& phases) {
+  Schedule schedule;
+  for (std::size_t i = 0; i < design.baseline.phase.size(); ++i) schedule.push_back({i});
+  for (const PhaseAnswer& phase : phases) {
+    const StudyArm* arm = phase.chosen();
+    if (arm == nullptr) continue;
+    ScheduledPhase& choice = schedule[phase.index] = {phase.index, true, arm->fraction};
+    if (arm->fraction)
+      choice.distance =
+          std::stod(fmt::format("{:.3g}", *arm->fraction * phase.arms.front().distance));
+  }
+  return schedule;
+}
+
+std::string samples_of(const analysis::Quantity& metric, const scenarios::Scenario& scenario) {
+  const auto* workload = std::get_if<scenarios::NetworkWorkload>(&scenario.workload);
+  const auto* goal = metric.within ? std::get_if<analysis::Goal>(&*metric.within) : nullptr;
+  const std::string columns = metric.column + (goal == nullptr ? "" : goal->column);
+  if (workload == nullptr ||
+      (columns.find("test") == std::string::npos && metric.column != "generalization_gap"))
+    return "";
+  const bool is_replaced = workload->validation_samples > 0;
+  return is_replaced ? "validation" : "test";
+}
+
+void note_mixed_numerics(Paths paths, std::vector<std::string>& notes) {
+  std::vector<results::ResultSummary> summaries;
+  std::vector<const results::ResultSummary*> all;
+  for (const fs::path& path : paths)
+    if (fs::exists(path)) summaries.push_back(results::read_summary(path));
+  for (const results::ResultSummary& one : summaries) all.push_back(&one);
+  if (!mixed_numerics(all).empty())
+    notes.emplace_back(
+        "The runs come from builds that compute differently; consim table lists them.");
+}
+
+}  // namespace
+
+const StudyArm* PhaseAnswer::chosen() const {
+  const auto found = std::ranges::find_if(arms, &StudyArm::is_acceptable);
+  return found == arms.end() ? nullptr : &*found;
+}
+
+double PhaseAnswer::critical_distance() const {
+  for (const StudyArm& arm : arms | std::views::reverse)
+    if (arm.critical_distance > 0) return arm.critical_distance;
+  return kNone;
+}
+
+bool StudyAnswer::gossips() const {
+  return std::ranges::any_of(schedule, &ScheduledPhase::gossips);
+}
+
+StudyAnswer answer_study(const StudyDesign& design, const std::vector<fs::path>& results) {
+  const StudyOptions& options = design.options;
+  const std::vector<std::uint64_t> seeds = design.seeds();
+  const auto paths_of = [&](std::size_t arm) {
+    return Paths(results).subspan(arm * seeds.size(), seeds.size());
+  };
+  std::optional<ResultFile> example;
+  for (const fs::path& path : paths_of(0))
+    if (!example && !status_of(example = read_if_present(path)).empty()) example.reset();
+  StudyAnswer answer{.metric = metric_of(options, example), .seeds = seeds};
+  answer.is_highest_best = options.goal.empty() ? better(answer.metric) == analysis::Better::kMore
+                                                : options.goal == "highest";
+  answer.baseline = read_arm(paths_of(0), answer.metric, nullptr);
+  const bool is_relative = design.tolerance.is_percentage && !is_fraction(answer.metric);
+  answer.tolerance = design.tolerance.value * (is_relative ? std::abs(answer.baseline.value) : 1);
+  std::size_t next = 1;
+  for (const StudiedPhase& studied : design.phases) {
+    PhaseAnswer& phase = answer.phases.emplace_back(PhaseAnswer{studied.index});
+    if (example) {
+      phase.start = example->phases.at(phase.index).start;
+      phase.end = example->phases.at(phase.index).end;
+    }
+    for (std::size_t k = 0; k <= options.fractions.size(); ++k) {
+      phase.arms.push_back(
+          read_arm(paths_of(next++), answer.metric, &answer.baseline, phase.index));
+      if (k > 0) phase.arms.back().fraction = options.fractions[k - 1];
+    }
+    judge(phase.arms, answer.baseline, answer);
+  }
+  if (check_baseline(design, paths_of(0), seeds, answer.baseline, answer.baseline_problems))
+    answer.schedule = schedule_of(design, answer.phases);
+  answer.samples = samples_of(answer.metric, design.baseline);
+  if (example)  // a caller may have replaced the optimizer
+    answer.has_linear_optimizer = std::holds_alternative<sim::Sgd>(
+        scenarios::stored_scenario(example->scenario, "").optimizer.rule);
+  note_mixed_numerics(results, answer.notes);
+  return answer;
+}
+
+void confirm(StudyAnswer& answer, const StudyDesign& design, const std::vector<fs::path>& results) {
+  const std::vector<std::uint64_t> seeds = design.seeds(kFreshSeedOffset);
+  const Paths first = Paths(results).first(seeds.size());
+  Confirmation made{seeds, read_arm(first, answer.metric, nullptr), {}};
+  made.schedule = read_arm(Paths(results).last(seeds.size()), answer.metric, &made.baseline);
+  judge({&made.schedule, 1}, made.baseline, answer);
+  check_baseline(design, first, seeds, made.baseline, answer.baseline_problems);
+  answer.confirmation = std::move(made);
+}
+
+}  // namespace consim::run

@@ -1,0 +1,92 @@
+// Reads the results of a study, gives each arm a verdict, and chooses a schedule.
+//
+//   StudyAnswer answer = answer_study(design, results_of(sweep_text(design, …)));
+//   if (answer.gossips()) confirm(answer, design, results_of(confirmation_text(design, …)));
+//
+// Arms are paired with the baseline by seed, and the arms of a phase are tested together
+// (analysis/verdict.h). Only the seeds whose baseline is complete count. An arm that diverges with
+// one of them is harmful, and an arm that lacks a result for another reason is undecided.
+//
+// The answer depends on the contents of the results alone, not on their folder or their history.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "analysis/quantity.h"
+#include "analysis/verdict.h"
+#include "run/study/design.h"
+
+namespace consim::run {
+
+/// The runs of one configuration. Numbers are means over the seeds, and NaN if a run lacks them.
+struct StudyArm {
+  std::string name;                     ///< of its result files, without the seed
+  std::optional<double> fraction = {};  ///< of Ξ_max, if the arm is controlled
+  std::string status = {};          ///< why a run has no value: "diverged"; empty if all have one
+  std::string reason = {};          ///< the explanation that this run has stored
+  std::vector<double> values = {};  ///< the metric, by seed
+  double value = results::kNone, train_loss = results::kNone;
+  double bytes_sent = results::kNone, simulated_seconds = results::kNone;  ///< in the whole run
+  /// The largest consensus distance after mixing, the gossip rounds per step, and the median
+  /// estimate of the critical distance, all in the arm's phase.
+  double distance = results::kNone, rounds = results::kNone, critical_distance = results::kNone;
+  /// The metric minus the baseline's, and half the width of its interval.
+  double difference = results::kNone, margin = results::kNone;
+  analysis::Verdict verdict = analysis::Verdict::kUndecided;
+  std::optional<std::size_t> seeds_to_decide = {};
+
+  bool is_acceptable() const {
+    return verdict == analysis::Verdict::kHarmless || verdict == analysis::Verdict::kHelpful;
+  }
+};
+
+struct PhaseAnswer {
+  std::size_t index = 0;
+  std::int64_t start = 0, end = 0;  ///< steps done; both 0 without a complete baseline
+  std::vector<StudyArm> arms = {};  ///< from the loosest to the tightest
+
+  /// Returns the loosest arm that is harmless or helpful, or null.
+  const StudyArm* chosen() const;
+  /// Returns the estimate of the tightest arm that has one, which is closest to all-reduce, or NaN.
+  double critical_distance() const;
+};
+
+/// The recommended schedule against all-reduce, with seeds that had no part in choosing it.
+struct Confirmation {
+  std::vector<std::uint64_t> seeds;
+  StudyArm baseline, schedule;
+};
+
+struct StudyAnswer {
+  analysis::Quantity metric;
+  bool is_highest_best = true;
+  double tolerance = 0;  ///< in the metric's units
+  std::vector<std::uint64_t> seeds = {};
+  StudyArm baseline = {};
+  std::vector<std::string> baseline_problems = {};  ///< sentences
+  std::vector<PhaseAnswer> phases = {};
+  Schedule schedule = {};  ///< has all phases of the run; empty if the baseline is unusable
+  std::optional<Confirmation> confirmation = {};
+  std::string samples = {};             ///< the metric's: "test", "validation", or "" for neither
+  bool has_linear_optimizer = true;     ///< whether averaging parameters equals averaging gradients
+  std::vector<std::string> notes = {};  ///< on the results, such as mixed numerics
+
+  /// Returns whether the schedule has gossip in any phase.
+  bool gossips() const;
+};
+
+/// `results` has the paths of the points of sweep_text(), which need not exist. Throws InputError
+/// if a file is unreadable, or if the baseline is complete but lacks the metric.
+StudyAnswer answer_study(const StudyDesign& design,
+                         const std::vector<std::filesystem::path>& results);
+
+/// Adds the confirmation. `results` has the paths of the points of confirmation_text().
+void confirm(StudyAnswer& answer, const StudyDesign& design,
+             const std::vector<std::filesystem::path>& results);
+
+}  // namespace consim::run

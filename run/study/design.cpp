@@ -1,0 +1,341 @@
+#include "run/study/design.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <functional>
+#include <utility>
+
+#include "analysis/quantity.h"
+#include "base/description/document.h"
+#include "base/description/overrides.h"
+#include "base/errors.h"
+#include "run/phases.h"
+#include "scenarios/load.h"
+#include "scenarios/schema/scenario_schema.h"
+
+namespace consim::run {
+namespace {
+
+using scenarios::AlgorithmConfig;
+using scenarios::Scenario;
+
+constexpr const char* kAllReduceTable = "{ kind = \"allreduce\" }";
+
+[[noreturn]] void reject(const StudyOptions& options, const char* name, std::string what,
+                         std::string allowed) {
+  throw base::InputError(
+      {.key = options.prefix + name, .what = std::move(what), .allowed = std::move(allowed)});
+}
+
+void require_fractions(const StudyOptions& options, const char* name,
+                       const std::vector<double>& values) {
+  for (const double value : values) {
+    if (!(0 < value && value < 1))
+      reject(options, name, fmt::format("found {}", value),
+             "expected numbers above 0 and below 1, such as 0.25");
+    if (std::ranges::count(values, value) > 1)
+      reject(options, name, fmt::format("{} appears twice", value), "expected distinct numbers");
+  }
+}
+
+Tolerance parse_tolerance(const StudyOptions& options) {
+  const std::string& text = options.tolerance;
+  double value = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+  const std::string_view unit(end, text.data() + text.size());
+  const bool is_percentage = unit == "%" || unit == " %";
+  if (error != std::errc() || !(unit.empty() || is_percentage) || !std::isfinite(value) ||
+      value <= 0)
+    reject(options, "tolerance", fmt::format("found \"{}\"", text),
+           "expected a positive number with a decimal point, such as 0.01, or a percentage, such "
+           "as 0.5%");
+  return {is_percentage ? value / 100 : value, is_percentage};
+}
+
+// Checks what is known before there are results.
+void check_metric(const StudyOptions& options, const Tolerance& tolerance,
+                  const Scenario& scenario) {
+  constexpr double kImplausible = 0.2;  // as a tolerance of accuracy, it was meant as points
+  const bool has_samples = std::holds_alternative<scenarios::NetworkWorkload>(scenario.workload);
+  const std::string usual = has_samples ? "test_accuracy" : "train_loss";
+  const std::string& name = options.metric.empty() ? usual : options.metric;
+  const analysis::Quantity metric = analysis::parse_quantity(name);
+  if (!has_samples && (is_fraction(metric) || metric.column.find("test") != std::string::npos))
+    reject(options, "metric", "a quadratic objective has no " + name, "expected train_loss");
+  if (!options.goal.empty() && options.goal != "highest" && options.goal != "lowest")
+    reject(options, "goal", fmt::format("found \"{}\"", options.goal),
+           "expected \"highest\" or \"lowest\"");
+  if (options.goal.empty() && better(metric) == analysis::Better::kNeither)
+    reject(options, "goal",
+           fmt::format("is needed, since consim can't tell whether more {} is better", name),
+           "expected \"highest\" or \"lowest\"");
+  if (is_fraction(metric) && !tolerance.is_percentage && tolerance.value >= kImplausible)
+    reject(
+        options, "tolerance",
+        fmt::format("{} would be {:g} points of {}", tolerance.value, 100 * tolerance.value, name),
+        fmt::format("write {}% for {} points, or name another metric", tolerance.value,
+                    tolerance.value));
+}
+
+[[noreturn]] void reject_scenario(std::string key, std::string what, std::string allowed) {
+  throw base::InputError(
+      {.key = std::move(key), .what = std::move(what), .allowed = std::move(allowed)});
+}
+
+void require_whole_training(const Scenario& scenario) {
+  if (scenario.script)
+    reject_scenario("script", "a script has its own communication, which a study can't control",
+                    "expected a scenario with a workload and a gossip algorithm");
+  if (scenario.run.timing_only)
+    reject_scenario("run.timing_only",
+                    "a run that doesn't train has no consensus distance to study",
+                    "expected false");
+  if (scenario.run.stop_when != sim::StopWhen{} || scenario.run.end_after_phase)
+    reject_scenario(scenario.run.end_after_phase ? "run.end_after_phase" : "run.stop_when",
+                    "a study compares runs of the same, full length", "remove this key");
+  if (nodes(scenario.topology) == 1)
+    reject_scenario("topology.nodes", "a single node has no consensus distance to study",
+                    "expected at least 2 nodes");
+}
+
+bool averages_in_one_round(const topologies::MixingSequence& mixing) {
+  if (!mixing.fixed()) return false;
+  const topologies::MixingMatrix& w = mixing.at(0);
+  const auto is_uniform = [&](const topologies::MixingWeight& entry) {
+    return std::abs(entry.weight * w.nodes() - 1) < 1e-6;
+  };
+  for (int i = 0; i < w.nodes(); ++i)
+    if (std::ssize(w.row(i)) != w.nodes() || !std::ranges::all_of(w.row(i), is_uniform))
+      return false;
+  return true;
+}
+
+// Returns why the consensus distance of a phase can't be varied, if that is so.
+std::optional<base::Problem> obstacle_in(const Scenario& scenario, std::size_t phase,
+                                         const topologies::Topology& topology) {
+  const AlgorithmConfig& algorithm = algorithm_of(scenario, phase);
+  const auto of_algorithm = [&](const char* cause) {
+    return base::Problem{
+        .key = algorithm_key(scenario, phase) + ".kind",
+        .what = fmt::format("\"{}\" {}, so a study can't vary its consensus distance",
+                            sim::rule_name(algorithm.rule), cause),
+        .allowed = "expected a synchronous gossip algorithm, such as \"dsgd\""};
+  };
+  if (sim::is_asynchronous(sim::rule_of(algorithm.rule)->mixing()))
+    return of_algorithm("is asynchronous");
+  if (!sim::last_gossip(algorithm.rule)) return of_algorithm("takes only exact averages");
+  if (sim::has_fixed_exchanges(algorithm.rule))
+    return of_algorithm("has a fixed communication pattern");
+  const bool is_own = phase < scenario.phase.size() && scenario.phase[phase].topology;
+  const std::string key = is_own ? fmt::format("phase.{}.topology", phase) : "topology";
+  if (algorithm.mixing_scale == sim::MixingScale{} && averages_in_one_round(topology.mixing))
+    return base::Problem{
+        .key = key,
+        .what = "one gossip round averages exactly, so there is no consensus distance to vary",
+        .allowed = "expected a sparser graph, such as a ring"};
+  if (topology.mixing.period() > 0 && !topologies::check_mixing(topology).rooted)
+    return base::Problem{.key = key,
+                         .what = "isn't connected, so more gossip can't bring the nodes together",
+                         .allowed = "expected a connected graph"};
+  return std::nullopt;
+}
+
+// Returns the scenario's phases, or else new ones.
+std::vector<scenarios::Phase> phases_of(const Scenario& scenario, const StudyOptions& options) {
+  if (!scenario.phase.empty() && !options.boundaries.empty())
+    reject(options, "boundaries", "the scenario has its own [[phase]] tables",
+           "remove one of the two");
+  if (!scenario.phase.empty()) return scenario.phase;
+  std::vector<double> ends =
+      options.boundaries.empty() ? scenario.optimizer.learning_rate.decay_at : options.boundaries;
+  std::ranges::sort(ends);
+  ends.push_back(1);
+  std::optional<std::int64_t> steps = scenario.run.steps;
+  if (const auto epoch = steps_per_epoch(scenario); epoch && !steps)
+    steps = *epoch * scenario.run.epochs.value_or(1);
+  std::vector<scenarios::Phase> phases(ends.size());
+  for (std::size_t i = 0; i < ends.size(); ++i) {
+    phases[i].until = ends[i];
+    const sim::RunLength length{.steps = steps.value_or(1)};
+    if (steps && i > 0 && length.step_at(ends[i]) == length.step_at(ends[i - 1]))
+      reject(options, "boundaries",
+             fmt::format("the phase from {} to {} has none of the run's {} steps", ends[i - 1],
+                         ends[i], *steps),
+             "expected boundaries that are further apart");
+  }
+  return phases;
+}
+
+// Selects the requested phases, or by default all that can be varied.
+void select_phases(const Scenario& scenario, StudyDesign& design) {
+  const std::vector<std::int64_t>& wanted = design.options.phases;
+  const std::size_t count = design.baseline.phase.size();
+  for (const std::int64_t phase : wanted)
+    if (phase < 0 || std::cmp_greater_equal(phase, count))
+      reject(design.options, "phases", fmt::format("there is no phase {}", phase),
+             count == 1 ? "expected 0, the only one; boundaries give more"
+                        : fmt::format("expected 0 to {}", count - 1));
+  const std::vector<SharedTopology> topologies = make_topologies(scenario);
+  base::AllProblems obstacles;
+  for (std::size_t i = 0; i < count; ++i) {
+    if (!wanted.empty() && std::ranges::count(wanted, static_cast<std::int64_t>(i)) == 0) continue;
+    const std::size_t own = scenario.phase.empty() ? 0 : i;
+    if (const auto obstacle = obstacle_in(scenario, own, *topologies[own])) {
+      obstacles.add(*obstacle);
+      design.notes.push_back(
+          fmt::format("phase {} uses all-reduce in all runs: {}", i, obstacle->what));
+      continue;
+    }
+    StudiedPhase& phase = design.phases.emplace_back(
+        StudiedPhase{i, algorithm_of(scenario, own), control_of(scenario, own)});
+    phase.gossip.control = {};
+  }
+  if (design.phases.empty() || !wanted.empty()) obstacles.throw_if_any();
+}
+
+Scenario with_gossip(Scenario scenario, const StudiedPhase& phase,
+                     const decltype(sim::Control::by)& target) {
+  AlgorithmConfig& algorithm = scenario.phase[phase.index].algorithm.emplace(phase.gossip);
+  if (std::holds_alternative<sim::NoControl>(target)) return scenario;
+  algorithm.control = phase.control;
+  algorithm.control.by = target;
+  return scenario;
+}
+
+// Runs the checks of a controlled arm, so that no run starts if one would be rejected.
+void check_arms(const StudyDesign& design) {
+  Scenario all = design.baseline;
+  for (const StudiedPhase& phase : design.phases)
+    all = with_gossip(std::move(all), phase, sim::TargetDistance{1});
+  try {
+    scenarios::parse_scenario(to_toml(all), {});
+    check_gossip(all);
+  } catch (const base::InputError& error) {
+    std::vector<base::Problem> problems;
+    for (const base::Problem& one : error.problems()) {
+      const std::size_t table = one.key.starts_with("phase.") ? one.key.find("algorithm") : 0;
+      const base::Problem problem{.key = one.key.substr(table == std::string::npos ? 0 : table),
+                                  .what = "the study's runs would have " + one.what,
+                                  .allowed = one.allowed};
+      if (std::ranges::count(problems, problem) == 0) problems.push_back(problem);
+    }
+    throw base::InputError(std::move(problems));
+  }
+}
+
+void add_notes(const StudySubject& subject, StudyDesign& design) {
+  const auto is_controlled = [](const StudiedPhase& phase) { return !phase.control.none(); };
+  if (std::ranges::any_of(design.phases, is_controlled))
+    design.notes.emplace_back(
+        "the study replaces the scenario's consensus control, and keeps its estimator and "
+        "max_rounds");
+  if (design.baseline.phase.size() == 1 && subject.scenario.phase.empty())
+    design.notes.push_back(fmt::format(
+        "the scenario has no optimizer.learning_rate.decay_at, so the study has one phase; "
+        "{}boundaries divides it",
+        design.options.prefix));
+}
+
+std::string algorithm_line(const Scenario& scenario, std::size_t phase) {
+  const std::string key = fmt::format("phase.{}.algorithm", phase);
+  return fmt::format("set.{} = {}\n", key, value_of(scenario, key));
+}
+
+std::string sweep_head(const std::string& base, const std::vector<std::uint64_t>& seeds) {
+  return fmt::format("base = \"{}\"\n\n[axes]\nseed = [{}]\n\n[[arms]]\nname = \"all-reduce\"\n",
+                     base, fmt::join(seeds, ", "));
+}
+
+}  // namespace
+
+StudySubject load_study_subject(const scenarios::NamedText& source,
+                                const std::vector<std::string>& overrides) {
+  const std::string file = source.file.string();
+  StudySubject subject{
+      file, scenarios::parse_scenario(source.text, {file, source.file.parent_path()}, overrides)};
+  description::Value written = description::parse_document(source.text, file);
+  description::Report ignored(std::vector<std::string>(overrides.size() + 1));
+  description::apply_overrides(written, overrides, ignored);
+  description::move_keys(written, scenarios::moved_scenario_keys(), ignored);
+  subject.names_collective = find_value(written, "cluster.network.collective") != nullptr;
+  return subject;
+}
+
+std::vector<std::uint64_t> StudyDesign::seeds(std::uint64_t offset) const {
+  std::vector<std::uint64_t> all(static_cast<std::size_t>(options.seeds));
+  for (std::size_t i = 0; i < all.size(); ++i) all[i] = baseline.seed + offset + i;
+  return all;
+}
+
+StudyDesign design_study(const StudySubject& subject, StudyOptions options) {
+  const Scenario& scenario = subject.scenario;
+  require_whole_training(scenario);
+  require_fractions(options, "boundaries", options.boundaries);
+  require_fractions(options, "fractions", options.fractions);
+  std::ranges::sort(options.fractions, std::greater());
+  if (options.seeds < 1 || options.seeds > kMaxStudySeeds)
+    reject(options, "seeds", fmt::format("found {}", options.seeds),
+           fmt::format("expected a number of seeds from 1 to {}", kMaxStudySeeds));
+  StudyDesign design{options, parse_tolerance(options), scenario, {}};
+  check_metric(options, design.tolerance, scenario);
+  Scenario& baseline = design.baseline;
+  baseline.phase = phases_of(scenario, options);
+  for (scenarios::Phase& phase : baseline.phase)
+    phase.algorithm = AlgorithmConfig{.rule = sim::Centralized::Config{}};
+  baseline.algorithm = {};  // runs share a phase only if they differ in [[phase]] alone
+  baseline.output.path.reset();
+  scenarios::NetworkConfig& network = baseline.cluster.network;
+  if (!subject.names_collective && !network.server_bandwidth)
+    network.collective = sim::AllReduce::kFastest;
+  select_phases(scenario, design);
+  check_arms(design);
+  add_notes(subject, design);
+  return design;
+}
+
+std::string sweep_text(const StudyDesign& design, const std::string& base) {
+  const std::vector<double>& fractions = design.options.fractions;
+  std::string text = sweep_head(base, design.seeds());
+  for (const StudiedPhase& phase : design.phases) {
+    const std::string free = fmt::format("phase-{}-uncontrolled", phase.index);
+    text += fmt::format("\n[[arms]]\nname = \"{}\"\n", free);
+    text += algorithm_line(with_gossip(design.baseline, phase, sim::NoControl{}), phase.index);
+    if (fractions.empty()) continue;
+    const sim::FractionOfMax target{fractions.front(),
+                                    std::string(sim::FractionOfMax::kArm) + free};
+    text += fmt::format("\n[[arms]]\nname = \"phase-{}\"\n", phase.index);
+    text += algorithm_line(with_gossip(design.baseline, phase, target), phase.index);
+    text += fmt::format("axes.phase.{}.algorithm.control.fraction = [{}]\n", phase.index,
+                        fmt::join(fractions, ", "));
+  }
+  return text;
+}
+
+Scenario scheduled(const StudyDesign& design, const Schedule& schedule) {
+  Scenario scenario = design.baseline;
+  scenario.name = "recommended";
+  for (const StudiedPhase& phase : design.phases)
+    if (const ScheduledPhase& choice = schedule.at(phase.index); choice.distance)
+      scenario = with_gossip(std::move(scenario), phase, sim::TargetDistance{*choice.distance});
+    else if (choice.gossips)
+      scenario = with_gossip(std::move(scenario), phase, sim::NoControl{});
+  return scenario;
+}
+
+std::string confirmation_text(const StudyDesign& design, const Schedule& schedule,
+                              const std::string& base) {
+  std::string text = sweep_head(base, design.seeds(kFreshSeedOffset));
+  std::uint32_t hash = 2166136261U;  // FNV-1a
+  for (const ScheduledPhase& phase : schedule) {
+    text += fmt::format("set.phase.{}.algorithm = {}\n", phase.index, kAllReduceTable);
+    for (const char c : fmt::format("{} {};", phase.gossips, phase.distance.value_or(0)))
+      hash = (hash ^ static_cast<unsigned char>(c)) * 16777619U;
+  }
+  return text + fmt::format("\n[[arms]]\nname = \"recommended-{:08x}\"\n", hash);
+}
+
+}  // namespace consim::run

@@ -1,0 +1,105 @@
+// Derives the experiment of a consensus study from a gossip scenario.
+//
+// The run is divided into phases: at the given boundaries, or else as the scenario's own [[phase]]
+// tables or its learning rate decays divide it. Every arm uses all-reduce in all phases but at most
+// one:
+//
+//   all-reduce                the baseline
+//   phase-K-uncontrolled      gossip in phase K, whose largest consensus distance is Ξ_max
+//   phase-K,fraction=F        the same, with the distance held at or below F · Ξ_max
+//
+// The baseline averages parameters, which is the limit of D-SGD at distance 0 for any optimizer. It
+// uses the cluster's fastest all-reduce, unless the scenario names one.
+//
+//   const StudyDesign design = design_study(load_study_subject("ring.toml", {}), {.seeds = 5});
+//   load_sweep({.text = sweep_text(design, "base.toml"), .base_text = to_toml(design.baseline), …});
+//
+// Source: kong2021consensus.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "scenarios/examples.h"
+#include "scenarios/scenario.h"
+
+namespace consim::run {
+
+inline constexpr std::int64_t kMaxStudySeeds = 500;
+/// The confirmation's seeds are those of the study plus this, so more seeds never reach them.
+inline constexpr std::uint64_t kFreshSeedOffset = 1000;
+
+/// The question of a study. Each member is the option of the same name.
+struct StudyOptions {
+  std::vector<double> boundaries = {};    ///< ends of the phases, as fractions of the run
+  std::vector<std::int64_t> phases = {};  ///< the phases to vary, from 0; empty: all
+  std::vector<double> fractions = {0.5, 0.25, 0.125};
+  std::int64_t seeds = 3;   ///< number of seeds, counted up from the scenario's
+  std::string metric = {};  ///< a quantity; empty: the first of analysis::kScores that exists
+  std::string goal = {};    ///< "highest" or "lowest"; empty: as the metric implies
+  /// A number in the metric's units, or a percentage: points of an accuracy, or else a share of the
+  /// baseline's value.
+  std::string tolerance = "1%";
+  std::string prefix = {};  ///< precedes the name of an option in messages, such as "--"
+};
+
+/// The scenario that is studied.
+struct StudySubject {
+  std::string file;  ///< names it in messages
+  scenarios::Scenario scenario;
+  bool names_collective = false;  ///< whether the user has chosen the all-reduce
+};
+
+/// Parses a scenario with "key=value" overrides. Throws InputError.
+StudySubject load_study_subject(const scenarios::NamedText& source,
+                                const std::vector<std::string>& overrides);
+
+struct StudiedPhase {
+  std::size_t index = 0;
+  scenarios::AlgorithmConfig gossip;  ///< without control
+  sim::Control control;               ///< has the estimator and the limit on rounds
+};
+
+struct Tolerance {
+  double value = 0;
+  bool is_percentage = false;  ///< `value` is then 0.01 for 1 %
+};
+
+struct StudyDesign {
+  StudyOptions options;  ///< with the fractions in descending order
+  Tolerance tolerance;
+  scenarios::Scenario baseline;  ///< has at least one [[phase]], and all-reduce in each
+  std::vector<StudiedPhase> phases;
+  std::vector<std::string> notes = {};  ///< the choices that were made for the user
+
+  std::vector<std::uint64_t> seeds(std::uint64_t offset = 0) const;
+};
+
+/// Throws InputError for invalid options, and with the cause if the consensus distance of the
+/// scenario can't be varied.
+StudyDesign design_study(const StudySubject& subject, StudyOptions options);
+
+/// Returns the sweep of the study. Its points are the baseline and then each phase's arms, from the
+/// loosest to the tightest, with the seed varying fastest. `base` names the file of the baseline.
+std::string sweep_text(const StudyDesign& design, const std::string& base);
+
+/// A choice for one phase of a schedule.
+struct ScheduledPhase {
+  std::size_t index = 0;
+  bool gossips = false;
+  std::optional<double> fraction = {}, distance = {};  ///< the target, if gossip is controlled
+};
+using Schedule = std::vector<ScheduledPhase>;
+
+/// Returns the baseline with gossip in the phases that the schedule gives it.
+scenarios::Scenario scheduled(const StudyDesign& design, const Schedule& schedule);
+
+/// Returns a sweep with fresh seeds, whose points are those of all-reduce and then those of the
+/// schedule. `base` names the file of scheduled(). Each schedule has its own result files.
+std::string confirmation_text(const StudyDesign& design, const Schedule& schedule,
+                              const std::string& base);
+
+}  // namespace consim::run

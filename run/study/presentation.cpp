@@ -1,0 +1,202 @@
+#include "run/study/presentation.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cmath>
+#include <nlohmann/json.hpp>
+#include <ranges>
+#include <utility>
+
+#include "analysis/svg.h"
+
+namespace consim::run {
+namespace {
+
+using Json = nlohmann::ordered_json;
+using Cells = std::vector<std::string>;
+
+std::string cell(double value, int digits = 3) {
+  if (!std::isfinite(value)) return "-";
+  return std::abs(value) >= 1000 && std::abs(value) < 1e9 ? fmt::format("{:.0f}", value)
+                                                          : fmt::format("{:.{}g}", value, digits);
+}
+
+std::string verdict_text(const StudyArm& arm) {
+  const std::string verdict(to_string(arm.verdict));
+  if (!arm.status.empty()) return fmt::format("{} ({})", verdict, arm.status);
+  if (arm.verdict != analysis::Verdict::kUndecided || !std::isfinite(arm.value)) return verdict;
+  return arm.seeds_to_decide ? fmt::format("{} ({} seeds)", verdict, *arm.seeds_to_decide)
+                             : fmt::format("{} (> {} seeds)", verdict, analysis::kMaxAdvisedSeeds);
+}
+
+Cells row_of(const StudyAnswer& answer, std::string label, const StudyArm& arm, bool is_baseline) {
+  return {std::move(label),
+          cell(arm.distance),
+          value_text(answer, arm.value),
+          difference_text(answer, arm),
+          !is_baseline         ? verdict_text(arm)
+          : arm.status.empty() ? "-"
+                               : arm.status,
+          cell(arm.train_loss, 4),
+          cell(arm.rounds),
+          std::isfinite(arm.bytes_sent) ? analysis::bytes_text(arm.bytes_sent, 3) : "-",
+          cell(arm.simulated_seconds, 4)};
+}
+
+std::string metric_label(const StudyAnswer& answer) {
+  return metric_name(answer) + (is_fraction(answer.metric) ? " [%]" : "");
+}
+
+analysis::Curve curve_of(const PhaseAnswer& phase, double factor) {
+  analysis::Curve curve{"gossip, with 95 % interval"};
+  for (const StudyArm& arm : phase.arms | std::views::reverse) {
+    if (!std::isfinite(arm.value) || !(arm.distance > 0)) continue;
+    const double margin = std::isfinite(arm.margin) ? arm.margin : 0;
+    curve.x.push_back(arm.distance);
+    curve.y.push_back(factor * arm.value);
+    curve.low.push_back(factor * (arm.value - margin));
+    curve.high.push_back(factor * (arm.value + margin));
+  }
+  return curve;
+}
+
+// NaN becomes null when it is written.
+template <class T>
+Json or_null(const std::optional<T>& value) {
+  return value ? Json(*value) : Json();
+}
+
+Json arm_json(const StudyArm& arm, const Json& phase, bool is_baseline) {
+  return {{"name", arm.name},
+          {"phase", phase},
+          {"fraction", or_null(arm.fraction)},
+          {"status", arm.status.empty() ? "complete" : arm.status},
+          {"distance", arm.distance},
+          {"value", arm.value},
+          {"values", arm.values},
+          {"difference", arm.difference},
+          {"low", arm.difference - arm.margin},
+          {"high", arm.difference + arm.margin},
+          {"verdict", is_baseline ? Json() : Json(to_string(arm.verdict))},
+          {"seeds_to_decide", or_null(arm.seeds_to_decide)},
+          {"train_loss", arm.train_loss},
+          {"rounds", arm.rounds},
+          {"bytes_sent", arm.bytes_sent},
+          {"simulated_seconds", arm.simulated_seconds}};
+}
+
+Json schedule_json(const Schedule& schedule) {
+  Json all = Json::array();
+  for (const ScheduledPhase& phase : schedule)
+    all.push_back({{"phase", phase.index},
+                   {"gossips", phase.gossips},
+                   {"fraction", or_null(phase.fraction)},
+                   {"distance", or_null(phase.distance)}});
+  return schedule.empty() ? Json() : all;
+}
+
+}  // namespace
+
+std::string metric_name(const StudyAnswer& answer) {
+  std::string name = label_of(answer.metric);
+  if (const std::size_t unit = name.find(" [%]"); unit != std::string::npos) name.erase(unit, 4);
+  if (answer.samples == "validation" && name.starts_with("test")) name.replace(0, 4, "validation");
+  return name;
+}
+
+std::string value_text(const StudyAnswer& answer, double value) {
+  if (!is_fraction(answer.metric) || !std::isfinite(value)) return cell(value, 4);
+  return fmt::format("{:.2f}", 100 * value);
+}
+
+std::string difference_text(const StudyAnswer& answer, const StudyArm& arm) {
+  if (!std::isfinite(arm.difference)) return "-";
+  const auto text = [&](double value) {
+    return is_fraction(answer.metric) ? value_text(answer, value) : cell(value, 3);
+  };
+  return (arm.difference < 0 ? "-" : "+") + text(std::abs(arm.difference)) +
+         (std::isfinite(arm.margin) ? " ± " + text(arm.margin) : "");
+}
+
+std::string fraction_text(double fraction) {
+  const double inverse = std::round(1 / fraction);
+  return 1 / inverse == fraction ? fmt::format("1/{:g}", inverse) : fmt::format("{:g}", fraction);
+}
+
+std::vector<Cells> table_of(const StudyAnswer& answer) {
+  std::vector<Cells> rows = {{"arm", "distance", metric_label(answer), "difference", "verdict",
+                              "train loss", "rounds", "traffic", "time [s]"},
+                             row_of(answer, "all-reduce", answer.baseline, true)};
+  for (const PhaseAnswer& phase : answer.phases)
+    for (const StudyArm& arm : phase.arms) {
+      const std::string control = arm.fraction ? fraction_text(*arm.fraction) : "uncontrolled";
+      rows.push_back(row_of(answer, fmt::format("phase {}, {}", phase.index, control), arm, false));
+    }
+  if (const auto& fresh = answer.confirmation) {
+    rows.push_back(row_of(answer, "all-reduce, fresh seeds", fresh->baseline, true));
+    rows.push_back(row_of(answer, "recommended, fresh seeds", fresh->schedule, false));
+  }
+  return rows;
+}
+
+std::optional<analysis::Chart> figure_of(const StudyAnswer& answer) {
+  constexpr double kPanelWidth = 120;  // points
+  const double factor = shown_factor(answer.metric), middle = answer.baseline.value;
+  analysis::Chart chart{.x = {"largest consensus distance in the phase", true},
+                        .y = {{metric_label(answer)}},
+                        .error_bars = true,
+                        .shares_x = false,
+                        .band_label = "all-reduce ± tolerance"};
+  for (const PhaseAnswer& phase : answer.phases) {
+    analysis::Curve curve = curve_of(phase, factor);
+    if (curve.x.empty()) continue;
+    chart.labels = {curve.label};
+    chart.curves.push_back({std::move(curve)});
+    chart.columns.push_back(
+        fmt::format("phase {}: steps {}–{}", phase.index, phase.start + 1, phase.end));
+    analysis::Guides& guides = chart.guides.emplace_back();
+    guides.band = {factor * (middle - answer.tolerance), factor * middle,
+                   factor * (middle + answer.tolerance)};
+    if (!std::isfinite(phase.critical_distance())) continue;
+    guides.mark = phase.critical_distance();
+    chart.mark_label = "estimated critical distance";
+  }
+  if (chart.columns.empty()) return std::nullopt;
+  if (const auto panels = static_cast<double>(chart.columns.size()); panels > 1)
+    chart.width = std::max(analysis::Chart::kPageWidth, kPanelWidth * panels);
+  return chart;
+}
+
+std::string json_of(const StudyAnswer& answer, const StudyDesign& design) {
+  Json phases = Json::array(), arms = Json::array(), confirmation;
+  arms.push_back(arm_json(answer.baseline, nullptr, true));
+  for (const PhaseAnswer& phase : answer.phases) {
+    phases.push_back({{"phase", phase.index},
+                      {"start", phase.start},
+                      {"end", phase.end},
+                      {"critical_distance", phase.critical_distance()}});
+    for (const StudyArm& arm : phase.arms) arms.push_back(arm_json(arm, phase.index, false));
+  }
+  if (const auto& fresh = answer.confirmation)
+    confirmation = {{"seeds", fresh->seeds},
+                    {"arms", Json::array({arm_json(fresh->baseline, nullptr, true),
+                                          arm_json(fresh->schedule, nullptr, false)})}};
+  const Json all = {{"summary", summary_of(answer)},
+                    {"caveats", caveats_of(answer, design)},
+                    {"metric", metric_name(answer)},
+                    {"goal", answer.is_highest_best ? "highest" : "lowest"},
+                    {"tolerance", answer.tolerance},
+                    {"samples", answer.samples.empty() ? Json() : Json(answer.samples)},
+                    {"seeds", answer.seeds},
+                    {"baseline_problems", answer.baseline_problems},
+                    {"phases", phases},
+                    {"arms", arms},
+                    {"schedule", schedule_json(answer.schedule)},
+                    {"confirmation", confirmation},
+                    {"all_reduce_is_as_fast", or_null(is_all_reduce_as_fast(answer))},
+                    {"table", table_of(answer)}};
+  return all.dump(2, ' ', true, Json::error_handler_t::replace) + "\n";
+}
+
+}  // namespace consim::run

@@ -1,0 +1,182 @@
+// The answer of a study in words.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <cmath>
+
+#include "analysis/aligned_text.h"
+#include "run/study/presentation.h"
+#include "scenarios/load.h"
+
+namespace consim::run {
+namespace {
+
+using Texts = std::vector<std::string>;
+
+constexpr double kAsFast = 1.01;
+
+std::string listed(Texts parts) {
+  if (parts.size() == 1) return parts.front();
+  const std::string last = parts.back();
+  parts.pop_back();
+  return fmt::format("{}{} and {}", fmt::join(parts, ", "), parts.size() > 1 ? "," : "", last);
+}
+
+// "is harmful (-4.10 ± 0.80 points)"
+std::string outcome_text(const StudyAnswer& answer, const StudyArm& arm) {
+  if (arm.status == "diverged") return "diverges";
+  if (!std::isfinite(arm.difference))
+    return fmt::format("has no result ({})", arm.status.empty() ? "no baseline" : arm.status);
+  return fmt::format("is {} ({}{})", to_string(arm.verdict), difference_text(answer, arm),
+                     is_fraction(answer.metric) ? " points" : "");
+}
+
+std::string baseline_sentence(const StudyAnswer& answer) {
+  const bool is_accuracy = is_fraction(answer.metric);
+  const auto seeds =
+      std::ranges::count_if(answer.baseline.values, [](double one) { return std::isfinite(one); });
+  const std::string tolerance =
+      is_accuracy ? analysis::count_text(fmt::format("{:.3g}", 100 * answer.tolerance), "point")
+                  : fmt::format("{:.3g}", answer.tolerance);
+  return fmt::format(
+      "With all-reduce, the {} is {}{} ({}); a difference of up to {} counts as harmless.",
+      metric_name(answer), value_text(answer, answer.baseline.value), is_accuracy ? " %" : "",
+      analysis::count_text(seeds, "seed"), tolerance);
+}
+
+// Says how many seeds might decide one of the arms that are looser than the chosen one.
+std::string seeds_advice(const PhaseAnswer& phase) {
+  std::optional<std::size_t> fewest;
+  for (const StudyArm& arm : phase.arms) {
+    if (arm.is_acceptable()) break;
+    if (arm.seeds_to_decide && (!fewest || *arm.seeds_to_decide < *fewest))
+      fewest = arm.seeds_to_decide;
+  }
+  return fewest ? fmt::format(" About {} seeds might decide more.", *fewest) : "";
+}
+
+std::string phase_sentence(const StudyAnswer& answer, const PhaseAnswer& phase) {
+  const StudyArm &free = phase.arms.front(), *chosen = phase.chosen();
+  std::string text =
+      fmt::format("In phase {}, uncontrolled gossip {}.", phase.index, outcome_text(answer, free));
+  if (chosen != nullptr && chosen->fraction)
+    text += fmt::format(" At {} of its consensus distance, with {:.3g} rounds per step, it {}.",
+                        fraction_text(*chosen->fraction), chosen->rounds,
+                        outcome_text(answer, *chosen));
+  else if (chosen == nullptr && phase.arms.size() > 1 && free.status.empty())
+    text += fmt::format(" Even at {} of its consensus distance, it {}.",
+                        fraction_text(*phase.arms.back().fraction),
+                        outcome_text(answer, phase.arms.back()));
+  else if (chosen == nullptr && phase.arms.size() > 1)
+    text += " The controlled runs need its consensus distance, and so haven't run.";
+  return text + seeds_advice(phase);
+}
+
+std::string schedule_sentence(const StudyAnswer& answer) {
+  if (answer.schedule.empty()) return "Without a sound baseline, there is no recommendation.";
+  if (!answer.gossips())
+    return "No gossip was shown to be harmless, so the recommendation is all-reduce throughout.";
+  Texts parts;
+  for (const ScheduledPhase& phase : answer.schedule)
+    parts.push_back(fmt::format(
+        "{} in phase {}",
+        phase.distance  ? fmt::format("gossip at a distance of at most {:g}", *phase.distance)
+        : phase.gossips ? "uncontrolled gossip"
+                        : "all-reduce",
+        phase.index));
+  return fmt::format("The recommendation is {}.", listed(parts));
+}
+
+std::string confirmation_sentence(const StudyAnswer& answer, const Confirmation& fresh) {
+  const StudyArm& arm = fresh.schedule;
+  std::string text = fmt::format("With {}, this schedule {}",
+                                 analysis::count_text(fresh.seeds.size(), "fresh seed"),
+                                 outcome_text(answer, arm));
+  if (arm.is_acceptable()) return text + ", which confirms it.";
+  if (arm.verdict == analysis::Verdict::kHarmful)
+    return text + ", so don't use it; a smaller tolerance gives a tighter one.";
+  text += ", so it isn't confirmed";
+  if (arm.seeds_to_decide)
+    text += fmt::format("; about {} seeds might decide", *arm.seeds_to_decide);
+  return text + ".";
+}
+
+std::string cost_sentence(const StudyAnswer& answer, bool is_as_fast) {
+  if (!answer.confirmation)
+    return is_as_fast ? "On this cluster, all-reduce is also as fast as all of the gossip runs."
+                      : "";
+  const StudyArm &exact = answer.confirmation->baseline, &own = answer.confirmation->schedule;
+  const std::string cost = fmt::format(
+      "The schedule takes {:.3g} times the simulated time of all-reduce and {:.3g} times its "
+      "traffic",
+      own.simulated_seconds / exact.simulated_seconds, own.bytes_sent / exact.bytes_sent);
+  if (is_as_fast) return cost + ", so on this cluster all-reduce is as fast, and the safer choice.";
+  Texts slow;
+  for (const PhaseAnswer& phase : answer.phases)
+    if (const StudyArm* arm = phase.chosen();
+        arm != nullptr && arm->simulated_seconds >= answer.baseline.simulated_seconds)
+      slow.push_back(fmt::format("phase {}", phase.index));
+  return cost + (slow.empty() ? "." : fmt::format("; in {}, all-reduce is as fast.", listed(slow)));
+}
+
+}  // namespace
+
+std::optional<bool> is_all_reduce_as_fast(const StudyAnswer& answer) {
+  double exact = answer.baseline.simulated_seconds, gossip = results::kNone;
+  if (const auto& fresh = answer.confirmation) {
+    exact = fresh->baseline.simulated_seconds;
+    gossip = fresh->schedule.simulated_seconds;
+  } else {
+    for (const PhaseAnswer& phase : answer.phases)
+      for (const StudyArm& arm : phase.arms) gossip = std::fmin(gossip, arm.simulated_seconds);
+  }
+  if (std::isnan(exact + gossip)) return std::nullopt;
+  return exact <= kAsFast * gossip;
+}
+
+Texts summary_of(const StudyAnswer& answer) {
+  Texts sentences = answer.baseline_problems;
+  if (std::isfinite(answer.baseline.value)) {
+    sentences.push_back(baseline_sentence(answer));
+    for (const PhaseAnswer& phase : answer.phases)
+      sentences.push_back(phase_sentence(answer, phase));
+  }
+  sentences.push_back(schedule_sentence(answer));
+  if (answer.confirmation) sentences.push_back(confirmation_sentence(answer, *answer.confirmation));
+  if (const std::optional<bool> is_as_fast = is_all_reduce_as_fast(answer))
+    sentences.push_back(cost_sentence(answer, *is_as_fast));
+  std::erase(sentences, "");
+  return sentences;
+}
+
+Texts caveats_of(const StudyAnswer& answer, const StudyDesign& design) {
+  Texts caveats = answer.notes;
+  for (const PhaseAnswer& phase : answer.phases)
+    for (const StudyArm& arm : phase.arms)
+      if (arm.status == "failed" || arm.status == "stopped early")
+        caveats.push_back(fmt::format("A run of {} has {}: {}", arm.name, arm.status, arm.reason));
+  if (answer.samples == "test")
+    caveats.emplace_back(
+        "The verdicts and the choice use the test set; with workload.validation_samples, they use "
+        "held-out training samples.");
+  if (!answer.has_linear_optimizer)
+    caveats.emplace_back(
+        "The baseline averages the parameters after each node's optimizer step. With an adaptive "
+        "optimizer, that differs from DistributedDataParallel, which averages the gradients.");
+  const scenarios::Scenario& baseline = design.baseline;
+  std::string times =
+      baseline.cluster.network.server_bandwidth
+          ? "Exact averages are timed through the server"
+          : fmt::format("All-reduce is timed with cluster.network.collective = \"{}\"",
+                        value_of(baseline, "cluster.network.collective"));
+  const auto uses_oracle = [](const StudiedPhase& phase) {
+    return std::holds_alternative<sim::Oracle>(phase.control.estimator);
+  };
+  if (!design.options.fractions.empty() && std::ranges::any_of(design.phases, uses_oracle))
+    times += ", and consensus control knows the distance at no cost";
+  caveats.push_back(times + ".");
+  return caveats;
+}
+
+}  // namespace consim::run

@@ -1,0 +1,180 @@
+#include "run/study/study.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <fstream>
+#include <nlohmann/json.hpp>
+#include <utility>
+
+#include "analysis/aligned_text.h"
+#include "base/files.h"
+#include "base/printable.h"
+#include "run/study/presentation.h"
+#include "scenarios/load.h"
+
+namespace consim::run {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr const char *kSweepFile = "study-sweep.toml", *kBaseFile = "study-base.toml",
+                     *kRecommendedFile = "recommended.toml", *kAnswerFile = "study.json",
+                     *kFigureFile = "study.svg", *kConfirmationFolder = "confirmation";
+constexpr std::string_view kMark =
+    "# Written by consim study, which replaces this file. To change it, make a copy.\n";
+constexpr std::string_view kFigureMark = "<!-- Written by consim study. -->\n";
+constexpr std::string_view kAnswerMark = "{\n  \"summary\":";
+constexpr std::size_t kMaxFileBytes = std::size_t{1} << 26;
+
+// Another process of the same study may remove the file at any time.
+void require_own(const fs::path& path, std::string_view mark) {
+  std::ifstream file(path);
+  std::string start(mark.size(), '\0');
+  if (!file || (file.read(start.data(), std::ssize(start)) && start == mark)) return;
+  base::refuse_file(path.string(), "wasn't written by a study, which would replace it",
+                    "move it away, or choose another folder");
+}
+
+void replace_file(const fs::path& path, const std::string& text) {
+  base::PartFile part(path);
+  if (std::ofstream file(part.path(), std::ios::binary); !(file << text << std::flush))
+    base::refuse_file(path.string(), "can't be written", "check the free space");
+  part.commit();
+}
+
+void remove_file(const fs::path& path) {
+  std::error_code error;
+  fs::remove(path, error);
+  if (error) base::refuse_file(path.string(), "can't be removed: " + error.message());
+}
+
+StudyDesign design_for(const StudySubject& subject, const StudyOptions& options) {
+  try {
+    return design_study(subject, options);
+  } catch (const base::InputError& error) {
+    std::vector<base::Problem> problems = error.problems();
+    for (base::Problem& problem : problems)
+      if (problem.file.empty() && value_of(subject.scenario, problem.key) != scenarios::kNotGiven)
+        problem.file = subject.file;
+    throw base::InputError(std::move(problems));
+  }
+}
+
+}  // namespace
+
+Study::Study(const StudySubject& subject, const StudyOptions& options, fs::path folder)
+    : file_(subject.file),
+      names_collective_(subject.names_collective),
+      folder_(std::move(folder)),
+      design_(design_for(subject, options)) {
+  for (const char* name : {kSweepFile, kBaseFile, kRecommendedFile}) {
+    require_own(folder_ / name, kMark);
+    if (std::error_code absent; fs::equivalent(folder_ / name, file_, absent))
+      base::refuse_file(file_, "would be replaced by this study", "choose another folder");
+  }
+  require_own(folder_ / kConfirmationFolder / kSweepFile, kMark);
+  require_own(folder_ / kAnswerFile, kAnswerMark);
+  require_own(folder_ / kFigureFile, kFigureMark);
+  sweep_.file = folder_ / kSweepFile;
+  sweep_.directory = folder_;
+  sweep_.text = std::string(kMark) + sweep_text(design_, kBaseFile);
+  sweep_.base_text = std::string(kMark) + to_toml(design_.baseline);
+}
+
+base::InputError Study::located(const base::InputError& error) const {
+  base::AllProblems problems;
+  for (base::Problem problem : error.problems()) {
+    const fs::path name = fs::path(problem.file).filename();
+    if (name == kSweepFile || name == kBaseFile || name == kRecommendedFile) {
+      problem.file = file_;
+      problem.line = problem.column = 0;
+    }
+    problems.add(problem);
+  }
+  return base::InputError(problems.all());
+}
+
+bool Study::has_caused(const std::string& note) const {
+  return note.starts_with("algorithm has no effect") ||
+         (!names_collective_ && note.starts_with("cluster.network.collective has no effect"));
+}
+
+void Study::write_sweep() const {
+  if (!answer_)
+    for (const char* name : {kAnswerFile, kFigureFile, kRecommendedFile})
+      remove_file(folder_ / name);
+  replace_file(folder_ / (answer_ ? kRecommendedFile : kBaseFile), *sweep_.base_text);
+  replace_file(sweep_.file, *sweep_.text);
+}
+
+bool Study::advance() {
+  std::vector<fs::path> results;
+  for (const scenarios::SweepPoint& point : scenarios::load_sweep(sweep_))
+    results.emplace_back(*point.scenario.output.path);
+  if (answer_)
+    confirm(*answer_, design_, results);
+  else
+    answer_ = answer_study(design_, results);
+  if (answer_->confirmation || !answer_->gossips()) {
+    write_answer();
+    return false;
+  }
+  sweep_.directory = folder_ / kConfirmationFolder;
+  sweep_.file = sweep_.directory / kSweepFile;
+  sweep_.text = std::string(kMark) + confirmation_text(design_, answer_->schedule,
+                                                       fmt::format("../{}", kRecommendedFile));
+  sweep_.base_text = recommended_text();
+  return true;
+}
+
+std::string Study::recommended_text() const {
+  std::string text(kMark);
+  for (const std::string& sentence : summary_of(*answer_))
+    text += fmt::format("# {}\n", base::printable(sentence));
+  return text + to_toml(scheduled(design_, answer_->schedule));
+}
+
+// The JSON file is last, so the others are there if it is.
+void Study::write_answer() const {
+  if (!answer_->schedule.empty()) replace_file(folder_ / kRecommendedFile, recommended_text());
+  if (const std::optional<analysis::Chart> figure = figure_of(*answer_))
+    replace_file(folder_ / kFigureFile, std::string(kFigureMark) + draw(*figure));
+  replace_file(folder_ / kAnswerFile, json());
+}
+
+std::string Study::json() const { return json_of(*answer_, design_); }
+
+std::string Study::text() const {
+  const auto lines = [](const std::vector<std::string>& sentences) {
+    std::string text;
+    for (const std::string& sentence : sentences) text += base::printable(sentence) + '\n';
+    return text;
+  };
+  std::vector<std::vector<std::string>> table = table_of(*answer_);
+  for (std::string& heading : table.front()) heading = base::printable(heading);
+  return fmt::format("{}\n{}\n{}", lines(summary_of(*answer_)), analysis::aligned(table),
+                     lines(caveats_of(*answer_, design_)));
+}
+
+std::optional<analysis::ReportStudy> stored_answer(const fs::path& folder) {
+  if (!fs::is_regular_file(folder / kAnswerFile) || !fs::exists(folder / kSweepFile))
+    return std::nullopt;
+  analysis::ReportStudy study;
+  try {
+    const auto stored =
+        nlohmann::json::parse(base::read_text_file(folder / kAnswerFile, kMaxFileBytes));
+    for (const char* key : {"summary", "caveats"})
+      for (const auto& sentence : stored.at(key))
+        study.sentences.push_back(sentence.get<std::string>());
+    stored.at("table").get_to(study.table);
+  } catch (const nlohmann::json::exception&) {
+    base::refuse_file((folder / kAnswerFile).string(), "isn't the answer of a study",
+                      "remove it, and repeat consim study");
+  }
+  if (fs::exists(folder / kFigureFile))
+    study.figure = base::read_text_file(folder / kFigureFile, kMaxFileBytes);
+  return study;
+}
+
+}  // namespace consim::run

@@ -1,0 +1,113 @@
+"""Tables and figures of one final value against another, among them the spectral gap and the mixing time."""
+
+import ast
+import csv
+import json
+import math
+import re
+import unittest
+import xml.etree.ElementTree as xml
+
+import h5py
+import numpy
+import program
+
+BASE = 'topology = { family = "ring", nodes = 16 }\nworkload.dataset = "quadratic"\nrun.steps = 20\n'
+GRAPHS = """
+base = "base.toml"
+axes.seed = [1, 2]
+arms = [
+  { name = "gossip", axes.topology.family = ["path", "ring", "torus", "exponential", "complete", "one_peer_exponential"] },
+  { name = "exact", set.algorithm.kind = "allreduce" },
+  { name = "local", set.algorithm = { kind = "local_sgd", exact = true } },
+  { name = "pairs", set.algorithm.kind = "ad_psgd" },
+]
+"""
+TARGETS = """
+base = "base.toml"
+set.name = "ring"
+axes.seed = [1, 2]
+arms = [{ name = "free" }, { name = "held", set.algorithm.control.kind = "target", axes.algorithm.control.distance = [0, 0.5] }]
+"""
+RING_GAP = 4 / 3 * math.sin(math.pi / 16) ** 2
+
+
+class FinalValues(program.ProgramTest):
+    @classmethod
+    def setUpClass(cls):
+        cls.home = cls.shared_folder()
+        (cls.home / "base.toml").write_text(BASE)
+        for name, text in (("graphs", GRAPHS), ("targets", TARGETS)):
+            (cls.home / f"{name}.toml").write_text(text)
+            done = program.consim("batch", cls.home / f"{name}.toml", "-o", cls.home / name)
+            assert done.returncode == 0, done.stderr
+
+    def values(self, results, name):
+        rows = self.run_ok("table", results, "--rows", "name", "--value", name, "--format", "csv").stdout
+        return {row["row"]: float(row["mean"] or "nan") for row in csv.DictReader(rows.splitlines())}
+
+    def plot(self, results, *words):
+        figure, script = self.folder / "a.svg", self.folder / "a.py"
+        done = self.run_ok("plot", self.home / results, "-o", figure, "--script", script, "--overwrite", *words)
+        curves = ast.literal_eval(re.search(r"(?ms)^CURVES = (\[.*?^\])", script.read_text())[1])
+        return [one for one in xml.parse(figure).iter() if one.get("font-size")], curves, done.stderr
+
+    def test_gap_and_mixing_time_have_their_closed_forms(self):
+        gaps, times = (self.values(self.home / "graphs", name) for name in ("topology.spectral_gap", "mixing_time"))
+        rounds = math.ceil(math.log(0.1) / math.log(1 - RING_GAP))
+        for name, gap, time in (
+            ("gossip,family=ring", RING_GAP, rounds),
+            ("pairs", RING_GAP, rounds),
+            ("gossip,family=complete", 1, 1),
+            ("gossip,family=one_peer_exponential", 1, 4),  # exact after log2(16) rounds
+            ("exact", 1, 1),
+        ):
+            self.assertAlmostEqual(gaps[name], gap, places=12, msg=name)  # LAPACK's rounding
+            self.assertEqual(times[name], time, name)
+        self.assertTrue(math.isnan(gaps["local"]))
+
+    def test_the_first_release_has_both(self):
+        result = program.unpack_released("f06fbfa", self.folder) / "controlled.h5"
+        with h5py.File(result) as file:
+            beta = sorted(abs(file["topology/eigenvalues"][:]))[-2]
+        [gap], [time] = (self.values(result, name).values() for name in ("spectral_gap", "mixing_time"))
+        self.assertAlmostEqual(gap, 1 - beta, places=12)
+        self.assertEqual(time, math.ceil(math.log(0.1) / math.log(beta)))
+
+    def test_the_gap_is_an_axis_of_figures_and_reports(self):
+        texts, curves, notes = self.plot("graphs", "--against", "spectral_gap", "--value", "consensus_distance")
+        self.assertIn("spectral gap", [one.text for one in texts])
+        self.assertEqual([len(curve[3]) for curve in curves], [1] * 8)
+        self.assertIn("2 complete runs have no such value", notes)
+        self.run_ok("report", self.home / "graphs", "-o", self.folder / "a.html")
+        data = json.loads(re.search(r'id="data">(.*?)</script>', (self.folder / "a.html").read_text())[1])
+        self.assertEqual(data["graph_axes"], ["spectral_gap", "mixing_time"])
+        self.assertIn("spectral gap", data["table"][0])
+
+    def test_seeds_are_one_point_with_their_range_and_configurations_stay_apart(self):
+        words = ("--against", "max_consensus_distance:max", "--value", "consensus_distance", "--by", "name")
+        texts, [(*_, x, y, low, high, left, right, _)], notes = self.plot("targets", *words)
+        self.assertEqual((notes, len(x), x), ("", 3, sorted(x)))
+        self.assertIn("largest consensus distance", [one.text for one in texts])
+        distances = []
+        for seed in (1, 2):
+            with h5py.File(self.home / "targets" / f"free,seed={seed}.h5") as file:
+                distances.append(file["steps/consensus_distance"][:])
+        for found, values in (((left, x, right), numpy.max(distances, 1)), ((low, y, high), numpy.array(distances)[:, -1])):
+            numpy.testing.assert_allclose([one[-1] for one in found], [min(values), values.mean(), max(values)], 1e-12)
+
+    def test_the_uncontrolled_run_follows_the_largest_target(self):
+        texts, _, _ = self.plot("targets", "--against", "algorithm.control.distance")
+        places = {one.text: float(one.get("x")) for one in texts if one.get("text-anchor") == "middle"}
+        self.assertLess(places["0.0"], places["0.5"])
+        self.assertLess(places["0.5"], places["no control"])
+        self.assertIn("control distance", places)
+
+    def test_long_names_keep_a_legible_size(self):
+        texts, _, _ = self.plot("graphs", "--against", "topology.family")
+        self.assertIn("one_peer_exponential", [one.text for one in texts])
+        self.assertGreaterEqual(min(float(one.get("font-size")) for one in texts), 6)
+
+
+if __name__ == "__main__":
+    unittest.main()
