@@ -76,6 +76,16 @@ std::vector<Tick> ticks_of(const Axis& axis, const Range& range, int most) {
   return ticks;
 }
 
+// Removes each label that would touch the one before it, as at the end of a logarithmic axis.
+void drop_crowded_labels(std::vector<Tick>& ticks, const Scale& x) {
+  double end = -std::numeric_limits<double>::infinity();
+  for (Tick& tick : ticks) {
+    const double half = text_width(tick.text, kSmall) / 2;
+    if (x(tick.at) - half < end + 1) tick.text.clear();
+    if (!tick.text.empty()) end = x(tick.at) + half;
+  }
+}
+
 double widest(const std::vector<Tick>& ticks) {
   double width = 0;
   for (const Tick& tick : ticks) width = std::max(width, text_width(tick.text, kSmall));
@@ -149,6 +159,9 @@ class Drawing {
       x_ranges_.push_back(range_of_x(column));
       x_ticks_.push_back(ticks_of(chart.x, x_ranges_.back(),
                                   static_cast<int>(std::clamp(panel_width_ / 26, 2.0, 9.0))));
+      if (chart.x.names.empty())
+        drop_crowded_labels(x_ticks_.back(),
+                            {chart.x.logarithmic, x_ranges_.back(), 0, panel_width_});
     }
     if (const auto names = static_cast<double>(chart.x.names.size()); names > 0)
       x_labels_ = place_names(x_ticks_.front(), panel_width_ / names, left_);

@@ -113,13 +113,19 @@ Json spread_at_end(const ReportSeries& series, const Quantity& value) {
   return list({sum / static_cast<double>(values.size()), low, high});
 }
 
-// Returns whether the value differs between the series that have it.
-bool differs(const Json& data, const char* name) {
-  std::set<double> means;
-  for (const Json& series : data["series"])
-    if (const Json& value = series["end"][name]; !value.is_null() && value[0].is_number())
-      means.insert(value[0].get<double>());
-  return means.size() > 1;
+// Returns whether the series have several graphs that differ in this value.
+bool graphs_differ_in(const Report& report, const char* name) {
+  std::set<double> values;
+  std::set<std::string> graphs;
+  for (const ReportSeries& series : report.series) {
+    const results::ResultFile& file = *series.seeds.front();
+    const std::optional<double> value = quantity_of(file, {.column = name});
+    const results::Attribute* spec = find(file.topology.attributes, "spec");
+    if (!value || spec == nullptr || !std::holds_alternative<std::string>(spec->value)) continue;
+    values.insert(*value);
+    graphs.insert(std::get<std::string>(spec->value));
+  }
+  return values.size() > 1 && graphs.size() > 1;
 }
 
 // Returns the main metric, or nothing if no run has one.
@@ -277,7 +283,7 @@ Json data_of(const Report& report) {
   columns.push_back({"bytes sent", {.group = "steps", .column = "bytes_sent"}});
   data["graph_axes"] = data["studies"] = Json::array();
   for (const char* name : {kSpectralGap, kMixingTime})
-    if (differs(data, name)) {
+    if (graphs_differ_in(report, name)) {
       columns.push_back({label_of({.column = name}), {.column = name}});
       data["graph_axes"].push_back(name);
     }

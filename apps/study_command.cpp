@@ -100,11 +100,12 @@ int print_dry_run(const run::Study& study, const run::Batch& batch,
   print_line(fmt::format(
       "With shared phases, they cost as much as {:.3g} full runs. The confirmation adds up to {}.",
       runs, confirming));
-  print_line(fmt::format(
-      "Training takes about {} on {}, plus consensus control and starting each run. Each job needs "
-      "{} of memory.",
-      clock_text(seconds), analysis::count_text(cores, "core"),
-      analysis::bytes_text(static_cast<double>(each.memory))));
+  print_line(
+      fmt::format("Training takes roughly {} on {}, plus consensus control and starting each run. "
+                  "Each job needs "
+                  "{} of memory.",
+                  clock_text(seconds), analysis::count_text(cores, "core"),
+                  analysis::bytes_text(static_cast<double>(each.memory))));
   return kDone;
 }
 
@@ -206,7 +207,7 @@ Command study_command(CLI::App& program) {
       "to\n"
       "resume it, to add seeds, or to judge the same runs by another metric or tolerance.\n\n"
       "Examples:\n"
-      "  consim study digits-ring -o results/consensus --dry-run\n"
+      "  consim study non-iid-torus -o results/consensus --dry-run\n"
       "  consim study mine.toml -o results/mine --seeds 5 --tolerance 0.5%");
   return {app, [options] { return run_study(*options); }};
 }

@@ -1,5 +1,5 @@
 consim_embed(examples consim::scenarios::embedded_examples scenarios/examples.h
-  allreduce.toml cifar10.toml controlled.toml digits-ring.toml fashion.toml multi30k.toml phases.toml quadratic-ring.toml quickstart.toml
+  allreduce.toml cifar10.toml controlled.toml fashion.toml multi30k.toml non-iid-torus.toml phases.toml quadratic-ring.toml quickstart.toml
   timing-ring.toml benchmarks/topology-study.toml)
 consim_add_module(scenarios
   HEADERS control_references.h examples.h former_values.h halving.h load.h key_docs.h 

@@ -231,6 +231,7 @@ function table_of(parent, rows) {
     const row = element(table, "tr");
     for (const cell of cells) element(row, k === 0 ? "th" : "td", cell);
   });
+  return table;
 }
 
 function controls(parent) {
@@ -268,11 +269,11 @@ function times(parent) {
   const kinds = ["computing", "communicating", "idle"], inks = ["#4d4d55", COLOURS[4], "#b9b9c0"];
   const rows = [["", ...kinds]];
   for (const {label, parts} of bars) if (parts) rows.push([label, ...parts.map(part => `${(100 * part).toFixed(1)} %`)]);
-  table_of(parent, rows);
-  parent.querySelectorAll("div.scroll:last-child th").forEach((heading, k) => {
+  const table = table_of(parent, rows);
+  table.querySelectorAll("th").forEach((heading, k) => {
     if (k > 0) element(heading, "span").style.cssText = `display:inline-block;width:.7em;height:.7em;margin-left:.4em;background:${inks[k - 1]}`;
   });
-  parent.querySelectorAll("div.scroll:last-child tr").forEach((row, k) => {
+  table.querySelectorAll("tr").forEach((row, k) => {
     const cell = element(row, k === 0 ? "th" : "td");
     if (k === 0) return;
     const bar = element(cell, "div");

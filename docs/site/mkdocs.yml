@@ -100,6 +100,7 @@ nav:
           - consensus-control.md
           - adding-an-algorithm.md
       - Experiments:
+          - consensus-study.md
           - sweeps.md
           - checkpoints.md
           - figures.md

@@ -107,17 +107,23 @@ std::string cost_sentence(const StudyAnswer& answer, bool is_as_fast) {
     return is_as_fast ? "On this cluster, all-reduce is also as fast as all of the gossip runs."
                       : "";
   const StudyArm &exact = answer.confirmation->baseline, &own = answer.confirmation->schedule;
-  const std::string cost = fmt::format(
-      "The schedule takes {:.3g} times the simulated time of all-reduce and {:.3g} times its "
-      "traffic",
-      own.simulated_seconds / exact.simulated_seconds, own.bytes_sent / exact.bytes_sent);
-  if (is_as_fast) return cost + ", so on this cluster all-reduce is as fast, and the safer choice.";
+  std::string text = fmt::format(
+      "It takes {:.2f} times the simulated time of all-reduce and {:.2f} times its traffic{}.",
+      own.simulated_seconds / exact.simulated_seconds, own.bytes_sent / exact.bytes_sent,
+      is_as_fast ? ", so on this cluster all-reduce is as fast" : "");
   Texts slow;
-  for (const PhaseAnswer& phase : answer.phases)
-    if (const StudyArm* arm = phase.chosen();
-        arm != nullptr && arm->simulated_seconds >= answer.baseline.simulated_seconds)
-      slow.push_back(fmt::format("phase {}", phase.index));
-  return cost + (slow.empty() ? "." : fmt::format("; in {}, all-reduce is as fast.", listed(slow)));
+  bool saves_elsewhere = false;
+  for (const PhaseAnswer& phase : answer.phases) {
+    const StudyArm* arm = phase.chosen();
+    if (arm == nullptr) continue;
+    const bool saves = arm->simulated_seconds < answer.baseline.simulated_seconds;
+    if (!saves) slow.push_back(fmt::format("phase {}", phase.index));
+    saves_elsewhere |= saves;
+  }
+  if (slow.empty() || !saves_elsewhere) return text;
+  return text +
+         fmt::format(" Gossip saves no time in {}, so all-reduce is the better choice there.",
+                     listed(slow));
 }
 
 }  // namespace

@@ -35,6 +35,7 @@ PYTHON_BLOCKS = {
     "README": (1, "tests/python/test_documentation.py"),
     "adding-an-algorithm": (4, "tests/python/test_documentation.py", "tests/install/test_own_algorithm.py"),
     "algorithms": (1, "tests/apps/test_attackers.py"),
+    "consensus-study": (1, "tests/python/test_documentation.py"),
     "figures": (1, "tests/apps/test_export.py"),
     "language-models": (3, "tests/apps/test_text.py", "tests/python/test_other_tools.py"),
     "large-models": (1, "tests/python/test_documentation.py"),
@@ -95,6 +96,7 @@ SHORT = " --set run.epochs=4 --set optimizer.learning_rate.warmup_epochs=0"
 SHRUNK = {
     r"^consim run (quickstart|mine.toml|ring.toml)": r"\g<0>" + SMALL,
     r"^consim batch topology-study": r"\g<0> --only family=ring,seed=1" + SMALL,
+    r"^consim study non-iid-torus.*": r"\g<0> --phases 2 --fractions 1/2 --set topology.nodes=9 --set run.steps=8",
     r"^consim batch graphs.toml": r"\g<0> --only seed=1 --set run.epochs=1",
     r"^consim run cifar10": r"\g<0>" + DIGITS + SMALL,
     r"^consim run multi30k": r"\g<0> --set workload.data_dir=. --set workload.vocabulary=300 --set run.epochs=2"

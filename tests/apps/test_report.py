@@ -143,6 +143,11 @@ class Report(program.ComparisonTest):
         self.assertEqual(drawn, legend)
         self.assertRegex(drawn[0], r"\d")  # the first, solid curve was hidden before saving, and the second is dashed
 
+    def test_a_study_with_its_runs(self):
+        self.run_ok("study", self.scenario(program.QUADRATIC), "-o", self.folder / "study", "--seeds", 2,
+                    "--fractions", 0.5, "--set", "run.epochs=1")
+        self.assertEqual(self.use(self.folder / "study")["labels"], ["all-reduce", "phase-0", "phase-0-uncontrolled"])
+
     def test_texts_of_files_are_shown_and_not_executed(self):
         output = self.folder / "hostile.h5"
         self.run_ok("run", self.scenario(program.QUADRATIC), "-o", output, "--quiet", "--set", "run.epochs=1",

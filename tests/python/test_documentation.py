@@ -78,6 +78,10 @@ class Documentation(unittest.TestCase):
                     (link, algorithm),
                 )
 
+    def test_the_guide_to_studies_runs(self):
+        answer = run_examples(DOCS / "consensus-study.md", {})["answer"]
+        self.assertEqual((len(answer.arms), answer.baseline_problems), (5, []))
+
     def test_the_readme_runs(self):
         result = run_examples(DOCS.parent / "README.md", {})["result"]
         self.assertEqual(result.status, "complete")

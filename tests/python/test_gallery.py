@@ -85,6 +85,25 @@ class Gallery(unittest.TestCase):
                 else:
                     self.assertLess(shrinkage.iloc[-1], 1.05 * gap)
 
+    def test_theory(self) -> None:
+        found = self.run_script("theory")
+        # A sum of 1024 squares has a relative standard deviation of at most √(2/1024), and its root half of that. The
+        # bounds are five of these, for the largest of 1050 points.
+        for name, (distance, loss) in found["simulated"].items():
+            with self.subTest(name):
+                self.assertLess(abs(distance / found["predicted"][name][0] - 1).max(), 0.11)
+                self.assertLess(abs(loss / found["predicted"][name][1] - 1).max(), 0.22)
+                self.assertLess(abs((distance / found["predicted"][name][0]).mean() - 1), 0.02)
+        final = {name: distance[-1] for name, (distance, _) in found["simulated"].items()}
+        self.assertGreater(final["ring"], 2 * final["exponential"])
+
+    def test_consensus_study(self) -> None:
+        arms = self.run_script("consensus_study")["answer"].arms
+        self.assertEqual(arms.verdict["phase-0-uncontrolled"], "harmful")
+        self.assertTrue(arms[arms.phase == 0].value.is_monotonic_increasing)
+        self.assertEqual(set(arms[arms.phase == 1].verdict), {"harmless"})
+        self.assertGreater(arms.train_loss["phase-0-uncontrolled"], 1.05 * arms.train_loss["all-reduce"])
+
     def test_non_iid(self) -> None:
         final = self.run_script("non_iid")["final"]
         self.assertGreater(final["dsgd", "non-IID"], 100 * final["dsgd", "IID"])
