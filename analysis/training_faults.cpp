@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
-#include <numeric>
+#include <vector>
 
 namespace consim::analysis {
 
@@ -25,10 +25,9 @@ std::optional<LossSpike> loss_spike(const results::ResultFile& file) {
   return largest;
 }
 
-bool stays_at_chance(const results::ResultFile& file, const std::vector<double>& class_counts) {
-  if (class_counts.empty() || file.evaluations.empty()) return false;
-  const double chance = std::ranges::max(class_counts) /
-                        std::accumulate(class_counts.begin(), class_counts.end(), 0.0);
+bool stays_at_chance(const results::ResultFile& file) {
+  const double chance = file.summary.attributes.majority_share;
+  if (chance == 0 || file.evaluations.empty()) return false;
   const results::EvaluationRow& last = file.evaluations.back();
   const double accuracy =
       std::isnan(last.train_accuracy) ? last.test_accuracy : last.train_accuracy;

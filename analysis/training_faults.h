@@ -7,7 +7,6 @@
 
 #include <cstdint>
 #include <optional>
-#include <vector>
 
 #include "sim/results/reader.h"
 
@@ -24,9 +23,9 @@ struct LossSpike {
 std::optional<LossSpike> loss_spike(const results::ResultFile& file);
 
 /// Returns whether the final accuracy, on the training samples if it was measured there, is at most
-/// p + min(0.02, p/2, (1 − p)/10), where p is the share of the largest class. `class_counts` is
-/// from results::read_class_counts(). False without classes.
-bool stays_at_chance(const results::ResultFile& file, const std::vector<double>& class_counts);
+/// p + min(0.02, p/2, (1 − p)/10), where p is the share of the largest class. False without
+/// classes.
+bool stays_at_chance(const results::ResultFile& file);
 
 /// Returns whether the training loss of the last evaluation is less than 0.1 % below that of the
 /// initial model. False if either wasn't measured.

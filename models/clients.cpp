@@ -108,6 +108,11 @@ class ClientLearner final : public sim::Learner, public EarlierReleases {
   sim::PartRange client_parts(sim::NodeId client) const override {
     return learner_->client_parts(client);
   }
+  sim::SamplesOfNodes samples_of_nodes() const override {
+    sim::SamplesOfNodes samples = learner_->samples_of_nodes();
+    samples.node.clear();  // a node has no fixed samples
+    return samples;
+  }
   bool changes_attributes() const override { return learner_->changes_attributes(); }
   std::vector<std::string> metric_names() const override { return learner_->metric_names(); }
   std::vector<std::string> notes() const override { return learner_->notes(); }

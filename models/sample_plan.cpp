@@ -93,17 +93,16 @@ std::vector<std::int64_t> SamplePlan::gradient_samples(std::int64_t part) const 
 }
 
 sim::SamplesOfNodes SamplePlan::samples_of_nodes() const {
+  sim::SamplesOfNodes result{.labels = {input_.labels.begin(), input_.labels.end()},
+                             .classes = input_.classes};
   const auto* iid = std::get_if<IidPartition>(&partition_);
-  if (iid != nullptr && iid->config().reshuffled) return {};
+  if (iid != nullptr && iid->config().reshuffled) return result;
   const SampleAssignment assignment =
       iid != nullptr ? iid->shards(0) : std::get<AssignedPartition>(partition_).shards();
-  sim::SamplesOfNodes result;
   result.node.assign(static_cast<std::size_t>(input_.samples), -1);
   for (sim::NodeId node = 0; node < assignment.nodes(); ++node)
     for (const std::int32_t sample : assignment.of(node))
       result.node[static_cast<std::size_t>(sample)] = node;
-  result.labels.assign(input_.labels.begin(), input_.labels.end());
-  result.classes = input_.classes;
   return result;
 }
 

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <ctime>
+#include <map>
 #include <vector>
 
 #include "run/client_rounds.h"
@@ -118,11 +119,18 @@ std::int64_t average_nanoseconds(const sim::Cluster& cluster) {
       .duration.count();
 }
 
-results::SamplesRecord samples_record(const sim::Learner& learner) {
-  const sim::SamplesOfNodes partition = learner.samples_of_nodes();
+double majority_share(const sim::SamplesOfNodes& samples) {
+  if (samples.classes == 0 || samples.labels.empty()) return 0;
+  std::map<std::int32_t, std::int64_t> counts;
+  std::int64_t largest = 0;
+  for (const std::int32_t label : samples.labels) largest = std::max(largest, ++counts[label]);
+  return static_cast<double>(largest) / static_cast<double>(samples.labels.size());
+}
+
+results::SamplesRecord samples_record(const sim::SamplesOfNodes& partition, int node_count) {
   results::SamplesRecord record{.node = partition.node};
   if (partition.node.empty()) return record;
-  const auto nodes = static_cast<std::size_t>(learner.nodes());
+  const auto nodes = static_cast<std::size_t>(node_count);
   const auto classes = static_cast<std::size_t>(partition.classes);
   record.of_node.resize(nodes);
   record.classes = partition.classes;
@@ -185,7 +193,9 @@ record::ResultHeader result_header(const Scenario& scenario, const Assembly& par
       header.layers.push_back({block.name, block.offset, block.size});
     header.evaluated_nodes = parts.machine.cluster.nodes;
     header.metrics = parts.machine.learner->metric_names();
-    header.samples = samples_record(*parts.machine.learner);
+    const sim::SamplesOfNodes samples = parts.machine.learner->samples_of_nodes();
+    header.samples = samples_record(samples, parts.machine.learner->nodes());
+    header.attributes.majority_share = majority_share(samples);
     header.models = model_record(scenario.output.models, *parts.machine.learner);
   }
   header.phases = std::ssize(parts.phases);

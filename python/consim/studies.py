@@ -175,7 +175,8 @@ def _sweep_arguments(
 
 
 def _plan(given: Mapping[str, Any], options: _engine.StudyOptions, folder: pathlib.Path) -> _engine.Study:
-    text, file = runs.read(given["scenario"])
+    source, file = runs.read(given["scenario"])
+    text = source if isinstance(source, str) else _engine.toml(source)
     keys = text, file, runs.settings(given["set"], given["params"])
     rule = runs.instance_of(given["rule"], Params(_engine.params_of(*keys)))
     return _engine.Study(*keys, rule and rule_state.Instances(rule), given["model"] is not None, options, str(folder))

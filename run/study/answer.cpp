@@ -154,7 +154,7 @@ bool check_baseline(const StudyDesign& design, Paths paths, const std::vector<st
     }
     if (starts_at_minimum) continue;  // its loss can only rise
     const ResultFile file = results::read_result(paths[s], results::Contents::kWithoutEvents);
-    if (analysis::stays_at_chance(file, results::read_class_counts(paths[s])))
+    if (analysis::stays_at_chance(file))
       at_chance.push_back(seeds[s]);
     else if (analysis::makes_no_progress(file))
       stuck.push_back(seeds[s]);

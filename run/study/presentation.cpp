@@ -137,6 +137,9 @@ std::vector<Cells> table_of(const StudyAnswer& answer) {
     rows.push_back(row_of(answer, "all-reduce, fresh seeds", fresh->baseline, true));
     rows.push_back(row_of(answer, "recommended, fresh seeds", fresh->schedule, false));
   }
+  constexpr std::ptrdiff_t kLossColumn = 5;
+  if (answer.metric == analysis::parse_quantity("train_loss"))
+    for (Cells& row : rows) row.erase(row.begin() + kLossColumn);
   return rows;
 }
 

@@ -409,6 +409,7 @@ void write_root(Hdf5Id file, const results::RootAttributes& root) {
   create_attribute(file, {"input_files", root.input_files});
   create_attribute(file, {"directory", root.directory});
   create_attribute(file, {"script_notes", root.script_notes});
+  create_attribute(file, {"majority_share", root.majority_share});
   create_attribute(file, {"steps_done", std::int64_t{0}});
   create_attribute(file, {"simulated_seconds", 0.0});
   create_attribute(file, {"host_seconds", 0.0});

@@ -33,6 +33,7 @@ struct RootAttributes {
   std::string input_files = {};   ///< fingerprints of the files that it read (run/input_files.h)
   std::string script_notes = {};  ///< caveats on the measurements of a script, one per line
   std::string directory = {};     ///< absolute path of the folder in which the file was written
+  double majority_share = 0;      ///< of the largest class in the training set; 0 without classes
   bool operator==(const RootAttributes&) const = default;
 };
 

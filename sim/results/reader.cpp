@@ -128,6 +128,7 @@ void read_root(Inspection& inspection, ResultSummary& summary) {
   read("input_files", root.input_files);
   read("directory", root.directory);
   read("script_notes", root.script_notes);
+  read("majority_share", root.majority_share);
   read("steps_done", totals.steps_done);
   read("simulated_seconds", totals.simulated_seconds);
   read("host_seconds", totals.host_seconds);
@@ -370,22 +371,6 @@ ResultFile read_description(const std::filesystem::path& path) { return read(pat
 
 ResultSummary read_summary(const std::filesystem::path& path) {
   return std::move(read(path, [](Inspection&, ResultFile&) {}).summary);
-}
-
-std::vector<double> read_class_counts(const std::filesystem::path& path) {
-  std::vector<double> counts;
-  read(path, [&](Inspection& inspection, ResultFile&) {
-    if (!exists(inspection.file(), "samples")) return;
-    const auto add_nodes = [&](const DatasetReader& reader) {
-      if (reader.shape().size() != 2) throw UnexpectedForm("isn't a matrix");
-      counts.resize(reader.shape()[1]);
-      const std::vector<std::int64_t> by_node = reader.integers();
-      for (std::size_t i = 0; i < by_node.size(); ++i)
-        counts[i % counts.size()] += static_cast<double>(by_node[i]);
-    };
-    with_dataset(inspection, fixed_dataset("samples", "count_of_class"), add_nodes);
-  });
-  return counts;
 }
 
 namespace {

@@ -90,8 +90,6 @@ void read_in_pieces(const std::filesystem::path& path,
 /// Reads only the summary, the scenario and the notes.
 ResultFile read_description(const std::filesystem::path& path);
 ResultSummary read_summary(const std::filesystem::path& path);
-/// Reads the number of training samples in each class; empty if the data have no classes.
-std::vector<double> read_class_counts(const std::filesystem::path& path);
 
 // Reads a trained model from a result file.
 //

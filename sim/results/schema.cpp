@@ -96,6 +96,10 @@ constexpr auto kRootAttributes = std::to_array<AttributeText>({
      kAdded},
     {"script_notes", "text",
      "caveats on the measurements of a launched script, one per line; empty if none", kAdded},
+    {"majority_share", "number",
+     "share of the largest class among the training samples, which is chance accuracy; 0 without "
+     "classes",
+     kAdded},
     {"steps_done", "integer", "logical steps that all nodes have finished"},
     {"simulated_seconds", "number", "simulated time reached [s]"},
     {"host_seconds", "number", "wall-clock time that the run took [s]"},

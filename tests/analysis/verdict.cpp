@@ -144,9 +144,10 @@ BOOST_AUTO_TEST_CASE(chance_is_the_share_of_the_largest_class) {
   results::ResultFile file;
   file.evaluations = {{.step = 0, .train_loss = 1},
                       {.step = 9, .train_loss = 1, .train_accuracy = 0.9}};
-  BOOST_TEST(stays_at_chance(file, {90, 10}));
-  BOOST_TEST(!stays_at_chance(file, {50, 50}));
-  BOOST_TEST(!stays_at_chance(file, {}));
+  for (const double share : {0.0, 0.5, 0.9}) {
+    file.summary.attributes.majority_share = share;
+    BOOST_TEST(stays_at_chance(file) == (share == 0.9));
+  }
   BOOST_TEST(makes_no_progress(file));
   file.evaluations.back().train_loss = 0.9;
   BOOST_TEST(!makes_no_progress(file));

@@ -1,5 +1,6 @@
 """`consim study`: its runs, its answer, and what it refuses."""
 
+import fcntl
 import json
 import os
 import re
@@ -91,10 +92,13 @@ class EqualHessians(program.ProgramTest):
     def test_a_study_that_is_killed_moved_and_repeated_gives_the_same_answer(self):
         folder = self.folder / "0"
         for number, awaited in enumerate(("phase-0,*.h5", "phase-1-uncontrolled*.h5", "confirmation/*.h5"), 1):
-            process = program.start("study", self.file, "-o", folder, start_new_session=True)
+            process = program.start("study", self.file, "-o", folder)
             self.assertTrue(program.wait_for(lambda f=folder, a=awaited: any(f.glob(a)), process))
-            os.killpg(process.pid, signal.SIGKILL)
-            self.assertEqual(process.wait(), -signal.SIGKILL)
+            program.kill(process)
+            self.assertEqual(process.returncode, -signal.SIGKILL)
+            for path in folder.rglob("batch.lock"):  # its runs hold their claims until they have stopped too
+                with open(path, "r+b") as claims:
+                    fcntl.lockf(claims, fcntl.LOCK_EX)
             folder = folder.rename(self.folder / str(number))
         self.assertEqual(self.run_ok("study", self.file, "-o", folder, "--json").stdout, self.done.stdout)
         for name in ("study.json", "study.svg", "recommended.toml"):
@@ -209,6 +213,8 @@ class Samples(StudyTest):
         self.assertIn("stays at chance accuracy with seed 1", stuck["summary"][0])
         self.assertEqual((stuck["schedule"], stuck["samples"]), (None, "test"))
         self.assertIn("use the test set", stuck["caveats"][0])
+        with h5py.File(self.folder / "out/all-reduce,seed=1.h5") as file:
+            self.assertEqual(file.attrs["majority_share"], 146 / 1437)  # the digits 1 and 3 of the training set
         sound = self.study(*words, "--set", "workload.validation_samples=200", text=DIGITS, folder="sound")
         self.assertEqual((sound["baseline_problems"], sound["metric"]), ([], "validation accuracy"))
         self.assertEqual(sound["tolerance"], 0.01)
@@ -231,7 +237,7 @@ class Refusals(program.ProgramTest):
             ("run.timing_only=true", "doesn't train"),
             ("run.stop_when.train_loss=0.1", "full length"),
             ("run.measure=recorded", "run.measure"),
-            ("cluster.network.loss.probability=0.1", "lost messages"),
+            ('cluster.network.loss={probability=0.1,kind="messages"}', "lost messages"),
         ):
             with self.subTest(change):
                 self.refuses(says, "--set", change)
