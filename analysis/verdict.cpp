@@ -32,9 +32,8 @@ double coverage_with_known_variance(double bound, std::size_t arms) {
 }
 
 // Averages over the estimated deviation s = e^u, for which ν s² is χ² with ν degrees of freedom.
-double coverage(double bound, std::size_t arms, std::size_t degrees) {
+double coverage(double bound, std::size_t arms, double nu) {
   constexpr double kNegligible = 1e-9;
-  const auto nu = static_cast<double>(degrees);
   const double step = std::min(0.15, 0.5 / std::sqrt(nu));
   double sum = 0, weights = 0;
   for (const int side : {-1, 1})
@@ -51,6 +50,11 @@ double mean_of_row(const std::vector<double>& values) {
   return std::accumulate(values.begin(), values.end(), 0.0) / static_cast<double>(values.size());
 }
 
+double critical_value(const Effect& effect, std::size_t seeds) {
+  return dunnett_critical_value(effect.arms,
+                                effect.degrees_per_seed * static_cast<double>(seeds - 1));
+}
+
 Effect with_seeds(Effect effect, std::size_t seeds, double critical) {
   effect.seeds = seeds;
   effect.margin = critical * effect.deviation / std::sqrt(static_cast<double>(seeds));
@@ -65,7 +69,7 @@ std::string_view to_string(Verdict verdict) {
   return kNames.at(static_cast<std::size_t>(verdict));
 }
 
-double dunnett_critical_value(std::size_t arms, std::size_t degrees) {
+double dunnett_critical_value(std::size_t arms, double degrees) {
   CONSIM_ASSERT(arms >= 1 && degrees >= 1, arms, degrees);
   std::uintmax_t iterations = 100;
   const auto [low, high] = boost::math::tools::toms748_solve(
@@ -92,11 +96,13 @@ std::vector<Effect> paired_effects(const std::vector<std::vector<double>>& diffe
     }
   }
   if (seeds == 1) return effects;
-  double residual = std::accumulate(squares.begin(), squares.end(), 0.0);
+  const double total = std::accumulate(squares.begin(), squares.end(), 0.0);
+  double residual = total, shares = 0;
   for (const double sum : by_seed) residual -= sum * sum / static_cast<double>(arms + 1);
-  const std::size_t degrees = arms * (seeds - 1);
-  const double pooled = 2 * residual / static_cast<double>(degrees);
-  const double critical = dunnett_critical_value(arms, degrees);
+  const double pooled = 2 * residual / static_cast<double>(arms * (seeds - 1));
+  for (const double own : squares) shares += std::pow(own / total, 2);
+  for (Effect& effect : effects) effect.degrees_per_seed = std::fmax(1, 1 / shares);  // 0/0 gives 1
+  const double critical = critical_value(effects.front(), seeds);
   for (std::size_t a = 0; a < arms; ++a) {
     effects[a].deviation = std::sqrt(std::max(pooled, squares[a] / static_cast<double>(seeds - 1)));
     effects[a] = with_seeds(effects[a], seeds, critical);
@@ -116,7 +122,7 @@ std::optional<std::size_t> seeds_to_decide(const Effect& effect, double toleranc
   if (effect.seeds == 1) return kCounts.front();
   for (const std::size_t seeds : kCounts) {
     if (seeds <= effect.seeds) continue;
-    const double critical = dunnett_critical_value(effect.arms, effect.arms * (seeds - 1));
+    const double critical = critical_value(effect, seeds);
     if (verdict_of(with_seeds(effect, seeds, critical), tolerance) != Verdict::kUndecided)
       return seeds;
   }

@@ -4,13 +4,16 @@
 // With m arms and n seeds, d_as is arm a minus the baseline for seed s, and positive if the arm is
 // better. Each arm gets the interval
 //
-//   mean_s(d_as) ± c · σ_a / √n,    σ_a² = max(2 s², var_s(d_as))
+//   mean_s(d_as) ± c · σ_a / √n,    σ_a² = max(2 s², v_a),    v_a = var_s(d_as)
 //
-// s² is the residual variance of the two-way layout of arms (with the baseline) and seeds, which
-// has m (n − 1) degrees of freedom, and c is the two-sided critical value of Dunnett's test. If the
-// errors are normal with equal variance, all m intervals hold together with a probability of at
-// least 95 %. An arm that varies more than the others keeps its own variance, so that pooling never
-// makes it look more certain than it is. For m = 1, this is the paired t-test.
+// s² is the residual variance of the two-way layout of arms (with the baseline) and seeds, and c is
+// the two-sided critical value of Dunnett's test. An arm at a larger distance often varies more, so
+// it keeps its own variance, and c has Satterthwaite's (n − 1) (Σ v_a)² / Σ v_a² degrees of freedom
+// instead of m (n − 1). For m = 1, this is the paired t-test.
+//
+// If the errors are normal with equal variance, all m intervals hold together with a probability of
+// at least 95 %. It is about 95 % if one arm varies much more, and falls to about 88 % if the
+// baseline does, since all differences then share its error.
 //
 //   harmless    the interval lies within ± tolerance
 //   harmful     otherwise, if it is below 0 and the mean loss exceeds the tolerance
@@ -40,11 +43,12 @@ struct Effect {
   double margin = 0;     ///< half the width of the interval; NaN with one seed
   double deviation = 0;  ///< σ_a; NaN with one seed
   std::size_t arms = 1, seeds = 1;
+  double degrees_per_seed = 1;  ///< (Σ v_a)² / Σ v_a², from 1 to the number of arms
 };
 
 /// Returns c with P(max_a |T_a| ≤ c) = 95 %, for t statistics that share their baseline and their
 /// estimate of the variance. Requires arms ≥ 1 and degrees ≥ 1. Its relative error is below 1e-5.
-double dunnett_critical_value(std::size_t arms, std::size_t degrees);
+double dunnett_critical_value(std::size_t arms, double degrees);
 
 /// `differences` has a row for each arm. Requires rows of one length, at least 1, and finite
 /// values.

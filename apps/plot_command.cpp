@@ -88,6 +88,14 @@ Against against_of(const std::string& text, const std::vector<ComparedRun>& runs
   }
 }
 
+// Returns whether the phase that a key names has gossip, or else whether any phase has.
+bool gossips_at(const std::string& key, const scenarios::Scenario& scenario) {
+  for (std::size_t i = 0; i < scenario.phase.size(); ++i)
+    if (key.starts_with(fmt::format("phase.{}.", i)))
+      return sim::last_gossip(algorithm_of(scenario, i).rule).has_value();
+  return run::uses_graph(scenario);
+}
+
 std::vector<analysis::ChartRun> chart_runs(const std::vector<ComparedRun>& runs,
                                            const Against& against) {
   const auto* axis = std::get_if<analysis::KeyAxis>(&against);
@@ -98,7 +106,7 @@ std::vector<analysis::ChartRun> chart_runs(const std::vector<ComparedRun>& runs,
         result.emplace_back(analysis::ChartRun{&run.file, run.row, run.column});
     if (axis != nullptr) one.key = scenarios::heading_of(run.scenario, axis->key);
     if (one.key == scenarios::kNotGiven && !axis->last.empty())
-      one.key = run::uses_graph(run.scenario) ? axis->last : "no gossip";
+      one.key = gossips_at(axis->key, run.scenario) ? axis->last : "no gossip";
     one.config = run::calculations_of(run.file.summary.attributes) + '\n';
     for (const std::string& key : keys) one.config += scenarios::value_of(run.scenario, key) + '\n';
   }

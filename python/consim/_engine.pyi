@@ -212,6 +212,7 @@ class StudyOptions:
     fractions: Sequence[float]
     seeds: int
     metric: str
+    has_local_tests: bool
     goal: str
     tolerance: str
     def __init__(self) -> None: ...

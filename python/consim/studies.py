@@ -130,6 +130,7 @@ def study(
     given = _sweep_arguments(scenario, output_dir, arguments)
     names = list(given["metrics"].keys()) if hasattr(given["metrics"], "keys") else []
     options = _engine.StudyOptions()
+    options.has_local_tests = given["local_test"] is not None
     if phases is not None and not (phases := _listed(phases)):
         raise _engine.InputError("phases: is empty; expected at least one phase, or None for all")
     for name, value, expected in (

@@ -24,7 +24,9 @@ using results::kNone;
 using results::ResultFile;
 using Paths = std::span<const fs::path>;
 
-constexpr const char* kDiverged = "diverged";
+constexpr const char *kDiverged = "diverged", *kMissed = "missed the target";
+
+bool is_defeat(const std::string& status) { return status == kDiverged || status == kMissed; }
 
 std::optional<ResultFile> read_if_present(const fs::path& path) {
   if (!fs::exists(path)) return std::nullopt;
@@ -36,6 +38,10 @@ std::string status_of(const std::optional<ResultFile>& file) {
   if (!file) return "not run";
   const std::string outcome = analysis::outcome_of(file->summary);
   return outcome.empty() && !file->summary.reason.empty() ? "stopped early" : outcome;
+}
+
+const analysis::Goal* target_of(const analysis::Quantity& metric) {
+  return metric.within ? std::get_if<analysis::Goal>(&*metric.within) : nullptr;
 }
 
 double final_value(const ResultFile& file, const char* quantity) {
@@ -78,11 +84,16 @@ StudyArm read_arm(Paths paths, const analysis::Quantity& metric, const StudyArm*
     const bool counts = baseline == nullptr || std::isfinite(baseline->values[arm.values.size()]);
     const std::optional<ResultFile> file = read_if_present(path);
     std::string status = status_of(file);
-    const StudyArm run = status.empty() ? measure(*file, metric, phase) : StudyArm{};
-    if (status.empty() && !std::isfinite(run.value)) status = "no value";
+    StudyArm run = status.empty() ? measure(*file, metric, phase) : StudyArm{};
+    if (status.empty() && !std::isfinite(run.value))
+      status = target_of(metric) ? kMissed : "no value";
+    if (status.empty() && run.rounds == 0) {  // its period is longer than the phase
+      status = "never gossiped";
+      run = {};
+    }
     arm.values.push_back(run.value);
     if (counts && (status.empty() || baseline != nullptr)) runs.push_back(run);
-    if (!counts || status.empty() || arm.status == kDiverged) continue;
+    if (!counts || status.empty() || is_defeat(arm.status)) continue;
     arm.status = status;
     arm.reason = file ? file->summary.reason : "";
   }
@@ -102,7 +113,7 @@ void judge(std::span<StudyArm> arms, const StudyArm& baseline, const StudyAnswer
   std::vector<StudyArm*> complete;
   std::vector<std::vector<double>> gains;
   for (StudyArm& arm : arms) {
-    if (arm.status == kDiverged) arm.verdict = Verdict::kHarmful;
+    if (is_defeat(arm.status)) arm.verdict = Verdict::kHarmful;
     if (!std::isfinite(arm.value)) continue;
     complete.push_back(&arm);
     gains.emplace_back();
@@ -143,8 +154,8 @@ std::string seeds_text(const std::vector<std::uint64_t>& seeds) {
 // Adds a sentence for each kind of fault. Returns false if the baseline is no basis for advice.
 bool check_baseline(const StudyDesign& design, Paths paths, const std::vector<std::uint64_t>& seeds,
                     const StudyArm& arm, std::vector<std::string>& problems) {
-  const auto* quadratic = std::get_if<models::QuadraticConfig>(&design.baseline.workload);
-  const bool starts_at_minimum = quadratic != nullptr && quadratic->initial == 0;
+  const bool is_quadratic =
+      std::holds_alternative<models::QuadraticConfig>(design.baseline.workload);
   std::vector<std::uint64_t> incomplete, at_chance, stuck, spiking;
   std::optional<analysis::LossSpike> spike;
   for (std::size_t s = 0; s < paths.size(); ++s) {
@@ -152,7 +163,7 @@ bool check_baseline(const StudyDesign& design, Paths paths, const std::vector<st
       incomplete.push_back(seeds[s]);
       continue;
     }
-    if (starts_at_minimum) continue;  // its loss can only rise
+    if (is_quadratic) continue;  // it starts near its minimum, so noise raises its loss
     const ResultFile file = results::read_result(paths[s], results::Contents::kWithoutEvents);
     if (analysis::stays_at_chance(file))
       at_chance.push_back(seeds[s]);
@@ -199,15 +210,13 @@ Schedule schedule_of(const StudyDesign& design, const std::vector<PhaseAnswer>& 
   return schedule;
 }
 
-std::string samples_of(const analysis::Quantity& metric, const scenarios::Scenario& scenario) {
-  const auto* workload = std::get_if<scenarios::NetworkWorkload>(&scenario.workload);
-  const auto* goal = metric.within ? std::get_if<analysis::Goal>(&*metric.within) : nullptr;
-  const std::string columns = metric.column + (goal == nullptr ? "" : goal->column);
-  if (workload == nullptr ||
-      (columns.find("test") == std::string::npos && metric.column != "generalization_gap"))
-    return "";
-  const bool is_replaced = workload->validation_samples > 0;
-  return is_replaced ? "validation" : "test";
+std::string samples_of(const analysis::Quantity& metric, const StudyDesign& design) {
+  const auto* workload = std::get_if<scenarios::NetworkWorkload>(&design.baseline.workload);
+  const std::string columns = metric.column + (target_of(metric) ? target_of(metric)->column : "");
+  const auto has = [&](const char* part) { return columns.find(part) != std::string::npos; };
+  if (workload == nullptr || !(has("test") || has("generalization_gap"))) return "";
+  if (design.options.has_local_tests && has("local_test")) return "local_test";
+  return workload->validation_samples > 0 ? "validation" : "test";
 }
 
 void note_mixed_numerics(Paths paths, std::vector<std::string>& notes) {
@@ -269,7 +278,7 @@ StudyAnswer answer_study(const StudyDesign& design, const std::vector<fs::path>&
   }
   if (check_baseline(design, paths_of(0), seeds, answer.baseline, answer.baseline_problems))
     answer.schedule = schedule_of(design, answer.phases);
-  answer.samples = samples_of(answer.metric, design.baseline);
+  answer.samples = samples_of(answer.metric, design);
   if (example)  // a caller may have replaced the optimizer
     answer.has_linear_optimizer = std::holds_alternative<sim::Sgd>(
         scenarios::stored_scenario(example->scenario, "").optimizer.rule);
@@ -283,7 +292,11 @@ void confirm(StudyAnswer& answer, const StudyDesign& design, const std::vector<f
   Confirmation made{seeds, read_arm(first, answer.metric, nullptr), {}};
   made.schedule = read_arm(Paths(results).last(seeds.size()), answer.metric, &made.baseline);
   judge({&made.schedule, 1}, made.baseline, answer);
-  check_baseline(design, first, seeds, made.baseline, answer.baseline_problems);
+  if (!check_baseline(design, first, seeds, made.baseline, answer.baseline_problems)) {
+    made.schedule.verdict = Verdict::kUndecided;
+    made.schedule.seeds_to_decide.reset();
+    made.schedule.status = "unusable baseline";
+  }
   answer.confirmation = std::move(made);
 }
 

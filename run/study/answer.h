@@ -5,7 +5,8 @@
 //
 // Arms are paired with the baseline by seed, and the arms of a phase are tested together
 // (analysis/verdict.h). Only the seeds whose baseline is complete count. An arm that diverges with
-// one of them is harmful, and an arm that lacks a result for another reason is undecided.
+// one of them, or misses the metric's target, is harmful, and an arm that lacks a result for
+// another reason is undecided.
 //
 // The answer depends on the contents of the results alone, not on their folder or their history.
 #pragma once
@@ -59,7 +60,7 @@ struct PhaseAnswer {
 /// The recommended schedule against all-reduce, with seeds that had no part in choosing it.
 struct Confirmation {
   std::vector<std::uint64_t> seeds;
-  StudyArm baseline, schedule;
+  StudyArm baseline, schedule;  ///< the schedule is undecided if this baseline is unusable
 };
 
 struct StudyAnswer {
@@ -72,7 +73,7 @@ struct StudyAnswer {
   std::vector<PhaseAnswer> phases = {};
   Schedule schedule = {};  ///< has all phases of the run; empty if the baseline is unusable
   std::optional<Confirmation> confirmation = {};
-  std::string samples = {};             ///< the metric's: "test", "validation", or "" for neither
+  std::string samples = {};             ///< the metric's: "test", "validation", "local_test" or ""
   bool has_linear_optimizer = true;     ///< whether averaging parameters equals averaging gradients
   std::vector<std::string> notes = {};  ///< on the results, such as mixed numerics
 

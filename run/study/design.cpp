@@ -23,8 +23,6 @@ namespace {
 using scenarios::AlgorithmConfig;
 using scenarios::Scenario;
 
-constexpr const char* kAllReduceTable = "{ kind = \"allreduce\" }";
-
 [[noreturn]] void reject(const StudyOptions& options, const char* name, std::string what,
                          std::string allowed) {
   throw base::InputError(
@@ -170,6 +168,17 @@ std::vector<scenarios::Phase> phases_of(const Scenario& scenario, const StudyOpt
   return phases;
 }
 
+// Returns the algorithm of the baseline, for a phase with this one.
+AlgorithmConfig exact_version(AlgorithmConfig algorithm) {
+  if (std::holds_alternative<sim::Dsgd::Config>(algorithm.rule) ||
+      !sim::last_gossip(algorithm.rule) || sim::has_fixed_exchanges(algorithm.rule))
+    return {.rule = sim::Centralized::Config{}};
+  algorithm.control = {.by = sim::TargetDistance{0}};
+  algorithm.gossip_rounds = 1;
+  algorithm.mixing_scale = {};
+  return algorithm;
+}
+
 // Selects the requested phases, or by default all that can be varied.
 void select_phases(const Scenario& scenario, StudyDesign& design) {
   const std::vector<std::int64_t>& wanted = design.options.phases;
@@ -236,7 +245,7 @@ void add_notes(const StudySubject& subject, StudyDesign& design) {
   if (design.baseline.phase.size() == 1 && subject.scenario.phase.empty())
     design.notes.push_back(fmt::format(
         "the scenario has no optimizer.learning_rate.decay_at, so the study has one phase; "
-        "{}boundaries divides it",
+        "to divide it, give {}boundaries",
         design.options.prefix));
 }
 
@@ -285,7 +294,7 @@ StudyDesign design_study(const StudySubject& subject, StudyOptions options) {
   Scenario& baseline = design.baseline;
   baseline.phase = phases_of(scenario, options);
   for (scenarios::Phase& phase : baseline.phase)
-    phase.algorithm = AlgorithmConfig{.rule = sim::Centralized::Config{}};
+    phase.algorithm = exact_version(phase.algorithm.value_or(scenario.algorithm));
   baseline.algorithm = {};  // runs share a phase only if they differ in [[phase]] alone
   baseline.output.path.reset();
   scenarios::NetworkConfig& network = baseline.cluster.network;
@@ -331,7 +340,7 @@ std::string confirmation_text(const StudyDesign& design, const Schedule& schedul
   std::string text = sweep_head(base, design.seeds(kFreshSeedOffset));
   std::uint32_t hash = 2166136261U;  // FNV-1a
   for (const ScheduledPhase& phase : schedule) {
-    text += fmt::format("set.phase.{}.algorithm = {}\n", phase.index, kAllReduceTable);
+    text += algorithm_line(design.baseline, phase.index);
     for (const char c : fmt::format("{} {};", phase.gossips, phase.distance.value_or(0)))
       hash = (hash ^ static_cast<unsigned char>(c)) * 16777619U;
   }

@@ -8,8 +8,10 @@
 //   phase-K-uncontrolled      gossip in phase K, whose largest consensus distance is Ξ_max
 //   phase-K,fraction=F        the same, with the distance held at or below F · Ξ_max
 //
-// The baseline averages parameters, which is the limit of D-SGD at distance 0 for any optimizer. It
-// uses the cluster's fastest all-reduce, unless the scenario names one.
+// For D-SGD, the baseline is all-reduce SGD that averages parameters, which is its limit at
+// distance 0 for any optimizer. Any other algorithm may have momentum or local steps of its own,
+// which aren't effects of consensus, so it is its own baseline, with an all-reduce in place of
+// gossip. That is the cluster's fastest all-reduce, unless the scenario names one.
 //
 //   const StudyDesign design = design_study(load_study_subject("ring.toml", {}), {.seeds = 5});
 //   load_sweep({.text = sweep_text(design, "base.toml"), .base_text = to_toml(design.baseline), …});
@@ -43,7 +45,8 @@ struct StudyOptions {
   /// A number in the metric's units, or a percentage: points of an accuracy, or else a share of the
   /// baseline's value.
   std::string tolerance = "1%";
-  std::string prefix = {};  ///< precedes the name of an option in messages, such as "--"
+  bool has_local_tests = false;  ///< whether the caller gives each node its own test set
+  std::string prefix = {};       ///< precedes the name of an option in messages, such as "--"
 };
 
 /// The scenario that is studied.
@@ -71,7 +74,7 @@ struct Tolerance {
 struct StudyDesign {
   StudyOptions options;  ///< with the fractions in descending order
   Tolerance tolerance;
-  scenarios::Scenario baseline;  ///< has at least one [[phase]], and all-reduce in each
+  scenarios::Scenario baseline;  ///< has at least one [[phase]], and exact averages in each
   std::vector<StudiedPhase> phases;
   std::vector<std::string> notes = {};  ///< the choices that were made for the user
 

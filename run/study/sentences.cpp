@@ -26,8 +26,7 @@ std::string listed(Texts parts) {
 // "is harmful (-4.10 ± 0.80 points)"
 std::string outcome_text(const StudyAnswer& answer, const StudyArm& arm) {
   if (arm.status == "diverged") return "diverges";
-  if (!std::isfinite(arm.difference))
-    return fmt::format("has no result ({})", arm.status.empty() ? "no baseline" : arm.status);
+  if (!arm.status.empty()) return fmt::format("is {} ({})", to_string(arm.verdict), arm.status);
   return fmt::format("is {} ({}{})", to_string(arm.verdict), difference_text(answer, arm),
                      is_fraction(answer.metric) ? " points" : "");
 }
@@ -53,7 +52,8 @@ std::string seeds_advice(const PhaseAnswer& phase) {
     if (arm.seeds_to_decide && (!fewest || *arm.seeds_to_decide < *fewest))
       fewest = arm.seeds_to_decide;
   }
-  return fewest ? fmt::format(" About {} seeds might decide more.", *fewest) : "";
+  return fewest ? fmt::format(" About {} seeds in total might decide an undecided arm.", *fewest)
+                : "";
 }
 
 std::string phase_sentence(const StudyAnswer& answer, const PhaseAnswer& phase) {
@@ -64,12 +64,12 @@ std::string phase_sentence(const StudyAnswer& answer, const PhaseAnswer& phase) 
     text += fmt::format(" At {} of its consensus distance, with {:.3g} rounds per step, it {}.",
                         fraction_text(*chosen->fraction), chosen->rounds,
                         outcome_text(answer, *chosen));
-  else if (chosen == nullptr && phase.arms.size() > 1 && free.status.empty())
-    text += fmt::format(" Even at {} of its consensus distance, it {}.",
+  else if (chosen == nullptr && phase.arms.size() > 1 && free.status != "diverged")
+    text += fmt::format(" At {} of its consensus distance, it {}.",
                         fraction_text(*phase.arms.back().fraction),
                         outcome_text(answer, phase.arms.back()));
   else if (chosen == nullptr && phase.arms.size() > 1)
-    text += " The controlled runs need its consensus distance, and so haven't run.";
+    text += " Without its consensus distance, the controlled runs have no target.";
   return text + seeds_advice(phase);
 }
 
@@ -98,7 +98,7 @@ std::string confirmation_sentence(const StudyAnswer& answer, const Confirmation&
     return text + ", so don't use it; a smaller tolerance gives a tighter one.";
   text += ", so it isn't confirmed";
   if (arm.seeds_to_decide)
-    text += fmt::format("; about {} seeds might decide", *arm.seeds_to_decide);
+    text += fmt::format("; about {} seeds in total might decide", *arm.seeds_to_decide);
   return text + ".";
 }
 
@@ -117,13 +117,29 @@ std::string cost_sentence(const StudyAnswer& answer, bool is_as_fast) {
     const StudyArm* arm = phase.chosen();
     if (arm == nullptr) continue;
     const bool saves = arm->simulated_seconds < answer.baseline.simulated_seconds;
-    if (!saves) slow.push_back(fmt::format("phase {}", phase.index));
+    if (!saves && arm->verdict == analysis::Verdict::kHarmless)
+      slow.push_back(fmt::format("phase {}", phase.index));
     saves_elsewhere |= saves;
   }
   if (slow.empty() || !saves_elsewhere) return text;
   return text +
          fmt::format(" Gossip saves no time in {}, so all-reduce is the better choice there.",
                      listed(slow));
+}
+
+void add_algorithm_caveat(const StudyDesign& design, Texts& caveats) {
+  for (const scenarios::Phase& phase : design.baseline.phase) {
+    if (phase.algorithm->control.none()) continue;
+    caveats.push_back(fmt::format(
+        "Here all-reduce means {} with exact averages in place of gossip, so that only the "
+        "consensus "
+        "varies; plain all-reduce SGD may be faster or more accurate.{}",
+        sim::rule_name(phase.algorithm->rule),
+        design.baseline.phase.size() > 1
+            ? " The algorithm's own state, if it has any, restarts where gossip begins or ends."
+            : ""));
+    return;
+  }
 }
 
 }  // namespace
@@ -162,6 +178,16 @@ Texts caveats_of(const StudyAnswer& answer, const StudyDesign& design) {
     for (const StudyArm& arm : phase.arms)
       if (arm.status == "failed" || arm.status == "stopped early")
         caveats.push_back(fmt::format("A run of {} has {}: {}", arm.name, arm.status, arm.reason));
+  for (const PhaseAnswer& phase : answer.phases)
+    if (phase.arms.front().status != "diverged" &&
+        std::ranges::count(phase.arms, "not run", &StudyArm::status) > 0)
+      caveats.push_back(fmt::format(
+          "Some runs of phase {} couldn't start; their errors were reported during the study.",
+          phase.index));
+  add_algorithm_caveat(design, caveats);
+  if (answer.samples == "local_test")
+    caveats.emplace_back(
+        "The verdicts and the choice use local_test, which validation samples don't replace.");
   if (answer.samples == "test")
     caveats.emplace_back(
         "The verdicts and the choice use the test set; with workload.validation_samples, they use "

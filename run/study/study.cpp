@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "analysis/aligned_text.h"
+#include "base/description/document.h"
 #include "base/files.h"
 #include "base/printable.h"
 #include "run/study/presentation.h"
@@ -49,6 +50,39 @@ void remove_file(const fs::path& path) {
   if (error) base::refuse_file(path.string(), "can't be removed: " + error.message());
 }
 
+void drop_defaults(description::Table& table, const description::Table& usual) {
+  std::erase_if(table.entries, [&](description::Entry& entry) {
+    const description::Entry* other = usual.find(entry.key);
+    if (other == nullptr) return false;
+    if (print_value(other->value) == print_value(entry.value)) return true;
+    auto* inner = entry.value.get<description::Table>();
+    const auto* usual_inner = other->value.get<description::Table>();
+    if (inner != nullptr && usual_inner != nullptr && inner->section)
+      drop_defaults(*inner, *usual_inner);
+    return false;
+  });
+}
+
+// Returns the scenario with few of its defaults. These can depend on other keys, so a table is
+// shortened only if it still reads back the same.
+std::string short_toml(const scenarios::Scenario& scenario) {
+  const auto table_of = [](const std::string& text) {
+    return *description::parse_document(text, "").get<description::Table>();
+  };
+  const std::string whole = to_toml(scenario);
+  description::Table kept = table_of(whole);
+  for (const description::Entry& usual : table_of(to_toml(scenarios::Scenario{})).entries) {
+    if (usual.value.get<description::Table>() == nullptr) continue;
+    description::Table shorter = kept;
+    drop_defaults(shorter, {.entries = {usual}});
+    base::AllProblems ignored;  // such as a required key
+    ignored.of([&] {
+      if (to_toml(scenarios::parse_scenario(print_document(shorter), {})) == whole) kept = shorter;
+    });
+  }
+  return print_document(kept);
+}
+
 StudyDesign design_for(const StudySubject& subject, const StudyOptions& options) {
   try {
     return design_study(subject, options);
@@ -79,7 +113,7 @@ Study::Study(const StudySubject& subject, const StudyOptions& options, fs::path 
   sweep_.file = folder_ / kSweepFile;
   sweep_.directory = folder_;
   sweep_.text = std::string(kMark) + sweep_text(design_, kBaseFile);
-  sweep_.base_text = std::string(kMark) + to_toml(design_.baseline);
+  sweep_.base_text = std::string(kMark) + short_toml(design_.baseline);
 }
 
 base::InputError Study::located(const base::InputError& error) const {
@@ -96,8 +130,7 @@ base::InputError Study::located(const base::InputError& error) const {
 }
 
 bool Study::has_caused(const std::string& note) const {
-  return note.starts_with("algorithm has no effect") ||
-         (!names_collective_ && note.starts_with("cluster.network.collective has no effect"));
+  return !names_collective_ && note.starts_with("cluster.network.collective has no effect");
 }
 
 void Study::write_sweep() const {
@@ -132,7 +165,7 @@ std::string Study::recommended_text() const {
   std::string text(kMark);
   for (const std::string& sentence : summary_of(*answer_))
     text += fmt::format("# {}\n", base::printable(sentence));
-  return text + to_toml(scheduled(design_, answer_->schedule));
+  return text + short_toml(scheduled(design_, answer_->schedule));
 }
 
 // The JSON file is last, so the others are there if it is.

@@ -40,8 +40,8 @@ int count_of_1000(const auto& holds) {
 // arm.
 BOOST_AUTO_TEST_CASE(critical_values_are_those_of_scipy) {
   struct Entry {
-    std::size_t arms, degrees;
-    double value;
+    std::size_t arms;
+    double degrees, value;
   };
   for (const Entry& one :
        {Entry{2, 5, 3.03}, {4, 8, 3.02}, {3, 10, 2.76}, {5, 20, 2.73}, {9, 60, 2.77}})
@@ -51,14 +51,15 @@ BOOST_AUTO_TEST_CASE(critical_values_are_those_of_scipy) {
 }
 
 // By hand: the deviations from the arms' means are (−1, 0, 1) and (0, 0, 0). With the baseline's
-// zeros, the residuals' squares sum to 2 − 2/3, so 2 s² = 2 · (4/3) / 4.
+// zeros, the residuals' squares sum to 2 − 2/3, so 2 s² = 2 · (4/3) / 4. Only one arm varies, which
+// leaves 2 degrees of freedom.
 BOOST_AUTO_TEST_CASE(an_arm_has_the_pooled_variance_unless_its_own_is_larger) {
   const std::vector<Effect> effects = paired_effects({{1, 2, 3}, {5, 5, 5}});
   constexpr double kRounding = 1e-12;
   BOOST_TEST(effects[0].mean == 2);
   BOOST_TEST(std::abs(effects[0].deviation - 1) < kRounding);
   BOOST_TEST(std::abs(effects[1].deviation - std::sqrt(2.0 / 3)) < kRounding);
-  BOOST_TEST(std::abs(effects[0].margin - dunnett_critical_value(2, 4) / std::sqrt(3)) < kRounding);
+  BOOST_TEST(std::abs(effects[0].margin - dunnett_critical_value(2, 2) / std::sqrt(3)) < kRounding);
 }
 
 // The bounds of 70 are 2.9 standard deviations above the 50 that a level of 5 % allows.
@@ -72,7 +73,7 @@ BOOST_AUTO_TEST_CASE(without_an_effect_few_phases_have_a_harmful_or_helpful_arm)
       return std::ranges::any_of(paired_effects(phase_of(set, {0, 0, 0, 0}, deviation)), is_found);
     });
   };
-  const int equal = false_alarms(1), unequal = false_alarms(2);
+  const int equal = false_alarms(1), unequal = false_alarms(10);
   BOOST_TEST_MESSAGE("false alarms: " << equal << ", with one noisier arm: " << unequal);
   BOOST_TEST(equal <= 70);
   BOOST_TEST(unequal <= 70);

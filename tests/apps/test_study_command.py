@@ -158,7 +158,7 @@ class Options(StudyTest):
         constant = QUADRATIC.replace(", decay_at = [0.5]", "")
         own = constant + 'phase = [{ until = 0.25, algorithm.kind = "allreduce" }, {}]'
         for name, text, words, steps, note in (
-            ("one", constant, (), [(0, 60)], "--boundaries divides it"),
+            ("one", constant, (), [(0, 60)], "to divide it, give --boundaries"),
             ("given", QUADRATIC, ("--boundaries", "0.1,1/3", "--phases", "0,2"), [(0, 6), (20, 60)], ""),
             ("own", own, (), [(15, 60)], "phase 0 uses all-reduce in all runs"),
         ):
@@ -180,6 +180,22 @@ class Options(StudyTest):
         self.assertEqual(answer["confirmation"]["arms"][1]["verdict"], "harmless")
         upside_down = self.study(*words[:3], "highest", *words[4:], "--tolerance", "1e-6")
         self.assertEqual({arm["verdict"] for arm in upside_down["arms"][1:]}, {"helpful"})
+
+    def test_an_algorithm_with_its_own_momentum_is_its_own_baseline(self):
+        """These rules are linear, so with equal Hessians their averaged model doesn't depend on the graph."""
+        text = QUADRATIC.replace("momentum = 0.5, ", "").replace(", decay_at = [0.5]", "")
+        for kind in ("qg_dsgdm", "momentum_tracking", "slowmo", "gradient_tracking", "local_sgd"):
+            with self.subTest(kind):
+                answer = self.study(*SMALL, "--set", f"algorithm.kind={kind}", text=text, folder=kind)
+                self.assertLess(max(abs(arm["difference"]) for arm in answer["arms"][1:]), 1e-10)  # float64's rounding
+                self.assertIn(f"{kind} with exact averages", answer["caveats"][0])
+
+    def test_an_arm_that_misses_the_target_is_harmful_and_one_without_gossip_is_undecided(self):
+        words = (*SMALL, "--phases", 0, "--metric", "steps/simulated_time@consensus_distance<=1e-9")
+        missed = self.study(*words, text=QUADRATIC.replace(", decay_at = [0.5]", ""), folder="missed")["arms"][1]
+        self.assertEqual((missed["status"], missed["verdict"]), ("missed the target", "harmful"))
+        silent = self.study(*SMALL, "--set", 'algorithm={kind="local_sgd",period=100}', code=3)
+        self.assertEqual((silent["arms"][1]["status"], silent["confirmation"]), ("never gossiped", None))
 
     def test_one_seed_decides_nothing(self):
         arm = self.study("--seeds", 1, "--fractions", 0.5)["arms"][1]

@@ -103,6 +103,8 @@ class Studies(InFolder):
         built_in = consim.study(QUADRATIC, **SMALL, set=keys, output_dir="built-in")
         self.assertEqual(notes, [])
         self.assertTrue(own.arms.equals(built_in.arms))
+        again = consim.run(own.recommended, rule=rules.LocalSgd(2), set={"seed": 1001})
+        self.assertEqual(again.evaluations.train_loss.iloc[-1], own.confirmation["values"].iloc[1][0])
         self.assertEqual(own.arms.rounds["phase-0-uncontrolled"], 0.5)
 
     def test_what_cannot_be_studied_is_refused_before_anything_runs(self):
