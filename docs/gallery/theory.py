@@ -15,7 +15,7 @@ def theory(eigenvalues: np.ndarray, step: np.ndarray) -> tuple[np.ndarray, np.nd
     return np.sqrt(DIMENSION * variance[1:].sum(0) / NODES), DIMENSION * variance.sum(0) / NODES / 2
 
 
-figure, (by_step, loss_ax, by_gap) = plt.subplots(1, 3, figsize=(9.6, 3.3))
+figure, (by_step, loss_ax, by_gap) = plt.subplots(1, 3, figsize=(9.6, 3.8))
 graphs = {family: {"family": family} for family in ("ring", "torus", "exponential", "hypercube")}
 graphs |= {f"ring, {k} neighbors": {"family": "ring", "neighbors": k} for k in (4, 8, 16)}
 simulated, predicted, gaps = {}, {}, {}
@@ -40,14 +40,16 @@ for k, name in enumerate(("ring", "torus", "exponential")):
         ax.plot(range(1, STEPS + 1), expected, "k:", linewidth=1.2, label="theory" if k == 2 else None)
 
 order = sorted(gaps, key=gaps.__getitem__)
-by_gap.loglog([gaps[name] for name in order], [simulated[name][0][-30:].mean() for name in order], "o", alpha=0.6)
-by_gap.loglog([gaps[name] for name in order], [predicted[name][0][-1] for name in order], "k+")
+x = [gaps[name] for name in order]
+stationary = [simulated[name][0][-30:].mean() for name in order]
+by_gap.semilogx(x, stationary, "o", color="tab:purple", alpha=0.6, label="simulation of seven graphs")
+by_gap.semilogx(x, [predicted[name][0][-1] for name in order], "k+", label="their theory")
 gap = np.geomspace(0.01, 0.7)
 worst = [theory(np.r_[1, np.full(NODES - 1, 1 - one)], np.array([np.inf]))[0] for one in gap]  # all modes are slowest
-by_gap.loglog(gap, worst, "k:")
-by_gap.legend(["simulation", "theory", "bound from the gap"])
+by_gap.semilogx(gap, worst, "--", color="gray", label="bound from the gap")
 by_step.set(xlabel="step", ylabel="consensus distance", ylim=0)
 loss_ax.set(xlabel="step", ylabel="mean loss of the nodes' models", ylim=0)
-by_gap.set(xlabel="spectral gap", ylabel="stationary consensus distance")
-loss_ax.legend(loc="lower right")
+by_gap.set(xlabel="spectral gap", ylabel="stationary consensus distance", ylim=0)
+loss_ax.legend(loc="lower center", bbox_to_anchor=(0.5, 1), ncols=2, handlelength=1.5, borderaxespad=0)
+by_gap.legend(loc="lower right", bbox_to_anchor=(1, 1), handlelength=1.5, borderaxespad=0, labelspacing=0.2)
 plt.savefig("theory.svg")

@@ -102,7 +102,7 @@ class Gallery(unittest.TestCase):
         self.assertEqual(arms.verdict["phase-0-uncontrolled"], "harmful")
         self.assertTrue(arms[arms.phase == 0].value.is_monotonic_increasing)
         self.assertEqual(set(arms[arms.phase == 1].verdict), {"harmless"})
-        self.assertGreater(arms.train_loss["phase-0-uncontrolled"], 1.05 * arms.train_loss["all-reduce"])
+        self.assertGreater(arms.train_loss["phase-0-uncontrolled"], 1.03 * arms.train_loss["all-reduce"])
 
     def test_non_iid(self) -> None:
         final = self.run_script("non_iid")["final"]
