@@ -97,8 +97,9 @@ std::string script_guides(const Chart& chart) {
 constexpr const char* kDrawing = R"(
 pyplot.rcParams.update({"font.size": 8, "pdf.fonttype": 42, "axes.spines.top": False,
                         "axes.spines.right": False})
-figure, panels = pyplot.subplots(len(ROWS), len(COLUMNS), sharex=SHARE_X, sharey="row", squeeze=False,
-                                 figsize=(WIDTH / 72, HEIGHT / 72), layout="constrained")
+figure, panels = pyplot.subplots(len(ROWS), len(COLUMNS), sharex=SHARE_X, sharey="row",
+                                 squeeze=False, figsize=(WIDTH / 72, HEIGHT / 72),
+                                 layout="constrained")
 figure.get_layout_engine().set(rect=(0, 0, 1, 1 - LEGEND_HEIGHT / HEIGHT))
 lines = {}
 for panel, (band, mark) in zip(panels.flat, GUIDES):

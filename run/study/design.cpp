@@ -249,6 +249,12 @@ void add_notes(const StudySubject& subject, StudyDesign& design) {
         design.options.prefix));
 }
 
+// Returns the baseline as a user would run it.
+Scenario without_restarts(Scenario baseline) {
+  for (scenarios::Phase& phase : baseline.phase) phase.algorithm = exact_version(*phase.algorithm);
+  return baseline;
+}
+
 std::string algorithm_line(const Scenario& scenario, std::size_t phase) {
   const std::string key = fmt::format("phase.{}.algorithm", phase);
   return fmt::format("set.{} = {}\n", key, value_of(scenario, key));
@@ -295,6 +301,11 @@ StudyDesign design_study(const StudySubject& subject, StudyOptions options) {
   baseline.phase = phases_of(scenario, options);
   for (scenarios::Phase& phase : baseline.phase)
     phase.algorithm = exact_version(phase.algorithm.value_or(scenario.algorithm));
+  // An algorithm's state restarts where its table changes, as it does around the gossip of an arm.
+  // A key without effect makes it restart at every boundary, and so at the same steps in all arms.
+  for (std::size_t i = 1; i < baseline.phase.size(); i += 2)
+    if (sim::Control& control = baseline.phase[i].algorithm->control; !control.none())
+      ++control.max_rounds;
   baseline.algorithm = {};  // runs share a phase only if they differ in [[phase]] alone
   baseline.output.path.reset();
   scenarios::NetworkConfig& network = baseline.cluster.network;
@@ -325,7 +336,7 @@ std::string sweep_text(const StudyDesign& design, const std::string& base) {
 }
 
 Scenario scheduled(const StudyDesign& design, const Schedule& schedule) {
-  Scenario scenario = design.baseline;
+  Scenario scenario = without_restarts(design.baseline);
   scenario.name = "recommended";
   for (const StudiedPhase& phase : design.phases)
     if (const ScheduledPhase& choice = schedule.at(phase.index); choice.distance)
@@ -340,7 +351,7 @@ std::string confirmation_text(const StudyDesign& design, const Schedule& schedul
   std::string text = sweep_head(base, design.seeds(kFreshSeedOffset));
   std::uint32_t hash = 2166136261U;  // FNV-1a
   for (const ScheduledPhase& phase : schedule) {
-    text += algorithm_line(design.baseline, phase.index);
+    text += algorithm_line(without_restarts(design.baseline), phase.index);
     for (const char c : fmt::format("{} {};", phase.gossips, phase.distance.value_or(0)))
       hash = (hash ^ static_cast<unsigned char>(c)) * 16777619U;
   }

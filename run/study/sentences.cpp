@@ -136,7 +136,7 @@ void add_algorithm_caveat(const StudyDesign& design, Texts& caveats) {
         "varies; plain all-reduce SGD may be faster or more accurate.{}",
         sim::rule_name(phase.algorithm->rule),
         design.baseline.phase.size() > 1
-            ? " The algorithm's own state, if it has any, restarts where gossip begins or ends."
+            ? " Its own state, if it has any, restarts with each phase of the study's arms."
             : ""));
     return;
   }

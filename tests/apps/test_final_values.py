@@ -17,7 +17,8 @@ GRAPHS = """
 base = "base.toml"
 axes.seed = [1, 2]
 arms = [
-  { name = "gossip", axes.topology.family = ["path", "ring", "torus", "exponential", "complete", "one_peer_exponential"] },
+  { name = "gossip", axes.topology.family = [
+    "path", "ring", "torus", "exponential", "complete", "one_peer_exponential"] },
   { name = "exact", set.algorithm.kind = "allreduce" },
   { name = "local", set.algorithm = { kind = "local_sgd", exact = true } },
   { name = "pairs", set.algorithm.kind = "ad_psgd" },
@@ -27,7 +28,10 @@ TARGETS = """
 base = "base.toml"
 set.name = "ring"
 axes.seed = [1, 2]
-arms = [{ name = "free" }, { name = "held", set.algorithm.control.kind = "target", axes.algorithm.control.distance = [0, 0.5] }]
+arms = [
+  { name = "free" },
+  { name = "held", set.algorithm.control.kind = "target", axes.algorithm.control.distance = [0, 0.5] },
+]
 """
 RING_GAP = 4 / 3 * math.sin(math.pi / 16) ** 2
 
@@ -93,7 +97,8 @@ class FinalValues(program.ProgramTest):
         for seed in (1, 2):
             with h5py.File(self.home / "targets" / f"free,seed={seed}.h5") as file:
                 distances.append(file["steps/consensus_distance"][:])
-        for found, values in (((left, x, right), numpy.max(distances, 1)), ((low, y, high), numpy.array(distances)[:, -1])):
+        largest, last = numpy.max(distances, 1), numpy.array(distances)[:, -1]
+        for found, values in (((left, x, right), largest), ((low, y, high), last)):
             numpy.testing.assert_allclose([one[-1] for one in found], [min(values), values.mean(), max(values)], 1e-12)
 
     def test_the_uncontrolled_run_follows_the_largest_target(self):

@@ -135,7 +135,8 @@ class EqualHessians(program.ProgramTest):
         self.run_ok("report", self.out, "-o", self.folder / "a.html")
         [study] = json.loads(re.search(r'id="data">(.*?)</script>', (self.folder / "a.html").read_text())[1])["studies"]
         self.assertEqual(study["sentences"], self.answer["summary"] + self.answer["caveats"])
-        self.assertEqual((study["table"], study["figure"]), (self.answer["table"], (self.out / "study.svg").read_text()))
+        self.assertEqual(study["table"], self.answer["table"])
+        self.assertEqual(study["figure"], (self.out / "study.svg").read_text())
 
     def test_the_keys_are_documented(self):
         self.assertEqual(keys(self.answer, ["phases", "schedule", "confirmation"]), documented("consim study"))
@@ -183,7 +184,7 @@ class Options(StudyTest):
 
     def test_an_algorithm_with_its_own_momentum_is_its_own_baseline(self):
         """These rules are linear, so with equal Hessians their averaged model doesn't depend on the graph."""
-        text = QUADRATIC.replace("momentum = 0.5, ", "").replace(", decay_at = [0.5]", "")
+        text = QUADRATIC.replace("momentum = 0.5, ", "")
         for kind in ("qg_dsgdm", "momentum_tracking", "slowmo", "gradient_tracking", "local_sgd"):
             with self.subTest(kind):
                 answer = self.study(*SMALL, "--set", f"algorithm.kind={kind}", text=text, folder=kind)
