@@ -218,12 +218,13 @@ std::vector<Tick> decade_ticks(const Range& range, int most) {
   const int first = static_cast<int>(std::floor(std::log10(range.low)));
   const int last = static_cast<int>(std::ceil(std::log10(range.high)));
   const double decades = std::log10(range.high / range.low);
-  if (decades < 1) return linear_ticks(range, most);
+  if (decades < 0.5) return linear_ticks(range, most);
+  const std::vector<int> factors = decades < 1 ? std::vector{1, 2, 3, 5, 7} : std::vector{1, 2, 5};
   const int every = std::max(1, static_cast<int>(std::ceil(decades / most)));
   const bool has_powers = first < -3 || last > 5;  // don't mix 10⁻⁴ with 0.001
   std::vector<Tick> ticks;
   for (int decade = first; decade <= last; ++decade)
-    for (const int factor : {1, 2, 5}) {
+    for (const int factor : factors) {
       const double at = factor * std::pow(10, decade);
       if (at < range.low * (1 - 1e-9) || at > range.high * (1 + 1e-9)) continue;
       if (factor != 1 && decades >= 2) continue;

@@ -86,7 +86,8 @@ class Svg {
 // Positions and labels of axis ticks.
 //
 //   linear_ticks({0, 0.83}, 5)    ->  0, 0.2, 0.4, 0.6, 0.8
-//   decade_ticks({3e-3, 40}, 5)   ->  0.01, 0.1, 1, 10;  with less than two decades also 2 and 5
+//   decade_ticks({3e-3, 40}, 5)   ->  0.01, 0.1, 1, 10;  with less than two decades also 2 and 5,
+//                                     and with less than one also 3 and 7
 //
 // Requires low < high by more than rounding error, and 0 < low for decade_ticks().
 

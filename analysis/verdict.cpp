@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <boost/math/distributions/students_t.hpp>
 #include <boost/math/tools/toms748_solve.hpp>
 #include <cmath>
 #include <limits>
@@ -58,7 +59,17 @@ double critical_value(const Effect& effect, std::size_t seeds) {
 Effect with_seeds(Effect effect, std::size_t seeds, double critical) {
   effect.seeds = seeds;
   effect.margin = critical * effect.deviation / std::sqrt(static_cast<double>(seeds));
+  const boost::math::students_t t(static_cast<double>(seeds - 1));
+  const double level = 1 - (1 - kConfidence) / 2 / static_cast<double>(effect.arms);
+  effect.own_margin =
+      quantile(t, level) * effect.own_deviation / std::sqrt(static_cast<double>(seeds));
   return effect;
+}
+
+Verdict verdict_within(double mean, double margin, double tolerance) {
+  if (std::abs(mean) + margin <= tolerance) return Verdict::kHarmless;
+  if (mean + margin < 0 && mean < -tolerance) return Verdict::kHarmful;
+  return mean - margin > 0 ? Verdict::kHelpful : Verdict::kUndecided;
 }
 
 }  // namespace
@@ -104,16 +115,21 @@ std::vector<Effect> paired_effects(const std::vector<std::vector<double>>& diffe
   for (Effect& effect : effects) effect.degrees_per_seed = std::fmax(1, 1 / shares);  // 0/0 gives 1
   const double critical = critical_value(effects.front(), seeds);
   for (std::size_t a = 0; a < arms; ++a) {
-    effects[a].deviation = std::sqrt(std::max(pooled, squares[a] / static_cast<double>(seeds - 1)));
+    effects[a].own_deviation = std::sqrt(squares[a] / static_cast<double>(seeds - 1));
+    effects[a].deviation = std::max(std::sqrt(std::max(pooled, 0.0)), effects[a].own_deviation);
     effects[a] = with_seeds(effects[a], seeds, critical);
   }
   return effects;
 }
 
+double margin_of(const Effect& effect, double tolerance) {
+  const bool is_open = verdict_within(effect.mean, effect.margin, tolerance) == Verdict::kUndecided;
+  return is_open && std::abs(effect.mean) + effect.own_margin <= tolerance ? effect.own_margin
+                                                                           : effect.margin;
+}
+
 Verdict verdict_of(const Effect& effect, double tolerance) {
-  if (std::abs(effect.mean) + effect.margin <= tolerance) return Verdict::kHarmless;
-  if (effect.mean + effect.margin < 0 && effect.mean < -tolerance) return Verdict::kHarmful;
-  return effect.mean - effect.margin > 0 ? Verdict::kHelpful : Verdict::kUndecided;
+  return verdict_within(effect.mean, margin_of(effect, tolerance), tolerance);
 }
 
 std::optional<std::size_t> seeds_to_decide(const Effect& effect, double tolerance) {

@@ -15,6 +15,11 @@
 // at least 95 %. It is about 95 % if one arm varies much more, and falls to about 88 % if the
 // baseline does, since all differences then share its error.
 //
+// Pooling hides that a tightly controlled arm hardly varies. An arm that is undecided therefore
+// gets its own paired t interval at the level 1 − 0.05/m instead, if that lies within the
+// tolerance. Each of the two intervals calls a harmful arm of a phase harmless with a probability
+// of at most 2.5 %.
+//
 //   harmless    the interval lies within ± tolerance
 //   harmful     otherwise, if it is below 0 and the mean loss exceeds the tolerance
 //   helpful     otherwise, if it is above 0
@@ -26,6 +31,7 @@
 // Source: dunnett1955multiple.
 #pragma once
 
+#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -43,6 +49,7 @@ struct Effect {
   double margin = 0;     ///< half the width of the interval; NaN with one seed
   double deviation = 0;  ///< σ_a; NaN with one seed
   std::size_t arms = 1, seeds = 1;
+  double own_margin = INFINITY, own_deviation = INFINITY;  ///< without pooling
   double degrees_per_seed = 1;  ///< (Σ v_a)² / Σ v_a², from 1 to the number of arms
 };
 
@@ -55,6 +62,8 @@ double dunnett_critical_value(std::size_t arms, double degrees);
 std::vector<Effect> paired_effects(const std::vector<std::vector<double>>& differences);
 
 Verdict verdict_of(const Effect& effect, double tolerance);
+/// Returns half the width of the interval that the verdict rests on.
+double margin_of(const Effect& effect, double tolerance);
 
 /// The largest number that seeds_to_decide() returns.
 inline constexpr std::size_t kMaxAdvisedSeeds = 100;

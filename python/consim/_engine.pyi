@@ -213,6 +213,7 @@ class StudyOptions:
     seeds: int
     metric: str
     has_local_tests: bool
+    has_own_optimizer: bool
     goal: str
     tolerance: str
     def __init__(self) -> None: ...

@@ -46,7 +46,8 @@ class Study:
         schedule: The recommendation for each phase; empty if the baseline is unusable.
         confirmation: The rows of all-reduce and of that schedule with fresh seeds; empty if it has no gossip.
         all_reduce_is_as_fast: Whether the schedule saves at most 1 % of the simulated time, or None if that is unknown.
-        recommended: The path of the recommended scenario, or None.
+        recommended: The path of the recommended scenario, or None. Run it with the study's `model`, `optimizer` and
+            other objects, which a file can't hold.
         figure: The path of the figure in SVG, or None if no arm has a value.
         runs: The results and the failures of the study's sweep, without the confirmation.
     """
@@ -107,8 +108,8 @@ def study(
         phases: The phases to study, counted from 0. The default is all.
         fractions: The targets of consensus control, as fractions of a phase's largest uncontrolled distance.
         seeds: The number of seeds, counted up from the scenario's.
-        metric: The quantity to compare, as for `consim.table`, or the name of a custom metric. The default is the test
-            accuracy, or else the test BLEU score, the test loss or the training loss.
+        metric: The quantity to compare, as for `consim.table`, or the name of one of the `metrics`. The default is the
+            test accuracy, or else the test BLEU score, the test loss or the training loss.
         goal: "highest" or "lowest", whichever is best. A custom metric needs it.
         tolerance: The largest harmless difference. A number is in the metric's units, so 0.01 is one point of accuracy.
             A percentage means points of an accuracy, and otherwise a share of the baseline's value.
@@ -131,12 +132,13 @@ def study(
     names = list(given["metrics"].keys()) if hasattr(given["metrics"], "keys") else []
     options = _engine.StudyOptions()
     options.has_local_tests = given["local_test"] is not None
+    options.has_own_optimizer = given["optimizer"] is not None
     if phases is not None and not (phases := _listed(phases)):
         raise _engine.InputError("phases: is empty; expected at least one phase, or None for all")
     for name, value, expected in (
-        ("boundaries", _listed(boundaries), "a list of fractions"),
+        ("boundaries", _listed(boundaries), "a list of numbers, such as [0.5]"),
         ("phases", phases or [], "a list of integers"),
-        ("fractions", _listed(fractions), "a list of fractions"),
+        ("fractions", _listed(fractions), "a list of numbers, such as [0.5]"),
         ("seeds", seeds, "the number of seeds"),
         ("metric", metric_names.as_quantity(metric, names) if isinstance(metric, str) else metric or "", "a name"),
         ("goal", goal or "", '"highest" or "lowest"'),

@@ -38,6 +38,7 @@ void bind_study_options(nb::module_& module) {
       .def_rw("seeds", &StudyOptions::seeds)
       .def_rw("metric", &StudyOptions::metric)
       .def_rw("has_local_tests", &StudyOptions::has_local_tests)
+      .def_rw("has_own_optimizer", &StudyOptions::has_own_optimizer)
       .def_rw("goal", &StudyOptions::goal)
       .def_rw("tolerance", &StudyOptions::tolerance);
 }

@@ -229,6 +229,11 @@ std::vector<std::string> tuned_values_at_border(const fs::path& folder, const No
   }
 }
 
+bool varies_by_round(const ComparedRun& run) {
+  const results::Attribute* period = find(run.file.topology.attributes, "period");
+  return period != nullptr && period->value != results::AttributeValue(std::int64_t{1});
+}
+
 bool changes_topology(const ComparedRun& run) {
   const auto topology_of = [&](const scenarios::Phase& phase) {
     return phase.topology.value_or(run.scenario.topology);
@@ -263,6 +268,10 @@ std::vector<std::string> budget_notes(const std::vector<ComparedRun>& runs,
       notes.push_back(label_of(value) +
                       ": where phases have different topologies, this is the "
                       "value of the first phase");
+    if (value.column == analysis::kSpectralGap && std::ranges::any_of(runs, varies_by_round))
+      notes.emplace_back(
+          "spectral gap: a time-varying topology has its long-run gap per round, "
+          "which is 1 if it ever averages exactly; mixing_time compares it better");
     if (!value.within || std::holds_alternative<analysis::Goal>(*value.within)) continue;
     if (value.group != "evaluations" && value.group != "metrics") continue;
     const analysis::Quantity step{.group = "evaluations", .column = "step", .within = value.within};

@@ -54,7 +54,7 @@ std::string numerics_note(const std::vector<ComparedRun>& runs);
 
 /// Returns a warning for each value whose budget of time or traffic leaves some run with only the
 /// evaluation of its initial model, those of time_to_target.h, and one for a value of the topology
-/// if that changes between phases.
+/// if that changes between rounds or phases.
 std::vector<std::string> budget_notes(const std::vector<ComparedRun>& runs,
                                       const std::vector<analysis::Quantity>& values);
 

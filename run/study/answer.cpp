@@ -12,7 +12,6 @@
 #include "analysis/training_faults.h"
 #include "base/errors.h"
 #include "run/numerics.h"
-#include "scenarios/stored.h"
 #include "sim/results/reader.h"
 
 namespace consim::run {
@@ -125,7 +124,7 @@ void judge(std::span<StudyArm> arms, const StudyArm& baseline, const StudyAnswer
   for (std::size_t a = 0; a < effects.size(); ++a) {
     StudyArm& arm = *complete[a];
     arm.difference = sign * effects[a].mean;
-    arm.margin = effects[a].margin;
+    arm.margin = margin_of(effects[a], answer.tolerance);
     arm.verdict = verdict_of(effects[a], answer.tolerance);
     if (arm.verdict == Verdict::kUndecided)
       arm.seeds_to_decide = seeds_to_decide(effects[a], answer.tolerance);
@@ -279,9 +278,10 @@ StudyAnswer answer_study(const StudyDesign& design, const std::vector<fs::path>&
   if (check_baseline(design, paths_of(0), seeds, answer.baseline, answer.baseline_problems))
     answer.schedule = schedule_of(design, answer.phases);
   answer.samples = samples_of(answer.metric, design);
-  if (example)  // a caller may have replaced the optimizer
-    answer.has_linear_optimizer = std::holds_alternative<sim::Sgd>(
-        scenarios::stored_scenario(example->scenario, "").optimizer.rule);
+  if (design.compares_gradients) {
+    answer.gradients = read_arm(paths_of(next), answer.metric, &answer.baseline);
+    judge({&*answer.gradients, 1}, answer.baseline, answer);
+  }
   note_mixed_numerics(results, answer.notes);
   return answer;
 }

@@ -73,9 +73,9 @@ struct StudyAnswer {
   std::vector<PhaseAnswer> phases = {};
   Schedule schedule = {};  ///< has all phases of the run; empty if the baseline is unusable
   std::optional<Confirmation> confirmation = {};
-  std::string samples = {};             ///< the metric's: "test", "validation", "local_test" or ""
-  bool has_linear_optimizer = true;     ///< whether averaging parameters equals averaging gradients
-  std::vector<std::string> notes = {};  ///< on the results, such as mixed numerics
+  std::string samples = {};  ///< the metric's: "test", "validation", "local_test" or ""
+  std::optional<StudyArm> gradients = {};  ///< the arm all-reduce-gradients, if the study has it
+  std::vector<std::string> notes = {};     ///< on the results, such as mixed numerics
 
   /// Returns whether the schedule has gossip in any phase.
   bool gossips() const;

@@ -75,8 +75,7 @@ void check_metric(const StudyOptions& options, const Tolerance& tolerance,
     reject(
         options, "tolerance",
         fmt::format("{} would be {:g} points of {}", tolerance.value, 100 * tolerance.value, name),
-        fmt::format("write {}% for {} points, or name another metric", tolerance.value,
-                    tolerance.value));
+        fmt::format("write {}% if you mean points, or name another metric", tolerance.value));
 }
 
 [[noreturn]] void reject_scenario(std::string key, std::string what, std::string allowed) {
@@ -243,10 +242,10 @@ void add_notes(const StudySubject& subject, StudyDesign& design) {
         "the study replaces the scenario's consensus control, and keeps its estimator and "
         "max_rounds");
   if (design.baseline.phase.size() == 1 && subject.scenario.phase.empty())
-    design.notes.push_back(fmt::format(
-        "the scenario has no optimizer.learning_rate.decay_at, so the study has one phase; "
-        "to divide it, give {}boundaries",
-        design.options.prefix));
+    design.notes.push_back(
+        fmt::format("the study has one phase, since it finds decays only in "
+                    "optimizer.learning_rate.decay_at; to divide it, give {}boundaries",
+                    design.options.prefix));
 }
 
 // Returns the baseline as a user would run it.
@@ -312,6 +311,10 @@ StudyDesign design_study(const StudySubject& subject, StudyOptions options) {
   if (!subject.names_collective && !network.server_bandwidth)
     network.collective = sim::AllReduce::kFastest;
   select_phases(scenario, design);
+  design.compares_gradients =
+      (options.has_own_optimizer || !std::holds_alternative<sim::Sgd>(scenario.optimizer.rule)) &&
+      std::ranges::all_of(baseline.phase,
+                          [](const auto& one) { return one.algorithm->control.none(); });
   check_arms(design);
   add_notes(subject, design);
   return design;
@@ -332,6 +335,10 @@ std::string sweep_text(const StudyDesign& design, const std::string& base) {
     text += fmt::format("axes.phase.{}.algorithm.control.fraction = [{}]\n", phase.index,
                         fmt::join(fractions, ", "));
   }
+  if (!design.compares_gradients) return text;
+  text += "\n[[arms]]\nname = \"all-reduce-gradients\"\n";
+  for (std::size_t i = 0; i < design.baseline.phase.size(); ++i)
+    text += fmt::format("set.phase.{}.algorithm.average = \"gradients\"\n", i);
   return text;
 }
 

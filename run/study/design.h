@@ -7,6 +7,7 @@
 //   all-reduce                the baseline
 //   phase-K-uncontrolled      gossip in phase K, whose largest consensus distance is Ξ_max
 //   phase-K,fraction=F        the same, with the distance held at or below F · Ξ_max
+//   all-reduce-gradients      DistributedDataParallel, if it may differ from the baseline of D-SGD
 //
 // For D-SGD, the baseline is all-reduce SGD that averages parameters, which is its limit at
 // distance 0 for any optimizer. Any other algorithm may have momentum or local steps of its own,
@@ -45,8 +46,9 @@ struct StudyOptions {
   /// A number in the metric's units, or a percentage: points of an accuracy, or else a share of the
   /// baseline's value.
   std::string tolerance = "1%";
-  bool has_local_tests = false;  ///< whether the caller gives each node its own test set
-  std::string prefix = {};       ///< precedes the name of an option in messages, such as "--"
+  bool has_local_tests = false;    ///< whether the caller gives each node its own test set
+  bool has_own_optimizer = false;  ///< whether the caller replaces the scenario's optimizer
+  std::string prefix = {};         ///< precedes the name of an option in messages, such as "--"
 };
 
 /// The scenario that is studied.
@@ -76,6 +78,7 @@ struct StudyDesign {
   Tolerance tolerance;
   scenarios::Scenario baseline;  ///< has at least one [[phase]], and exact averages in each
   std::vector<StudiedPhase> phases;
+  bool compares_gradients = false;      ///< whether the arm all-reduce-gradients is run
   std::vector<std::string> notes = {};  ///< the choices that were made for the user
 
   std::vector<std::uint64_t> seeds(std::uint64_t offset = 0) const;
@@ -86,7 +89,8 @@ struct StudyDesign {
 StudyDesign design_study(const StudySubject& subject, StudyOptions options);
 
 /// Returns the sweep of the study. Its points are the baseline and then each phase's arms, from the
-/// loosest to the tightest, with the seed varying fastest. `base` names the file of the baseline.
+/// loosest to the tightest, and last any all-reduce-gradients. The seed varies fastest. `base`
+/// names the file of the baseline.
 std::string sweep_text(const StudyDesign& design, const std::string& base);
 
 /// A choice for one phase of a schedule.

@@ -26,8 +26,9 @@ std::string verdict_text(const StudyArm& arm) {
   const std::string verdict(to_string(arm.verdict));
   if (!arm.status.empty()) return fmt::format("{} ({})", verdict, arm.status);
   if (arm.verdict != analysis::Verdict::kUndecided || !std::isfinite(arm.value)) return verdict;
-  return arm.seeds_to_decide ? fmt::format("{} ({} seeds)", verdict, *arm.seeds_to_decide)
-                             : fmt::format("{} (> {} seeds)", verdict, analysis::kMaxAdvisedSeeds);
+  return arm.seeds_to_decide
+             ? fmt::format("{} (needs {} seeds)", verdict, *arm.seeds_to_decide)
+             : fmt::format("{} (needs > {} seeds)", verdict, analysis::kMaxAdvisedSeeds);
 }
 
 Cells row_of(const StudyAnswer& answer, std::string label, const StudyArm& arm, bool is_baseline) {
@@ -133,6 +134,8 @@ std::vector<Cells> table_of(const StudyAnswer& answer) {
       const std::string control = arm.fraction ? fraction_text(*arm.fraction) : "uncontrolled";
       rows.push_back(row_of(answer, fmt::format("phase {}, {}", phase.index, control), arm, false));
     }
+  if (answer.gradients)
+    rows.push_back(row_of(answer, "all-reduce of gradients", *answer.gradients, false));
   if (const auto& fresh = answer.confirmation) {
     rows.push_back(row_of(answer, "all-reduce, fresh seeds", fresh->baseline, true));
     rows.push_back(row_of(answer, "recommended, fresh seeds", fresh->schedule, false));
@@ -182,6 +185,7 @@ std::string json_of(const StudyAnswer& answer, const StudyDesign& design) {
                       {"critical_distance", phase.critical_distance()}});
     for (const StudyArm& arm : phase.arms) arms.push_back(arm_json(arm, phase.index, false));
   }
+  if (answer.gradients) arms.push_back(arm_json(*answer.gradients, nullptr, false));
   if (const auto& fresh = answer.confirmation)
     confirmation = {{"seeds", fresh->seeds},
                     {"arms", Json::array({arm_json(fresh->baseline, nullptr, true),

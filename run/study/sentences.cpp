@@ -44,16 +44,23 @@ std::string baseline_sentence(const StudyAnswer& answer) {
       analysis::count_text(seeds, "seed"), tolerance);
 }
 
-// Says how many seeds might decide one of the arms that are looser than the chosen one.
-std::string seeds_advice(const PhaseAnswer& phase) {
-  std::optional<std::size_t> fewest;
+std::string arm_text(const StudyArm& arm) {
+  return arm.fraction ? "the fraction " + fraction_text(*arm.fraction) : "uncontrolled gossip";
+}
+
+// Names the arm that more seeds could soonest put in place of the chosen one.
+std::string seeds_advice(const StudyAnswer& answer, const PhaseAnswer& phase) {
+  const StudyArm* soonest = nullptr;
   for (const StudyArm& arm : phase.arms) {
     if (arm.is_acceptable()) break;
-    if (arm.seeds_to_decide && (!fewest || *arm.seeds_to_decide < *fewest))
-      fewest = arm.seeds_to_decide;
+    const double loss = (answer.is_highest_best ? -1 : 1) * arm.difference;
+    if (arm.seeds_to_decide && loss < answer.tolerance &&
+        (soonest == nullptr || arm.seeds_to_decide < soonest->seeds_to_decide))
+      soonest = &arm;
   }
-  return fewest ? fmt::format(" About {} seeds in total might decide an undecided arm.", *fewest)
-                : "";
+  if (soonest == nullptr) return "";
+  return fmt::format(" About {} seeds in total might show that {} does no harm.",
+                     *soonest->seeds_to_decide, arm_text(*soonest));
 }
 
 std::string phase_sentence(const StudyAnswer& answer, const PhaseAnswer& phase) {
@@ -70,7 +77,7 @@ std::string phase_sentence(const StudyAnswer& answer, const PhaseAnswer& phase) 
                         outcome_text(answer, phase.arms.back()));
   else if (chosen == nullptr && phase.arms.size() > 1)
     text += " Without its consensus distance, the controlled runs have no target.";
-  return text + seeds_advice(phase);
+  return text + seeds_advice(answer, phase);
 }
 
 std::string schedule_sentence(const StudyAnswer& answer) {
@@ -104,13 +111,14 @@ std::string confirmation_sentence(const StudyAnswer& answer, const Confirmation&
 
 std::string cost_sentence(const StudyAnswer& answer, bool is_as_fast) {
   if (!answer.confirmation)
-    return is_as_fast ? "On this cluster, all-reduce is also as fast as all of the gossip runs."
-                      : "";
+    return is_as_fast
+               ? "On this cluster, all-reduce is also at least as fast as all of the gossip runs."
+               : "";
   const StudyArm &exact = answer.confirmation->baseline, &own = answer.confirmation->schedule;
   std::string text = fmt::format(
       "It takes {:.2f} times the simulated time of all-reduce and {:.2f} times its traffic{}.",
       own.simulated_seconds / exact.simulated_seconds, own.bytes_sent / exact.bytes_sent,
-      is_as_fast ? ", so on this cluster all-reduce is as fast" : "");
+      is_as_fast ? ", so on this cluster all-reduce is at least as fast" : "");
   Texts slow;
   bool saves_elsewhere = false;
   for (const PhaseAnswer& phase : answer.phases) {
@@ -125,6 +133,19 @@ std::string cost_sentence(const StudyAnswer& answer, bool is_as_fast) {
   return text +
          fmt::format(" Gossip saves no time in {}, so all-reduce is the better choice there.",
                      listed(slow));
+}
+
+// Returns whether averaging gradients seems better than the baseline by more than the tolerance.
+bool is_baseline_weak(const StudyAnswer& answer) {
+  return answer.gradients &&
+         (answer.is_highest_best ? 1 : -1) * answer.gradients->difference > answer.tolerance;
+}
+
+std::string gradients_sentence(const StudyAnswer& answer) {
+  return fmt::format(
+      "The baseline averages the parameters after each node's optimizer step. Averaging the "
+      "gradients instead, as DistributedDataParallel does, {}.",
+      outcome_text(answer, *answer.gradients));
 }
 
 void add_algorithm_caveat(const StudyDesign& design, Texts& caveats) {
@@ -159,6 +180,9 @@ std::optional<bool> is_all_reduce_as_fast(const StudyAnswer& answer) {
 
 Texts summary_of(const StudyAnswer& answer) {
   Texts sentences = answer.baseline_problems;
+  if (is_baseline_weak(answer))
+    sentences.push_back(gradients_sentence(answer) +
+                        " A harmless arm can therefore be worse than DistributedDataParallel.");
   if (std::isfinite(answer.baseline.value)) {
     sentences.push_back(baseline_sentence(answer));
     for (const PhaseAnswer& phase : answer.phases)
@@ -192,10 +216,7 @@ Texts caveats_of(const StudyAnswer& answer, const StudyDesign& design) {
     caveats.emplace_back(
         "The verdicts and the choice use the test set; with workload.validation_samples, they use "
         "held-out training samples.");
-  if (!answer.has_linear_optimizer)
-    caveats.emplace_back(
-        "The baseline averages the parameters after each node's optimizer step. With an adaptive "
-        "optimizer, that differs from DistributedDataParallel, which averages the gradients.");
+  if (answer.gradients && !is_baseline_weak(answer)) caveats.push_back(gradients_sentence(answer));
   const scenarios::Scenario& baseline = design.baseline;
   std::string times =
       baseline.cluster.network.server_bandwidth

@@ -130,6 +130,7 @@ base::InputError Study::located(const base::InputError& error) const {
 }
 
 bool Study::has_caused(const std::string& note) const {
+  if (answer_ && note.find("but not part of this sweep") != std::string::npos) return true;
   return !names_collective_ && note.starts_with("cluster.network.collective has no effect");
 }
 

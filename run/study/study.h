@@ -45,8 +45,8 @@ class Study {
   const scenarios::SweepRequest& sweep() const { return sweep_; }
   /// Attributes the problems of that sweep's generated texts to the user's scenario.
   base::InputError located(const base::InputError& error) const;
-  /// Returns whether a run's note only says that a key which the study has set for all arms has no
-  /// effect in that one.
+  /// Returns whether a note is only about the study's own doing: the all-reduce that it has chosen
+  /// for an arm without one, or the confirmation of an earlier schedule.
   bool has_caused(const std::string& note) const;
 
   /// Writes the sweep into its folder, which must exist, and removes an earlier answer. Call it

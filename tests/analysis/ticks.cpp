@@ -32,6 +32,8 @@ BOOST_AUTO_TEST_CASE(linear_ticks_are_round_numbers_with_equal_decimals) {
 BOOST_AUTO_TEST_CASE(decades_are_divided_if_there_are_few) {
   BOOST_TEST(texts(decade_ticks({3e-3, 40}, 5)) == Texts({"0.01", "0.1", "1", "10"}),
              boost::test_tools::per_element());
+  BOOST_TEST(texts(decade_ticks({0.17, 1.5}, 5)) == Texts({"0.2", "0.3", "0.5", "0.7", "1"}),
+             boost::test_tools::per_element());
   BOOST_TEST(texts(decade_ticks({0.9, 60}, 5)) == Texts({"1", "2", "5", "10", "20", "50"}),
              boost::test_tools::per_element());
 }

@@ -116,6 +116,15 @@ BOOST_AUTO_TEST_CASE(the_verdict_follows_from_the_interval) {
   BOOST_TEST(seeds_to_decide(alone, 1).value() == 3);
 }
 
+// The second arm's deviation is 0.1, and t(2) at 1 − 0.025/2 is 6.205.
+BOOST_AUTO_TEST_CASE(a_steady_arm_is_harmless_beside_a_noisy_one) {
+  const Effect steady = paired_effects({{-1, -5, -9}, {-0.1, 0, 0.1}}).back();
+  BOOST_TEST(steady.margin > 1);
+  BOOST_TEST((verdict_of(steady, 1) == Verdict::kHarmless));
+  BOOST_TEST(std::abs(margin_of(steady, 1) - 6.205 * 0.1 / std::sqrt(3)) < 1e-4);
+  BOOST_TEST(margin_of(steady, 0.3) == steady.margin);
+}
+
 // With a mean of 0 and a deviation of 1, t / √n first falls below 1 at n = 7 (2.447 / 2.646).
 BOOST_AUTO_TEST_CASE(the_advised_seeds_are_the_next_round_number_that_decides) {
   const Effect effect = paired_effects({{-1, 0, 1}}).front();

@@ -83,6 +83,7 @@ class FinalValues(program.ProgramTest):
         self.assertIn("spectral gap", [one.text for one in texts])
         self.assertEqual([len(curve[3]) for curve in curves], [1] * 8)
         self.assertIn("2 complete runs have no such value", notes)
+        self.assertIn("a time-varying topology has its long-run gap", notes)
         self.run_ok("report", self.home / "graphs", "-o", self.folder / "a.html")
         data = json.loads(re.search(r'id="data">(.*?)</script>', (self.folder / "a.html").read_text())[1])
         self.assertEqual(data["graph_axes"], ["spectral_gap", "mixing_time"])

@@ -222,7 +222,8 @@ class PausedRuns:
 
     @unittest.skipUnless("CONSIM_WITH_TORCH" in os.environ, "without LibTorch")
     def test_paused_runs_of_a_model_from_both_builds_end_like_the_uninterrupted_one(self):
-        status, steps, simulated, _, _, test_loss, *_ = self.recorded["native-paused.h5"]
+        status, steps, simulated, *others = self.recorded["native-paused.h5"]
+        [test_loss] = (line for line in others if line.startswith("test loss"))
         for name in ("native-paused.h5", "pip-paused.h5"):
             with self.subTest(name):
                 self.assertEqual({status, steps, simulated} - set(self.resume(name)), set())

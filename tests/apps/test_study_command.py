@@ -153,7 +153,7 @@ class Options(StudyTest):
         self.assertIs(fastest["all_reduce_is_as_fast"], False)
         slow = self.study(*SMALL, "--set", "algorithm.gossip_rounds=4", folder="slow")
         self.assertIs(slow["all_reduce_is_as_fast"], True)
-        self.assertIn("all-reduce is as fast", slow["summary"][-1])
+        self.assertIn("all-reduce is at least as fast", slow["summary"][-1])
 
     def test_phases_follow_the_boundaries_the_scenario_or_the_decays(self):
         constant = QUADRATIC.replace(", decay_at = [0.5]", "")
@@ -197,6 +197,17 @@ class Options(StudyTest):
         self.assertEqual((missed["status"], missed["verdict"]), ("missed the target", "harmful"))
         silent = self.study(*SMALL, "--set", 'algorithm={kind="local_sgd",period=100}', code=3)
         self.assertEqual((silent["arms"][1]["status"], silent["confirmation"]), ("never gossiped", None))
+
+    def test_an_adaptive_optimizer_is_also_compared_with_averaged_gradients(self):
+        """Adam rescales each node's gradient, so with non-IID data the mean of their steps is biased."""
+        optimizer = "optimizer={kind='adam',learning_rate=0.02}"
+        answer = self.study(*SMALL, "--set", optimizer, "--set", "run.steps=200", "--tolerance", "0.01%")
+        self.assertIn("can therefore be worse than DistributedDataParallel", answer["summary"][0])
+        alone = self.folder / "alone.h5"
+        changes = (optimizer, "run.steps=200", "algorithm={kind='allreduce',average='gradients'}")
+        self.run_ok("run", self.scenario(QUADRATIC), "-o", alone, *(word for one in changes for word in ("--set", one)))
+        with h5py.File(alone) as file:
+            self.assertEqual(answer["arms"][-1]["values"][0], file["evaluations/train_loss"][-1])
 
     def test_one_seed_decides_nothing(self):
         arm = self.study("--seeds", 1, "--fractions", 0.5)["arms"][1]
@@ -276,7 +287,7 @@ class Refusals(program.ProgramTest):
         ):
             with self.subTest(words):
                 self.refuses(says, *words)
-        self.refuses("write 1% for", "--tolerance", "1", text=DIGITS)
+        self.refuses("write 1% if", "--tolerance", "1", text=DIGITS)
 
     def test_other_files_and_results_stay(self):
         scenario, mine = self.scenario(QUADRATIC), self.folder / "recommended.toml"

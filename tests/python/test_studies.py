@@ -79,7 +79,7 @@ class UnequalHessians(InFolder):
         answer = least_squares(**more, goal="lowest", optimizer=lambda model: torch.optim.Adam(model.parameters(), 0.1))
         result = answer.runs.results["phase-0-uncontrolled,seed=2"]
         self.assertEqual(answer.arms["values"].iloc[1][1], result.evaluations.test_error.iloc[-1])
-        self.assertIn("DistributedDataParallel", " ".join(answer.caveats))
+        self.assertEqual(answer.arms.index[-1], "all-reduce-gradients")
 
 
 class Studies(InFolder):
