@@ -4,7 +4,7 @@ consim_embed(examples consim::scenarios::embedded_examples scenarios/examples.h
 consim_add_module(scenarios
   HEADERS control_references.h examples.h former_values.h halving.h load.h key_docs.h 
           lock_step_obstacle.h overridden_keys.h scenario.h sweep.h
-  INTERNAL stored.h
+  INTERNAL schema/scenario_schema.h stored.h
   SOURCES control_references.cpp examples.cpp "${examples}" former_values.cpp halving.cpp load.cpp key_docs.cpp lock_step_obstacle.cpp sweep.cpp scenario.cpp stored.cpp
           overridden_keys.cpp schema/contradictions.cpp
           schema/cluster_contradictions.cpp 

@@ -16,7 +16,7 @@ def theory(eigenvalues: np.ndarray, step: np.ndarray) -> tuple[np.ndarray, np.nd
 
 
 figure, (by_step, loss_ax, by_gap) = plt.subplots(1, 3, figsize=(9.6, 3.8))
-graphs = {family: {"family": family} for family in ("ring", "torus", "exponential", "hypercube")}
+graphs: dict[str, dict[str, object]] = {one: {"family": one} for one in ("ring", "torus", "exponential", "hypercube")}
 graphs |= {f"ring, {k} neighbors": {"family": "ring", "neighbors": k} for k in (4, 8, 16)}
 simulated, predicted, gaps = {}, {}, {}
 for name, graph in graphs.items():

@@ -153,7 +153,7 @@ def study(
     warn = sweeps.Warner(planned.has_caused)
     for note in planned.notes:
         warn(note, stacklevel=3)
-    stages = []
+    stages: list[sweeps.Sweep] = []
     while not stages or planned.advance():
         source = {"file": planned.sweep_file, "text": planned.sweep_text, "base_text": planned.base_text}
         stage = {**given, "output_dir": planned.folder, "set": None, "params": None}  # the base has these keys

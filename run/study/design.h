@@ -15,7 +15,7 @@
 // gossip. That is the cluster's fastest all-reduce, unless the scenario names one.
 //
 //   const StudyDesign design = design_study(load_study_subject("ring.toml", {}), {.seeds = 5});
-//   load_sweep({.text = sweep_text(design, "base.toml"), .base_text = to_toml(design.baseline), …});
+//   load_sweep({.text = sweep_text(design, "b.toml"), .base_text = to_toml(design.baseline), …});
 //
 // Source: kong2021consensus.
 #pragma once
