@@ -39,6 +39,13 @@ std::string status_of(const std::optional<ResultFile>& file) {
   return outcome.empty() && !file->summary.reason.empty() ? "stopped early" : outcome;
 }
 
+std::optional<ResultFile> first_complete(Paths paths) {
+  for (const fs::path& path : paths)
+    if (std::optional<ResultFile> file = read_if_present(path); status_of(file).empty())
+      return file;
+  return std::nullopt;
+}
+
 const analysis::Goal* target_of(const analysis::Quantity& metric) {
   return metric.within ? std::get_if<analysis::Goal>(&*metric.within) : nullptr;
 }
@@ -252,9 +259,7 @@ StudyAnswer answer_study(const StudyDesign& design, const std::vector<fs::path>&
   const auto paths_of = [&](std::size_t arm) {
     return Paths(results).subspan(arm * seeds.size(), seeds.size());
   };
-  std::optional<ResultFile> example;
-  for (const fs::path& path : paths_of(0))
-    if (!example && !status_of(example = read_if_present(path)).empty()) example.reset();
+  const std::optional<ResultFile> example = first_complete(paths_of(0));
   StudyAnswer answer{.metric = metric_of(options, example), .seeds = seeds};
   answer.is_highest_best = options.goal.empty() ? better(answer.metric) == analysis::Better::kMore
                                                 : options.goal == "highest";

@@ -23,7 +23,7 @@ std::string cell(double value, int digits = 3) {
 }
 
 std::string verdict_text(const StudyArm& arm) {
-  const std::string verdict(to_string(arm.verdict));
+  std::string verdict(to_string(arm.verdict));
   if (!arm.status.empty()) return fmt::format("{} ({})", verdict, arm.status);
   if (arm.verdict != analysis::Verdict::kUndecided || !std::isfinite(arm.value)) return verdict;
   return arm.seeds_to_decide
