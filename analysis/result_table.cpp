@@ -6,6 +6,7 @@
 #include <boost/math/distributions/students_t.hpp>
 #include <charconv>
 #include <cmath>
+#include <functional>
 #include <iterator>
 #include <limits>
 #include <map>
@@ -37,6 +38,40 @@ Rows rows_of(const results::ResultFile& file, const std::vector<Quantity>& quant
   return rows;
 }
 
+// Returns what a result adds to a cumulative quantity of the results that continue it, or else 0.
+double carried_over(const results::ResultFile& file, const Quantity& quantity) {
+  const std::string column =
+      quantity.column == kTimeWithAverage ? "simulated_time" : quantity.column;
+  if (column != "step" && column != "epoch" && column != "simulated_time" && column != "bytes_sent")
+    return 0;
+  const auto last = [&](const char* group) {
+    return quantity_of(file, {.group = group, .column = column}).value_or(0);
+  };
+  return std::max(last("steps"), last("evaluations"));
+}
+
+/// The rows of a run in several parts, by the index of the part and their place in it.
+using RunRows = std::map<std::pair<std::size_t, Rows::key_type>, std::vector<double>>;
+
+// Concatenates the rows. Where two parts have evaluated the same model, the earlier one counts.
+RunRows rows_of_parts(const ResultFiles& parts, const std::vector<Quantity>& quantities) {
+  RunRows all;
+  std::vector<double> offsets(quantities.size());
+  bool has_last_step = false;
+  for (std::size_t part = 0; part < parts.size(); ++part) {
+    Rows rows = rows_of(*parts[part], quantities);
+    if (has_last_step) rows.erase(Rows::key_type(0, 0));
+    has_last_step = rows.contains({parts[part]->summary.totals.steps_done, 0});
+    for (auto& [place, row] : rows) {
+      std::ranges::transform(row, offsets, row.begin(), std::plus());
+      all[{part, place}] = std::move(row);
+    }
+    for (std::size_t k = 0; k < quantities.size(); ++k)
+      offsets[k] += carried_over(*parts[part], quantities[k]);
+  }
+  return all;
+}
+
 // A running mean that ignores NaN.
 struct Mean {
   double sum = 0, count = 0;
@@ -64,10 +99,17 @@ void add(const std::vector<Mean>& seeds, SeedMeans::Column& column) {
 
 SeedMeans seed_means(const std::vector<const results::ResultFile*>& seeds,
                      const std::vector<Quantity>& quantities) {
-  std::vector<Rows> runs;
-  for (const results::ResultFile* seed : seeds) runs.push_back(rows_of(*seed, quantities));
+  std::vector<ResultFiles> parts;
+  for (const results::ResultFile* seed : seeds) parts.push_back({seed});
+  return seed_means_of_parts(parts, quantities);
+}
+
+SeedMeans seed_means_of_parts(const std::vector<ResultFiles>& seeds,
+                              const std::vector<Quantity>& quantities) {
+  std::vector<RunRows> runs;
+  for (const ResultFiles& seed : seeds) runs.push_back(rows_of_parts(seed, quantities));
   std::erase_if(runs.front(), [&](const auto& row) {
-    return !std::ranges::all_of(runs, [&](const Rows& run) { return run.contains(row.first); });
+    return !std::ranges::all_of(runs, [&](const RunRows& run) { return run.contains(row.first); });
   });
   const std::size_t count = runs.front().size();
   SeedMeans means{.columns = std::vector<SeedMeans::Column>(quantities.size())};

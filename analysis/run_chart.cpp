@@ -70,11 +70,11 @@ class Builder {
   Builder(const ChartRequest& request, const Axis& x) : request_(request), x_(x) {}
 
   Curve over_training(const Seeds& seeds, const Quantity& value) {
-    std::vector<const results::ResultFile*> files;
-    for (const ChartRun* seed : seeds) files.push_back(seed->file);
+    std::vector<ResultFiles> parts;
+    for (const ChartRun* seed : seeds) parts.emplace_back(seed->earlier).push_back(seed->file);
     const Quantity x{.group = value.group == "steps" ? "steps" : "evaluations",
                      .column = column_of(std::get<Progress>(request_.against))};
-    const SeedMeans means = seed_means(files, {x, value});
+    const SeedMeans means = seed_means_of_parts(parts, {x, value});
     rows_a_point = std::max(rows_a_point, means.rows_a_point);
     const SeedMeans::Column& y = means.columns[1];
     const double factor = shown_factor(value);

@@ -43,6 +43,7 @@ struct ChartRun {
   std::optional<Quantity> against = {};  ///< replaces the quantity of a scatter plot's x axis
   /// Identifies the seeds that a scatter plot averages. If it is empty, the run is its own point.
   std::string config = {};
+  ResultFiles earlier = {};  ///< results that `file` continues, which begin a curve over Progress
 };
 
 enum class Progress : std::uint8_t { kEpoch, kStep, kTime, kBytes };

@@ -15,6 +15,7 @@
 #include "apps/print.h"
 #include "base/errors.h"
 #include "base/quantity.h"
+#include "run/batch/continued_runs.h"
 #include "run/numerics.h"
 #include "scenarios/key_docs.h"
 #include "scenarios/load.h"
@@ -61,10 +62,11 @@ void require_row(const analysis::Quantity& quantity, const std::vector<ComparedR
 
 }  // namespace
 
-std::vector<ComparedRun> read_runs(const std::vector<std::string>& given,
-                                   const ComparedKeys& keys) {
+std::vector<ComparedRun> read_runs(const std::vector<std::string>& given, const ComparedKeys& keys,
+                                   Parts parts) {
   const auto note = [](const std::string& text) { print_note("consim: " + text); };
   std::vector<ComparedRun> runs = run::read_compared(given, note);
+  if (parts == Parts::kJoined) print_notes(run::join_continued(runs));
   const scenarios::FormerValues former = former_values(runs);
   for (ComparedRun& run : runs) {
     run.row = former.respelled(keys.rows, scenarios::heading_of(run.scenario, keys.rows));

@@ -3,6 +3,7 @@
 //   std::vector<ComparedRun> runs = read_runs({"results/"}, {"name", "seed"});
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -21,9 +22,13 @@ struct ComparedKeys {
   std::string columns;  ///< empty: none
 };
 
+/// Whether results that continue one another become one run (run/batch/continued_runs.h).
+enum class Parts : std::uint8_t { kSeparate, kJoined };
+
 /// Reads the runs (run/batch/compared_runs.h), assigns them to cells by the values of `keys`, drops
 /// duplicates, and prints the notes.
-std::vector<ComparedRun> read_runs(const std::vector<std::string>& given, const ComparedKeys& keys);
+std::vector<ComparedRun> read_runs(const std::vector<std::string>& given, const ComparedKeys& keys,
+                                   Parts parts = Parts::kSeparate);
 
 /// Calls run::mark_tuned_at_border(), and prints its notes.
 bool mark_tuned_at_border(std::vector<ComparedRun>& runs);

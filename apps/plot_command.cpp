@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <set>
 
 #include "analysis/aligned_text.h"
@@ -35,6 +36,7 @@ struct PlotOptions {
   std::string script;
   std::string timeline;  ///< steps; empty: no timeline
   bool by_phase = false;
+  bool separate = false;
   bool wide = false;
   bool overwrite = false;
 };
@@ -69,14 +71,20 @@ analysis::KeyAxis key_axis(const std::string& key) {
   return {key, key_label(key), is_of_control ? "no control" : ""};
 }
 
-Against against_of(const std::string& text, const std::vector<ComparedRun>& runs) {
+std::optional<analysis::Progress> progress_of(const std::string& text) {
   using enum analysis::Progress;
-  const auto is_script = [](const ComparedRun& run) { return run.scenario.script.has_value(); };
-  if (text.empty()) return std::ranges::any_of(runs, is_script) ? kStep : kEpoch;
   if (text == "epoch") return kEpoch;
   if (text == "step") return kStep;
   if (text == "simulated_time") return kTime;
   if (text == "bytes_sent") return kBytes;
+  return {};
+}
+
+Against against_of(const std::string& text, const std::vector<ComparedRun>& runs) {
+  using enum analysis::Progress;
+  const auto is_script = [](const ComparedRun& run) { return run.scenario.script.has_value(); };
+  if (text.empty()) return std::ranges::any_of(runs, is_script) ? kStep : kEpoch;
+  if (const auto progress = progress_of(text)) return *progress;
   if (is_key(text, runs)) return key_axis(text);
   try {
     return analysis::parse_quantity(text, plotted_files(runs));
@@ -104,6 +112,7 @@ std::vector<analysis::ChartRun> chart_runs(const std::vector<ComparedRun>& runs,
   for (const ComparedRun& run : runs) {
     analysis::ChartRun& one =
         result.emplace_back(analysis::ChartRun{&run.file, run.row, run.column});
+    for (const auto& part : run.earlier) one.earlier.push_back(part.get());
     if (axis != nullptr) one.key = scenarios::heading_of(run.scenario, axis->key);
     if (one.key == scenarios::kNotGiven && !axis->last.empty())
       one.key = gossips_at(axis->key, run.scenario) ? axis->last : "no gossip";
@@ -198,13 +207,20 @@ int draw_timeline(const PlotOptions& options) {
   return kDone;
 }
 
+// Final values belong to single results, so only curves over the training are joined.
+Parts plotted_parts(const PlotOptions& options) {
+  const bool has_curves = options.against.empty() || progress_of(options.against).has_value();
+  return has_curves && !options.by_phase && !options.separate ? Parts::kJoined : Parts::kSeparate;
+}
+
 int run(const PlotOptions& options) {
   require_figure_name("--output", options.output);
   if (!options.timeline.empty()) return draw_timeline(options);
   if (!options.script.empty() && !options.script.ends_with(".py"))
     reject_option("--script", fmt::format("found \"{}\"", options.script),
                   "a name that ends in .py");
-  std::vector<ComparedRun> runs = read_runs(options.results, {"seed", options.columns});
+  std::vector<ComparedRun> runs =
+      read_runs(options.results, {"seed", options.columns}, plotted_parts(options));
   if (!options.columns.empty()) require_key("--columns", options.columns, runs);
   for (const std::string& key : options.by) require_key("--by", key, runs);
   std::vector<analysis::Quantity> values =
@@ -275,6 +291,8 @@ Command plot_command(CLI::App& program) {
       ->check(CLI::IsMember({"x", "y", "xy"}));
   app->add_option("--ylim", options->shown,
                   "plot only points in this y range, such as 80:95 for an accuracy");
+  app->add_flag("--separate", options->separate,
+                "don't join results that continue one another through workload.start_from");
   app->add_flag("--wide", options->wide, "use the full page width (6.75 in) instead of one column");
   app->add_option("--script", options->script,
                   "also write a Python script that draws the figure with matplotlib");
@@ -282,8 +300,8 @@ Command plot_command(CLI::App& program) {
   app->add_flag("--by-phase", options->by_phase,
                 "plot the generalization gap, or --value, against each phase's consensus distance")
       ->excludes("--against", "--columns", "--timeline");
-  for (const char* curves :
-       {"--value", "--against", "--by", "--columns", "--label", "--log", "--script", "--ylim"})
+  for (const char* curves : {"--value", "--against", "--by", "--columns", "--label", "--log",
+                             "--script", "--ylim", "--separate"})
     app->get_option("--timeline")->excludes(curves);
   app->footer(
       "Runs that differ only in their seeds form one curve: their mean, with a shaded band from\n"

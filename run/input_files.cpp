@@ -203,6 +203,11 @@ std::string library_fingerprints(const Scenario& scenario, std::size_t phases) {
   return lines_of(libraries_of(scenario, phases));
 }
 
+std::string model_fingerprint(const std::string& result) {
+  const Fingerprint found = fingerprint_of({"workload.start_from", result, hash_of_model});
+  return found ? fmt::format("{:016x}", *found) : "";
+}
+
 std::map<std::string, std::string> fingerprints_by_path(const std::string& stored,
                                                         const Scenario& scenario) {
   std::map<std::string, std::string> found;

@@ -29,6 +29,8 @@ namespace consim::run {
 std::string input_fingerprints(const scenarios::Scenario& scenario);
 /// Returns the lines of input_fingerprints() for the rule libraries of the first `phases` phases.
 std::string library_fingerprints(const scenarios::Scenario& scenario, std::size_t phases);
+/// Returns the fingerprint of a result as a `start_from`, or "" if it has no readable model.
+std::string model_fingerprint(const std::string& result);
 
 /// Returns the fingerprint that `stored` has for each path in the scenario. Opens no file.
 std::map<std::string, std::string> fingerprints_by_path(const std::string& stored,

@@ -31,8 +31,9 @@ std::string identity(const ComparedRun& run) {
   scenarios::Scenario scenario = run.scenario;
   scenario.name = "run";
   scenario.output = {};
-  return run.cell() + '\n' + calculations_of(run.file.summary.attributes) + '\n' +
-         scenarios::run_text(scenario);
+  std::string text = run.cell() + '\n' + calculations_of(run.file.summary.attributes) + '\n';
+  for (const auto& part : run.earlier) text += fmt::format("{}\n", part->summary.attributes.seed);
+  return text + scenarios::run_text(scenario);
 }
 
 bool is_finished(const ComparedRun& run) { return results::has_ended(run.file.summary.status); }
@@ -376,7 +377,12 @@ std::string border_note(const std::vector<ComparedRun>& runs) {
 
 std::string numerics_note(const std::vector<ComparedRun>& runs) {
   std::vector<const results::ResultSummary*> summaries;
-  for (const ComparedRun& run : runs) summaries.push_back(&run.file.summary);
+  std::set<const results::ResultFile*> parts;
+  for (const ComparedRun& run : runs) {
+    for (const auto& part : run.earlier)
+      if (parts.insert(part.get()).second) summaries.push_back(&part->summary);
+    summaries.push_back(&run.file.summary);
+  }
   return mixed_numerics(summaries);
 }
 

@@ -12,6 +12,7 @@
 
 #include <filesystem>
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -27,6 +28,8 @@ struct ComparedRun {
   scenarios::Scenario scenario;
   std::string row = {}, column = {};  ///< labels, which the caller sets
   bool at_border = false;             ///< a tuned value is at the edge of the search grid
+  /// The results that this one continues, in order (continued_runs.h).
+  std::vector<std::shared_ptr<const results::ResultFile>> earlier = {};
 
   /// Identifies the run's table cell.
   std::string cell() const { return row + '\n' + column; }

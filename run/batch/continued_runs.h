@@ -1,0 +1,28 @@
+// Joins results that continue one another, so that a training in several parts is one curve.
+//
+//   std::vector<ComparedRun> runs = read_compared({"first.h5", "second.h5"}, print);
+//   join_continued(runs);       // one run: second.h5, with first.h5 as its earlier part
+//
+// A result continues another one if it has the same dataset, and its `workload.start_from` has that
+// file's name, loads all layers, and has read the very model that the file stores
+// (run/input_files.h). So files may have moved, and a file that was overwritten with another model
+// is never joined. Several results may continue the same one, which then begins each of their
+// curves.
+//
+// Complexity: reads the stored model of each result that another one may continue.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "run/batch/compared_runs.h"
+
+namespace consim::run {
+
+/// Removes each run that another one continues, and lists it in that run's `earlier`. Runs whose
+/// earlier parts differ only in their seeds get the same `start_from`, so they count as seeds of
+/// one configuration. Returns notes on what was joined, and on what wasn't although the names
+/// match.
+std::vector<std::string> join_continued(std::vector<ComparedRun>& runs);
+
+}  // namespace consim::run
