@@ -12,7 +12,7 @@ STUDY = pathlib.Path(os.environ["CONSIM_SOURCE_DIR"]) / "scenarios" / "study"
 
 BASES = {"base.toml", "imagenet32/base.toml", "multi30k/base.toml", "laptop/base.toml", "laptop/imagenet32-base.toml",
          "laptop/multi30k-base.toml", "stages/first.toml", "stages/second.toml",
-         "stages/third.toml"}
+         "stages/third.toml", "regimes.toml"}
 
 # Points of each sweep: arms times fractions times seeds.
 POINTS = {

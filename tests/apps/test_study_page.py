@@ -1,6 +1,5 @@
 """The tables of docs/study.md agree with the stored results."""
 
-import csv
 import itertools
 import json
 import math
@@ -14,13 +13,14 @@ import program
 
 FOLDER = program.SCENARIOS.parent / "docs/study"
 SUMMARY = runpy.run_path(str(FOLDER / "summary.py"))
+NAMES = sorted({path.stem.rpartition("-")[0] for path in FOLDER.glob("stages/*.h5")})
 PAGE = FOLDER.with_suffix(".md").read_text(encoding="utf-8")
 
 
 class Summary(program.ProgramTest):
     def test_the_page_has_the_table(self):
-        runs = {label: SUMMARY["read_run"](FOLDER / "stages", name) for name, label in SUMMARY["LABELS"].items()}
-        self.assertIn(f"\n\n{SUMMARY['markdown'](runs)}\n\n", PAGE)
+        for table in SUMMARY["tables"](FOLDER / "stages"):
+            self.assertIn(f"\n\n{table}\n\n", PAGE)
 
     def test_the_page_has_the_cost_of_control(self):
         def total(name, column):
@@ -34,16 +34,16 @@ class Summary(program.ProgramTest):
         self.assertIn(f"takes {time:.1f} times as long as with all-reduce, and sends {sent:.0f} times as much", PAGE)
 
     def test_the_parts_of_a_run_add_up(self):
-        run = SUMMARY["read_run"](FOLDER / "stages", "ring")
-        numpy.testing.assert_array_equal(run.evaluations["epoch"], range(0, 301, 5))
-        numpy.testing.assert_array_equal(run.steps["step"], range(1, 7201))
+        parts = SUMMARY["read_run"](FOLDER / "stages", "ring").parts
+        self.assertEqual(SUMMARY["total"](parts, "steps/step"), 7200)
         # A step on the ring sends 272,474 parameters of four bytes to two neighbors of each of 64 nodes. In an
         # all-reduce, each node sends 2 · 63 chunks, whose size is rounded up to whole bytes.
         model = 272_474 * 4
-        self.assertEqual(run.evaluations["bytes_sent"][-1], 3600 * 64 * (2 * model + 2 * 63 * math.ceil(model / 64)))
+        sent = SUMMARY["total"](parts, "evaluations/bytes_sent")
+        self.assertEqual(sent, 3600 * 64 * (2 * model + 2 * 63 * math.ceil(model / 64)))
 
     def test_each_part_starts_with_the_model_of_the_one_before(self):
-        for name in SUMMARY["LABELS"]:
+        for name in NAMES:
             losses = []
             for path in sorted(FOLDER.glob(f"stages/{name}-*.h5")):
                 with h5py.File(path) as file:
@@ -53,15 +53,17 @@ class Summary(program.ProgramTest):
 
     def test_each_part_names_the_one_before_by_a_relative_path(self):
         # Otherwise `consim run PART.h5` works only on the machine that has computed the part.
-        for name in SUMMARY["LABELS"]:
+        for name in NAMES:
             for before, path in itertools.pairwise(sorted(FOLDER.glob(f"stages/{name}-*.h5"))):
                 with h5py.File(path) as file:
                     self.assertEqual(file.attrs["directory"], b".")
                     self.assertIn(f'start_from = {{ file = "{before.name}"', file["scenario"][()].decode())
 
     def test_a_missing_part_is_an_error(self):
-        with self.assertRaisesRegex(SystemExit, "is a part missing"):
-            SUMMARY["joined"]([FOLDER / "stages/ring-1.h5", FOLDER / "stages/ring-3.h5"], "evaluations")
+        for name in ("1", "3"):
+            shutil.copy(FOLDER / f"stages/ring-{name}.h5", self.folder)
+        with self.assertRaisesRegex(SystemExit, "ring-3.h5 doesn't start from the model of the part before it"):
+            SUMMARY["read_run"](self.folder, "ring")
 
     def test_a_missing_first_part_is_an_error(self):
         for name in ("1b", "1c", "2", "3"):
@@ -85,32 +87,38 @@ class Summary(program.ProgramTest):
             with self.assertRaisesRegex(SystemExit, rf"consim evaluate .*ring-3\.h5 {flag} --json"):
                 SUMMARY["read_scores"](result, flag)
 
+    def test_the_figure_has_one_curve_for_each_run(self):
+        self.run_ok("plot", FOLDER / "stages", "-o", self.folder / "a.svg")
+        figure = (self.folder / "a.svg").read_text(encoding="utf-8")
+        self.assertEqual(figure.count("<polyline"), len(NAMES))
+        for text in (*NAMES, "300"):
+            self.assertIn(f">{text}</text>", figure)
+
     def test_a_legend_says_that_a_file_is_the_start_of_a_curve(self):
-        self.run_ok("plot", *FOLDER.glob("stages/control-1[bc].h5"), "-o", self.folder / "a.svg")
+        self.run_ok("plot", *FOLDER.glob("stages/control-1[bc].h5"), "--separate", "-o", self.folder / "a.svg")
         self.assertIn("starting from control-1a.h5", (self.folder / "a.svg").read_text(encoding="utf-8"))
 
 
-class Reduced(unittest.TestCase):
+class Regimes(unittest.TestCase):
     def setUp(self):
-        lines = (FOLDER / "reduced.csv").read_text(encoding="utf-8").splitlines()
-        self.cells = {(cell["row"], cell["column"]): cell for cell in csv.DictReader(lines)}
+        self.script = runpy.run_path(str(FOLDER / "regimes.py"))
+        self.much, self.little = self.script["read_studies"](FOLDER / "regimes").values()
 
-    def value(self, arm, metric, statistic="mean"):
-        self.assertEqual(self.cells[arm, metric]["runs"], "3")
-        return float(self.cells[arm, metric][statistic])
+    def test_the_page_has_the_tables(self):
+        for study in (self.much, self.little):
+            self.assertIn(f"\n\n{self.script['markdown'](study)}\n\n", PAGE)
 
-    def test_the_page_has_the_table(self):
-        arms = {"all-reduce": "all-reduce", "dec-phase-1-quarter": "control at 1/4"}
-        arms |= {"dec-phase-1-free": "ring in phase 1", "ring": "ring"}
-        for arm, label in arms.items():
-            mean, deviation = (100 * self.value(arm, "test_accuracy", one) for one in ("mean", "standard_deviation"))
-            gap, loss = 100 * self.value(arm, "generalization_gap"), self.value(arm, "train_loss")
-            distance = self.value(arm, "phases/max_consensus_distance:0")
-            self.assertIn(f"| {label} | {mean:.2f} ± {deviation:.2f} | {gap:.1f} | {loss:.4f} | {distance:.1f} |", PAGE)
+    def test_the_page_has_the_cost_of_control(self):
+        baseline, *_, tightest = self.much["arms"][:5]
+        time, sent = (tightest[key] / baseline[key] for key in ("simulated_seconds", "bytes_sent"))
+        self.assertIn(f"takes {time:.1f} times the simulated time of all-reduce and {sent:.0f} times its traffic", PAGE)
 
-    def test_the_page_has_the_difference(self):
-        difference, p = (self.value("ring", "generalization_gap", one) for one in ("difference", "p"))
-        self.assertRegex(PAGE, f"gap is {-100 * difference:.1f} points smaller .* p = {p:.2f}")
+    def test_the_critical_distance_lies_between_the_two_tightest_arms_of_phase_0(self):
+        for study in (self.much, self.little):
+            quarter, eighth = (arm["distance"] for arm in study["arms"][3:5])
+            critical = study["phases"][0]["critical_distance"]
+            self.assertTrue(eighth < critical < quarter)
+            self.assertIn(f"{critical:.2f} with", PAGE)
 
 
 if __name__ == "__main__":
