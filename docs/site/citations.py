@@ -1,7 +1,7 @@
-"""Renders citations of docs/references.bib: `[@key]`, `[@key; @other]` and bare keys.
+"""Renders citations of docs/references.bib: links to the address of a work, and bare keys in generated text.
 
 A citation shows authors and year, and links to a list at the end of the page with each work's title and address.
-In formulas.md, where each algorithm names its sources, the linked title is shown in place instead.
+In formulas.md, where each algorithm names its sources by key, the linked title is shown in place instead.
 """
 
 import dataclasses
@@ -16,10 +16,10 @@ BIBLIOGRAPHY = pathlib.Path(__file__).resolve().parents[1] / "references.bib"
 LOG = logging.getLogger("mkdocs.hooks")
 ACCENTS = {"'": "\u0301", "`": "\u0300", '"': "\u0308", "c": "\u0327", "u": "\u0306", "H": "\u030b", "v": "\u030c"}
 SYMBOLS = {r"\L": "Ł", r"\&": "&", "$D^2$": "D²", "---": "—", "--": "–", "`": "‘", "{": "", "}": ""}
-# Matches code, links and tags too, so that keys inside them are skipped.
+# Matches code, other links and tags too, so that keys inside them are skipped.
 CITATION = re.compile(
-    r"(?s)<(?P<tag>code|a)\b.*?</(?P=tag)>|<[^>]*>"
-    r"|\[(?P<keys>@\w+(?:;\s+@\w+)*)\]|\b(?P<bare>[a-z]+(?:19|20)\d\d[a-z]\w+)\b"
+    r'(?s)<a href="(?P<url>https:[^"]*)">(?P<label>[^<]*, \d{4})</a>'
+    r"|<(?P<tag>code|a)\b.*?</(?P=tag)>|<[^>]*>|\b(?P<bare>[a-z]+(?:19|20)\d\d[a-z]\w+)\b"
 )
 
 
@@ -48,7 +48,7 @@ class Work:
 
 
 def render(page: str, name: str) -> str:
-    """Return the HTML of the page `name` with its citations rendered. Warns of unknown keys."""
+    """Return the HTML of the page `name` with its citations rendered. Warns of unknown works."""
     cited: dict[str, Work] = {}
 
     def cite(key: str, with_title: bool) -> str:
@@ -61,8 +61,9 @@ def render(page: str, name: str) -> str:
         return f'<a href="#{key}" title="{html.escape(work.title)}">{work.label()}</a>'
 
     def replace(match: re.Match[str]) -> str:
-        if match["keys"]:
-            return "(" + "; ".join(cite(key, False) for key in re.findall(r"\w+", match["keys"])) + ")"
+        if match["url"]:
+            url = html.unescape(match["url"])
+            return cite(next((key for key, work in works().items() if work.url == url), url), False)
         return cite(match["bare"], name == "formulas.md") if match["bare"] else match[0]
 
     page = CITATION.sub(replace, page)

@@ -20,7 +20,7 @@ LOG = logging.getLogger("mkdocs.hooks")
 # Debian's fonts-lmodern. Without it, formulas use a math font of the reader's system.
 MATH_FONT = pathlib.Path("/usr/share/texmf/fonts/opentype/public/lm-math/latinmodern-math.otf")
 # These pages mention nearly every term. Search ranks them below the guides that explain it.
-LOW_RANK = ("api", "commands", "formulas", "gallery", "index", "json", "result-file", "scenario")
+LOW_RANK = "api clients commands formulas gallery index json launch-reference reliability result-file scenario".split()
 WITH_KEYS = ("formulas.md", "scenario.md")
 # Browsers don't start a worker from a file:// address, but they do start one from a blob.
 OFFLINE_WORKER = """if (location.protocol === "file:") {

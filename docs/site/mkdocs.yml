@@ -119,6 +119,8 @@ nav:
       - scenario.md
       - formulas.md
       - api.md
+      - launch-reference.md
+      - clients.md
       - tables.md
       - result-file.md
       - json.md

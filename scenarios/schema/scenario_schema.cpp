@@ -307,10 +307,15 @@ Format<NetworkConfig> network() {
       .add(&NetworkConfig::link,
            optional(profile(sim::link_names(), "link"), "latency and bandwidth are given instead"),
            {.name = "link", .doc = "profile with the latency and bandwidth between two nodes"})
-      .add(&NetworkConfig::latency, optional(duration(Zero::kAllowed), with_link),
-           {.name = "latency", .doc = "latency α; overrides the link profile"})
+      .add(
+          &NetworkConfig::latency, optional(duration(Zero::kAllowed), with_link),
+          {.name = "latency",
+           .doc =
+               "latency α; a file can't also have `link`, but `--set` overrides that link's value"})
       .add(&NetworkConfig::bandwidth, optional(bandwidth(), with_link),
-           {.name = "bandwidth", .doc = "bandwidth B; overrides the link profile"})
+           {.name = "bandwidth",
+            .doc = "bandwidth B; a file can't also have `link`, but `--set` overrides that link's "
+                   "value"})
       .add(&NetworkConfig::sharing,
            choice<sim::Sharing>({{"none", sim::Sharing::kNone},
                                  {"nic", sim::Sharing::kNic},

@@ -98,22 +98,20 @@ SHRUNK = {
     r"^consim batch topology-study": r"\g<0> --only family=ring,seed=1" + SMALL,
     r"^consim study non-iid-torus.*": r"\g<0> --phases 2 --fractions 1/2 --set topology.nodes=9 --set run.steps=8",
     r"^consim batch graphs.toml": r"\g<0> --only seed=1 --set run.epochs=1",
-    r"^consim run cifar10": r"\g<0>" + DIGITS + SMALL,
     r"^consim run multi30k": r"\g<0> --set workload.data_dir=. --set workload.vocabulary=300 --set run.epochs=2"
     " --set workload.model.width=8 --set run.translations=2 --set workload.tokenised=false",
     r"^consim run cost.toml": r"\g<0> --set run.steps=10" + SMALL,
     r"--model resnet50( --pixels 224)?": "--model resnet8",
     r"batch scenarios/study/\S+": r"\g<0> --only seed=1" + DIGITS + SMALL + SHORT,
     r"run scenarios/study/\S+": r"\g<0> --set topology.nodes=4" + DIGITS + SMALL + SHORT,
+    r"study scenarios/study/.*": r"\g<0> --dry-run" + DIGITS,
     r"estimate scenarios/study/\S+": "estimate sweep.toml",
     r"batch \S+/trade-off.toml": r"\g<0> --only seed=1",
-    r"batch \S+/(algorithms|gut-short).toml": r"\g<0> --only dsgd,seed=1" + DIGITS + SMALL + SHORT,
-    r"batch \S+/ring-64.toml": r"\g<0> --only iid,seed=1 --set topology.nodes=4 --set run.steps=10" + DIGITS + SMALL,
     r"batch \S+/attackers.toml": r"\g<0> --only median,attackers=none,seed=1 --set run.epochs=1",
     r"batch \S+/(non-iid|compression).toml": r"\g<0> --only dsgd,seed=1 --set run.steps=4" + DIGITS,
     r"batch \S+/(low-communication|time-to-loss).toml": r"\g<0> --only local_sgd",
     r"train\.en\.gz": "train.en --set run.steps=4 --set workload.batch_size=2",
-    r"test_loss<=1\.8(.*) --log y": r"test_loss<=9\1",
+    r"test_loss<=1\.8": "test_loss<=9",
     r"karate --mixing fastest": "path:n=6 --mixing fastest",
     r"batch \S+/outages.toml": r"\g<0> --set run.steps=200",
     r"^mpirun": "mpirun --allow-run-as-root",
@@ -238,6 +236,15 @@ class Lists(unittest.TestCase):
             "    X ← W X\n\n```sh\nA=1 b\n```\n\n```text\nno command\n```\n\n    $ ./c\n    its output\n"
         )
         self.assertEqual(list(commands(text)), ["consim list links", "unknown --flag 2", "A=1 b", "./c"])
+
+
+class Readme(unittest.TestCase):
+    def test_its_outputs_are_those_of_the_guides(self):
+        _, study, explain = blocks(PAGES["README"], "text")
+        table = re.search(r"(?m)^\| Algorithm \| Days.*\n(\|.*\n)+", PAGES["README"])[0]
+        for excerpt, page in ((study, "consensus-study"), (explain, "explain"), (table, "tutorial-large")):
+            self.assertEqual(set(excerpt.splitlines()) - {"…"} - set(PAGES[page].splitlines()), set())
+        self.assertEqual((TOP / "docs/sites.toml").read_text(encoding="utf-8"), blocks(PAGES["explain"], "toml")[0])
 
 
 class Generated(unittest.TestCase):

@@ -86,6 +86,8 @@ class Documentation(unittest.TestCase):
         result = run_examples(DOCS.parent / "README.md", {})["result"]
         self.assertEqual(result.status, "complete")
         self.assertGreater(result.evaluations.test_accuracy.iloc[-1], 0.9)
+        readme = (DOCS.parent / "README.md").read_text(encoding="utf-8")
+        self.assertIn(f"would need {result.simulated_seconds:.2f} seconds", readme)
 
     def test_the_tutorial_and_the_guides_that_continue_it_run(self):
         tutorial = run_examples(DOCS / "tutorial-python.md", {})

@@ -84,7 +84,7 @@ class Command(unittest.TestCase):
             for launcher in (torchrun, ["consim", "launch", "cluster.toml"])
         )
         self.assertEqual(len(real), 7)
-        if torch.__version__.startswith("2.8."):  # its FSDP2 gives another result with real gloo (docs/launch.md)
+        if torch.__version__.startswith("2.8."):  # its FSDP2 differs with real gloo (docs/launch-reference.md)
             del real[2], simulated[2]
         assert_allclose(simulated, real, rtol=1e-6)  # gloo sums in another order
 

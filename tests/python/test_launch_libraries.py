@@ -1,4 +1,4 @@
-"""Training libraries under `consim.launch`, with their GPU settings: the table in docs/launch.md."""
+"""Training libraries under `consim.launch`, with their GPU settings: the table in docs/launch-reference.md."""
 
 import contextlib
 import math
