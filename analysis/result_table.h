@@ -58,7 +58,7 @@ struct SeedMeans {
 
 SeedMeans seed_means(const std::vector<const results::ResultFile*>& seeds,
                      const std::vector<Quantity>& quantities);
-/// Does the same for runs that consist of several results, in the order of training. The step,
+/// Returns seed_means() of runs that consist of several results, in training order. The step,
 /// epoch, simulated time and traffic of each part count on from the end of the previous one.
 /// Seeds are aligned within each part, so their parts may differ in length.
 SeedMeans seed_means_of_parts(const std::vector<ResultFiles>& seeds,

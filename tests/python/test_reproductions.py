@@ -56,8 +56,7 @@ class Scripts(unittest.TestCase):
                     accuracy = found["measure"](short, 1, self.folder / row.name)
                     stored = consim.open_result(self.folder / row.name / "seed=1.h5").evaluations
                     self.assertEqual(accuracy, 100 * stored.local_test_accuracy_mean.iloc[-1])
-                    if not row.name.startswith("ring"):  # the page has no results for these rows
-                        self.assertIn(row.published, PAGE)
+                    self.assertIn(row.published, PAGE)
         self.assertEqual(found["measure"](short, 1, self.folder / row.name), accuracy)  # a finished run is reused
 
     def test_niid_bench_partitions_all_samples_and_trains(self):
