@@ -40,7 +40,7 @@ markdown_extensions:
   - toc: {permalink: true, toc_depth: 3}
   - pymdownx.arithmatex: {generic: true}
   - pymdownx.details
-  - pymdownx.highlight
+  - pymdownx.highlight: {pygments_lang_class: true}
   - pymdownx.superfences
 
 plugins:
@@ -119,7 +119,9 @@ nav:
       - scenario.md
       - formulas.md
       - api.md
+      - python-reference.md
       - launch-reference.md
+      - critical-path.md
       - clients.md
       - tables.md
       - result-file.md

@@ -240,7 +240,8 @@ class Lists(unittest.TestCase):
 
 class Readme(unittest.TestCase):
     def test_its_outputs_are_those_of_the_guides(self):
-        _, study, explain = blocks(PAGES["README"], "text")
+        _, explain = blocks(PAGES["README"], "text")
+        study = re.search(r"(?m)^> With all-reduce.*\n(>.*\n)+", PAGES["README"])[0]
         table = re.search(r"(?m)^\| Algorithm \| Days.*\n(\|.*\n)+", PAGES["README"])[0]
         for excerpt, page in ((study, "consensus-study"), (explain, "explain"), (table, "tutorial-large")):
             self.assertEqual(set(excerpt.splitlines()) - {"…"} - set(PAGES[page].splitlines()), set())
