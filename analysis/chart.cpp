@@ -76,12 +76,12 @@ std::vector<Tick> ticks_of(const Axis& axis, const Range& range, int most) {
   return ticks;
 }
 
-// Removes each label that would touch the one before it, as at the end of a logarithmic axis.
+// Removes each label that would crowd the one before it, as at the end of a logarithmic axis.
 void drop_crowded_labels(std::vector<Tick>& ticks, const Scale& x) {
   double end = -std::numeric_limits<double>::infinity();
   for (Tick& tick : ticks) {
     const double half = text_width(tick.text, kSmall) / 2;
-    if (x(tick.at) - half < end + 1) tick.text.clear();
+    if (x(tick.at) - half < end + kGap) tick.text.clear();
     if (!tick.text.empty()) end = x(tick.at) + half;
   }
 }

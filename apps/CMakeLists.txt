@@ -6,7 +6,7 @@ add_library(consim_program STATIC
 target_include_directories(consim_program PUBLIC "${PROJECT_SOURCE_DIR}")
 target_link_libraries(consim_program PRIVATE
   consim::analysis consim::batch consim::models consim::results consim::run consim::study CLI11::CLI11 nlohmann_json::nlohmann_json)
-target_compile_definitions(consim_program PRIVATE CONSIM_VERSION="${PROJECT_VERSION}")
+target_compile_definitions(consim_program PRIVATE CONSIM_VERSION="${CONSIM_VERSION}")
 consim_compile_settings(consim_program)
 consim_optimise_less(consim_program)
 

@@ -25,7 +25,8 @@ set(consim_package_dir "${CMAKE_INSTALL_LIBDIR}/cmake/consim")
 install(EXPORT consimTargets NAMESPACE consim:: DESTINATION "${consim_package_dir}")
 configure_package_config_file("${CMAKE_CURRENT_LIST_DIR}/consimConfig.cmake.in"
   "${PROJECT_BINARY_DIR}/consimConfig.cmake" INSTALL_DESTINATION "${consim_package_dir}")
-write_basic_package_version_file("${PROJECT_BINARY_DIR}/consimConfigVersion.cmake" COMPATIBILITY SameMinorVersion)
+# Programs that were written against an earlier version keep working.
+write_basic_package_version_file("${PROJECT_BINARY_DIR}/consimConfigVersion.cmake" COMPATIBILITY AnyNewerVersion)
 install(FILES "${PROJECT_BINARY_DIR}/consimConfig.cmake" "${PROJECT_BINARY_DIR}/consimConfigVersion.cmake"
   DESTINATION "${consim_package_dir}")
 install(FILES LICENSE README.md CHANGELOG.md docs/references.bib TYPE DOC)

@@ -15,7 +15,7 @@ consim_add_module(models
           files/data_files.cpp files/packed_file.cpp files/npy_file.cpp
   PUBLIC consim::learning consim::base consim::description
   PRIVATE LibArchive::LibArchive ZLIB::ZLIB Boost::headers ${CMAKE_DL_LIBS})
-target_compile_definitions(consim_models PRIVATE CONSIM_VERSION="${PROJECT_VERSION}")
+target_compile_definitions(consim_models PRIVATE CONSIM_VERSION="${CONSIM_VERSION}")
 add_subdirectory(kernels)
 
 # Modules that are loaded on demand, for subword tokenization and for downloads.

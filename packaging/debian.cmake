@@ -1,7 +1,7 @@
 # The Debian package of what packaging/program has put into the folder $STAGE.
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME consim)
-set(CPACK_PACKAGE_VERSION "$ENV{VERSION}")
+string(REPLACE ".dev" "~dev" CPACK_PACKAGE_VERSION "$ENV{VERSION}")  # so that dpkg sorts it before the release
 set(CPACK_PACKAGE_CONTACT "The consim authors <authors@consim.invalid>")
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "Discrete-event simulation and analysis of decentralized deep learning")
 set(CPACK_PACKAGE_DESCRIPTION "consim simulates a cluster that trains a neural network without a central server. The training is real,

@@ -5,7 +5,7 @@ consim_add_module(subwords
   SOURCES module.cpp
   PRIVATE consim::base consim_sentencepiece)
 target_compile_definitions(consim_subwords PRIVATE
-  CONSIM_VERSION="${PROJECT_VERSION}" SENTENCEPIECE_VERSION="${SENTENCEPIECE_VERSION}")
+  CONSIM_VERSION="${CONSIM_VERSION}" SENTENCEPIECE_VERSION="${SENTENCEPIECE_VERSION}")
 set_target_properties(consim_subwords PROPERTIES
   LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/models"
   VERIFY_INTERFACE_HEADER_SETS OFF)

@@ -20,7 +20,7 @@ consim_add_module(models_torch
   KIND MODULE
   SOURCES module.cpp
   PRIVATE consim::torch_learner consim_libtorch)
-target_compile_definitions(consim_models_torch PRIVATE CONSIM_VERSION="${PROJECT_VERSION}")
+target_compile_definitions(consim_models_torch PRIVATE CONSIM_VERSION="${CONSIM_VERSION}")
 set_target_properties(consim_models_torch PROPERTIES
   LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/models"
   VERIFY_INTERFACE_HEADER_SETS OFF)

@@ -5,5 +5,5 @@ consim_add_module(algorithms
   SOURCES async_gossip.cpp average_over.cpp consensus_control.cpp control.cpp exact_averages.cpp exchange_plan.cpp gossip.cpp list.cpp
           mixing_rounds.cpp model_transfers.cpp rule.cpp ${algorithms_sources}
   PUBLIC consim::description consim::kernel consim::topologies)
-target_compile_definitions(consim_algorithms PRIVATE CONSIM_VERSION="${PROJECT_VERSION}")
+target_compile_definitions(consim_algorithms PRIVATE CONSIM_VERSION="${CONSIM_VERSION}")
 target_compile_options(consim_algorithms PRIVATE $<$<NOT:$<CONFIG:Debug>>:-O3>)

@@ -130,6 +130,21 @@ class ContinuedCurves(program.ProgramTest):
         self.assertEqual(len(curves), 2)
         self.assertRegex(notes, "second.h5 isn't joined to .*first.h5, because it didn't start from the model")
 
+    def test_two_files_that_could_be_the_first_part_are_not_joined(self):
+        self.train("later/second", after=self.train("fast/first"))
+        self.train("slow/first", "cluster.step_time=70 ms")
+        (self.folder / "fast").rename(self.folder / "moved")
+        later, moved, slow = (self.folder / name for name in ("later", "moved", "slow"))
+        self.assertEqual(len(self.plot(later, moved)[0]), 1)
+        curves, _, notes = self.plot(later, moved, slow)
+        self.assertEqual(len(curves), 3)
+        self.assertIn("several files of that name have its model", notes)
+
+    def test_fine_tuning_on_another_dataset_is_not_joined(self):
+        images = ("workload.dataset=synthetic_images", "workload.channels=1", "workload.height=8", "workload.width=8")
+        self.train("second", *images, after=self.train("first"))
+        self.assertEqual(len(self.plot(self.folder)[0]), 2)
+
     def test_a_model_with_new_layers_is_not_joined(self):
         first = self.train("first")
         with h5py.File(first) as file:

@@ -123,7 +123,8 @@ class Released(program.ProgramTest):
             with h5py.File(result) as file:
                 began.append([file.attrs[name] for name in ("created", "consim_version", "git_revision")])
         self.assertEqual(*began)
-        self.assertRegex(self.run_ok("info", result).stdout, r"\ncontinued by +0\.1\.0 .* from step \d+, with calc")
+        version = re.escape(self.run_ok("--version").stdout.split()[1])
+        self.assertRegex(self.run_ok("info", result).stdout, rf"\ncontinued by +{version} .* from step \d+, with calc")
 
     def test_a_run_begins_from_a_checkpoint_that_they_kept(self):
         folder = self.folders[-1]

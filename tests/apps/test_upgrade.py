@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import platform
+import re
 import shutil
 import signal
 import unittest
@@ -57,7 +58,8 @@ class Upgrade(program.ProgramTest):
             others = file.attrs["continued_by"].decode().split("; ")
         self.assertEqual(len(others), 2)
         for other in others:
-            self.assertRegex(other, r"^0\.1\.0 .*from step \d+, with calculations \d+, ")
+            version = re.escape(self.run_ok("--version").stdout.split()[1])
+            self.assertRegex(other, rf"^{version} .*from step \d+, with calculations \d+, ")
         found, wanted = program.contents(output), program.contents(whole)
         self.assertEqual([name for name in wanted if found[name] != wanted[name]], ["/@continued_by"])
 

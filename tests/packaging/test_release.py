@@ -35,7 +35,7 @@ class Release(unittest.TestCase):
         for name in (*PLACES, "packaging/release", ".gitignore"):
             (self.tree / name).parent.mkdir(exist_ok=True)
             shutil.copy(TOP / name, self.tree / name)
-        self.edit("CMakeLists.txt", r"(project\(consim VERSION) \S+", r"\1 99.0.0")
+        self.edit("CMakeLists.txt", r"(set\(CONSIM_VERSION) [^)]+", r"\1 99.0.0.dev0")
         self.edit("CHANGELOG.md", r"(?s)(## \[Unreleased\]\n).*?(?=\n## |$)", rf"\1\n{CHANGES}")
         self.git("init", "-q")
         self.git("config", "user.name", "someone")
@@ -94,7 +94,7 @@ class Release(unittest.TestCase):
                 f"date-released: {day}",
                 re.sub("(?m)^version: .*", "version: 99.1.0", before["CITATION.cff"]),
             ),
-            "CMakeLists.txt": before["CMakeLists.txt"].replace("VERSION 99.0.0 ", "VERSION 99.1.0 "),
+            "CMakeLists.txt": before["CMakeLists.txt"].replace("VERSION 99.0.0.dev0)", "VERSION 99.1.0)"),
             "packaging/recipe.yaml": re.sub(r"version: \d\S+", "version: 99.1.0", before["packaging/recipe.yaml"]),
         }
         self.assertEqual(after, expected)
@@ -114,7 +114,7 @@ class Release(unittest.TestCase):
             with self.subTest(version):
                 self.assert_refuses("./dev release X.Y.Z", *version.split(" ") if version else [])
         self.assert_refuses("98.10.0 isn't newer than 99.0.0", "98.10.0")
-        # The first release may have the version that the tree has always had.
+        # A development version comes before its release.
         self.assertEqual(self.release("99.0.0").returncode, 0)
         self.edit("CHANGELOG.md", "Unreleased]\n", f"Unreleased]\n\n{CHANGES}")
         self.commit()
@@ -158,14 +158,24 @@ class Release(unittest.TestCase):
 
 
 class Version(unittest.TestCase):
-    def test_all_places_have_the_same(self):
-        patterns = {
-            "CMakeLists.txt": r"project\(consim VERSION (\S+)",
-            "CITATION.cff": r"(?m)^version: (\S+)",
-            "packaging/recipe.yaml": r"(?m)^  version: (\d\S+)",
-        }
-        found = {re.search(pattern, (TOP / name).read_text())[1] for name, pattern in patterns.items()}
-        self.assertEqual(len(found), 1, found)
+    def find(self, name, pattern):
+        return re.search(pattern, (TOP / name).read_text())[1]
+
+    def setUp(self):
+        self.built = self.find("CMakeLists.txt", r"set\(CONSIM_VERSION (\S+)\)")
+        self.released = self.find("CHANGELOG.md", r"(?m)^## \[(\d\S+)\]")
+
+    def test_the_recipe_has_the_built_version_and_the_citation_the_last_release(self):
+        self.assertEqual(self.find("packaging/recipe.yaml", r"(?m)^  version: (\d\S+)"), self.built)
+        self.assertEqual(self.find("CITATION.cff", r"(?m)^version: (\S+)"), self.released)
+
+    def test_unreleased_changes_have_a_later_development_version(self):
+        if self.find("CHANGELOG.md", r"(?s)## \[Unreleased\]\n(.*?)\n## ").strip():
+            self.assertRegex(self.built, r"^\d+\.\d+\.\d+\.dev0$")
+            built, released = ([int(n) for n in version.split(".")[:3]] for version in (self.built, self.released))
+            self.assertGreater(built, released)
+        else:
+            self.assertEqual(self.built, self.released)
 
 
 if __name__ == "__main__":
