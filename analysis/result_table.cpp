@@ -50,13 +50,15 @@ double carried_over(const results::ResultFile& file, const Quantity& quantity) {
   return std::max(last("steps"), last("evaluations"));
 }
 
-/// The rows of a run in several parts, by the index of the part and their place in it.
+/// The rows of a run in several parts, by their place in a part, or all as of part 0.
 using RunRows = std::map<std::pair<std::size_t, Rows::key_type>, std::vector<double>>;
 
 // Concatenates the rows. Where two parts have evaluated the same model, the earlier one counts.
-RunRows rows_of_parts(const ResultFiles& parts, const std::vector<Quantity>& quantities) {
+RunRows rows_of_parts(const ResultFiles& parts, const std::vector<Quantity>& quantities,
+                      Alignment alignment) {
   RunRows all;
   std::vector<double> offsets(quantities.size());
+  std::int64_t steps = 0;
   bool has_last_step = false;
   for (std::size_t part = 0; part < parts.size(); ++part) {
     Rows rows = rows_of(*parts[part], quantities);
@@ -64,8 +66,12 @@ RunRows rows_of_parts(const ResultFiles& parts, const std::vector<Quantity>& qua
     has_last_step = rows.contains({parts[part]->summary.totals.steps_done, 0});
     for (auto& [place, row] : rows) {
       std::ranges::transform(row, offsets, row.begin(), std::plus());
-      all[{part, place}] = std::move(row);
+      if (alignment == Alignment::kByPart)
+        all[{part, place}] = std::move(row);
+      else
+        all[{0, {steps + place.first, place.second}}] = std::move(row);
     }
+    steps += parts[part]->summary.totals.steps_done;
     for (std::size_t k = 0; k < quantities.size(); ++k)
       offsets[k] += carried_over(*parts[part], quantities[k]);
   }
@@ -101,13 +107,13 @@ SeedMeans seed_means(const std::vector<const results::ResultFile*>& seeds,
                      const std::vector<Quantity>& quantities) {
   std::vector<ResultFiles> parts;
   for (const results::ResultFile* seed : seeds) parts.push_back({seed});
-  return seed_means_of_parts(parts, quantities);
+  return seed_means_of_parts(parts, quantities, Alignment::kByStep);
 }
 
 SeedMeans seed_means_of_parts(const std::vector<ResultFiles>& seeds,
-                              const std::vector<Quantity>& quantities) {
+                              const std::vector<Quantity>& quantities, Alignment alignment) {
   std::vector<RunRows> runs;
-  for (const ResultFiles& seed : seeds) runs.push_back(rows_of_parts(seed, quantities));
+  for (const ResultFiles& seed : seeds) runs.push_back(rows_of_parts(seed, quantities, alignment));
   std::erase_if(runs.front(), [&](const auto& row) {
     return !std::ranges::all_of(runs, [&](const RunRows& run) { return run.contains(row.first); });
   });

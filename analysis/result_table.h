@@ -58,11 +58,17 @@ struct SeedMeans {
 
 SeedMeans seed_means(const std::vector<const results::ResultFile*>& seeds,
                      const std::vector<Quantity>& quantities);
+
+/// Which rows of runs in several parts are averaged.
+enum class Alignment : std::uint8_t {
+  kByStep,  ///< those at the same step since the start of the first part
+  kByPart,  ///< those at the same step of the same part, for seeds whose parts may stop early
+};
+
 /// Returns seed_means() of runs that consist of several results, in training order. The step,
 /// epoch, simulated time and traffic of each part count on from the end of the previous one.
-/// Seeds are aligned within each part, so their parts may differ in length.
 SeedMeans seed_means_of_parts(const std::vector<ResultFiles>& seeds,
-                              const std::vector<Quantity>& quantities);
+                              const std::vector<Quantity>& quantities, Alignment alignment);
 
 /// One value from one run.
 struct TableEntry {

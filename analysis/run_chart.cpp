@@ -74,7 +74,10 @@ class Builder {
     for (const ChartRun* seed : seeds) parts.emplace_back(seed->earlier).push_back(seed->file);
     const Quantity x{.group = value.group == "steps" ? "steps" : "evaluations",
                      .column = column_of(std::get<Progress>(request_.against))};
-    const SeedMeans means = seed_means_of_parts(parts, {x, value});
+    const bool has_one_config = std::ranges::all_of(
+        seeds, [&](const ChartRun* seed) { return seed->config == seeds.front()->config; });
+    const SeedMeans means = seed_means_of_parts(
+        parts, {x, value}, has_one_config ? Alignment::kByPart : Alignment::kByStep);
     rows_a_point = std::max(rows_a_point, means.rows_a_point);
     const SeedMeans::Column& y = means.columns[1];
     const double factor = shown_factor(value);

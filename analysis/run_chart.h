@@ -41,7 +41,8 @@ struct ChartRun {
   std::string column = {};               ///< title of its column of panels
   std::string key = {};                  ///< its value of KeyAxis::key
   std::optional<Quantity> against = {};  ///< replaces the quantity of a scatter plot's x axis
-  /// Identifies the seeds that a scatter plot averages. If it is empty, the run is its own point.
+  /// Equal for runs that differ only in their seeds. A scatter plot averages them, unless it is
+  /// empty, and a curve aligns them part by part.
   std::string config = {};
   ResultFiles earlier = {};  ///< results that `file` continues, which begin a curve over Progress
 };

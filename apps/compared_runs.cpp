@@ -29,11 +29,12 @@ namespace fs = std::filesystem;
 // Throws InputError if no result has the selected entry, such as a layer name.
 void require_part(const analysis::Quantity& quantity, const std::vector<ComparedRun>& runs) {
   constexpr std::size_t kListed = 20;
-  if (std::ranges::any_of(runs, [&](const auto& run) { return has_part(run.file, quantity); }))
+  const std::vector<const ComparedRun*> all = all_parts(runs);
+  if (std::ranges::any_of(all, [&](const auto* run) { return has_part(run->file, quantity); }))
     return;
   std::vector<std::string> known;
-  for (const ComparedRun& run : runs)
-    for (std::string& part : parts_of_rows(run.file, quantity))
+  for (const ComparedRun* run : all)
+    for (std::string& part : parts_of_rows(run->file, quantity))
       if (std::ranges::find(known, part) == known.end()) known.push_back(std::move(part));
   const std::string nearest = base::nearest(quantity.which, known);
   const std::size_t more = known.size() - std::min(known.size(), kListed);
@@ -51,13 +52,29 @@ void require_part(const analysis::Quantity& quantity, const std::vector<Compared
 void require_row(const analysis::Quantity& quantity, const std::vector<ComparedRun>& runs) {
   if (quantity.how != analysis::Reduction::kRow || quantity.group.empty()) return;
   std::size_t most = 0;
-  for (const ComparedRun& run : runs) most = std::max(most, rows_of(run.file, quantity));
+  for (const ComparedRun* run : all_parts(runs))
+    most = std::max(most, rows_of(run->file, quantity));
   if (quantity.row < most) return;
   reject_option(
       "--value",
       fmt::format("no result has row {} of {}/{}", quantity.row, quantity.group, quantity.column),
       most == 0 ? fmt::format("none of these results has rows of /{}", quantity.group)
                 : fmt::format("expected a row index from 0 to {}", most - 1));
+}
+
+constexpr const char* kStartKey = "workload.start_from.file";
+
+// Returns a key's value, or its values in the parts of a joined run: "dsgd then allreduce".
+std::string heading_of(const ComparedRun& run, const std::string& key,
+                       const scenarios::FormerValues& former) {
+  std::vector<std::string> values;
+  for (const ComparedRun* part : run.parts()) {
+    std::string value = former.respelled(key, scenarios::heading_of(part->scenario, key));
+    if (values.empty() || values.back() != value) values.push_back(std::move(value));
+  }
+  if (values.size() == 1 || key == kStartKey) return values.back();
+  std::ranges::replace(values, std::string(scenarios::kNotGiven), std::string("none"));
+  return fmt::format("{}", fmt::join(values, " then "));
 }
 
 }  // namespace
@@ -69,10 +86,8 @@ std::vector<ComparedRun> read_runs(const std::vector<std::string>& given, const 
   if (parts == Parts::kJoined) print_notes(run::join_continued(runs));
   const scenarios::FormerValues former = former_values(runs);
   for (ComparedRun& run : runs) {
-    run.row = former.respelled(keys.rows, scenarios::heading_of(run.scenario, keys.rows));
-    if (!keys.columns.empty())
-      run.column =
-          former.respelled(keys.columns, scenarios::heading_of(run.scenario, keys.columns));
+    run.row = heading_of(run, keys.rows, former);
+    if (!keys.columns.empty()) run.column = heading_of(run, keys.columns, former);
   }
   print_notes(drop_copies(runs));
   if (const std::string mixed = numerics_note(runs); !mixed.empty()) note(mixed);
@@ -86,10 +101,10 @@ bool mark_tuned_at_border(std::vector<ComparedRun>& runs) {
 void require_key(const std::string& option, const std::string& key,
                  const std::vector<ComparedRun>& runs) {
   std::vector<std::string> known;
-  for (const ComparedRun& run : runs)
-    if (scenarios::value_of(run.scenario, key) != scenarios::kNotGiven) return;
-  for (const ComparedRun& run : runs)
-    for (std::string one : scenarios::keys_of(run.scenario))
+  for (const ComparedRun* run : all_parts(runs))
+    if (scenarios::value_of(run->scenario, key) != scenarios::kNotGiven) return;
+  for (const ComparedRun* run : all_parts(runs))
+    for (std::string one : scenarios::keys_of(run->scenario))
       for (std::size_t end = one.size(); end != std::string::npos; end = one.rfind('.')) {
         one.resize(end);  // tables too, such as workload.partition
         if (std::ranges::find(known, one) == known.end()) known.push_back(one);
@@ -131,8 +146,8 @@ void require_values_exist(const std::vector<analysis::Quantity>& values,
 
 std::string default_metric(const std::vector<ComparedRun>& runs) {
   for (const char* name : analysis::kScores)
-    for (const ComparedRun& run : runs)
-      if (quantity_of(run.file, analysis::parse_quantity(name))) return name;
+    for (const ComparedRun* run : all_parts(runs))
+      if (quantity_of(run->file, analysis::parse_quantity(name))) return name;
   return !runs.empty() && runs.front().scenario.script ? "steps/train_loss" : "test_accuracy";
 }
 
@@ -153,8 +168,7 @@ std::string subject_of(std::string key) {
 
 std::string phrase(const std::string& key, const std::string& value) {
   // Without these words, the file name would look like that of the curve's own result.
-  if (key == "workload.start_from.file" && value != scenarios::kNotGiven)
-    return "starting from " + value;
+  if (key == kStartKey && value != scenarios::kNotGiven) return "starting from " + value;
   return value == "none" ? "no " + subject_of(key) : with_key(key, value);
 }
 
@@ -250,8 +264,7 @@ FeatureTable values_of(const std::vector<ComparedRun>& runs, const Texts& keys,
   FeatureTable table(runs.size());
   for (std::size_t i = 0; i < runs.size(); ++i)
     for (const std::string& key : keys)
-      table[i].push_back(
-          format_value(key, former.respelled(key, scenarios::heading_of(runs[i].scenario, key))));
+      table[i].push_back(format_value(key, heading_of(runs[i], key, former)));
   return table;
 }
 
@@ -261,6 +274,8 @@ FeatureTable distinguishing_values(const std::vector<ComparedRun>& runs, const L
   FeatureTable all = names_of(runs, format_value);
   Texts keys = different_keys(runs);
   if (labels.for_figure) std::ranges::stable_sort(keys, {}, place_of);
+  if (all_parts(runs).size() > runs.size())  // the keys of earlier parts say more than their names
+    std::ranges::stable_partition(keys, [](const std::string& key) { return key != kStartKey; });
   const FeatureTable values = values_of(runs, keys, format_value);
   for (std::size_t run = 0; run < runs.size(); ++run) {
     all[run].insert(all[run].end(), values[run].begin(), values[run].end());
@@ -292,7 +307,7 @@ bool is_unlabeled(const std::vector<ComparedRun>& runs, const std::string& key) 
 // Labels a run that sets none of the keys in the other runs' labels, such as "no control".
 std::string label_of_absence(const ComparedRun& run, const Texts& different) {
   for (const std::string& key : different)
-    if (scenarios::heading_of(run.scenario, key) == scenarios::kNotGiven) {
+    if (heading_of(run, key, {}) == scenarios::kNotGiven) {
       if (!key.starts_with("phase.")) return "no " + subject_of(key);
       return run.scenario.phase.empty() ? "no phases" : "fewer phases";
     }
@@ -352,8 +367,8 @@ void note_unlabeled_differences(const std::vector<ComparedRun>& runs) {
 
 std::vector<std::string> different_keys(const std::vector<ComparedRun>& runs) {
   Texts keys;
-  for (const ComparedRun& run : runs)
-    for (const auto& [key, a, b] : scenarios::differences(runs.front().scenario, run.scenario))
+  for (const ComparedRun* run : all_parts(runs))
+    for (const auto& [key, a, b] : scenarios::differences(runs.front().scenario, run->scenario))
       if (is_config_key(key) && std::ranges::find(keys, key) == keys.end()) keys.push_back(key);
   return keys;
 }

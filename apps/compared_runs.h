@@ -81,8 +81,8 @@ void add_label_option(CLI::App& app, std::vector<std::string>& names);
 /// If all runs have the same name, warns about differences that their labels don't show.
 void note_unlabeled_differences(const std::vector<ComparedRun>& runs);
 
-/// Returns the keys in which the runs differ, ignoring names, seeds and references (whose paths
-/// contain a seed).
+/// Returns the keys in which the runs or their parts differ, ignoring names, seeds and references
+/// (whose paths contain a seed).
 std::vector<std::string> different_keys(const std::vector<ComparedRun>& runs);
 /// Returns a minimal subset of different_keys() that distinguishes the runs.
 std::vector<std::string> distinguishing_keys(const std::vector<ComparedRun>& runs);

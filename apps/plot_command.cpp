@@ -51,7 +51,7 @@ bool is_key(const std::string& text, const std::vector<ComparedRun>& runs) {
 
 analysis::ResultFiles plotted_files(const std::vector<ComparedRun>& runs) {
   analysis::ResultFiles files;
-  for (const ComparedRun& run : runs) files.push_back(&run.file);
+  for (const ComparedRun* part : all_parts(runs)) files.push_back(&part->file);
   return files;
 }
 
@@ -112,7 +112,7 @@ std::vector<analysis::ChartRun> chart_runs(const std::vector<ComparedRun>& runs,
   for (const ComparedRun& run : runs) {
     analysis::ChartRun& one =
         result.emplace_back(analysis::ChartRun{&run.file, run.row, run.column});
-    for (const auto& part : run.earlier) one.earlier.push_back(part.get());
+    for (const auto& part : run.earlier) one.earlier.push_back(&part->file);
     if (axis != nullptr) one.key = scenarios::heading_of(run.scenario, axis->key);
     if (one.key == scenarios::kNotGiven && !axis->last.empty())
       one.key = gossips_at(axis->key, run.scenario) ? axis->last : "no gossip";

@@ -28,12 +28,14 @@ constexpr const char* kTrialsFolder = "trials";  // the folder of a batch's tria
 
 // Returns a string of everything that determines a run's results.
 std::string identity(const ComparedRun& run) {
-  scenarios::Scenario scenario = run.scenario;
-  scenario.name = "run";
-  scenario.output = {};
-  std::string text = run.cell() + '\n' + calculations_of(run.file.summary.attributes) + '\n';
-  for (const auto& part : run.earlier) text += fmt::format("{}\n", part->summary.attributes.seed);
-  return text + scenarios::run_text(scenario);
+  std::string text = run.cell() + '\n';
+  for (const ComparedRun* part : run.parts()) {
+    scenarios::Scenario scenario = part->scenario;
+    scenario.name = "run";
+    scenario.output = {};
+    text += calculations_of(part->file.summary.attributes) + '\n' + scenarios::run_text(scenario);
+  }
+  return text;
 }
 
 bool is_finished(const ComparedRun& run) { return results::has_ended(run.file.summary.status); }
@@ -290,8 +292,24 @@ std::vector<std::string> budget_notes(const std::vector<ComparedRun>& runs,
 
 scenarios::FormerValues former_values(const std::vector<ComparedRun>& runs) {
   scenarios::FormerValues former;
-  for (const ComparedRun& run : runs) former.add(run.scenario.former_values);
+  for (const ComparedRun* run : all_parts(runs)) former.add(run->scenario.former_values);
   return former;
+}
+
+std::vector<const ComparedRun*> ComparedRun::parts() const {
+  std::vector<const ComparedRun*> all;
+  for (const auto& part : earlier) all.push_back(part.get());
+  all.push_back(this);
+  return all;
+}
+
+std::vector<const ComparedRun*> all_parts(const std::vector<ComparedRun>& runs) {
+  std::vector<const ComparedRun*> all;
+  std::set<const ComparedRun*> seen;
+  for (const ComparedRun& run : runs)
+    for (const ComparedRun* part : run.parts())
+      if (seen.insert(part).second) all.push_back(part);
+  return all;
 }
 
 bool is_config_key(const std::string& key) {
@@ -377,12 +395,7 @@ std::string border_note(const std::vector<ComparedRun>& runs) {
 
 std::string numerics_note(const std::vector<ComparedRun>& runs) {
   std::vector<const results::ResultSummary*> summaries;
-  std::set<const results::ResultFile*> parts;
-  for (const ComparedRun& run : runs) {
-    for (const auto& part : run.earlier)
-      if (parts.insert(part.get()).second) summaries.push_back(&part->summary);
-    summaries.push_back(&run.file.summary);
-  }
+  for (const ComparedRun* part : all_parts(runs)) summaries.push_back(&part->file.summary);
   return mixed_numerics(summaries);
 }
 

@@ -29,11 +29,16 @@ struct ComparedRun {
   std::string row = {}, column = {};  ///< labels, which the caller sets
   bool at_border = false;             ///< a tuned value is at the edge of the search grid
   /// The results that this one continues, in order (continued_runs.h).
-  std::vector<std::shared_ptr<const results::ResultFile>> earlier = {};
+  std::vector<std::shared_ptr<const ComparedRun>> earlier = {};
 
   /// Identifies the run's table cell.
   std::string cell() const { return row + '\n' + column; }
+  /// Returns the earlier parts and then this one.
+  std::vector<const ComparedRun*> parts() const;
 };
+
+/// Returns the parts of all runs, each once.
+std::vector<const ComparedRun*> all_parts(const std::vector<ComparedRun>& runs);
 
 using Notify = std::function<void(const std::string&)>;
 

@@ -7,6 +7,8 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
+#include <sstream>
 
 #include "run/input_files.h"
 #include "run/numerics.h"
@@ -30,24 +32,38 @@ std::vector<std::size_t> parts_up_to(std::size_t last, const Predecessors& befor
 }
 
 struct StoredStart {
-  fs::path path, moved;  ///< where the file was, and where it is if it has moved with the result
-  std::string fingerprint;
+  fs::path path, moved;     ///< where the file was, and where it is if it has moved with the result
+  std::string fingerprint;  ///< empty if the result was written before they were stored
 };
 
-// Returns the model that a run has loaded whole, if its result has a fingerprint of it.
+// Returns the model that a run has loaded whole.
 std::optional<StoredStart> stored_start(const results::ResultFile& file) {
   const StoredRun stored(file);
   const auto* workload = std::get_if<scenarios::NetworkWorkload>(&stored.scenario().workload);
   if (workload == nullptr || !workload->start_from || !workload->start_from->new_layers.empty())
     return {};
-  const auto found = stored.fingerprints().find(workload->start_from->file);
-  if (found == stored.fingerprints().end()) return {};
-  return StoredStart{found->first, stored.moved(found->first), found->second};
+  const std::string& path = workload->start_from->file;
+  const auto found = stored.fingerprints().find(path);
+  return StoredStart{path, stored.moved(path),
+                     found == stored.fingerprints().end() ? "" : found->second};
 }
 
 bool have_same_dataset(const ComparedRun& a, const ComparedRun& b) {
-  return std::ranges::all_of(std::array{"workload.dataset", "workload.file"}, [&](const char* key) {
+  constexpr std::array kKeys = {"workload.dataset", "workload.file", "workload.source",
+                                "workload.target"};
+  return std::ranges::all_of(kKeys, [&](const char* key) {
     return scenarios::value_of(a.scenario, key) == scenarios::value_of(b.scenario, key);
+  });
+}
+
+// A second copy of a first part would be left over as a curve of its own.
+void drop_repeated_files(std::vector<ComparedRun>& runs, std::vector<std::string>& notes) {
+  std::set<fs::path> seen;
+  std::erase_if(runs, [&](const ComparedRun& run) {
+    const fs::path& path = run.file.summary.path;
+    if (seen.insert(fs::weakly_canonical(path)).second) return false;
+    notes.push_back(fmt::format("{} is given twice: counted once", path.string()));
+    return true;
   });
 }
 
@@ -75,71 +91,81 @@ Predecessors predecessors(const std::vector<ComparedRun>& runs, std::vector<std:
              !have_same_dataset(runs[i], runs[other]);
     });
     if (found.empty()) continue;
-    const fs::path namesake = path_of(found.front());
+    const auto note = [&, namesake = path_of(found.front())](const char* reason) {
+      notes.push_back(fmt::format("{} isn't joined to {}, because {}", path_of(i).string(),
+                                  namesake.string(), reason));
+    };
     std::erase_if(found, [&](std::size_t other) {
       return model_fingerprint(path_of(other).string()) != start->fingerprint;
     });
-    if (found.size() == 1)
-      before[i] = found.front();
+    if (start->fingerprint.empty())
+      note("its version of consim didn't record which model it started from");
+    else if (found.empty())
+      note("it didn't start from the model in that file");
+    else if (found.size() > 1)
+      note("several files of that name have its model");
     else
-      notes.push_back(fmt::format("{} isn't joined to {}, because {}", path_of(i).string(),
-                                  namesake.string(),
-                                  found.empty() ? "it didn't start from the model in that file"
-                                                : "several files of that name have its model"));
+      before[i] = found.front();
   }
   return before;
 }
 
-bool differ_only_in_seeds(const ComparedRun& a, const ComparedRun& b) {
-  return calculations_of(a.file.summary.attributes) == calculations_of(b.file.summary.attributes) &&
-         std::ranges::none_of(scenarios::differences(a.scenario, b.scenario), is_config_key,
-                              &scenarios::Difference::key);
+// Returns a text that is equal for runs that differ only in their seeds.
+std::string config_of(const ComparedRun& run) {
+  std::string config = calculations_of(run.file.summary.attributes);
+  std::istringstream lines(scenarios::run_text(run.scenario));
+  for (std::string line; std::getline(lines, line);)
+    if (is_config_key(line.substr(0, line.find(" = ")))) config += '\n' + line;
+  return config;
 }
 
 // Points each `start_from` to the first result that has the configuration of its predecessor.
-void unify_starts(std::vector<ComparedRun>& runs, const Predecessors& before) {
-  std::vector<std::size_t> distinct;
-  std::map<std::size_t, std::size_t> representative;
+// Returns the configuration of each run after that.
+std::vector<std::string> unify_starts(std::vector<ComparedRun>& runs, const Predecessors& before) {
+  std::vector<std::string> configs(runs.size());
+  std::map<std::string, std::string> first_paths;
   for (std::size_t last = 0; last < runs.size(); ++last)
     for (const std::size_t part : parts_up_to(last, before)) {
-      const std::optional<std::size_t> continues = before[part];
-      if (!continues) continue;
-      const std::size_t previous = *continues;
-      if (!representative.contains(previous)) {
-        const auto same = std::ranges::find_if(distinct, [&](std::size_t known) {
-          return differ_only_in_seeds(runs[known], runs[previous]);
-        });
-        representative[previous] = same == distinct.end() ? distinct.emplace_back(previous) : *same;
-      }
-      std::get<scenarios::NetworkWorkload>(runs[part].scenario.workload).start_from =
-          models::StartFrom{.file = runs[representative[previous]].file.summary.path.string()};
+      if (!configs[part].empty()) continue;
+      if (const std::optional<std::size_t> previous = before[part])
+        std::get<scenarios::NetworkWorkload>(runs[part].scenario.workload).start_from =
+            models::StartFrom{.file = first_paths.at(configs[*previous])};
+      configs[part] = config_of(runs[part]);
+      first_paths.try_emplace(configs[part], runs[part].file.summary.path.string());
     }
+  return configs;
 }
 
 }  // namespace
 
 std::vector<std::string> join_continued(std::vector<ComparedRun>& runs) {
   std::vector<std::string> notes;
+  drop_repeated_files(runs, notes);
   const Predecessors before = predecessors(runs, notes);
-  unify_starts(runs, before);
-  std::map<std::size_t, std::shared_ptr<const results::ResultFile>> continued;
+  std::map<std::size_t, std::shared_ptr<const ComparedRun>> continued;
   for (const std::optional<std::size_t>& part : before)
-    if (part && !continued.contains(*part))
-      continued[*part] = std::make_shared<results::ResultFile>(std::move(runs[*part].file));
+    if (part) continued.try_emplace(*part);
+  if (continued.empty()) return notes;
+
+  const std::vector<std::string> configs = unify_starts(runs, before);
+  for (auto& [part, shared] : continued) shared = std::make_shared<ComparedRun>(runs[part]);
+  std::set<std::string> drawn;  // configurations of which some seed isn't continued
+  for (std::size_t i = 0; i < runs.size(); ++i)
+    if (!continued.contains(i)) drawn.insert(configs[i]);
   std::vector<ComparedRun> joined;
   for (std::size_t last = 0; last < runs.size(); ++last) {
-    if (continued.contains(last)) continue;
+    if (!drawn.contains(configs[last])) continue;
     joined.push_back(std::move(runs[last]));
     for (const std::size_t part : parts_up_to(last, before))
       if (part != last) joined.back().earlier.push_back(continued[part]);
   }
   runs = std::move(joined);
-  const auto example =
-      std::ranges::find_if(runs, [](const ComparedRun& run) { return !run.earlier.empty(); });
-  if (example != runs.end())
-    notes.push_back(fmt::format(
-        "results that continue one another form one curve, such as {} and {}",
-        example->earlier.back()->summary.path.string(), example->file.summary.path.string()));
+  const ComparedRun& example =
+      *std::ranges::find_if(runs, [](const ComparedRun& run) { return !run.earlier.empty(); });
+  notes.push_back(fmt::format(
+      "results that continue one another form one curve, such as {} and {}; --separate keeps them "
+      "apart",
+      example.earlier.back()->file.summary.path.string(), example.file.summary.path.string()));
   return notes;
 }
 

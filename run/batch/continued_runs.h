@@ -19,10 +19,11 @@
 
 namespace consim::run {
 
-/// Removes each run that another one continues, and lists it in that run's `earlier`. Runs whose
-/// earlier parts differ only in their seeds get the same `start_from`, so they count as seeds of
-/// one configuration. Returns notes on what was joined, and on what wasn't although the names
-/// match.
+/// Lists the runs that each run continues in its `earlier`, and removes them from `runs`. A run
+/// stays if another seed of its configuration isn't continued, so that their mean has all seeds.
+/// Runs whose earlier parts differ only in their seeds get the same `start_from`, so they count as
+/// seeds of one configuration. Returns notes on what was joined, and on what wasn't although the
+/// names match.
 std::vector<std::string> join_continued(std::vector<ComparedRun>& runs);
 
 }  // namespace consim::run

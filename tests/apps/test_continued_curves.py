@@ -94,10 +94,50 @@ class ContinuedCurves(program.ProgramTest):
 
         mean = (chain("a", 1) + chain("b", 2)) / 2
         other = chain("c", 3, "optimizer.learning_rate=0.3")
-        curves, _, _ = self.plot(self.folder, "--value", "test_loss")
+        curves, texts, _ = self.plot(self.folder, "--value", "test_loss")
         self.assertEqual(len(curves), 2)
         self.assert_shows(curves[0], numpy.arange(7), mean)
         self.assert_shows(curves[1], numpy.arange(7), other)
+        self.assertIn("peak=0.3 then 0.1", texts)
+
+    def test_runs_that_are_split_differently_are_averaged_at_equal_steps(self):
+        whole = self.train("whole", "run.epochs=4")
+        first = self.train("first", "run.epochs=1", "seed=2")
+        second = self.train("second", "run.epochs=3", "seed=2", after=first)
+        (curve,), _, _ = self.plot(self.folder, "--value", "test_loss", "--by", "algorithm.kind")
+        losses = [column(parts, "evaluations/test_loss") for parts in ([whole], [first, second])]
+        self.assert_shows(curve, numpy.arange(5), sum(losses) / 2)
+
+    def test_a_continued_seed_stays_in_the_mean_of_the_other_seeds(self):
+        firsts = [self.train(f"first-{seed}", f"seed={seed}") for seed in (1, 2)]
+        second = self.train("second", "algorithm.kind=allreduce", after=firsts[0])
+        (mean, joined), texts, _ = self.plot(self.folder, "--value", "test_loss")
+        self.assert_shows(mean, numpy.arange(3), sum(column([one], "evaluations/test_loss") for one in firsts) / 2)
+        self.assert_shows(joined, numpy.arange(5), column([firsts[0], second], "evaluations/test_loss"))
+        self.assertIn("dsgd then allreduce", texts)
+
+    def test_options_can_name_a_key_of_an_earlier_part(self):
+        for period in (2, 3):
+            first = self.train(f"first-{period}", f'algorithm={{kind="local_sgd",period={period}}}')
+            self.train(f"second-{period}", after=first)
+        for option in ("--by", "--columns"):
+            curves, texts, _ = self.plot(self.folder, option, "algorithm.period")
+            self.assertEqual(len(curves), 2)
+            self.assertIn("3 then none", texts)
+
+    def test_a_part_that_is_given_twice_counts_once(self):
+        first = self.train("first")
+        self.train("second", after=first)
+        curves, _, notes = self.plot(self.folder, first)
+        self.assertEqual(len(curves), 1)
+        self.assertIn("first.h5 is given twice", notes)
+
+    def test_a_result_without_fingerprints_is_not_joined(self):
+        with h5py.File(self.train("second", after=self.train("first")), "r+") as file:
+            del file.attrs["input_files"]
+        curves, _, notes = self.plot(self.folder)
+        self.assertEqual(len(curves), 2)
+        self.assertRegex(notes, "second.h5 isn't joined to .*first.h5, because its version of consim didn't record")
 
     def test_equal_models_from_two_clusters_keep_their_own_times(self):
         chains = []

@@ -1,5 +1,6 @@
 """The tables of docs/study.md agree with the stored results."""
 
+import csv
 import itertools
 import json
 import math
@@ -32,6 +33,15 @@ class Summary(program.ProgramTest):
 
         time, sent = (total("control", one) / total("all-reduce", one) for one in ("simulated_seconds", "bytes_sent"))
         self.assertIn(f"takes {time:.1f} times as long as with all-reduce, and sends {sent:.0f} times as much", PAGE)
+
+    def test_the_page_says_how_often_clipping_acts(self):
+        norms = []
+        for path in sorted(FOLDER.glob("stages/clipped-1*.h5")):
+            with h5py.File(path) as file:
+                norms.extend(file["steps/gradient_norm"][:])
+        warmup, later = numpy.split(numpy.array(norms) > 0.5, [480])
+        self.assertEqual((round(warmup.mean(), 1), round(later.mean(), 2)), (0.5, 0.02))
+        self.assertRegex(PAGE, r"half of the\s+clipped run's 480 warm-up steps, and in 2 % of its later ones")
 
     def test_the_parts_of_a_run_add_up(self):
         parts = SUMMARY["read_run"](FOLDER / "stages", "ring").parts
@@ -112,6 +122,11 @@ class Regimes(unittest.TestCase):
         baseline, *_, tightest = self.much["arms"][:5]
         time, sent = (tightest[key] / baseline[key] for key in ("simulated_seconds", "bytes_sent"))
         self.assertIn(f"takes {time:.1f} times the simulated time of all-reduce and {sent:.0f} times its traffic", PAGE)
+
+    def test_the_page_has_the_gain_of_the_wider_model(self):
+        with (FOLDER / "reduced.csv").open(encoding="utf-8") as file:
+            rows = {(row["row"], row["column"]): row["difference"] for row in csv.DictReader(file)}
+        self.assertIn(f"also gains {100 * float(rows['dec-phase-1-free', 'test_accuracy']):.1f} points", PAGE)
 
     def test_the_critical_distance_lies_between_the_two_tightest_arms_of_phase_0(self):
         for study in (self.much, self.little):
