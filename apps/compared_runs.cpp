@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
+#include <functional>
 #include <map>
 #include <numeric>
 #include <set>
@@ -64,6 +65,12 @@ void require_row(const analysis::Quantity& quantity, const std::vector<ComparedR
 
 constexpr const char* kStartKey = "workload.start_from.file";
 
+bool is_of_start(const std::string& key) { return key.starts_with("workload.start_from"); }
+
+bool has_joined(const std::vector<ComparedRun>& runs) {
+  return std::ranges::any_of(runs, [](const ComparedRun& run) { return !run.earlier.empty(); });
+}
+
 // Returns a key's value, or its values in the parts of a joined run: "dsgd then allreduce".
 std::string heading_of(const ComparedRun& run, const std::string& key,
                        const scenarios::FormerValues& former) {
@@ -72,7 +79,7 @@ std::string heading_of(const ComparedRun& run, const std::string& key,
     std::string value = former.respelled(key, scenarios::heading_of(part->scenario, key));
     if (values.empty() || values.back() != value) values.push_back(std::move(value));
   }
-  if (values.size() == 1 || key == kStartKey) return values.back();
+  if (values.size() == 1 || is_of_start(key)) return values.back();
   std::ranges::replace(values, std::string(scenarios::kNotGiven), std::string("none"));
   return fmt::format("{}", fmt::join(values, " then "));
 }
@@ -263,8 +270,12 @@ FeatureTable values_of(const std::vector<ComparedRun>& runs, const Texts& keys,
   const scenarios::FormerValues former = former_values(runs);
   FeatureTable table(runs.size());
   for (std::size_t i = 0; i < runs.size(); ++i)
-    for (const std::string& key : keys)
-      table[i].push_back(format_value(key, heading_of(runs[i], key, former)));
+    for (const std::string& key : keys) {
+      const std::string value = heading_of(runs[i], key, former);
+      const bool is_earlier_part = key == kStartKey && !runs[i].earlier.empty();
+      table[i].push_back(is_earlier_part ? "continued after " + fs::path(value).filename().string()
+                                         : format_value(key, value));
+    }
   return table;
 }
 
@@ -274,8 +285,8 @@ FeatureTable distinguishing_values(const std::vector<ComparedRun>& runs, const L
   FeatureTable all = names_of(runs, format_value);
   Texts keys = different_keys(runs);
   if (labels.for_figure) std::ranges::stable_sort(keys, {}, place_of);
-  if (all_parts(runs).size() > runs.size())  // the keys of earlier parts say more than their names
-    std::ranges::stable_partition(keys, [](const std::string& key) { return key != kStartKey; });
+  if (has_joined(runs))  // the keys of earlier parts say more than their names
+    std::ranges::stable_partition(keys, std::not_fn(is_of_start));
   const FeatureTable values = values_of(runs, keys, format_value);
   for (std::size_t run = 0; run < runs.size(); ++run) {
     all[run].insert(all[run].end(), values[run].begin(), values[run].end());
@@ -305,9 +316,10 @@ bool is_unlabeled(const std::vector<ComparedRun>& runs, const std::string& key) 
 }
 
 // Labels a run that sets none of the keys in the other runs' labels, such as "no control".
-std::string label_of_absence(const ComparedRun& run, const Texts& different) {
+std::string label_of_absence(const ComparedRun& run, const Texts& different, bool among_joined) {
   for (const std::string& key : different)
     if (heading_of(run, key, {}) == scenarios::kNotGiven) {
+      if (among_joined && is_of_start(key)) return "not continued";
       if (!key.starts_with("phase.")) return "no " + subject_of(key);
       return run.scenario.phase.empty() ? "no phases" : "fewer phases";
     }
@@ -394,8 +406,9 @@ void label_runs(std::vector<ComparedRun>& runs, const LabelKeys& keys) {
   const auto has_none = [](const ComparedRun& run) { return run.row.empty(); };
   if (std::ranges::all_of(runs, has_none)) return;
   const Texts different = different_keys(runs);
+  const bool among_joined = has_joined(runs);
   for (ComparedRun& run : runs)
-    if (has_none(run)) run.row = label_of_absence(run, different);
+    if (has_none(run)) run.row = label_of_absence(run, different, among_joined);
 }
 
 }  // namespace consim::apps

@@ -16,6 +16,7 @@
 #include "apps/write_file.h"
 #include "base/description/overrides.h"
 #include "base/errors.h"
+#include "run/batch/continued_runs.h"
 #include "run/numerics.h"
 #include "run/phases.h"
 #include "scenarios/load.h"
@@ -241,6 +242,7 @@ int run(const PlotOptions& options) {
   if (!options.columns.empty())
     for (ComparedRun& one : runs) one.column = column_title(options.columns, one.column);
   rename_runs(runs, options.labels);
+  run::drop_parts_counted_twice(runs);
   const bool averages_only_seeds = options.by_phase || x_value != nullptr;
   if (!averages_only_seeds) note_mixed_configs(runs, axis == nullptr ? "" : axis->key);
   const analysis::ChartRequest request{.values = values,

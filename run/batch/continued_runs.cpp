@@ -9,6 +9,7 @@
 #include <optional>
 #include <set>
 #include <sstream>
+#include <utility>
 
 #include "run/input_files.h"
 #include "run/numerics.h"
@@ -136,19 +137,38 @@ std::vector<std::string> unify_starts(std::vector<ComparedRun>& runs, const Pred
   return configs;
 }
 
+using Continued = std::map<std::size_t, std::shared_ptr<const ComparedRun>>;
+
+void note_unequal_seeds(const Continued& continued, const std::vector<std::string>& configs,
+                        std::vector<std::string>& notes) {
+  std::map<std::string, const results::ResultSummary*> first_seeds;
+  for (const auto& [part, run] : continued) {
+    const results::ResultSummary& seed = run->file.summary;
+    const results::ResultSummary& first =
+        *first_seeds.try_emplace(configs[part], &seed).first->second;
+    if (first.totals.steps_done == seed.totals.steps_done) continue;
+    notes.push_back(
+        fmt::format("{} and {} end at different steps, so their seeds are averaged part by part, "
+                    "also on the x axis",
+                    first.path.string(), seed.path.string()));
+    return;
+  }
+}
+
 }  // namespace
 
 std::vector<std::string> join_continued(std::vector<ComparedRun>& runs) {
   std::vector<std::string> notes;
   drop_repeated_files(runs, notes);
   const Predecessors before = predecessors(runs, notes);
-  std::map<std::size_t, std::shared_ptr<const ComparedRun>> continued;
+  Continued continued;
   for (const std::optional<std::size_t>& part : before)
     if (part) continued.try_emplace(*part);
   if (continued.empty()) return notes;
 
   const std::vector<std::string> configs = unify_starts(runs, before);
   for (auto& [part, shared] : continued) shared = std::make_shared<ComparedRun>(runs[part]);
+  note_unequal_seeds(continued, configs, notes);
   std::set<std::string> drawn;  // configurations of which some seed isn't continued
   for (std::size_t i = 0; i < runs.size(); ++i)
     if (!continued.contains(i)) drawn.insert(configs[i]);
@@ -167,6 +187,15 @@ std::vector<std::string> join_continued(std::vector<ComparedRun>& runs) {
       "apart",
       example.earlier.back()->file.summary.path.string(), example.file.summary.path.string()));
   return notes;
+}
+
+void drop_parts_counted_twice(std::vector<ComparedRun>& runs) {
+  std::set<std::pair<std::string, fs::path>> earlier;
+  for (const ComparedRun& run : runs)
+    for (const auto& part : run.earlier) earlier.emplace(run.cell(), part->file.summary.path);
+  std::erase_if(runs, [&](const ComparedRun& run) {
+    return earlier.contains({run.cell(), run.file.summary.path});
+  });
 }
 
 }  // namespace consim::run

@@ -26,4 +26,7 @@ namespace consim::run {
 /// names match.
 std::vector<std::string> join_continued(std::vector<ComparedRun>& runs);
 
+/// Removes each run that is also an earlier part of another run in its cell.
+void drop_parts_counted_twice(std::vector<ComparedRun>& runs);
+
 }  // namespace consim::run

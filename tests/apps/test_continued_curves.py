@@ -116,6 +116,15 @@ class ContinuedCurves(program.ProgramTest):
         self.assert_shows(joined, numpy.arange(5), column([firsts[0], second], "evaluations/test_loss"))
         self.assertIn("dsgd then allreduce", texts)
 
+    def test_a_continued_seed_counts_once_in_a_curve(self):
+        firsts = [self.train(f"first-{seed}", f"seed={seed}") for seed in (1, 2)]
+        second = self.train("second", after=firsts[0])
+        (mean,), _, _ = self.plot(self.folder, "--value", "test_loss", "--by", "algorithm.kind")
+        self.assert_shows(mean, numpy.arange(3), sum(column([one], "evaluations/test_loss") for one in firsts) / 2)
+        curves, _, _ = self.plot(self.folder, "--value", "test_loss", "--by", "seed")
+        self.assert_shows(max(curves, key=len), numpy.arange(5), column([firsts[0], second], "evaluations/test_loss"))
+        self.assertRegex(self.plot(self.folder)[1], r"not continued\s+continued after first-1.h5")
+
     def test_options_can_name_a_key_of_an_earlier_part(self):
         for period in (2, 3):
             first = self.train(f"first-{period}", f'algorithm={{kind="local_sgd",period={period}}}')
@@ -159,7 +168,8 @@ class ContinuedCurves(program.ProgramTest):
             self.train(f"second-{seed}", f"seed={seed}", after=first)
             ends.append(int(column([first], "evaluations/epoch")[-1]))
         self.assertNotEqual(*ends)
-        (curve,), _, _ = self.plot(self.folder, "--value", "epoch")
+        (curve,), _, notes = self.plot(self.folder, "--value", "epoch")
+        self.assertIn("their seeds are averaged part by part", notes)
         epochs = [*range(min(ends) + 1), numpy.mean(ends) + 1, numpy.mean(ends) + 2]
         self.assert_shows(curve, numpy.array(epochs), numpy.array(epochs))
 
