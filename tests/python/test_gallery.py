@@ -104,6 +104,14 @@ class Gallery(unittest.TestCase):
         self.assertEqual(set(arms[arms.phase == 1].verdict), {"harmless"})
         self.assertGreater(arms.train_loss["phase-0-uncontrolled"], 1.03 * arms.train_loss["all-reduce"])
 
+    def test_generalization(self) -> None:
+        means = self.run_script("generalization")["means"]
+        self.assertEqual(list(means.index), ["exponential", "torus", "ring"])
+        ring, exponential = means.loc["ring"], means.loc["exponential"]
+        # The ratio of single seeds ranges from 0.49 to 0.56.
+        self.assertAlmostEqual(ring.generalization_gap / exponential.generalization_gap, 0.5, delta=0.15)
+        self.assertLess(ring.test_accuracy, exponential.test_accuracy)
+
     def test_non_iid(self) -> None:
         final = self.run_script("non_iid")["final"]
         self.assertGreater(final["dsgd", "non-IID"], 100 * final["dsgd", "IID"])
