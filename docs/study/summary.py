@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 import h5py
 
-LABELS = {"all-reduce": "all-reduce", "ring": "ring", "control": "control at 1/4"}
+LABELS = {"all-reduce": "all-reduce", "clipped": "clipped", "ring": "ring", "control": "control at 1/4"}
 EPOCHS = 300
 
 

@@ -34,6 +34,17 @@ class Summary(program.ProgramTest):
         time, sent = (total("control", one) / total("all-reduce", one) for one in ("simulated_seconds", "bytes_sent"))
         self.assertIn(f"takes {time:.1f} times as long as with all-reduce, and sends {sent:.0f} times as much", PAGE)
 
+    def test_the_page_and_the_readme_have_the_loss_of_the_ring(self):
+        def accuracy(name):
+            with h5py.File(FOLDER / f"stages/{name}-3.h5") as file:
+                return 100 * file["evaluations/test_accuracy"][-1]
+
+        clipped, unclipped = (accuracy(name) - accuracy("ring") for name in ("clipped", "all-reduce"))
+        sentence = f"costs {clipped:.1f} points against all-reduce with gradient clipping, and {unclipped:.1f} against"
+        self.assertIn(sentence, " ".join(PAGE.split()))
+        readme = (FOLDER.parents[1] / "README.md").read_text(encoding="utf-8")
+        self.assertIn(f"it costs {clipped:.1f} points", readme)
+
     def test_the_page_says_how_often_clipping_acts(self):
         norms = []
         for path in sorted(FOLDER.glob("stages/clipped-1*.h5")):
