@@ -1,6 +1,7 @@
 #include "base/errors.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cctype>
@@ -98,6 +99,11 @@ std::string nearest(std::string_view word, std::span<const std::string> candidat
   const auto whole = std::ranges::find_if(
       candidates, [word](const std::string& c) { return c.find(word) != std::string::npos; });
   return whole == candidates.end() ? best : *whole;
+}
+
+std::string no_effect(const std::vector<std::string>& keys, const std::string& cause) {
+  return fmt::format("{} {} no effect, since {}", fmt::join(keys, ", "),
+                     keys.size() == 1 ? "has" : "have", cause);
 }
 
 }  // namespace consim::base

@@ -66,6 +66,9 @@ struct Bounds {
 /// Throws an InputError about a file as a whole.
 [[noreturn]] void refuse_file(std::string file, std::string what, std::string allowed = "");
 
+/// Returns "a has no effect, since `cause`" or "a, b have no effect, since `cause`".
+std::string no_effect(const std::vector<std::string>& keys, const std::string& cause);
+
 /// Adds a problem unless bounds.least ≤ value ≤ bounds.most.
 void require_between(std::vector<Problem>& problems, const char* key, std::int64_t value,
                      Bounds bounds);

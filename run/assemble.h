@@ -16,37 +16,12 @@
 #include <string>
 #include <vector>
 
-#include "run/machine.h"
-#include "run/phases.h"
+#include "run/assembly.h"
 #include "scenarios/scenario.h"
 #include "sim/kernel/algorithm.h"
-#include "sim/learning/optimizer.h"
-#include "sim/learning/plan.h"
 #include "sim/learning/swarm.h"
 
 namespace consim::run {
-
-struct Assembly {
-  Machine machine;
-  sim::Plan plan;
-  std::vector<PhaseParts> phases;     ///< the phases that are run; the first starts at step 0
-  std::int64_t checkpoint_every = 0;  ///< in logical steps; 0: no step-based checkpoints
-  sim::Optimizer optimizer = {};
-  sim::LearningRate learning_rate = {};
-  /// One entry per phase, starting with the first phase that changes the optimizer. Includes phases
-  /// after the end of the run.
-  std::vector<sim::OptimizerChange> optimizer_changes = {};
-  bool clients_take_turns = false;             ///< client sampling is used (models/clients.h)
-  std::vector<std::int64_t> shard_sizes = {};  ///< see unequal_shard_sizes (run/federated.h)
-  int clients = 1;                             ///< as many as nodes without client sampling
-  sim::PrivateColumns private_columns = {};
-  bool has_private_state = false;  ///< is known even without a learner
-
-  /// Returns the first logical step after `phase`.
-  std::int64_t end_of(std::size_t phase) const {
-    return phase + 1 < phases.size() ? phases[phase + 1].start : plan.steps;
-  }
-};
 
 /// Assembles a run. `output` is the result file, next to which the pilots are stored; without it,
 /// no reference run is read (PhaseSetting). `device` is the training device, or empty if nothing
@@ -59,10 +34,6 @@ Assembly assemble(const scenarios::Scenario& scenario,
                   const std::optional<std::filesystem::path>& output, Task task);
 /// Assembles a run on a given machine, without reading any reference run.
 Assembly assemble_on(const scenarios::Scenario& scenario, Machine machine);
-
-/// Returns warnings for the user: why gossip won't converge to the average, periods longer than
-/// their phase, keys without effect, and graph or data files that may be misinterpreted.
-std::vector<std::string> notes_on(const scenarios::Scenario& scenario, const Assembly& parts);
 
 /// Returns whether the previous phase's algorithm continues in `phase` with its state, because
 /// neither the algorithm nor the topology changes. Requires phase > 0.

@@ -7,7 +7,7 @@
 #include "base/archive.h"
 #include "base/errors.h"
 #include "run/checkpoints.h"
-#include "run/execute.h"
+#include "run/options.h"
 #include "run/stored_run.h"
 #include "scenarios/control_references.h"
 #include "scenarios/load.h"

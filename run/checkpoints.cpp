@@ -11,11 +11,11 @@
 #include "base/errors.h"
 #include "base/hash.h"
 #include "models/model_learner.h"
-#include "run/execute.h"
 #include "run/extension.h"
 #include "run/input_files.h"
 #include "run/numerics.h"
 #include "run/numerics_text.h"
+#include "run/options.h"
 #include "run/stored_run.h"
 #include "scenarios/control_references.h"
 #include "scenarios/load.h"
@@ -186,11 +186,6 @@ record::CheckpointTexts checkpoint_texts(const Scenario& scenario, const Assembl
           {"layout", layout_fingerprint(parts)},
           {"libraries", library_fingerprints(scenario, phases)},
           {"own_algorithms", custom_algorithms_text(parts, phases)}};
-}
-
-std::string text_of(const record::CheckpointTexts& texts, std::string_view name) {
-  const auto found = std::ranges::find(texts, name, &record::CheckpointText::name);
-  return found == texts.end() ? "" : found->text;
 }
 
 Programs programs_of(const record::CheckpointTexts& texts) {

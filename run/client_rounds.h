@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "models/clients.h"
-#include "run/assemble.h"
+#include "run/assembly.h"
 #include "sim/results/header.h"
 #include "sim/results/rows.h"
 

@@ -9,7 +9,6 @@
 
 #include "base/errors.h"
 #include "run/private_state.h"
-#include "run/unused_keys.h"
 #include "sim/algorithms/list.h"
 #include "sim/learning/custom_optimizer.h"
 
@@ -96,8 +95,9 @@ std::vector<std::string> variables_without_owner(const PhaseParts& phase) {
 std::string weights_note(const std::string& key, const FedAvg::Config& config,
                          const Assembly& parts) {
   if (config.weights == FedAvg::Weights::kSamples)
-    return parts.shard_sizes.empty() ? no_effect({key}, "no client has more samples than another")
-                                     : "";
+    return parts.shard_sizes.empty()
+               ? base::no_effect({key}, "no client has more samples than another")
+               : "";
   if (parts.shard_sizes.empty()) return "";
   const auto [least, most] = std::ranges::minmax(parts.shard_sizes);
   if (10 * most <= 11 * least) return "";
@@ -114,9 +114,9 @@ std::string optimizer_note(const std::string& key, const FedAvg::Config& config,
            ": a sampled client inherits another client's optimizer state, such as momentum; "
            "use \"fresh\" or \"client\"";
   }
-  if (!has_optimizer_state(parts)) return no_effect({key}, "the optimizer has no state");
+  if (!has_optimizer_state(parts)) return base::no_effect({key}, "the optimizer has no state");
   if (config.optimizer_state == OptimizerState::kClient && !parts.clients_take_turns)
-    return no_effect({key}, "each node runs the same client in all rounds");
+    return base::no_effect({key}, "each node runs the same client in all rounds");
   return "";
 }
 
@@ -125,10 +125,10 @@ std::string buffers_note(const std::string& key, const FedAvg::Config& config,
   const sim::Learner* learner = parts.machine.learner.get();
   if (learner == nullptr || learner->layout().buffers == 0) {
     if (!config.average_buffers) return "";
-    return no_effect({key}, learner ? "the model has no buffers" : "the run builds no model");
+    return base::no_effect({key}, learner ? "the model has no buffers" : "the run builds no model");
   }
   if (!has_shared_buffers(parts))
-    return config.average_buffers ? no_effect({key}, "all buffers are private") : "";
+    return config.average_buffers ? base::no_effect({key}, "all buffers are private") : "";
   if (config.average_buffers) return "";
   return key + ": buffers such as batch-norm statistics stay on each node; set it to send them";
 }
@@ -176,9 +176,10 @@ std::vector<std::string> fedavg_notes(const Scenario& scenario, const Assembly& 
             buffers_note(table + "average_buffers", *config, parts)};
   std::vector<std::string> notes;
   const std::string cause = "a timing-only run doesn't train or evaluate";
-  if (weights_by_samples(parts.phases[i])) notes.push_back(no_effect({table + "weights"}, cause));
+  if (weights_by_samples(parts.phases[i]))
+    notes.push_back(base::no_effect({table + "weights"}, cause));
   if (config->optimizer_state != OptimizerState::kNode)
-    notes.push_back(no_effect({table + "optimizer_state"}, cause));
+    notes.push_back(base::no_effect({table + "optimizer_state"}, cause));
   if (config->average_buffers)
     notes.push_back(buffers_note(table + "average_buffers", *config, parts));
   return notes;

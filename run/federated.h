@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "run/assemble.h"
+#include "run/assembly.h"
 #include "sim/learning/client_states.h"
 
 namespace consim::run {

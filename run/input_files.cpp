@@ -18,8 +18,7 @@
 #include "base/errors.h"
 #include "base/hash.h"
 #include "models/dataset_files.h"
-#include "run/machine.h"
-#include "run/numerics.h"
+#include "run/build_version.h"
 #include "scenarios/control_references.h"
 #include "sim/results/reader.h"
 

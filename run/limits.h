@@ -4,7 +4,7 @@
 // Each function throws InputError with the key that is responsible.
 #pragma once
 
-#include "run/assemble.h"
+#include "run/assembly.h"
 
 namespace consim::run {
 

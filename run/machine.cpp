@@ -10,9 +10,9 @@
 #include "base/check.h"
 #include "models/module_file.h"
 #include "models/quadratic.h"
-#include "run/memory.h"
+#include "run/memory_budget.h"
 #include "run/network.h"
-#include "run/run_notes.h"
+#include "run/ordered_tests.h"
 #include "scenarios/scenario.h"
 #include "sim/cluster/profiles.h"
 #include "sim/learning/custom_optimizer.h"
@@ -216,12 +216,6 @@ NamedDevice device_of(const ClusterConfig& cluster, std::size_t place) {
   device.name = name != nullptr ? *name : device.profile.description;
   device.profile.precision = cluster.precision;
   return device;
-}
-
-bool needs_learner(const Scenario& scenario) {
-  return !scenario.run.timing_only || !scenario.cluster.step_time ||
-         !scenario.cluster.message_size || !steps_per_epoch(scenario) ||
-         !scenario.cluster.client_state.tensors.empty();
 }
 
 Task make_task(const Scenario& scenario, const std::string& device,

@@ -42,8 +42,7 @@ struct Task {
   bool leaves_out_tests = false;  ///< evaluations use a subset of the test set
 };
 
-/// Returns whether the run has to load its data and count the work of a step.
-bool needs_learner(const scenarios::Scenario& scenario);
+using scenarios::needs_learner;
 using MakeNetworkLearner = std::function<std::unique_ptr<sim::Learner>(
     const models::NetworkLearnerConfig& config, models::Dataset data)>;
 /// Loads the data and builds the learner. `device` is the training device

@@ -10,7 +10,7 @@
 #include "base/errors.h"
 #include "base/memory.h"
 #include "run/federated.h"
-#include "run/method_notes.h"
+#include "run/methods.h"
 #include "sim/algorithms/async_gossip.h"
 #include "sim/algorithms/gossip.h"
 #include "sim/kernel/engine.h"
@@ -18,7 +18,7 @@
 namespace consim::run {
 namespace {
 
-constexpr double kWarnedShare = 0.8, kRejectedShare = 1.25;
+constexpr double kWarnedShare = 0.8;
 constexpr std::int64_t kMaxRehearsedSteps = 200'000;  // over all nodes; about a second
 
 // A model with one small matrix, and a gradient that differs between nodes.
@@ -147,10 +147,6 @@ MemoryNeed need_with(const scenarios::Scenario& scenario, const Assembly& parts,
   return need;
 }
 
-std::string gigabytes(std::int64_t bytes) {
-  return fmt::format("{:.{}f} GB", static_cast<double>(bytes) / 1e9, bytes < 1'000'000'000 ? 3 : 1);
-}
-
 void require_scratch(const std::string& folder, std::int64_t bytes) {
   std::error_code error;
   std::filesystem::create_directories(folder, error);
@@ -178,25 +174,6 @@ void require_addresses(const MemoryNeed& need) {
 
 MemoryNeed memory_need(const scenarios::Scenario& scenario, const Assembly& parts, int threads) {
   return need_with(scenario, parts, threads, true);
-}
-
-std::int64_t memory_budget(const scenarios::Scenario& scenario) {
-  return scenario.run.memory ? scenario.run.memory->count : base::usable_memory();
-}
-
-// Data that are smaller than the process are left to check_memory(), which reports the whole need.
-void check_workload_memory(const scenarios::Scenario& scenario, std::int64_t bytes) {
-  const std::int64_t budget = memory_budget(scenario), resident = base::resident_memory();
-  const double limit = static_cast<double>(budget) * (scenario.run.memory ? kRejectedShare : 1);
-  if (bytes < resident || static_cast<double>(bytes + resident) <= limit) return;
-  const bool is_quadratic = std::holds_alternative<models::QuadraticConfig>(scenario.workload);
-  throw base::InputError(
-      {.key = is_quadratic ? "workload.dimension" : "run.memory",
-       .what = fmt::format("the run needs about {} for the data and libraries alone, and {} {}",
-                           gigabytes(bytes + resident),
-                           scenario.run.memory ? "the budget is" : "this process may use",
-                           gigabytes(budget)),
-       .allowed = "use a smaller workload, or set a larger run.memory to try anyway"});
 }
 
 // Most runs fit whatever their algorithm is, so their rows aren't counted.

@@ -16,6 +16,7 @@
 #include <string>
 
 #include "run/assemble.h"
+#include "run/memory_budget.h"
 #include "scenarios/scenario.h"
 
 namespace consim::run {
@@ -31,13 +32,6 @@ struct MemoryNeed {
 };
 
 MemoryNeed memory_need(const scenarios::Scenario& scenario, const Assembly& parts, int threads);
-
-/// Returns run.memory, or else what the machine, the cgroup and the Slurm job allow.
-std::int64_t memory_budget(const scenarios::Scenario& scenario);
-
-/// Throws InputError if generated data of this size can't fit in the budget. Call it before
-/// generating them, since check_memory() needs the finished workload.
-void check_workload_memory(const scenarios::Scenario& scenario, std::int64_t bytes);
 
 /// Throws InputError if the run needs over 1.25 times its budget, or more disk space than the
 /// scratch folder has. Returns a warning if it needs over 0.8 times the budget, and otherwise an

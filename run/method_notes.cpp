@@ -1,29 +1,20 @@
 #include "run/method_notes.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
-#include <cmath>
 #include <optional>
-#include <utility>
 #include <variant>
 
 #include "base/errors.h"
-#include "run/unused_keys.h"
+#include "run/methods.h"
 #include "scenarios/lock_step_obstacle.h"
 #include "sim/algorithms/list.h"
-#include "sim/learning/layer_names.h"
 
 namespace consim::run {
 
 using namespace scenarios;
 namespace {
-
-bool is_gradient_all_reduce(const PhaseParts& phase) {
-  const auto* config = std::get_if<sim::Centralized::Config>(&phase.algorithm.rule);
-  return config != nullptr && config->average == sim::Centralized::Average::kGradients;
-}
 
 // Returns the key `average_over`, or null if the algorithm has none.
 const std::optional<sim::AverageOver>* average_over(const PhaseParts& phase) {
@@ -31,57 +22,6 @@ const std::optional<sim::AverageOver>* average_over(const PhaseParts& phase) {
     return &demo->average_over;
   const auto* sparse = std::get_if<sim::SparseLoCo::Config>(&phase.algorithm.rule);
   return sparse != nullptr ? &sparse->average_over : nullptr;
-}
-
-bool has_auto_z(const Scenario& scenario) {
-  const auto* alie = std::get_if<sim::ALittle>(&scenario.cluster.attackers);
-  return alie != nullptr && alie->deviations == sim::ALittle::kAuto;
-}
-
-int byzantine_count(const Scenario& scenario) {
-  return static_cast<int>(
-      sim::attackers(scenario.cluster.attackers, clients(scenario), scenario.seed).size());
-}
-
-double auto_z(const Scenario& scenario) {
-  return sim::alie_z(clients(scenario), byzantine_count(scenario));
-}
-
-bool is_omniscient(const Scenario& scenario) {
-  return sim::needs_others(scenario.cluster.attackers) && byzantine_count(scenario) > 0;
-}
-
-[[noreturn]] void reject_method(std::string key, std::string what, std::string allowed) {
-  throw base::InputError(
-      base::Problem{.key = std::move(key), .what = std::move(what), .allowed = std::move(allowed)});
-}
-
-void require_valid_groups(const PhaseParts& phase, const std::string& table) {
-  const AlgorithmConfig& algorithm = phase.algorithm;
-  const auto* local = std::get_if<sim::LocalSgd::Config>(&algorithm.rule);
-  if (local == nullptr || !local->group_all_reduce) return;
-  if (local->exact || algorithm.gossip_rounds != 1 || !algorithm.control.none() ||
-      algorithm.mixing_scale != sim::MixingScale{})
-    reject_method(table + ".group_all_reduce", "makes one exact average in each group",
-                  "a run without exact, gossip_rounds, control and mixing_scale");
-}
-
-// Requires that each name selects a tensor with at least `min_rank` dimensions.
-void require_layers(const std::string& key, const std::vector<std::string>& names,
-                    const Assembly& parts, std::size_t min_rank) {
-  if (parts.machine.learner == nullptr) return;
-  std::vector<std::string> tensors;
-  for (const sim::ParameterBlock& block : parts.machine.learner->layout().blocks)
-    if (block.shape.size() >= min_rank) tensors.push_back(block.name);
-  for (const std::string& name : names)
-    if (std::ranges::none_of(tensors,
-                             [&](const std::string& one) { return sim::is_in_layer(name, one); }))
-      reject_method(key,
-                    fmt::format("\"{}\" names no {} of the model", name,
-                                min_rank > 1 ? "matrix" : "parameter"),
-                    fmt::format("layers or parameters among [{}]; frozen ones aren't listed, and "
-                                "tied ones only under their first name",
-                                fmt::join(tensors, ", ")));
 }
 
 // Returns the name of the first matrix that is named like an embedding, or an empty string.
@@ -113,7 +53,7 @@ void add_shatter_notes(const std::string& table, const PhaseParts& phase,
   const std::string key = table + ".virtual_nodes";
   if (config->virtual_nodes == true)
     notes.push_back(config->pieces == 1
-                        ? no_effect({key}, "there is one fragment")
+                        ? base::no_effect({key}, "there is one fragment")
                         : key +
                               ": the result's mixing matrix and spectral gap describe the topology "
                               "without virtual nodes, which mixes faster");
@@ -151,7 +91,7 @@ void add_fragment_notes(const std::string& table, const PhaseParts& phase, const
                              phase.topology->mixing.fixed() &&
                              !scenario.cluster.network.loss.is_final();
   if (scenario.run.timing_only)
-    notes.push_back(no_effect({table + ".random_fragments"}, "the run doesn't train"));
+    notes.push_back(base::no_effect({table + ".random_fragments"}, "the run doesn't train"));
   else if (fragment.is_whole() || same_matrices)
     notes.push_back(table +
                     ".random_fragments has no effect on training: all parameters are mixed alike");
@@ -163,14 +103,14 @@ void add_radial_notes(const std::string& table, const PhaseParts& phase, const A
   if (config == nullptr) return;
   const bool is_radial = config->radial_average.value_or(false);
   if (is_radial && !trains)
-    return notes.push_back(no_effect({table + ".radial_average"}, "the run doesn't train"));
+    return notes.push_back(base::no_effect({table + ".radial_average"}, "the run doesn't train"));
   if (trains && !config->radial_average.has_value())
     notes.push_back(table +
                     ".radial_average isn't given, so the pseudo-gradients get the plain mean "
                     "(false); the published method averages their norms and directions separately, "
                     "which gives longer outer steps (true)");
   if (!is_radial && !config->plain_average_for.empty())
-    notes.push_back(no_effect({table + ".plain_average_for"}, "radial_average is off"));
+    notes.push_back(base::no_effect({table + ".plain_average_for"}, "radial_average is off"));
   if (is_radial && config->plain_average_for.empty() && !first_embedding(parts).empty())
     notes.push_back(
         fmt::format("{0}.radial_average also applies to {1}; the published method leaves out "
@@ -218,36 +158,14 @@ void add_optimizer_notes(const Scenario& scenario, const Assembly& parts,
 
 }  // namespace
 
-void require_valid_methods(const Scenario& scenario, const Assembly& parts) {
-  if (has_auto_z(scenario) && byzantine_count(scenario) > 0 && std::isnan(auto_z(scenario)))
-    reject_method("cluster.attackers.z",
-                  fmt::format("\"auto\" is undefined for {} of {}", byzantine_count(scenario),
-                              clients(scenario)),
-                  "a number, or at least 3 nodes of which at most half are Byzantine");
-  if (scenario.optimizer.clip_after_average &&
-      !std::ranges::all_of(parts.phases, is_gradient_all_reduce))
-    reject_method("optimizer.clip_after_average",
-                  "is set, but the algorithm doesn't average gradients",
-                  "the algorithm \"allreduce\" with average = \"gradients\", in all phases");
-  for (std::size_t i = 0; i < parts.phases.size(); ++i) {
-    const std::string table = algorithm_key(scenario, i);
-    require_valid_groups(parts.phases[i], table);
-    const sim::RuleConfig& rule = parts.phases[i].algorithm.rule;
-    if (const auto* config = std::get_if<sim::DecoupledDiLoCo::Config>(&rule))
-      require_layers(table + ".plain_average_for", config->plain_average_for, parts, 0);
-  }
-  if (const auto* muon = std::get_if<sim::Muon>(&scenario.optimizer.rule))
-    require_layers("optimizer.adamw_for", muon->adamw_for, parts, 2);
-}
-
 std::vector<std::string> method_notes(const Scenario& scenario, const Assembly& parts) {
   std::vector<std::string> notes;
   const bool trains = !scenario.run.timing_only;
   if (scenario.optimizer.clip_after_average && (scenario.optimizer.clip_norm == 0 || !trains))
-    notes.push_back(no_effect({"optimizer.clip_after_average"}, "no gradient is clipped"));
+    notes.push_back(base::no_effect({"optimizer.clip_after_average"}, "no gradient is clipped"));
   const auto* muon = std::get_if<sim::Muon>(&scenario.optimizer.rule);
   if (muon != nullptr && !muon->adamw_for.empty() && parts.machine.learner == nullptr)
-    notes.push_back(no_effect({"optimizer.adamw_for"}, "the run builds no model"));
+    notes.push_back(base::no_effect({"optimizer.adamw_for"}, "the run builds no model"));
   for (std::size_t i = 0; i < parts.phases.size(); ++i) {
     const std::string table = algorithm_key(scenario, i);
     add_shatter_notes(table, parts.phases[i], notes);
@@ -266,16 +184,6 @@ std::vector<std::string> method_notes(const Scenario& scenario, const Assembly& 
                       "sent it (\"senders\")",
                       algorithm_key(scenario, i)));
   return notes;
-}
-
-sim::Attack resolved_attack(const Scenario& scenario) {
-  sim::Attack attack = scenario.cluster.attackers;
-  if (has_auto_z(scenario)) std::get<sim::ALittle>(attack).deviations = auto_z(scenario);
-  return attack;
-}
-
-bool attacks_in_lock_step(const Scenario& scenario) {
-  return is_omniscient(scenario) && obstacle_to_lock_step(scenario).empty();
 }
 
 }  // namespace consim::run

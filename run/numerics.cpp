@@ -10,7 +10,7 @@
 #include <map>
 #include <set>
 
-#include "run/method_notes.h"
+#include "run/methods.h"
 #include "run/numerics_text.h"
 #include "sim/algorithms/list.h"
 
@@ -18,13 +18,6 @@
 extern "C" __attribute__((weak)) char* openblas_get_corename(void);
 
 namespace consim::run {
-
-std::string program_version() { return CONSIM_VERSION; }
-
-std::string program() {
-  const std::string revision = git_revision();
-  return revision.empty() ? program_version() : fmt::format("{} ({})", program_version(), revision);
-}
 
 using namespace scenarios;
 

@@ -14,22 +14,10 @@
 
 #include "base/numerics_version.h"
 #include "run/assemble.h"
+#include "run/build_version.h"
 #include "sim/results/reader.h"
 
 namespace consim::run {
-
-// The version of this consim build.
-//
-//   program_version()   // "0.1.0"
-//   git_revision()      // "3038839a27f1", "3038839a27f1-dirty" with changes, "" outside of git
-//   program()           // "0.1.0 (3038839a27f1)"
-//
-// To find out whether two builds give identical results, compare numerics() instead.
-
-std::string program_version();
-/// Returns the git revision of the source tree at build time.
-std::string git_revision();
-std::string program();
 
 /// Returns the latest numerics version, up to `program`, that changed the results of this kind of
 /// run.

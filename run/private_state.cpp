@@ -9,7 +9,6 @@
 #include "base/errors.h"
 #include "run/federated.h"
 #include "run/tied_names.h"
-#include "run/unused_keys.h"
 #include "sim/algorithms/list.h"
 
 namespace consim::run {
@@ -119,9 +118,9 @@ std::string attributes_note(const Scenario& scenario, const Assembly& parts) {
                            fmt::format("set {} to \"client\" or \"node\"", kAttributesKey))
                : "";
   if (workload == nullptr || !std::holds_alternative<models::GivenNetwork>(workload->model))
-    return no_effect({kAttributesKey}, "only custom models have attributes");
+    return base::no_effect({kAttributesKey}, "only custom models have attributes");
   if (is_sampled || !parts.private_columns.buffers.empty()) return "";
-  return no_effect({kAttributesKey}, "the run trains no sampled clients");
+  return base::no_effect({kAttributesKey}, "the run trains no sampled clients");
 }
 
 }  // namespace
@@ -162,7 +161,7 @@ std::vector<std::string> private_state_notes(const Scenario& scenario, const Ass
   if (const sim::Learner* learner = parts.machine.learner.get())
     if (const auto pattern = unmatched_pattern(scenario.cluster.client_state, learner->layout()))
       notes.push_back(
-          no_effect({kTensorsKey}, fmt::format("\"{}\" matches no parameter", *pattern)));
+          base::no_effect({kTensorsKey}, fmt::format("\"{}\" matches no parameter", *pattern)));
   std::erase(notes, "");
   return notes;
 }

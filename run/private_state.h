@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "run/assemble.h"
+#include "run/assembly.h"
 #include "sim/learning/private_state.h"
 
 namespace consim::run {

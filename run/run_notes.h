@@ -1,11 +1,9 @@
 // Notes that depend on the machine, the data or the course of a run. Each is empty if it doesn't
-// apply. The result stores them together with those of notes_on() (assemble.h).
+// apply. The result stores them together with those of notes_on() (notes.h).
 #pragma once
 
-#include <cstdint>
 #include <filesystem>
 #include <optional>
-#include <span>
 #include <string>
 
 #include "run/assemble.h"
@@ -18,11 +16,6 @@ inline constexpr const char* kLostCurves = "the TensorBoard log couldn't be writ
 
 /// Warns if the data comes from a fallback location, where it may not be what the user expects.
 std::string data_place_note(const Assembly& parts);
-
-/// Warns if evaluations take the first samples of a test set that is ordered by class: these then
-/// miss far more of its classes than a random sample would. `labels` are those of the whole set.
-std::string ordered_tests_note(const scenarios::RunConfig& run,
-                               std::span<const std::int32_t> labels);
 
 /// Describes how the numerics of a checkpoint differ from those of this build.
 std::string other_build_note(const std::filesystem::path& checkpoint,

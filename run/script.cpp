@@ -6,13 +6,13 @@
 #include <cmath>
 #include <utility>
 
+#include "base/errors.h"
 #include "run/checkpoints.h"
 #include "run/ending.h"
 #include "run/fabric_notes.h"
 #include "run/result_header.h"
 #include "run/run_notes.h"
 #include "run/stored_run.h"
-#include "run/unused_keys.h"
 #include "scenarios/load.h"
 #include "sim/record/new_file.h"
 
@@ -210,8 +210,8 @@ Findings script_findings(const scenarios::Scenario& scenario) {
   Findings found;
   found.notes = fabric_notes(cluster.network, cluster_for_script(scenario).link.bandwidth);
   if (cluster.step_time && cluster.precision != usual.precision)
-    found.notes.push_back(
-        no_effect({"cluster.precision"}, "cluster.step_time replaces the modeled compute time"));
+    found.notes.push_back(base::no_effect({"cluster.precision"},
+                                          "cluster.step_time replaces the modeled compute time"));
   if (cluster.step_time && cluster.device != usual.device)
     found.notes.emplace_back(
         "cluster.device only sets the GPU that the script finds, since cluster.step_time replaces "

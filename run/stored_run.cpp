@@ -4,7 +4,6 @@
 #include <vector>
 
 #include "base/errors.h"
-#include "run/checkpoints.h"
 #include "run/input_files.h"
 #include "scenarios/load.h"
 

@@ -1,7 +1,6 @@
 #include "run/unused_keys.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <optional>
@@ -335,11 +334,6 @@ class UnusedKeys {
 
 std::vector<std::string> unused_keys(const Scenario& scenario, const Assembly& parts) {
   return UnusedKeys(scenario, parts).notes();
-}
-
-std::string no_effect(const std::vector<std::string>& keys, const std::string& cause) {
-  return fmt::format("{} {} no effect, since {}", fmt::join(keys, ", "),
-                     keys.size() == 1 ? "has" : "have", cause);
 }
 
 }  // namespace consim::run

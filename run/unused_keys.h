@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "base/errors.h"
 #include "run/assemble.h"
 #include "scenarios/scenario.h"
 
@@ -19,7 +20,6 @@ namespace consim::run {
 /// Returns one note per cause. No key appears in more than one note.
 std::vector<std::string> unused_keys(const scenarios::Scenario& scenario, const Assembly& parts);
 
-/// Returns "a has no effect, since `cause`" or "a, b have no effect, since `cause`".
-std::string no_effect(const std::vector<std::string>& keys, const std::string& cause);
+using base::no_effect;
 
 }  // namespace consim::run

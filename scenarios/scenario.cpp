@@ -181,4 +181,10 @@ std::string prefix_text(std::size_t phase, const Scenario& scenario) {
   return text + "\n";
 }
 
+bool needs_learner(const Scenario& scenario) {
+  return !scenario.run.timing_only || !scenario.cluster.step_time ||
+         !scenario.cluster.message_size || !steps_per_epoch(scenario) ||
+         !scenario.cluster.client_state.tensors.empty();
+}
+
 }  // namespace consim::scenarios

@@ -12,6 +12,7 @@
 #include "base/description/document.h"
 #include "base/description/overrides.h"
 #include "base/description/report.h"
+#include "base/errors.h"
 #include "python/engine/arrays.h"
 #include "python/engine/callback.h"
 #include "python/engine/data.h"
@@ -19,8 +20,7 @@
 #include "python/engine/python_optimizer.h"
 #include "python/engine/python_rule.h"
 #include "python/engine/values.h"
-#include "run/run_notes.h"
-#include "run/unused_keys.h"
+#include "run/ordered_tests.h"
 #include "scenarios/load.h"
 
 namespace consim::python {
@@ -111,7 +111,7 @@ std::vector<std::string> missing_workload(const description::Value& root) {
     for (const auto& entry :
          description::find_value(root, "workload")->get<description::Table>()->entries)
       keys.push_back("workload." + entry.key);
-    warn(run::no_effect(keys, "model= replaces the quadratic objective"));
+    warn(base::no_effect(keys, "model= replaces the quadratic objective"));
     return {"workload={ dataset = \"given\", model = \"given\" }"};
   }
   const bool has_model = description::find_value(root, "workload.model") != nullptr;

@@ -8,11 +8,11 @@
 #include <utility>
 #include <variant>
 
+#include "base/errors.h"
 #include "base/random.h"
 #include "python/engine/arrays.h"
 #include "python/engine/counted_work.h"
 #include "python/engine/python_models.h"
-#include "run/unused_keys.h"
 #include "scenarios/load.h"
 
 namespace consim::python {
@@ -108,7 +108,7 @@ std::vector<std::string> put_optimizer(const nb::object& recipe, scenarios::Scen
   std::vector<std::string> notes;
   if (keys.rule != sim::Optimizer{} && !std::holds_alternative<sim::GivenOptimizer>(keys.rule))
     notes.push_back(
-        run::no_effect({"optimizer.kind", "its hyperparameters"}, "optimizer= replaces them"));
+        base::no_effect({"optimizer.kind", "its hyperparameters"}, "optimizer= replaces them"));
   keys.rule = sim::GivenOptimizer{nb::cast<std::string>(described[0])};
   const sim::LearningRate rate{.peak = takes_rate ? keys.learning_rate.peak
                                                   : nb::cast<double>(described[1])};
@@ -116,10 +116,10 @@ std::vector<std::string> put_optimizer(const nb::object& recipe, scenarios::Scen
       (has_rate_key || keys.learning_rate != sim::LearningRate{}))
     notes.push_back(
         takes_rate
-            ? run::no_effect({"the schedule of optimizer.learning_rate"}, "scheduler= replaces it")
-            : run::no_effect({"optimizer.learning_rate"},
-                             "optimizer= sets its own; to use the key, give "
-                             "that function a parameter named lr, without a default"));
+            ? base::no_effect({"the schedule of optimizer.learning_rate"}, "scheduler= replaces it")
+            : base::no_effect({"optimizer.learning_rate"},
+                              "optimizer= sets its own; to use the key, give "
+                              "that function a parameter named lr, without a default"));
   if (has_own_schedule) keys.learning_rate = rate;
   if (scenario.run.scratch)
     notes.emplace_back("run.scratch doesn't apply to the state of optimizer=, which stays in RAM");

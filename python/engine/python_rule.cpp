@@ -13,9 +13,9 @@
 #include <variant>
 
 #include "base/description/tagged.h"
+#include "base/errors.h"
 #include "python/engine/callback.h"
 #include "python/engine/values.h"
-#include "run/unused_keys.h"
 #include "scenarios/load.h"
 #include "sim/kernel/outbox.h"
 
@@ -389,9 +389,9 @@ std::vector<std::string> notes_on_optimizer(const scenarios::Scenario& scenario)
   const std::string cause = "the rule never calls out.apply()";
   if (!of_step.empty())
     notes.push_back(
-        run::no_effect(of_step, cause + "; only the simulated time includes the optimizer"));
+        base::no_effect(of_step, cause + "; only the simulated time includes the optimizer"));
   if (!of_rate.empty() && !rule->use().reads_rate && !has_other_use_of_rate(scenario))
-    notes.push_back(run::no_effect(of_rate, cause + " and never reads step.learning_rate"));
+    notes.push_back(base::no_effect(of_rate, cause + " and never reads step.learning_rate"));
   return notes;
 }
 

@@ -250,4 +250,9 @@ std::optional<std::uint32_t> checkpoint_version(const std::filesystem::path& pat
   return version;
 }
 
+std::string text_of(const CheckpointTexts& texts, std::string_view name) {
+  const auto found = std::ranges::find(texts, name, &CheckpointText::name);
+  return found == texts.end() ? "" : found->text;
+}
+
 }  // namespace consim::record

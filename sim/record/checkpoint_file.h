@@ -52,6 +52,9 @@ struct CheckpointText {
 };
 using CheckpointTexts = std::vector<CheckpointText>;
 
+/// Returns the metadata entry `name`, or an empty string if an earlier version didn't store it.
+std::string text_of(const CheckpointTexts& texts, std::string_view name);
+
 /// Returns `<output>.checkpoint`.
 std::filesystem::path checkpoint_path(const std::filesystem::path& output);
 /// Returns `<output>.end.checkpoint`, from which a finished run is extended.
