@@ -39,7 +39,7 @@ struct Explanation {
   std::vector<std::pair<std::string, std::int64_t>> causes;  ///< nanoseconds, the longest first
   std::vector<PathPart> parts;                               ///< the longest first
   std::vector<NamedLink> links;                              ///< by falling utilization
-  std::vector<WhatIf> what_if;                               ///< see run/batch/what_if.h
+  std::vector<WhatIf> what_if;                               ///< see run/timing/what_if.h
   std::vector<std::string> notes;
 };
 

@@ -17,7 +17,7 @@
 
 #include "base/quantity.h"
 #include "base/time.h"
-#include "sim/cluster/network.h"
+#include "sim/cluster/fabrics/network.h"
 #include "topologies/report.h"
 
 namespace consim::analysis {

@@ -1,11 +1,21 @@
 consim_embed(notebook consim::apps::embedded_notebooks apps/notebook.h ../docs/first-steps.ipynb)
 add_library(consim_program STATIC
-  batch/board.cpp batch/child.cpp batch/jobs.cpp batch/run_batch.cpp batch/shared_folder.cpp
-  batch_command.cpp benchmark_command.cpp calibrate_command.cpp command.cpp compared_runs.cpp completion_command.cpp data_command.cpp diff_command.cpp estimate_command.cpp evaluate_command.cpp explain_command.cpp export_command.cpp info_command.cpp init_command.cpp launch_command.cpp list_command.cpp measured_steps.cpp nccl_tests.cpp one_network.cpp own_share.cpp plot_command.cpp print.cpp profile_command.cpp program.cpp progress.cpp ranks.cpp repair_command.cpp report_command.cpp run_command.cpp 
-  run_summary.cpp schema_command.cpp study_command.cpp table_command.cpp terminal.cpp time_left.cpp topology_command.cpp topology_ranking.cpp trace_command.cpp validate_command.cpp watch_command.cpp write_file.cpp "${notebook}")
+    terminal/print.cpp terminal/progress.cpp terminal/terminal.cpp terminal/time_left.cpp
+    command.cpp compared_runs.cpp measured_steps.cpp nccl_tests.cpp one_network.cpp own_share.cpp program.cpp ranks.cpp
+    run_summary.cpp topology_ranking.cpp write_file.cpp
+    batch/board.cpp batch/child.cpp batch/jobs.cpp batch/run_batch.cpp batch/shared_folder.cpp
+    commands/batch_command.cpp commands/benchmark_command.cpp commands/calibrate_command.cpp
+    commands/completion_command.cpp commands/data_command.cpp commands/diff_command.cpp commands/estimate_command.cpp
+    commands/evaluate_command.cpp commands/explain_command.cpp commands/export_command.cpp commands/info_command.cpp
+    commands/init_command.cpp commands/launch_command.cpp commands/list_command.cpp commands/plot_command.cpp
+    commands/profile_command.cpp commands/repair_command.cpp commands/report_command.cpp commands/run_command.cpp
+    commands/schema_command.cpp commands/study_command.cpp commands/table_command.cpp commands/topology_command.cpp
+    commands/trace_command.cpp commands/validate_command.cpp commands/watch_command.cpp
+    "${notebook}")
 target_include_directories(consim_program PUBLIC "${PROJECT_SOURCE_DIR}")
 target_link_libraries(consim_program PRIVATE
-  consim::analysis consim::batch consim::models consim::results consim::run consim::study CLI11::CLI11 nlohmann_json::nlohmann_json)
+  consim::analysis consim::batch consim::compare consim::models consim::results consim::run consim::study consim::timing
+  CLI11::CLI11 nlohmann_json::nlohmann_json)
 target_compile_definitions(consim_program PRIVATE CONSIM_VERSION="${CONSIM_VERSION}")
 consim_compile_settings(consim_program)
 consim_optimise_less(consim_program)

@@ -13,13 +13,13 @@
 #include <utility>
 
 #include "apps/command.h"
-#include "apps/print.h"
+#include "apps/terminal/print.h"
 #include "base/errors.h"
 #include "base/quantity.h"
-#include "run/batch/continued_runs.h"
-#include "run/numerics.h"
-#include "scenarios/key_docs.h"
-#include "scenarios/load.h"
+#include "run/compare/continued_runs.h"
+#include "run/resume/numerics.h"
+#include "scenarios/loading/key_docs.h"
+#include "scenarios/loading/load.h"
 
 namespace consim::apps {
 

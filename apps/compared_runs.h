@@ -9,7 +9,7 @@
 
 #include "analysis/quantity.h"
 #include "apps/command.h"
-#include "run/batch/compared_runs.h"
+#include "run/compare/compared_runs.h"
 
 namespace consim::apps {
 
@@ -22,11 +22,11 @@ struct ComparedKeys {
   std::string columns;  ///< empty: none
 };
 
-/// Whether results that continue one another become one run (run/batch/continued_runs.h).
+/// Whether results that continue one another become one run (run/compare/continued_runs.h).
 enum class Parts : std::uint8_t { kSeparate, kJoined };
 
-/// Reads the runs (run/batch/compared_runs.h), assigns them to cells by the values of `keys`, drops
-/// duplicates, and prints the notes.
+/// Reads the runs (run/compare/compared_runs.h), assigns them to cells by the values of `keys`,
+/// drops duplicates, and prints the notes.
 std::vector<ComparedRun> read_runs(const std::vector<std::string>& given, const ComparedKeys& keys,
                                    Parts parts = Parts::kSeparate);
 

@@ -13,7 +13,7 @@
 #include "apps/nccl_tests.h"
 #include "base/errors.h"
 #include "base/text_table.h"
-#include "scenarios/key_docs.h"
+#include "scenarios/loading/key_docs.h"
 
 namespace consim::apps {
 namespace {

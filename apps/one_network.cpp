@@ -6,9 +6,9 @@
 #include <string_view>
 #include <utility>
 
-#include "apps/print.h"
+#include "apps/terminal/print.h"
 #include "base/errors.h"
-#include "scenarios/load.h"
+#include "scenarios/loading/load.h"
 
 namespace consim::apps {
 namespace {

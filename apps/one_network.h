@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "run/machine.h"
+#include "run/assembly/machine.h"
 
 namespace consim::apps {
 

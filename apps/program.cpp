@@ -16,11 +16,11 @@
 #include <vector>
 
 #include "apps/command.h"
-#include "apps/print.h"
+#include "apps/terminal/print.h"
 #include "base/errors.h"
 #include "base/printable.h"
-#include "scenarios/examples.h"
-#include "scenarios/key_docs.h"
+#include "scenarios/loading/examples.h"
+#include "scenarios/loading/key_docs.h"
 
 namespace consim::apps {
 namespace {

@@ -12,8 +12,8 @@
 #include "apps/command.h"
 #include "base/errors.h"
 #include "models/module_file.h"
-#include "scenarios/load.h"
-#include "sim/learning/remote_worker.h"
+#include "scenarios/loading/load.h"
+#include "sim/learning/learner/remote_worker.h"
 
 namespace consim::apps {
 

@@ -7,12 +7,12 @@
 #include <string>
 #include <vector>
 
-#include "apps/json.h"
+#include "apps/terminal/json.h"
 #include "base/errors.h"
 #include "run/execute.h"
-#include "run/phase_summary.h"
+#include "run/inputs/phase_summary.h"
 #include "run/with_pilots.h"
-#include "scenarios/scenario.h"
+#include "scenarios/config/scenario.h"
 #include "sim/results/reader.h"
 
 namespace consim::apps {
@@ -38,7 +38,7 @@ Json to_json(const std::vector<run::PhaseSummary>& phases);
 std::optional<scenarios::Scenario> scenario_of(const results::ResultFile& file);
 /// Returns a line with the last value of each custom or logged metric.
 std::string metric_lines(const results::ResultFile& file);
-/// Returns the scenario of a result file without opening its inputs (scenarios/stored.h).
+/// Returns the scenario of a result file without opening its inputs (scenarios/loading/stored.h).
 scenarios::Scenario described_in(const std::string& result);
 /// Returns the planned number of steps, or 0 if the file doesn't determine it, as with
 /// run.end_after_phase.

@@ -2,7 +2,7 @@
 // a scenario, and suggests on which hosts their nodes should run.
 //
 // The time is that of the training steps whose gossip reduces the consensus distance to a fraction
-// (run/gossip_time.h). An all-reduce, which needs one step, is the baseline.
+// (run/timing/gossip_time.h). An all-reduce, which needs one step, is the baseline.
 #pragma once
 
 #include <string>

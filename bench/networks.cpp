@@ -8,7 +8,7 @@
 
 #include <simgrid/s4u.hpp>
 
-#include "sim/cluster/fabric_kinds.h"
+#include "sim/cluster/fabrics/fabric_kinds.h"
 #include "sim/kernel/engine.h"
 #include "tests/support/dsgd_run.h"
 #include "tests/support/mixing_builders.h"

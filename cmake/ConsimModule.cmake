@@ -69,16 +69,6 @@ function(consim_embed source function header)
   set(${source} "${output}" PARENT_SCOPE)
 endfunction()
 
-# consim_former_headers(HEADER NAME...): installs forwarding headers under the names that earlier versions used.
-function(consim_former_headers header)
-  foreach(name IN LISTS ARGN)
-    set(file "${PROJECT_BINARY_DIR}/former/${name}")
-    file(CONFIGURE OUTPUT "${file}" CONTENT "#include \"${header}\"  // its name since then\n")
-    get_filename_component(folder "${name}" DIRECTORY)
-    install(FILES "${file}" DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}/consim/${folder}")
-  endforeach()
-endfunction()
-
 function(consim_add_module name)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "KIND" "HEADERS;INTERNAL;SOURCES;PUBLIC;PRIVATE")
   if(NOT arg_KIND)

@@ -4,7 +4,7 @@
 #include <ranges>
 
 #include "base/random.h"
-#include "sim/learning/vector_clones.h"
+#include "sim/learning/operations/vector_clones.h"
 
 namespace consim::models {
 namespace {

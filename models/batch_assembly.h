@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "models/samples.h"
-#include "sim/learning/learner.h"
+#include "sim/learning/learner/learner.h"
 
 namespace consim::models {
 

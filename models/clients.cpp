@@ -7,7 +7,7 @@
 #include "base/random.h"
 #include "models/draws.h"
 #include "models/model_learner.h"
-#include "sim/learning/backend.h"
+#include "sim/learning/tasks/backend.h"
 
 namespace consim::models {
 

@@ -18,7 +18,7 @@
 #include <memory>
 #include <vector>
 
-#include "sim/learning/learner.h"
+#include "sim/learning/learner/learner.h"
 
 namespace consim::models {
 

@@ -13,7 +13,7 @@
 #include <variant>
 
 #include "base/description/forward.h"
-#include "sim/learning/learner.h"
+#include "sim/learning/learner/learner.h"
 
 namespace consim::models {
 

@@ -19,7 +19,7 @@
 #include "base/bleu.h"
 #include "models/network_learner.h"
 #include "models/sample_plan.h"
-#include "sim/learning/learner.h"
+#include "sim/learning/learner/learner.h"
 
 namespace consim::models {
 

@@ -19,7 +19,7 @@
 
 #include "base/npy_reader.h"
 #include "models/network_learner.h"
-#include "sim/learning/learner.h"
+#include "sim/learning/learner/learner.h"
 
 namespace consim::models {
 

@@ -28,7 +28,7 @@
 #include "models/loss.h"
 #include "models/network.h"
 #include "models/partition.h"
-#include "sim/learning/learner.h"
+#include "sim/learning/learner/learner.h"
 
 namespace consim::models {
 

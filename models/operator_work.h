@@ -50,7 +50,7 @@
 #include <string_view>
 #include <vector>
 
-#include "sim/learning/learner.h"
+#include "sim/learning/learner/learner.h"
 
 namespace consim::models {
 

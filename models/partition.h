@@ -42,7 +42,7 @@
 #include "models/partitions/given.h"
 #include "models/partitions/partition_file.h"
 #include "models/partitions/unequal.h"
-#include "sim/learning/learner.h"
+#include "sim/learning/learner/learner.h"
 
 namespace consim::models {
 

@@ -34,7 +34,7 @@
 
 #include "base/description/forward.h"
 #include "base/errors.h"
-#include "sim/learning/learner.h"
+#include "sim/learning/learner/learner.h"
 
 namespace consim::models {
 

@@ -23,7 +23,7 @@
 
 #include "models/network_learner.h"
 #include "models/partition.h"
-#include "sim/learning/learner.h"
+#include "sim/learning/learner/learner.h"
 
 namespace consim::models {
 

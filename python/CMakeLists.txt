@@ -11,7 +11,8 @@ set_target_properties(consim_python PROPERTIES OUTPUT_NAME _engine UNITY_BUILD O
   LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/python/consim")
 target_include_directories(consim_python PRIVATE "${PROJECT_SOURCE_DIR}")
 target_include_directories(consim_python SYSTEM BEFORE PRIVATE "${NB_DIR}/include")  # not for our warnings
-target_link_libraries(consim_python PRIVATE consim_program consim::batch consim::run consim::study consim::models consim::scenarios consim::topologies consim::analysis)
+target_link_libraries(consim_python PRIVATE consim_program consim::batch consim::compare consim::run consim::study consim::timing
+  consim::models consim::scenarios consim::topologies consim::analysis)
 consim_compile_settings(consim_python)
 
 # In the build tree the package is complete: PYTHONPATH=build/release/python.

@@ -5,13 +5,33 @@ add_custom_target(consim_git_revision BYPRODUCTS "${git_revision}"
           -P "${PROJECT_SOURCE_DIR}/cmake/git_revision.cmake"
   COMMENT "Looking up the revision of the source" VERBATIM)
 consim_add_module(run
-  HEADERS assemble.h assembly.h build_version.h memory_budget.h methods.h notes.h options.h fabric_notes.h federated.h
-          ending.h execute.h forecast.h input_files.h limits.h machine.h membership.h memory.h network.h numerics.h phase_summary.h phases.h plan.h problems.h reference_run.h result_header.h unused_keys.h with_pilots.h
-          checkpoints.h method_notes.h ring_note.h script.h extension.h gossip_time.h retiming.h ../scenarios/execute.h ../sim/run/execute.h
-  INTERNAL client_rounds.h ordered_tests.h host_clock.h numerics_text.h private_state.h row_outputs.h run_notes.h stored_model.h stored_run.h tied_names.h
-  SOURCES assemble.cpp build_version.cpp memory_budget.cpp methods.cpp notes.cpp ordered_tests.cpp client_rounds.cpp fabric_notes.cpp federated.cpp private_state.cpp
-          ending.cpp execute.cpp forecast.cpp input_files.cpp limits.cpp machine.cpp membership.cpp memory.cpp network.cpp numerics.cpp phase_summary.cpp phases.cpp plan.cpp problems.cpp reference_run.cpp
-          result_header.cpp checkpoints.cpp branches.cpp method_notes.cpp ring_note.cpp script.cpp stored_model.cpp stored_run.cpp row_outputs.cpp run_notes.cpp extension.cpp gossip_time.cpp retiming.cpp tied_names.cpp unused_keys.cpp with_pilots.cpp "${git_revision}"
+  HEADERS
+    inputs/build_version.h inputs/input_files.h inputs/phase_summary.h inputs/reference_run.h
+    assembly/assemble.h assembly/assembly.h assembly/federated.h assembly/limits.h assembly/machine.h
+    assembly/membership.h assembly/memory_budget.h assembly/methods.h assembly/network.h assembly/phases.h
+    resume/checkpoints.h resume/extension.h resume/numerics.h
+    notes/fabric_notes.h notes/method_notes.h notes/notes.h notes/ring_note.h notes/unused_keys.h
+    ending.h execute.h forecast.h memory.h options.h plan.h problems.h result_header.h script.h with_pilots.h
+    timing/gossip_time.h timing/retiming.h
+  INTERNAL
+    inputs/stored_run.h
+    assembly/client_rounds.h assembly/ordered_tests.h assembly/private_state.h assembly/tied_names.h
+    resume/numerics_text.h
+    notes/run_notes.h
+    host_clock.h row_outputs.h stored_model.h
+  SOURCES
+    inputs/build_version.cpp inputs/input_files.cpp inputs/phase_summary.cpp inputs/reference_run.cpp
+    inputs/stored_run.cpp
+    assembly/assemble.cpp assembly/client_rounds.cpp assembly/federated.cpp assembly/limits.cpp assembly/machine.cpp
+    assembly/membership.cpp assembly/memory_budget.cpp assembly/methods.cpp assembly/network.cpp
+    assembly/ordered_tests.cpp assembly/phases.cpp assembly/private_state.cpp assembly/tied_names.cpp
+    resume/branches.cpp resume/checkpoints.cpp resume/extension.cpp resume/numerics.cpp
+    notes/fabric_notes.cpp notes/method_notes.cpp notes/notes.cpp notes/ring_note.cpp notes/run_notes.cpp
+    notes/unused_keys.cpp
+    ending.cpp execute.cpp forecast.cpp memory.cpp plan.cpp problems.cpp result_header.cpp row_outputs.cpp script.cpp
+    stored_model.cpp with_pilots.cpp
+    timing/gossip_time.cpp timing/retiming.cpp
+    "${git_revision}"
   PUBLIC consim::scenarios consim::topologies consim::kernel consim::recorder consim::record
   PRIVATE consim::algorithms consim::models)
 # The module's name in earlier versions.

@@ -27,10 +27,10 @@
 #include <string>
 #include <vector>
 
-#include "run/assemble.h"
-#include "run/notes.h"
+#include "run/assembly/assemble.h"
+#include "run/notes/notes.h"
 #include "run/options.h"
-#include "scenarios/scenario.h"
+#include "scenarios/config/scenario.h"
 #include "sim/kernel/engine.h"
 #include "sim/record/run_recorder.h"
 #include "sim/results/file_access.h"

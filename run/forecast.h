@@ -28,8 +28,8 @@
 #include <string>
 #include <vector>
 
-#include "run/machine.h"
-#include "scenarios/scenario.h"
+#include "run/assembly/machine.h"
+#include "scenarios/config/scenario.h"
 
 namespace consim::run {
 

@@ -9,8 +9,8 @@
 
 #include "base/errors.h"
 #include "base/memory.h"
-#include "run/federated.h"
-#include "run/methods.h"
+#include "run/assembly/federated.h"
+#include "run/assembly/methods.h"
 #include "sim/algorithms/async_gossip.h"
 #include "sim/algorithms/gossip.h"
 #include "sim/kernel/engine.h"

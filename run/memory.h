@@ -15,9 +15,10 @@
 #include <cstdint>
 #include <string>
 
-#include "run/assemble.h"
-#include "run/memory_budget.h"
-#include "scenarios/scenario.h"
+#include "run/assembly/assemble.h"
+#include "run/assembly/memory_budget.h"
+#include "run/notes/notes.h"  // released programs get notes_on() through this header
+#include "scenarios/config/scenario.h"
 
 namespace consim::run {
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "run/phase_summary.h"
+#include "run/inputs/phase_summary.h"
 #include "sim/results/reader.h"
 
 namespace consim::run {

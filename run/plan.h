@@ -1,5 +1,5 @@
 // Plans all runs needed for a list of scenarios: the requested runs in the given order, each
-// preceded by the pilot runs that measure its targets (scenarios/control_references.h).
+// preceded by the pilot runs that measure its targets (scenarios/loading/control_references.h).
 // PlannedRun::needs holds the dependencies between them.
 //
 //   std::vector<PlannedRun> runs = plan({{scenario, "ring.h5"}});
@@ -24,9 +24,9 @@
 #include <vector>
 
 #include "base/errors.h"
-#include "scenarios/control_references.h"
-#include "scenarios/load.h"
-#include "scenarios/scenario.h"
+#include "scenarios/config/scenario.h"
+#include "scenarios/loading/control_references.h"
+#include "scenarios/loading/load.h"
 #include "sim/results/header.h"
 
 namespace consim::run {

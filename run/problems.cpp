@@ -5,10 +5,10 @@
 #include <utility>
 
 #include "base/errors.h"
-#include "run/assemble.h"
-#include "run/reference_run.h"
+#include "run/assembly/assemble.h"
+#include "run/inputs/reference_run.h"
 #include "run/script.h"
-#include "scenarios/scenario.h"
+#include "scenarios/config/scenario.h"
 
 namespace consim::run {
 

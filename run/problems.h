@@ -1,10 +1,11 @@
-// Validates a loaded scenario (scenarios/load.h) against its input files, data, topologies and
-// cluster, without running it.
+// Validates a loaded scenario (scenarios/loading/load.h) against its input files, data, topologies
+// and cluster, without running it.
 //
 //   const Findings found = problems_of(scenario);               // consim validate
 //   for (const std::string& note : found.notes) print(note);
 //
-// A run performs the same checks (run/assemble.h), plus those that need its pilots' targets.
+// A run performs the same checks (run/assembly/assemble.h), plus those that need its pilots'
+// targets.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +15,7 @@
 
 #include "base/errors.h"
 #include "models/dataset.h"
-#include "scenarios/scenario.h"
+#include "scenarios/config/scenario.h"
 
 namespace consim::run {
 

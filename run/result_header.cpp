@@ -9,11 +9,11 @@
 #include <map>
 #include <vector>
 
-#include "run/client_rounds.h"
-#include "run/input_files.h"
-#include "run/limits.h"
-#include "run/numerics.h"
-#include "scenarios/load.h"
+#include "run/assembly/client_rounds.h"
+#include "run/assembly/limits.h"
+#include "run/inputs/input_files.h"
+#include "run/resume/numerics.h"
+#include "scenarios/loading/load.h"
 #include "sim/cluster/network_cost.h"
 #include "sim/record/timing_rows.h"
 #include "topologies/report.h"

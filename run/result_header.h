@@ -6,9 +6,10 @@
 #include <optional>
 #include <vector>
 
-#include "run/assemble.h"
-#include "scenarios/scenario.h"
-#include "sim/learning/learner.h"
+#include "run/assembly/assemble.h"
+#include "run/notes/notes.h"  // released programs get notes_on() through this header
+#include "scenarios/config/scenario.h"
+#include "sim/learning/learner/learner.h"
 #include "sim/learning/swarm.h"
 #include "sim/record/run_recorder.h"
 #include "sim/record/tensorboard_log.h"

@@ -15,8 +15,8 @@
 #include <utility>
 #include <vector>
 
-#include "run/checkpoints.h"
 #include "run/host_clock.h"
+#include "run/resume/checkpoints.h"
 #include "sim/record/run_recorder.h"
 #include "sim/record/tensorboard_log.h"
 #include "sim/record/writer.h"

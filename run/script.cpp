@@ -7,13 +7,13 @@
 #include <utility>
 
 #include "base/errors.h"
-#include "run/checkpoints.h"
 #include "run/ending.h"
-#include "run/fabric_notes.h"
+#include "run/inputs/stored_run.h"
+#include "run/notes/fabric_notes.h"
+#include "run/notes/run_notes.h"
 #include "run/result_header.h"
-#include "run/run_notes.h"
-#include "run/stored_run.h"
-#include "scenarios/load.h"
+#include "run/resume/checkpoints.h"
+#include "scenarios/loading/load.h"
 #include "sim/record/new_file.h"
 
 namespace consim::run {

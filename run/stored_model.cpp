@@ -6,11 +6,11 @@
 
 #include "base/check.h"
 #include "base/errors.h"
-#include "run/input_files.h"
-#include "run/machine.h"
-#include "run/stored_run.h"
-#include "scenarios/load.h"
-#include "scenarios/stored.h"
+#include "run/assembly/machine.h"
+#include "run/inputs/input_files.h"
+#include "run/inputs/stored_run.h"
+#include "scenarios/loading/load.h"
+#include "scenarios/loading/stored.h"
 #include "sim/learning/swarm.h"
 #include "sim/results/reader.h"
 

@@ -6,11 +6,11 @@
 #include <utility>
 
 #include "base/errors.h"
-#include "run/checkpoints.h"
 #include "run/ending.h"
-#include "run/extension.h"
-#include "run/reference_run.h"
-#include "scenarios/control_references.h"
+#include "run/inputs/reference_run.h"
+#include "run/resume/checkpoints.h"
+#include "run/resume/extension.h"
+#include "scenarios/loading/control_references.h"
 #include "sim/record/new_file.h"
 #include "sim/results/file_access.h"
 #include "sim/results/reader.h"

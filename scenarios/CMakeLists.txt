@@ -1,14 +1,20 @@
-consim_embed(examples consim::scenarios::embedded_examples scenarios/examples.h
+consim_embed(examples consim::scenarios::embedded_examples scenarios/loading/examples.h
   allreduce.toml cifar10.toml controlled.toml fashion.toml multi30k.toml non-iid-torus.toml phases.toml quadratic-ring.toml quickstart.toml
   timing-ring.toml benchmarks/topology-study.toml)
 consim_add_module(scenarios
-  HEADERS control_references.h examples.h former_values.h halving.h load.h key_docs.h 
-          lock_step_obstacle.h overridden_keys.h scenario.h sweep.h
-  INTERNAL schema/scenario_schema.h stored.h
-  SOURCES control_references.cpp examples.cpp "${examples}" former_values.cpp halving.cpp load.cpp key_docs.cpp lock_step_obstacle.cpp sweep.cpp scenario.cpp stored.cpp
-          overridden_keys.cpp schema/contradictions.cpp
-          schema/cluster_contradictions.cpp 
-          schema/params_schema.cpp schema/scenario_schema.cpp schema/script_schema.cpp schema/sweep_schema.cpp
-          schema/training_schema.cpp
+  HEADERS
+    config/former_values.h config/halving.h config/lock_step_obstacle.h config/overridden_keys.h config/scenario.h
+    loading/control_references.h loading/examples.h loading/key_docs.h loading/load.h loading/sweep.h
+  INTERNAL
+    loading/stored.h
+    schema/scenario_schema.h
+  SOURCES
+    config/former_values.cpp config/halving.cpp config/lock_step_obstacle.cpp config/overridden_keys.cpp
+    config/scenario.cpp
+    loading/control_references.cpp loading/examples.cpp loading/key_docs.cpp loading/load.cpp loading/stored.cpp
+    loading/sweep.cpp
+    schema/cluster_contradictions.cpp schema/contradictions.cpp schema/params_schema.cpp schema/scenario_schema.cpp
+    schema/script_schema.cpp schema/sweep_schema.cpp schema/training_schema.cpp
+    "${examples}"
   PUBLIC consim::algorithms consim::base consim::cluster consim::description consim::models consim::topologies)
 consim_optimise_less(consim_scenarios)

@@ -82,23 +82,3 @@ consim_add_module(topologies
     virtual_nodes.cpp
   PUBLIC consim::base consim::description Eigen3::Eigen
   PRIVATE Boost::headers consim_cholmod consim_clp LAPACK::LAPACK pugixml::pugixml Threads::Threads)
-
-consim_former_headers(topologies/mixing_matrix.h topologies/sequence.h)
-consim_former_headers(topologies/spectrum.h topologies/smallest_move.h)
-consim_former_headers(topologies/report.h topologies/known_eigenvalues.h)
-consim_former_headers(topologies/families/trees.h
-  topologies/families/balanced_tree.h topologies/families/binary_tree.h topologies/families/star.h)
-consim_former_headers(topologies/families/random_graphs.h
-  topologies/families/barabasi_albert.h topologies/families/erdos_renyi.h topologies/families/random_geometric.h
-  topologies/families/random_regular.h topologies/families/stochastic_block.h topologies/families/watts_strogatz.h)
-consim_former_headers(topologies/families/cliques.h
-  topologies/families/barbell.h topologies/families/complete.h topologies/families/ring_of_cliques.h)
-consim_former_headers(topologies/families/exponential.h
-  topologies/families/bipartite_exponential.h topologies/families/inner_outer_exponential.h topologies/families/one_peer_exponential.h)
-consim_former_headers(topologies/families/social_networks.h topologies/families/davis_women.h topologies/families/karate.h)
-consim_former_headers(topologies/families/random_pairs.h topologies/families/epidemic.h topologies/families/random_matching.h)
-consim_former_headers(topologies/families/equitopo.h topologies/families/equidyn.h topologies/families/equistatic.h)
-consim_former_headers(topologies/families/de_bruijn.h topologies/families/kautz.h)
-consim_former_headers(topologies/families/expanders.h topologies/families/margulis.h topologies/families/paley.h)
-consim_former_headers(topologies/families/hypercube.h topologies/families/one_peer_hypercube.h)
-consim_former_headers(topologies/families/ring.h topologies/families/path.h)

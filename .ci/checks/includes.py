@@ -39,6 +39,10 @@ TABLE = {
     "run": Row({"base", "topologies", "learning", "cluster", "kernel", "algorithms", "results", "record",
                 "recorder", "models", "models_torch", "scenarios"}, {"fmt"}),
     "analysis": Row({"base", "topologies", "cluster", "results"}, {"fmt", "Eigen"}, {"JSON", "Boost"}),
+    "timing": Row({"base", "description", "topologies", "learning", "cluster", "kernel", "algorithms", "results", "models",
+                   "scenarios", "run", "analysis"}, {"fmt"}),
+    "compare": Row({"base", "description", "topologies", "results", "scenarios", "run", "analysis", "timing", "batch"},
+                   {"fmt"}, {"JSON"}),
     "batch": Row({"base", "description", "results", "scenarios", "run", "analysis"}, {"fmt"}, {"JSON"}),
     "study": Row({"base", "description", "topologies", "learning", "algorithms", "results", "scenarios", "run", "analysis"},
                  {"fmt"}, {"JSON"}),
@@ -47,7 +51,7 @@ TABLE = {
 }
 TABLE["apps"] = Row(set(TABLE), {"fmt"}, {"CLI11", "JSON"})
 TABLE["python"] = Row(set(TABLE) - {"models_torch", "torch_learner", "mpi"}, {"fmt", "nanobind"})
-FREE = ("tests/", "bench/", "fuzz/")
+FREE = ("tests/", "bench/", "fuzz/", "cmake/former/")
 
 PACKAGES = [
     (r"torch/|ATen/|c10/|caffe2/", "LibTorch"), (r"hdf5|H5|hdf5_hl\.h", "HDF5"), (r"toml\+\+/|toml\.hpp", "toml++"),

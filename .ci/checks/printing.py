@@ -1,11 +1,11 @@
-"""The program prints through apps/print.h and apps/terminal.h alone, which let no text command a terminal."""
+"""The program prints through apps/terminal/print.h and apps/terminal/terminal.h alone, which let no text command a terminal."""
 
 import re
 
 import tree
 
 RULE = "printing"
-PLACES = ("apps/print.cpp", "apps/terminal.cpp")
+PLACES = ("apps/terminal/print.cpp", "apps/terminal/terminal.cpp")
 PRINTS = re.compile(r"\bfmt::print\b|\bstd::(cout|cerr|clog|puts|fputs|fputc|putchar|printf|fprintf|fwrite)\b")
 
 
@@ -15,4 +15,4 @@ def check(root):
             continue
         for number, line in enumerate(tree.read(root, name).splitlines(), 1):
             if match := PRINTS.search(line):
-                yield tree.Finding(name, number, RULE, f"{match.group(0)}: print with apps/print.h")
+                yield tree.Finding(name, number, RULE, f"{match.group(0)}: print with apps/terminal/print.h")

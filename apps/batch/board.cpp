@@ -6,7 +6,7 @@
 #include <cmath>
 
 #include "apps/own_share.h"
-#include "apps/print.h"
+#include "apps/terminal/print.h"
 
 namespace consim::apps {
 namespace {

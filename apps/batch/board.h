@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "apps/batch/child.h"
-#include "apps/progress.h"
-#include "apps/terminal.h"
+#include "apps/terminal/progress.h"
+#include "apps/terminal/terminal.h"
 #include "run/plan.h"
 
 namespace consim::apps {

@@ -8,7 +8,7 @@
 #include <filesystem>
 
 #include "apps/own_share.h"
-#include "apps/print.h"
+#include "apps/terminal/print.h"
 #include "base/cores.h"
 #include "base/errors.h"
 #include "models/module_file.h"

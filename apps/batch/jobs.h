@@ -14,7 +14,7 @@
 
 #include "apps/batch/run_batch.h"
 #include "apps/command.h"
-#include "apps/json.h"
+#include "apps/terminal/json.h"
 
 namespace consim::apps {
 

@@ -21,12 +21,12 @@
 #include "apps/batch/child.h"
 #include "apps/batch/work.h"
 #include "apps/command.h"
-#include "apps/time_left.h"
+#include "apps/terminal/time_left.h"
 #include "apps/write_file.h"
 #include "base/errors.h"
 #include "base/files.h"
 #include "base/stop_request.h"
-#include "scenarios/load.h"
+#include "scenarios/loading/load.h"
 #include "sim/results/reader.h"
 
 namespace consim::apps {

@@ -9,7 +9,7 @@
 #include <system_error>
 #include <utility>
 
-#include "apps/json.h"
+#include "apps/terminal/json.h"
 #include "apps/write_file.h"
 #include "base/errors.h"
 #include "base/files.h"

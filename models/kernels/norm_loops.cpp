@@ -5,7 +5,7 @@
 #include <functional>
 #include <numeric>
 
-#include "sim/learning/vector_clones.h"
+#include "sim/learning/operations/vector_clones.h"
 
 namespace consim::models {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "sim/learning/vector_clones.h"
+#include "sim/learning/operations/vector_clones.h"
 
 namespace consim::models {
 namespace {

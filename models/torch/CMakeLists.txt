@@ -11,7 +11,7 @@ consim_add_module(torch_learner
           ${networks_sources}
   PUBLIC consim::models
   PRIVATE consim_libtorch ${CMAKE_DL_LIBS})
-# Bitwise reproducible on every machine (sim/learning/vector_clones.h).
+# Bitwise reproducible on every machine (sim/learning/operations/vector_clones.h).
 target_compile_options(consim_torch_learner PRIVATE -ffp-contract=off)
 consim_optimise_less(consim_torch_learner) # the hot loops are inside LibTorch
 

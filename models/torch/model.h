@@ -14,7 +14,7 @@
 
 #include "models/kernels/mlp_gradient.h"
 #include "models/network.h"
-#include "sim/learning/learner.h"
+#include "sim/learning/learner/learner.h"
 
 namespace consim::models {
 

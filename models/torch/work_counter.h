@@ -12,7 +12,7 @@
 #include <span>
 #include <vector>
 
-#include "sim/learning/learner.h"
+#include "sim/learning/learner/learner.h"
 
 namespace consim::models {
 

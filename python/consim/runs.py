@@ -22,7 +22,8 @@ from consim._resume import identity, rule_state
 from consim._torch import torch_state
 from consim.callbacks import Callback, Dispatcher, check_callbacks
 from consim.context import Context, Params, keyword
-from consim.launcher import LaunchError, NeedsNewInterpreter, interpreter
+from consim.launcher import LaunchError, NeedsNewInterpreter
+from consim.launcher._coordinator import interpreter
 from consim.launcher.context import Function, launched_function
 from consim.results import Result
 from consim.rule import Rule

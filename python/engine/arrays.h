@@ -5,8 +5,8 @@
 //   out.commit();
 //
 // Every array shares the ownership of its memory, since a traceback or the user's code may keep it
-// after the run. Model-sized rows are viewed (sim/learning/row_owner.h), so their values hold only
-// during the call. Other memory, such as a node's buffers, is copied.
+// after the run. Model-sized rows are viewed (sim/learning/tasks/row_owner.h), so their values hold
+// only during the call. Other memory, such as a node's buffers, is copied.
 #pragma once
 
 #include <nanobind/nanobind.h>
@@ -19,8 +19,8 @@
 #include <utility>
 #include <vector>
 
-#include "sim/learning/learner.h"
-#include "sim/learning/row_owner.h"
+#include "sim/learning/learner/learner.h"
+#include "sim/learning/tasks/row_owner.h"
 
 namespace consim::python {
 

@@ -6,7 +6,7 @@
 
 #include <vector>
 
-#include "sim/learning/learner.h"
+#include "sim/learning/learner/learner.h"
 
 namespace consim::python {
 

@@ -14,7 +14,7 @@
 #include <memory>
 
 #include "models/network_learner.h"
-#include "sim/learning/learner.h"
+#include "sim/learning/learner/learner.h"
 
 namespace consim::python {
 

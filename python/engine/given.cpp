@@ -20,8 +20,8 @@
 #include "python/engine/python_optimizer.h"
 #include "python/engine/python_rule.h"
 #include "python/engine/values.h"
-#include "run/ordered_tests.h"
-#include "scenarios/load.h"
+#include "run/assembly/ordered_tests.h"
+#include "scenarios/loading/load.h"
 
 namespace consim::python {
 namespace {

@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "base/errors.h"
-#include "run/machine.h"
-#include "scenarios/scenario.h"
+#include "run/assembly/machine.h"
+#include "scenarios/config/scenario.h"
 
 namespace consim::python {
 

@@ -37,10 +37,10 @@
 #include "python/engine/watcher.h"
 #include "run/execute.h"
 #include "run/forecast.h"
-#include "run/numerics.h"
+#include "run/resume/numerics.h"
 #include "run/script.h"
 #include "run/with_pilots.h"
-#include "scenarios/examples.h"
+#include "scenarios/loading/examples.h"
 #include "sim/results/schema.h"
 
 namespace consim::python {

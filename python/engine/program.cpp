@@ -18,7 +18,7 @@
 #include "python/engine/arrays.h"
 #include "python/engine/data.h"
 #include "python/engine/values.h"
-#include "run/numerics.h"
+#include "run/resume/numerics.h"
 
 namespace consim::python {
 namespace {

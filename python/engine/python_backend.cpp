@@ -10,7 +10,7 @@
 #include "python/engine/arrays.h"
 #include "python/engine/callback.h"
 #include "python/engine/rule_bindings.h"
-#include "sim/learning/store.h"
+#include "sim/learning/tasks/store.h"
 
 namespace consim::python {
 namespace {

@@ -9,7 +9,7 @@
 #include <memory>
 
 #include "python/engine/python_learner.h"
-#include "sim/learning/backend.h"
+#include "sim/learning/tasks/backend.h"
 
 namespace consim::python {
 

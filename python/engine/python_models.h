@@ -16,7 +16,7 @@
 
 #include "python/engine/arrays.h"
 #include "python/engine/callback.h"
-#include "sim/learning/node_models.h"
+#include "sim/learning/learner/node_models.h"
 
 namespace consim::python {
 

@@ -13,7 +13,7 @@
 #include "python/engine/arrays.h"
 #include "python/engine/counted_work.h"
 #include "python/engine/python_models.h"
-#include "scenarios/load.h"
+#include "scenarios/loading/load.h"
 
 namespace consim::python {
 namespace {

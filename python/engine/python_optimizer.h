@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "python/engine/callback.h"
-#include "scenarios/scenario.h"
-#include "sim/learning/custom_optimizer.h"
+#include "scenarios/config/scenario.h"
+#include "sim/learning/learner/custom_optimizer.h"
 
 namespace consim::python {
 

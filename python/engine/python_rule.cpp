@@ -16,7 +16,7 @@
 #include "base/errors.h"
 #include "python/engine/callback.h"
 #include "python/engine/values.h"
-#include "scenarios/load.h"
+#include "scenarios/loading/load.h"
 #include "sim/kernel/outbox.h"
 
 namespace consim::python {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "python/engine/rule_bindings.h"
-#include "scenarios/scenario.h"
+#include "scenarios/config/scenario.h"
 #include "sim/algorithms/any_rule.h"
 
 namespace consim::python {

@@ -17,8 +17,8 @@
 #include "python/engine/given.h"
 #include "python/engine/values.h"
 #include "run/batch/tuned_batch.h"
-#include "scenarios/load.h"
-#include "scenarios/sweep.h"
+#include "scenarios/loading/load.h"
+#include "scenarios/loading/sweep.h"
 
 namespace consim::python {
 namespace {

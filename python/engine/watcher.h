@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "run/assemble.h"
+#include "run/assembly/assemble.h"
 #include "sim/record/run_recorder.h"
 
 namespace consim::python {

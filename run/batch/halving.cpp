@@ -8,7 +8,7 @@
 
 #include "base/errors.h"
 #include "run/ending.h"
-#include "scenarios/stored.h"
+#include "scenarios/loading/stored.h"
 #include "sim/results/reader.h"
 
 namespace consim::run {

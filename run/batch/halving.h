@@ -1,4 +1,5 @@
-// Successive halving (scenarios/halving.h): decides how far each trial run trains in each stage.
+// Successive halving (scenarios/config/halving.h): decides how far each trial run trains in each
+// stage.
 //
 //   scenarios::Trials trials = scenarios::load_trials(sweep, folder);
 //   Batch batch = plan_batch(trials.points, {});
@@ -22,7 +23,7 @@
 
 #include "analysis/quantity.h"
 #include "run/batch/plan.h"
-#include "scenarios/sweep.h"
+#include "scenarios/loading/sweep.h"
 
 namespace consim::run {
 

@@ -9,12 +9,12 @@
 #include <utility>
 
 #include "base/errors.h"
-#include "run/machine.h"
-#include "run/phases.h"
+#include "run/assembly/machine.h"
+#include "run/assembly/phases.h"
 #include "run/problems.h"
-#include "scenarios/load.h"
-#include "scenarios/scenario.h"
-#include "scenarios/sweep.h"
+#include "scenarios/config/scenario.h"
+#include "scenarios/loading/load.h"
+#include "scenarios/loading/sweep.h"
 
 namespace consim::run {
 namespace {

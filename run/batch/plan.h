@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "run/plan.h"
-#include "scenarios/sweep.h"
+#include "scenarios/loading/sweep.h"
 
 namespace consim::run {
 

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "run/batch/halving.h"
-#include "scenarios/control_references.h"
+#include "scenarios/loading/control_references.h"
 
 namespace consim::run {
 namespace {

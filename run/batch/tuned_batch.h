@@ -21,7 +21,7 @@
 
 #include "run/batch/plan.h"
 #include "run/batch/tuning.h"
-#include "scenarios/sweep.h"
+#include "scenarios/loading/sweep.h"
 
 namespace consim::run {
 

@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "run/batch/plan.h"
-#include "scenarios/sweep.h"
+#include "scenarios/loading/sweep.h"
 
 namespace consim::run {
 

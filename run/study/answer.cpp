@@ -11,7 +11,7 @@
 
 #include "analysis/training_faults.h"
 #include "base/errors.h"
-#include "run/numerics.h"
+#include "run/resume/numerics.h"
 #include "sim/results/reader.h"
 
 namespace consim::run {

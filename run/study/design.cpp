@@ -13,8 +13,8 @@
 #include "base/description/document.h"
 #include "base/description/overrides.h"
 #include "base/errors.h"
-#include "run/phases.h"
-#include "scenarios/load.h"
+#include "run/assembly/phases.h"
+#include "scenarios/loading/load.h"
 #include "scenarios/schema/scenario_schema.h"
 
 namespace consim::run {

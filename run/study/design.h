@@ -26,8 +26,8 @@
 #include <string>
 #include <vector>
 
-#include "scenarios/examples.h"
-#include "scenarios/scenario.h"
+#include "scenarios/config/scenario.h"
+#include "scenarios/loading/examples.h"
 
 namespace consim::run {
 

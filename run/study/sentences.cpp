@@ -7,7 +7,7 @@
 
 #include "analysis/aligned_text.h"
 #include "run/study/presentation.h"
-#include "scenarios/load.h"
+#include "scenarios/loading/load.h"
 
 namespace consim::run {
 namespace {

@@ -12,7 +12,7 @@
 #include "base/files.h"
 #include "base/printable.h"
 #include "run/study/presentation.h"
-#include "scenarios/load.h"
+#include "scenarios/loading/load.h"
 
 namespace consim::run {
 namespace {

@@ -31,7 +31,7 @@
 #include "base/errors.h"
 #include "run/study/answer.h"
 #include "run/study/design.h"
-#include "scenarios/sweep.h"
+#include "scenarios/loading/sweep.h"
 
 namespace consim::run {
 

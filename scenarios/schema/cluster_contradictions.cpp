@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <set>
 
-#include "sim/cluster/profiles.h"
+#include "sim/cluster/nodes/profiles.h"
 
 namespace consim::scenarios {
 

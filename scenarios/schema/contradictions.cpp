@@ -7,7 +7,7 @@
 #include <set>
 
 #include "base/errors.h"
-#include "scenarios/scenario.h"
+#include "scenarios/config/scenario.h"
 
 namespace consim::scenarios {
 

@@ -9,7 +9,7 @@
 
 #include "base/description/document.h"
 #include "base/description/report.h"
-#include "scenarios/scenario.h"
+#include "scenarios/config/scenario.h"
 
 namespace consim::scenarios {
 

@@ -4,7 +4,7 @@
 
 #include "base/description/fields.h"
 #include "base/description/tagged.h"
-#include "sim/cluster/profiles.h"
+#include "sim/cluster/nodes/profiles.h"
 
 namespace consim::scenarios {
 

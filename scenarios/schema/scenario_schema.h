@@ -7,8 +7,8 @@
 #include "base/description/format.h"
 #include "base/description/overrides.h"
 #include "base/description/report.h"
-#include "scenarios/load.h"
-#include "scenarios/scenario.h"
+#include "scenarios/config/scenario.h"
+#include "scenarios/loading/load.h"
 
 namespace consim::scenarios {
 

@@ -9,7 +9,7 @@
 
 #include "base/description/document.h"
 #include "base/description/overrides.h"
-#include "scenarios/halving.h"
+#include "scenarios/config/halving.h"
 
 namespace consim::scenarios {
 

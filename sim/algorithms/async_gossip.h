@@ -39,7 +39,7 @@
 #include "sim/algorithms/mixing_rounds.h"
 #include "sim/algorithms/rule.h"
 #include "sim/kernel/algorithm.h"
-#include "sim/learning/optimizer.h"
+#include "sim/learning/optimizers/optimizer.h"
 #include "topologies/mixing_matrix.h"
 
 namespace consim::sim {

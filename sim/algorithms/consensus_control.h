@@ -3,8 +3,8 @@
 //   smallest k >= rounds.least with Ξ_k <= target,  Ξ_k² = tr((I − J) P_k G P_kᵀ (I − J)) / n
 //
 // where P_k = W_{k−1} ⋯ W_0 is the product of the step's rounds, and G is the Gram matrix of the
-// centered parameters (sim/learning/measurement.h). One pass over the parameters thus gives Ξ_k for
-// all k. W must be row-stochastic, but needn't be doubly stochastic or symmetric.
+// centered parameters (sim/learning/schedules/measurement.h). One pass over the parameters thus
+// gives Ξ_k for all k. W must be row-stochastic, but needn't be doubly stochastic or symmetric.
 //
 // Real nodes can't observe Ξ. With an estimator, they test after k = rounds.least, rounds.least +
 // every, … rounds, and stop at the first test that passes:
@@ -39,8 +39,8 @@
 #include <vector>
 
 #include "sim/algorithms/mixing_rounds.h"
-#include "sim/learning/measurement.h"
-#include "sim/learning/plan.h"
+#include "sim/learning/schedules/measurement.h"
+#include "sim/learning/schedules/plan.h"
 
 namespace consim::sim {
 
@@ -49,8 +49,9 @@ namespace consim::sim {
 //   fixed      distance
 //   schedule   a function of the step: linear between its epochs, constant before the first and
 //              after the last
-//   critical   fraction · Γ_t, the critical consensus distance (sim/learning/measurement.h)
-//              estimated since the phase's first step; no target until there is an estimate
+//   critical   fraction · Γ_t, the critical consensus distance
+//              (sim/learning/schedules/measurement.h) estimated since the phase's first step; no
+//              target until there is an estimate
 //   adaptive   fraction · φ̄_t, a moving average of the local gradient norm from the phase's first
 //              step s on: φ̄_s = φ_s, φ̄_t = decay · φ̄_{t−1} + (1 − decay) · φ_t
 //

@@ -20,7 +20,7 @@
 #include "base/quantity.h"
 #include "base/time.h"
 #include "sim/algorithms/consensus_control.h"
-#include "sim/learning/plan.h"
+#include "sim/learning/schedules/plan.h"
 
 namespace consim::sim {
 

@@ -20,7 +20,7 @@
 // Exact averages may be delayed or have a quorum (sim/algorithms/exact_averages.h). A straggler
 // that receives an average abandons its current step and all steps up to that average.
 //
-// Message loss (sim/cluster/disturbances.h): a node substitutes its own variables for a lost
+// Message loss (sim/cluster/nodes/disturbances.h): a node substitutes its own variables for a lost
 // message. For churn and client sampling, see sim/algorithms/model_transfers.h.
 //
 // On any graph, every node goes through every round, and there is no deadlock: round r waits for
@@ -50,7 +50,7 @@
 #include "sim/algorithms/model_transfers.h"
 #include "sim/algorithms/rule.h"
 #include "sim/kernel/algorithm.h"
-#include "sim/learning/optimizer.h"
+#include "sim/learning/optimizers/optimizer.h"
 
 namespace consim::sim {
 

@@ -1,7 +1,8 @@
 // Holds back a node's step until the node has received the model.
 //
-// Churn (sim/learning/members.h): when nodes join or leave, a new phase begins, with a graph on the
-// current members. Each new node first receives x and the rule's common variables from its sponsor.
+// Churn (sim/learning/learner/members.h): when nodes join or leave, a new phase begins, with a
+// graph on the current members. Each new node first receives x and the rule's common variables from
+// its sponsor.
 //
 // Client sampling (models/clients.h): a sampled client starts when it has received the model, and
 // takes all steps up to the next periodic one. To charge for the transfer, node i sends a message

@@ -41,7 +41,7 @@
 
 #include "base/description/forward.h"
 #include "sim/kernel/outbox.h"
-#include "sim/learning/optimizer.h"
+#include "sim/learning/optimizers/optimizer.h"
 
 namespace consim::topologies {
 class MixingSequence;

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "sim/cluster/network.h"
+#include "sim/cluster/fabrics/network.h"
 
 namespace consim::sim {
 

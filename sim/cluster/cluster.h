@@ -10,11 +10,11 @@
 #include <vector>
 
 #include "sim/cluster/collective.h"
-#include "sim/cluster/distribution.h"
-#include "sim/cluster/disturbances.h"
-#include "sim/cluster/fabric.h"
-#include "sim/cluster/network.h"
-#include "sim/learning/members.h"
+#include "sim/cluster/fabrics/fabric.h"
+#include "sim/cluster/fabrics/network.h"
+#include "sim/cluster/nodes/distribution.h"
+#include "sim/cluster/nodes/disturbances.h"
+#include "sim/learning/learner/members.h"
 
 namespace consim::sim {
 

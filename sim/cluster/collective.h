@@ -30,8 +30,8 @@
 
 #include "base/node.h"
 #include "base/quantity.h"
-#include "sim/cluster/delays.h"
-#include "sim/cluster/network.h"
+#include "sim/cluster/fabrics/delays.h"
+#include "sim/cluster/fabrics/network.h"
 
 namespace consim::sim {
 

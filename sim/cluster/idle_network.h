@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "sim/cluster/cluster.h"
-#include "sim/cluster/delays.h"
-#include "sim/cluster/flows.h"
+#include "sim/cluster/fabrics/delays.h"
+#include "sim/cluster/fabrics/flows.h"
 #include "sim/cluster/pipelined_ring.h"
 
 namespace consim::sim {

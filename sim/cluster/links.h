@@ -25,7 +25,7 @@
 
 #include "base/archive.h"
 #include "sim/cluster/cluster.h"
-#include "sim/cluster/delays.h"
+#include "sim/cluster/fabrics/delays.h"
 
 namespace consim::sim {
 

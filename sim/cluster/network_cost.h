@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "sim/cluster/cluster.h"
-#include "sim/cluster/flows.h"
+#include "sim/cluster/fabrics/flows.h"
 #include "sim/cluster/pipelined_ring.h"
 #include "topologies/mixing_matrix.h"
 

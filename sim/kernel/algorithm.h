@@ -18,8 +18,8 @@
 #include "base/check.h"
 #include "base/quantity.h"
 #include "sim/kernel/outbox.h"
-#include "sim/learning/measurement.h"
-#include "sim/learning/variable.h"
+#include "sim/learning/operations/variable.h"
+#include "sim/learning/schedules/measurement.h"
 
 namespace consim::sim {
 

@@ -12,7 +12,7 @@
 // The loop ends when the queue is empty, the observer or a signal requests a pause, or an activity
 // would end beyond the clock's range (EventQueue::reaches). Events for an offline node are
 // postponed, except for the collectives of a phase with a quorum, and a lost message arrives
-// without a version (sim/cluster/disturbances.h).
+// without a version (sim/cluster/nodes/disturbances.h).
 //
 // Simulated time does not depend on tensor computations: without a Swarm (`nullptr`), the same
 // events happen at the same times.
@@ -20,7 +20,7 @@
 // A node may end a step before its gradient is ready, which discards that gradient.
 //
 // A node that joins late is inactive until it receives a message. A node that has left does nothing
-// more (sim/learning/members.h).
+// more (sim/learning/learner/members.h).
 //
 // Logical step t ends when every participating node has ended it or, with an asynchronous
 // algorithm, when the nodes have ended n·(t + 1) steps in total. The observer is notified in order

@@ -27,8 +27,8 @@
 #include "base/node.h"
 #include "base/quantity.h"
 #include "base/time.h"
-#include "sim/cluster/disturbances.h"
-#include "sim/learning/variable.h"
+#include "sim/cluster/nodes/disturbances.h"
+#include "sim/learning/operations/variable.h"
 
 namespace consim::sim {
 

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "sim/cluster/cluster.h"
-#include "sim/cluster/flows.h"
+#include "sim/cluster/fabrics/flows.h"
 #include "sim/kernel/event_queue.h"
 
 namespace consim::sim {

@@ -2,8 +2,8 @@
 //
 // At any time a node is computing, communicating or idle. It is communicating if it is not
 // computing and a collective, or a message to or from it, is in flight. Time spent offline
-// (sim/cluster/disturbances.h) during a step counts as idle. A message to an offline node stays in
-// flight until the node is back.
+// (sim/cluster/nodes/disturbances.h) during a step counts as idle. A message to an offline node
+// stays in flight until the node is back.
 //
 // The start time of a communication period is subtracted from the running total and its end time is
 // added, so the total is updated only when the activity changes.

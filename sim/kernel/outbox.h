@@ -22,9 +22,9 @@
 #include <vector>
 
 #include "sim/kernel/event.h"
-#include "sim/learning/aggregation.h"
-#include "sim/learning/tensor_function.h"
-#include "sim/learning/variable.h"
+#include "sim/learning/operations/aggregation.h"
+#include "sim/learning/operations/tensor_function.h"
+#include "sim/learning/operations/variable.h"
 
 namespace consim::sim {
 
@@ -53,8 +53,8 @@ struct Combine {
   Slice slice = {};
   bool operator==(const Combine&) const = default;
 };
-/// Replaces x with a robust aggregate (sim/learning/aggregation.h) of the terms. The first term
-/// must be the node's own x.
+/// Replaces x with a robust aggregate (sim/learning/operations/aggregation.h) of the terms. The
+/// first term must be the node's own x.
 struct Aggregate {
   Combine terms;
   const Aggregation* by = nullptr;
@@ -66,20 +66,21 @@ struct Drop {
   bool operator==(const Drop&) const = default;
 };
 /// Lossy compression v <- Q(v), with the compressor that v was declared with
-/// (sim/learning/compression.h). Low-rank compression stores its factors in the variable `factors`,
-/// which must not be shared.
+/// (sim/learning/operations/compression.h). Low-rank compression stores its factors in the variable
+/// `factors`, which must not be shared.
 struct Compress {
   Variable variable = kModel;
   Variable factors = kModel;
   bool operator==(const Compress&) const = default;
 };
-/// Applies a nonlinear function to the node's variables: out <- f(a, b) (sim/learning/variable.h).
+/// Applies a nonlinear function to the node's variables: out <- f(a, b)
+/// (sim/learning/operations/variable.h).
 struct Map {
   Mapped from;
   Variable out = kModel;
   bool operator==(const Map&) const = default;
 };
-/// Calls a function (sim/learning/tensor_function.h) that reads the terms of `reads`.
+/// Calls a function (sim/learning/operations/tensor_function.h) that reads the terms of `reads`.
 struct CallTensorFunction {
   Combine reads;
   std::uint32_t function = 0;  ///< index for Outbox::function

@@ -1,20 +1,36 @@
-consim_listed_parts(optimizers optimizer.h sim/learning/optimizers)
+consim_listed_parts(optimizers optimizers/optimizer.h sim/learning/optimizers)
 consim_add_module(learning
-  HEADERS adversary.h aggregation.h attacks.h backend.h backlog.h batched_tasks.h client_models.h client_states.h column_kernels.h common_rows.h compression.h cosine_blocks.h custom_optimizer.h evaluation.h gram.h
-          layer_names.h learner.h lock_step.h low_rank.h measurement.h measures.h members.h metric_tasks.h moments.h node_effects.h node_models.h node_variables.h
-          operation.h optimizer.h optimizer_part.h plan.h private_state.h learning_rate.h stop_when.h
-          radial_mean.h random_fragments.h remote_worker.h row_memory.h row_pool.h sender_mean.h store.h swarm.h task_executor.h
-          tensor_function.h tensor_task.h tensor_work.h variable.h vector_clones.h versions.h ${optimizers_headers}
-  INTERNAL row_owner.h store_views.h
-  SOURCES adversary.cpp aggregation.cpp attacks.cpp backlog.cpp batched_tasks.cpp client_models.cpp column_kernels.cpp compression.cpp cosine_blocks.cpp measurement.cpp
-          evaluation.cpp gram.cpp lock_step.cpp low_rank.cpp measures.cpp members.cpp metric_tasks.cpp moments.cpp node_buffers.cpp node_variables.cpp optimizer.cpp
-          node_averages.cpp private_state.cpp radial_mean.cpp remote_worker.cpp learning_rate.cpp stop_when.cpp
-          row_memory.cpp sender_mean.cpp swarm.cpp task_executor.cpp tensor_work.cpp training_tasks.cpp optimizer_step.cpp versions.cpp
-          ${optimizers_sources}
+  HEADERS
+    learner/custom_optimizer.h learner/layer_names.h learner/learner.h learner/members.h learner/node_effects.h
+    learner/node_models.h learner/remote_worker.h
+    operations/aggregation.h operations/attacks.h operations/column_kernels.h operations/compression.h
+    operations/cosine_blocks.h operations/gram.h operations/low_rank.h operations/operation.h operations/private_state.h
+    operations/random_fragments.h operations/tensor_function.h operations/variable.h operations/vector_clones.h
+    schedules/learning_rate.h schedules/measurement.h schedules/plan.h schedules/stop_when.h
+    optimizers/optimizer.h optimizers/optimizer_part.h
+    tasks/backend.h tasks/batched_tasks.h tasks/metric_tasks.h tasks/moments.h tasks/radial_mean.h tasks/row_memory.h
+    tasks/row_pool.h tasks/sender_mean.h tasks/store.h tasks/task_executor.h tasks/tensor_task.h tasks/tensor_work.h
+    tasks/versions.h
+    adversary.h backlog.h client_models.h client_states.h common_rows.h evaluation.h lock_step.h measures.h
+    node_variables.h swarm.h
+    ${optimizers_headers}
+  INTERNAL
+    tasks/row_owner.h tasks/store_views.h
+  SOURCES
+    learner/members.cpp learner/remote_worker.cpp
+    operations/aggregation.cpp operations/attacks.cpp operations/column_kernels.cpp operations/compression.cpp
+    operations/cosine_blocks.cpp operations/gram.cpp operations/low_rank.cpp operations/private_state.cpp
+    schedules/learning_rate.cpp schedules/measurement.cpp schedules/stop_when.cpp
+    optimizers/optimizer.cpp
+    tasks/batched_tasks.cpp tasks/metric_tasks.cpp tasks/moments.cpp tasks/optimizer_step.cpp tasks/radial_mean.cpp
+    tasks/row_memory.cpp tasks/sender_mean.cpp tasks/task_executor.cpp tasks/tensor_work.cpp tasks/training_tasks.cpp
+    tasks/versions.cpp
+    adversary.cpp backlog.cpp client_models.cpp evaluation.cpp lock_step.cpp measures.cpp node_averages.cpp
+    node_buffers.cpp node_variables.cpp swarm.cpp
+    ${optimizers_sources}
   PUBLIC consim::base consim::results Threads::Threads
   PRIVATE consim::description consim::topologies Eigen3::Eigen)
-# -ffp-contract=off: bitwise identical results on every machine; see vector_clones.h.
+# -ffp-contract=off: bitwise identical results on every machine; see operations/vector_clones.h.
 # -fno-math-errno: loops with a square root can be vectorized.
-set_source_files_properties(column_kernels.cpp cosine_blocks.cpp gram.cpp low_rank.cpp ${optimizers_sources} PROPERTIES COMPILE_OPTIONS "-O3;-ffp-contract=off;-fno-math-errno")
+set_source_files_properties(operations/column_kernels.cpp operations/cosine_blocks.cpp operations/gram.cpp operations/low_rank.cpp ${optimizers_sources} PROPERTIES COMPILE_OPTIONS "-O3;-ffp-contract=off;-fno-math-errno")
 consim_inline_more(consim_learning)
-consim_former_headers(sim/learning/tensor_work.h sim/learning/executor.h)

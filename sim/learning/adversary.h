@@ -8,10 +8,10 @@
 #include <functional>
 #include <vector>
 
-#include "sim/learning/attacks.h"
-#include "sim/learning/members.h"
-#include "sim/learning/tensor_work.h"
-#include "sim/learning/versions.h"
+#include "sim/learning/learner/members.h"
+#include "sim/learning/operations/attacks.h"
+#include "sim/learning/tasks/tensor_work.h"
+#include "sim/learning/tasks/versions.h"
 
 namespace consim::sim {
 

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "base/archive.h"
-#include "sim/learning/operation.h"
+#include "sim/learning/operations/operation.h"
 
 namespace consim::sim {
 

@@ -24,9 +24,9 @@
 
 #include "base/archive.h"
 #include "base/hash.h"
-#include "sim/learning/plan.h"
-#include "sim/learning/private_state.h"
-#include "sim/learning/tensor_work.h"
+#include "sim/learning/operations/private_state.h"
+#include "sim/learning/schedules/plan.h"
+#include "sim/learning/tasks/tensor_work.h"
 
 namespace consim::sim {
 

@@ -19,10 +19,10 @@
 
 #include "base/archive.h"
 #include "base/node.h"
-#include "sim/learning/node_effects.h"
-#include "sim/learning/row_pool.h"
-#include "sim/learning/task_executor.h"
-#include "sim/learning/variable.h"
+#include "sim/learning/learner/node_effects.h"
+#include "sim/learning/operations/variable.h"
+#include "sim/learning/tasks/row_pool.h"
+#include "sim/learning/tasks/task_executor.h"
 
 namespace consim::sim {
 

@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-#include "sim/learning/tensor_work.h"
+#include "sim/learning/tasks/tensor_work.h"
 
 namespace consim::sim {
 

@@ -9,8 +9,8 @@
 
 #include "base/check.h"
 #include "base/random.h"
-#include "sim/learning/measurement.h"
-#include "sim/learning/moments.h"
+#include "sim/learning/schedules/measurement.h"
+#include "sim/learning/tasks/moments.h"
 #include "topologies/lanczos.h"
 
 namespace consim::sim {

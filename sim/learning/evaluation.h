@@ -12,8 +12,8 @@
 #include <optional>
 #include <vector>
 
-#include "sim/learning/measurement.h"
-#include "sim/learning/tensor_work.h"
+#include "sim/learning/schedules/measurement.h"
+#include "sim/learning/tasks/tensor_work.h"
 
 namespace consim::sim {
 

@@ -16,7 +16,7 @@
 
 #include "sim/learning/adversary.h"
 #include "sim/learning/node_variables.h"
-#include "sim/learning/operation.h"
+#include "sim/learning/operations/operation.h"
 
 namespace consim::sim {
 

@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "base/check.h"
-#include "sim/learning/measurement.h"
-#include "sim/learning/metric_tasks.h"
+#include "sim/learning/schedules/measurement.h"
+#include "sim/learning/tasks/metric_tasks.h"
 
 namespace consim::sim {
 namespace {

@@ -33,11 +33,11 @@
 #include <span>
 #include <vector>
 
-#include "sim/learning/compression.h"
-#include "sim/learning/members.h"
-#include "sim/learning/moments.h"
-#include "sim/learning/plan.h"
-#include "sim/learning/tensor_work.h"
+#include "sim/learning/learner/members.h"
+#include "sim/learning/operations/compression.h"
+#include "sim/learning/schedules/plan.h"
+#include "sim/learning/tasks/moments.h"
+#include "sim/learning/tasks/tensor_work.h"
 
 namespace consim::sim {
 

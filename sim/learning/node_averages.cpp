@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "sim/learning/node_variables.h"
-#include "sim/learning/radial_mean.h"
+#include "sim/learning/tasks/radial_mean.h"
 
 namespace consim::sim {
 

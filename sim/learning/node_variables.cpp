@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #include "base/errors.h"
-#include "sim/learning/random_fragments.h"
+#include "sim/learning/operations/random_fragments.h"
 
 namespace consim::sim {
 namespace {

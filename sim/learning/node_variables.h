@@ -29,9 +29,9 @@
 #include "sim/learning/client_states.h"
 #include "sim/learning/common_rows.h"
 #include "sim/learning/measures.h"
-#include "sim/learning/operation.h"
-#include "sim/learning/optimizer.h"
-#include "sim/learning/versions.h"
+#include "sim/learning/operations/operation.h"
+#include "sim/learning/optimizers/optimizer.h"
+#include "sim/learning/tasks/versions.h"
 
 namespace consim::sim {
 

@@ -46,7 +46,7 @@
 #include "sim/learning/backlog.h"
 #include "sim/learning/measures.h"
 #include "sim/learning/node_variables.h"
-#include "sim/learning/plan.h"
+#include "sim/learning/schedules/plan.h"
 
 namespace consim::sim {
 

@@ -11,7 +11,7 @@
 #include <system_error>
 
 #include "base/text_table.h"
-#include "sim/learning/store.h"
+#include "sim/learning/tasks/store.h"
 
 namespace consim::record {
 

@@ -8,8 +8,8 @@
 // than kMaxUnmeasured of them, so that the Swarm can run them node by node. Divergence is decided
 // on these values only: the run pauses when a step's loss or consensus distance isn't finite.
 //
-// A stop request interrupts an evaluation (sim/learning/tensor_work.h). The run then pauses with
-// the evaluation still due, and `begin` performs it first when the run resumes.
+// A stop request interrupts an evaluation (sim/learning/tasks/tensor_work.h). The run then pauses
+// with the evaluation still due, and `begin` performs it first when the run resumes.
 //
 //   step = logical steps done, so the first row of record_every_steps = 1 is step 1; the initial
 //          point is evaluated as step 0
@@ -33,7 +33,7 @@
 #include "sim/cluster/cluster.h"
 #include "sim/kernel/engine.h"
 #include "sim/kernel/node_account.h"
-#include "sim/learning/plan.h"
+#include "sim/learning/schedules/plan.h"
 #include "sim/learning/swarm.h"
 #include "sim/results/rows.h"
 

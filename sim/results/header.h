@@ -30,7 +30,8 @@ struct RootAttributes {
   std::int64_t numerics_version = base::kNumericsVersion;
   std::int64_t program_numerics = base::kNumericsVersion;  ///< the newest that the build knows
   std::string continued_by = {};  ///< other builds that resumed the run, separated by "; "
-  std::string input_files = {};   ///< fingerprints of the files that it read (run/input_files.h)
+  std::string input_files =
+      {};  ///< fingerprints of the files that it read (run/inputs/input_files.h)
   std::string script_notes = {};  ///< caveats on the measurements of a script, one per line
   std::string directory = {};     ///< absolute path of the folder in which the file was written
   double majority_share = 0;      ///< of the largest class in the training set; 0 without classes

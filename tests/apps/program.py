@@ -57,7 +57,7 @@ checkpoint_every_epochs = 3
 evaluate_every_epochs = 2
 """
 
-# With a checkpoint at the end of each of its ten epochs. Threads share the numbers in pieces of 1024 (sim/learning/column_kernels.h).
+# With a checkpoint at the end of each of its ten epochs. Threads share the numbers in pieces of 1024 (sim/learning/operations/column_kernels.h).
 INTERRUPTED = (QUADRATIC.replace("epochs = 40", "epochs = 10").replace("checkpoint_every_epochs = 3", "checkpoint_every_epochs = 1")
                .replace("dimension = 3000", "dimension = 1100"))
 

@@ -1,7 +1,8 @@
 """Runs that revision ddd03a7 was stopped in are continued, and end with its own numbers.
 
 One for each algorithm, and for what else a checkpoint can hold. If a hash here differs, stored results can't be
-compared with new ones: raise the version in base/numerics_version.h and say in run/numerics.cpp what is different.
+compared with new ones: raise the version in base/numerics_version.h and say in run/resume/numerics.cpp what is
+different.
 """
 
 import json

@@ -1,5 +1,5 @@
 // Estimates of the remaining time, from given observations.
-#include "apps/time_left.h"
+#include "apps/terminal/time_left.h"
 
 #include <boost/test/unit_test.hpp>
 

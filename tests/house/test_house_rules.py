@@ -18,6 +18,7 @@ import format as format_rule  # noqa: E402
 import headers  # noqa: E402
 import includes  # noqa: E402
 import kept  # noqa: E402
+import layers  # noqa: E402
 import manual  # noqa: E402
 import printing  # noqa: E402
 import python  # noqa: E402
@@ -100,7 +101,7 @@ class Printing(Checkout):
                 self.write("apps/a.cpp", f"// prints\n{text}\n")
                 self.assert_finds(printing, "apps/a.cpp:2: ")
         self.write("apps/a.cpp", "print_line(name);\n")
-        self.write("apps/print.cpp", "std::fwrite(text, 1, size, stdout);\n")
+        self.write("apps/terminal/print.cpp", "std::fwrite(text, 1, size, stdout);\n")
         self.assert_finds(printing)
 
 
@@ -187,6 +188,31 @@ class Includes(Checkout):
     def test_tests_are_free(self):
         self.write("tests/a.cpp", "#include <torch/torch.h>\n")
         self.assert_finds(includes)
+
+
+class Layers(Checkout):
+    def test_a_layer_includes_only_those_before_it(self):
+        self.write("run/inputs/files.h", '#pragma once\n#include "run/assembly/machine.h"\n')
+        self.write("run/assembly/machine.h", '#include "run/options.h"\n')
+        self.write("run/options.h", "")
+        self.write("run/execute.h", '#include "run/inputs/files.h"\n')
+        self.write("run/heap/thing.h", "")
+        self.assert_finds(layers, "run/inputs/files.h:2: run/inputs may not include run/assembly/machine.h",
+                          "run/heap/thing.h:1: its folder is no layer")
+
+    def test_two_components_may_include_each_other_but_not_three(self):
+        for name, other in ("ab", "ba", "cd", "de", "ec"):
+            self.write(f"run/{name}.h", "")
+            self.write(f"run/{name}.cpp", f'#include "run/{name}.h"\n#include "run/{other}.h"\n')
+        self.assert_finds(layers, "run/c.h:1: these include each other: run/c, run/d, run/e")
+
+    def test_a_large_folder_has_at_most_40_files_besides_scenarios(self):
+        for number in range(40):
+            self.write(f"scenarios/{number}.h", "")
+        self.write("scenarios/ring.toml", "")
+        self.assert_finds(layers)
+        self.write("scenarios/another.h", "")
+        self.assert_finds(layers, "scenarios:0: 41 files")
 
 
 class Aggregates(Checkout):

@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "models/quadratic.h"
-#include "sim/learning/moments.h"
 #include "sim/learning/optimizers/sgd.h"
-#include "sim/learning/plan.h"
+#include "sim/learning/schedules/plan.h"
+#include "sim/learning/tasks/moments.h"
 #include "tests/support/dsgd_run.h"
 #include "topologies/mixing_matrix.h"
 

@@ -5,7 +5,7 @@
 #include <map>
 
 #include "models/torch/torch_learner.h"
-#include "sim/learning/optimizer.h"
+#include "sim/learning/optimizers/optimizer.h"
 #include "tests/support/bare_loop/bare_loop.h"
 
 using namespace consim;

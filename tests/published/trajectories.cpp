@@ -22,8 +22,8 @@
 #include "base/description/tagged.h"
 #include "base/errors.h"
 #include "models/quadratic.h"
-#include "run/assemble.h"
-#include "scenarios/load.h"
+#include "run/assembly/assemble.h"
+#include "scenarios/loading/load.h"
 #include "sim/algorithms/list.h"
 #include "sim/kernel/engine.h"
 

@@ -1,7 +1,7 @@
 """Every key of a scenario and every argument of consim.run changes the result, or a warning says that it can't.
 
 The keys come from `consim schema`. If a new key fails here, add a value to VALUES or the settings that it needs to
-NEEDS or CONTEXTS. If it can't act in some runs, add a note to run/unused_keys.cpp."""
+NEEDS or CONTEXTS. If it can't act in some runs, add a note to run/notes/unused_keys.cpp."""
 
 from __future__ import annotations
 

@@ -21,7 +21,7 @@ from matplotlib.figure import Figure
 
 import consim
 from consim._output import metric_names
-from consim.launcher.table import Table
+from consim.launcher._coordinator.table import Table
 
 NAMES = ["val/loss", "acc", "acc@1", "mAP@[.5:.95]", "norm/transformer.h.0.attn.c_attn.weight.grad", "mean"]
 NAMES += ['</script>, "β" $x_$', "test/loss", "gradient_norm"]

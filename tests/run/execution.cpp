@@ -10,7 +10,7 @@
 #include <ranges>
 
 #include "models/network.h"
-#include "run/numerics.h"
+#include "run/resume/numerics.h"
 #include "tests/run/interruptions.h"
 #include "tests/scenarios/loading.h"
 

@@ -7,7 +7,7 @@
 #include <ostream>
 
 #include "base/files.h"
-#include "run/assemble.h"
+#include "run/assembly/assemble.h"
 #include "run/problems.h"
 #include "sim/cluster/network_cost.h"
 #include "tests/scenarios/loading.h"

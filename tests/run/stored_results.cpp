@@ -127,7 +127,8 @@ BOOST_AUTO_TEST_CASE(of_several_phases_the_first_ones_topology_is_stored) {
 
 using Overrides = std::vector<std::string>;
 
-// A row of 1100 numbers is two pieces of work for threads (sim/learning/column_kernels.h).
+// A row of 1100 numbers is two pieces of work for threads
+// (sim/learning/operations/column_kernels.h).
 const std::string kQuadratic = R"(
 [topology]
 family = "ring"

@@ -1,14 +1,14 @@
 // Which references a scenario has, what they may differ in, and the pilots that measure them.
-#include "scenarios/control_references.h"
+#include "scenarios/loading/control_references.h"
 
 #include <boost/test/data/test_case.hpp>
 #include <boost/test/unit_test.hpp>
 #include <string>
 #include <vector>
 
-#include "run/assemble.h"
-#include "scenarios/load.h"
-#include "scenarios/scenario.h"
+#include "run/assembly/assemble.h"
+#include "scenarios/config/scenario.h"
+#include "scenarios/loading/load.h"
 
 namespace consim::scenarios {
 

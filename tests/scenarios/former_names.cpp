@@ -6,7 +6,7 @@
 
 #include "base/description/document.h"
 #include "base/description/fields.h"
-#include "scenarios/load.h"
+#include "scenarios/loading/load.h"
 #include "scenarios/schema/scenario_schema.h"
 #include "tests/scenarios/sweep_files.h"
 

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/errors.h"
-#include "scenarios/load.h"
+#include "scenarios/loading/load.h"
 
 namespace consim::scenarios {
 

@@ -7,8 +7,8 @@
 #include <boost/test/unit_test.hpp>
 #include <ostream>
 
-#include "run/assemble.h"
-#include "scenarios/load.h"
+#include "run/assembly/assemble.h"
+#include "scenarios/loading/load.h"
 #include "tests/scenarios/loading.h"
 
 namespace consim::scenarios {

@@ -1,5 +1,5 @@
 // Profiles: their figures, where they are found, and what wrong files say.
-#include "sim/cluster/profiles.h"
+#include "sim/cluster/nodes/profiles.h"
 
 #include <boost/test/unit_test.hpp>
 #include <fstream>
@@ -7,8 +7,8 @@
 
 #include "base/errors.h"
 #include "base/files.h"
-#include "scenarios/load.h"
-#include "sim/cluster/embedded_profiles.h"
+#include "scenarios/loading/load.h"
+#include "sim/cluster/nodes/embedded_profiles.h"
 #include "tests/scenarios/loading.h"
 
 namespace consim::scenarios {

@@ -5,7 +5,7 @@
 
 #include <vector>
 
-#include "scenarios/scenario.h"
+#include "scenarios/config/scenario.h"
 
 namespace consim::scenarios {
 

@@ -1,6 +1,6 @@
 #include "tests/scenarios/random_scenario.h"
 
-#include "sim/cluster/profiles.h"
+#include "sim/cluster/nodes/profiles.h"
 #include "tests/scenarios/random_draws.h"
 
 namespace consim::scenarios {

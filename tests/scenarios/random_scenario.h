@@ -1,7 +1,7 @@
 // Scenarios without contradictions, drawn by RapidCheck.
 #pragma once
 
-#include "scenarios/scenario.h"
+#include "scenarios/config/scenario.h"
 
 namespace consim::scenarios {
 

@@ -6,8 +6,8 @@
 #include <iterator>
 
 #include "base/description/report.h"
-#include "scenarios/key_docs.h"
-#include "scenarios/load.h"
+#include "scenarios/loading/key_docs.h"
+#include "scenarios/loading/load.h"
 #include "tests/scenarios/loading.h"
 
 namespace consim::scenarios {

@@ -8,7 +8,7 @@
 
 #include "base/description/document.h"
 #include "base/files.h"
-#include "scenarios/load.h"
+#include "scenarios/loading/load.h"
 #include "tests/scenarios/loading.h"
 #include "tests/scenarios/random_scenario.h"
 

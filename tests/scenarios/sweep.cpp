@@ -4,9 +4,9 @@
 #include <boost/test/unit_test.hpp>
 #include <set>
 
-#include "scenarios/control_references.h"
-#include "scenarios/load.h"
-#include "scenarios/sweep.h"
+#include "scenarios/loading/control_references.h"
+#include "scenarios/loading/load.h"
+#include "scenarios/loading/sweep.h"
 #include "tests/scenarios/sweep_files.h"
 
 namespace consim::scenarios {

@@ -10,7 +10,7 @@
 
 #include "base/errors.h"
 #include "base/files.h"
-#include "scenarios/sweep.h"
+#include "scenarios/loading/sweep.h"
 #include "tests/scenarios/loading.h"
 
 namespace consim::scenarios {

@@ -8,7 +8,7 @@
 // Every result is a function of the arguments alone.
 #pragma once
 
-#include "sim/learning/learner.h"
+#include "sim/learning/learner/learner.h"
 
 namespace consim::tests {
 

@@ -1,4 +1,4 @@
-"""Computes for many nodes at once, with PyTorch on any device. It implements sim/learning/backend.h.
+"""Computes for many nodes at once, with PyTorch on any device. It implements sim/learning/tasks/backend.h.
 
     choice       whether a run uses this backend, and how many nodes share a call
     device       the device's memory, and transfers that don't wait for it

@@ -1,4 +1,4 @@
-"""Measures rows on a device, in float64. sim/learning/backend.h defines the results."""
+"""Measures rows on a device, in float64. sim/learning/tasks/backend.h defines the results."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Weighted sums, averages and other functions of rows on a device. sim/learning/tensor_task.h defines them."""
+"""Weighted sums, averages and other functions of rows on a device. sim/learning/tasks/tensor_task.h defines them."""
 
 from __future__ import annotations
 

@@ -33,7 +33,7 @@ FLOAT32, TF32, HALF = range(3)
 
 
 class Mode(NamedTuple):
-    """How the program runs an operator: the `OperatorMode` of sim/learning/learner.h."""
+    """How the program runs an operator: the `OperatorMode` of sim/learning/learner/learner.h."""
 
     precision: int = FLOAT32
     has_autocast: bool = False

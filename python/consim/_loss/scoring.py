@@ -40,7 +40,7 @@ _MAX_PROBED = 4  # outputs of a model that may be its scores
 
 
 class Score(NamedTuple):
-    """Sums over one batch: `WeightedScore` of sim/learning/learner.h."""
+    """Sums over one batch: `WeightedScore` of sim/learning/learner/learner.h."""
 
     loss: float
     weight: float

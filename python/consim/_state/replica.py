@@ -25,7 +25,7 @@ from consim.context import Context, Params
 
 
 class Choice(NamedTuple):
-    """Selects a model, as ModelChoice in sim/learning/learner.h."""
+    """Selects a model, as ModelChoice in sim/learning/learner/learner.h."""
 
     node: int = -1
     client: int = -1

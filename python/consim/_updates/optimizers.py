@@ -36,7 +36,7 @@ _CPU = torch.device("cpu")
 
 
 class Update(NamedTuple):
-    """As NodeOptimizers::Update in sim/learning/custom_optimizer.h."""
+    """As NodeOptimizers::Update in sim/learning/learner/custom_optimizer.h."""
 
     node: int
     owner: int  # the node, or a client

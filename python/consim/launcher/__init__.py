@@ -4,12 +4,14 @@ Each rank is a process. It reports its computation and communication to the coor
 as they exist, while the engine replays the same calls in simulated order (sim/kernel/replay.h). A rank waits for the
 engine only if its next action depends on time.
 
-    in the launching process    coordinator, exchange (tensors), table (result rows), copies, processes, interpreter
-    in a rank                   program, rank, backend, proxy, clock, seeds, callers
-      what it records           steps, losses, measurer (when), measured (what), compute, memory, declarations
-      what hardware it finds    machine, devices, streams; on a CPU also without_gpu, autocast, shard_seeds
-    in both                     context, wire, sketch, replicas
-    private parts of PyTorch    torch_internals
+    _coordinator/       the launching process: coordinator, exchange (tensors), table (result rows), copies,
+                        processes, interpreter
+    _rank/              a rank: program, rank, backend, proxy, clock, seeds; and what it records: steps, losses,
+                        measurer (when), measured (what), compute, memory, declarations
+    _hardware/          what a rank finds: machine, devices, streams; on a CPU also without_gpu, autocast,
+                        sync_batch_norm, shard_seeds
+    shared by them      context, callers, wire, sketch, replicas
+    torch_internals     the private parts of PyTorch
 """
 
 from __future__ import annotations
@@ -21,9 +23,9 @@ from consim import _engine
 from consim._torch import forks
 from consim._torch.loading import import_torch
 from consim.launcher import context
-from consim.launcher.declarations import declare as declare
-from consim.launcher.declarations import end_step as end_step
-from consim.launcher.declarations import log as log
+from consim.launcher._rank.declarations import declare as declare
+from consim.launcher._rank.declarations import end_step as end_step
+from consim.launcher._rank.declarations import log as log
 
 if TYPE_CHECKING:
     from consim.results import Result
@@ -60,7 +62,7 @@ def execute(run: _engine.ScriptRun) -> None:
         raise _engine.InputError("script: a function has no command line; pass args= instead")
     if not (is_fresh or forks.can_train()):
         raise NeedsNewInterpreter
-    from consim.launcher.coordinator import Coordinator
+    from consim.launcher._coordinator.coordinator import Coordinator
 
     sys.stdout.flush()
     Coordinator(run, function).execute()

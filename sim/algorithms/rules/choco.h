@@ -2,8 +2,8 @@
 //
 //   X̂⁺ = X̂ + Q(X̃ − X̂),   X⁺ = X̃ + γ (W − I) X̂⁺        X̃ = X − ηU,  X̂_0 = 0
 //
-// Q is any compressor (sim/learning/compression.h). State: X̂ and WX̂. Traffic: Q's output.
-// Requires a fixed W.
+// Q is any compressor (sim/learning/operations/compression.h). State: X̂ and WX̂. Traffic: Q's
+// output. Requires a fixed W.
 //
 //   Variables variables;
 //   Gossip run(std::make_unique<Choco>(Choco::Config{.consensus_step = 0.1}, variables), w, …);

@@ -10,7 +10,7 @@
 //   AsyncGossip run(DecoupledDiLoCo::Config{.quorum = 0.5}.make(variables), w, {.steps = 1000});
 //
 // With `radial_average`, the norms and the directions of the pseudo-gradients are averaged
-// separately (sim/learning/radial_mean.h), so that the outer step doesn't shrink as nodes are
+// separately (sim/learning/tasks/radial_mean.h), so that the outer step doesn't shrink as nodes are
 // added. This applies to each tensor's part of the fragment, except in the layers
 // `plain_average_for`.
 //

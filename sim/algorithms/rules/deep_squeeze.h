@@ -2,8 +2,8 @@
 //
 //   V = X̃ + R,   R⁺ = V − Q(V),   X⁺ = X̃ + γ (W − I) Q(V)        X̃ = X − ηU,  R_0 = 0
 //
-// Q is any compressor (sim/learning/compression.h). State: the compression error R. Traffic: Q's
-// output.
+// Q is any compressor (sim/learning/operations/compression.h). State: the compression error R.
+// Traffic: Q's output.
 //
 //   Variables variables;
 //   Gossip run(std::make_unique<DeepSqueeze>(DeepSqueeze::Config{}, variables), w, …);

@@ -1,7 +1,7 @@
 #include "sim/algorithms/rules/demo.h"
 
 #include "base/description/tagged.h"
-#include "sim/learning/sender_mean.h"
+#include "sim/learning/tasks/sender_mean.h"
 
 namespace consim::sim {
 

@@ -5,7 +5,8 @@
 //
 // J averages over all nodes. The first step begins with X <- J X, so all nodes take the same steps
 // from the same point. Coefficients that aren't sent stay in R (error feedback). Traffic: Q's
-// output, a few percent of the model, to every other node (sim/learning/cosine_blocks.h).
+// output, a few percent of the model, to every other node
+// (sim/learning/operations/cosine_blocks.h).
 //
 //   Gossip run(Demo::Config{}.make(variables), complete, {.steps = {0, 1000}});
 //

@@ -36,8 +36,8 @@ class FedAvg final : public Rule {
  public:
   enum class Weights : std::uint8_t { kUniform, kSamples };
 
-  /// The run applies `weights` and `optimizer_state` (run/federated.h), and derives the period from
-  /// `local_epochs` (run/client_rounds.h).
+  /// The run applies `weights` and `optimizer_state` (run/assembly/federated.h), and derives the
+  /// period from `local_epochs` (run/assembly/client_rounds.h).
   struct Config {
     static constexpr bool kFixedExchanges = true;
     static constexpr bool kHasQuorum = true;

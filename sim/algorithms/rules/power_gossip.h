@@ -3,11 +3,11 @@
 //   M_ij = x̃_i − x̃_j for i < j, each tensor as a matrix, x̃ = x − ηu
 //   x_i⁺ = x̃_i − Σ_{j>i} w_ij PQᵀ_ij + Σ_{j<i} w_ij PQᵀ_ji
 //
-// PQᵀ approximates M by one step of power iteration (sim/learning/low_rank.h), which updates the
-// left and right factors in alternate steps. Both nodes of an edge know one factor. Each multiplies
-// its own x̃ by it and sends the product, one row or column per rank; the difference of the two
-// products is the other factor. The simulation passes x̃ itself, which gives the same PQᵀ, but
-// charges only for the product. State: the factors of each edge.
+// PQᵀ approximates M by one step of power iteration (sim/learning/operations/low_rank.h), which
+// updates the left and right factors in alternate steps. Both nodes of an edge know one factor.
+// Each multiplies its own x̃ by it and sends the product, one row or column per rank; the
+// difference of the two products is the other factor. The simulation passes x̃ itself, which
+// gives the same PQᵀ, but charges only for the product. State: the factors of each edge.
 //
 //   Gossip run(PowerGossip::Config{.rank = 1}.make(variables), w, {.steps = {0, 1000}});
 //

@@ -2,8 +2,8 @@
 //
 //   x_i⁺ = A(x̃_i, x̃_j of the neighbors)        x̃ = x − ηu
 //
-// A is an aggregator (sim/learning/aggregation.h): the trimmed mean, the median, or W's weighted
-// average with clipped differences.
+// A is an aggregator (sim/learning/operations/aggregation.h): the trimmed mean, the median, or W's
+// weighted average with clipped differences.
 //
 //   Gossip run(std::make_unique<RobustDsgd>(Median{}), w, {.steps = {0, 1000}});
 //

@@ -1,7 +1,7 @@
 #include "sim/algorithms/rules/sparseloco.h"
 
 #include "sim/algorithms/rules/outer_steps.h"
-#include "sim/learning/sender_mean.h"
+#include "sim/learning/tasks/sender_mean.h"
 
 namespace consim::sim {
 

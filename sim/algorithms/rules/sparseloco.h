@@ -6,7 +6,7 @@
 // J averages over all nodes. The first step begins with X <- J X, so all nodes start from the same
 // X. Values that aren't sent stay in R; this error feedback replaces the outer momentum. The inner
 // optimizer is usually AdamW, and its state persists across rounds. Traffic: Q to every other node
-// every H steps. The default compressor is `chunked_top_k` (sim/learning/compression.h).
+// every H steps. The default compressor is `chunked_top_k` (sim/learning/operations/compression.h).
 //
 //   Variables variables;
 //   Gossip run(SparseLoCo::Config{.period = 50}.make(variables), complete, {.steps = {0, 1000}});

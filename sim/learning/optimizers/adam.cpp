@@ -3,7 +3,7 @@
 #include <cmath>
 
 #include "base/description/tagged.h"
-#include "sim/learning/vector_clones.h"
+#include "sim/learning/operations/vector_clones.h"
 
 namespace consim::sim {
 namespace {

@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-#include "sim/learning/optimizer_part.h"
+#include "sim/learning/optimizers/optimizer_part.h"
 
 namespace consim::sim {
 

@@ -1,4 +1,4 @@
-// Placeholder for an optimizer that the caller supplies (sim/learning/custom_optimizer.h).
+// Placeholder for an optimizer that the caller supplies (sim/learning/learner/custom_optimizer.h).
 //
 //   consim.run("ring.toml", model=net, optimizer=torch.optim.NAdam, …)     in Python
 //   optimizer = { kind = "given", type = "NAdam" }        in the scenario saved with the result
@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "sim/learning/optimizer_part.h"
+#include "sim/learning/optimizers/optimizer_part.h"
 
 namespace consim::sim {
 

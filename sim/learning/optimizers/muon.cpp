@@ -5,7 +5,7 @@
 #include <cmath>
 
 #include "base/description/tagged.h"
-#include "sim/learning/layer_names.h"
+#include "sim/learning/learner/layer_names.h"
 #include "sim/learning/optimizers/adam.h"
 
 namespace consim::sim {

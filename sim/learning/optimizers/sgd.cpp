@@ -1,7 +1,7 @@
 #include "sim/learning/optimizers/sgd.h"
 
 #include "base/description/tagged.h"
-#include "sim/learning/vector_clones.h"
+#include "sim/learning/operations/vector_clones.h"
 
 namespace consim::sim {
 namespace {

@@ -5,3 +5,11 @@ add_executable(consumer main.cpp)
 target_link_libraries(consumer PRIVATE consim::run consim::topologies)
 add_executable(earlier earlier.cpp)
 target_link_libraries(earlier PRIVATE consim::execution)
+
+# Includes every header that a release installed. ./dev check compiles each of today's headers on its own.
+file(STRINGS ../../released/headers.txt headers)
+list(TRANSFORM headers REPLACE ".+" "#include \"\\0\"\n")
+file(WRITE "${CMAKE_CURRENT_BINARY_DIR}/released_headers.h" ${headers})
+add_library(released_headers OBJECT released_headers.cpp)
+target_include_directories(released_headers PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
+target_link_libraries(released_headers PRIVATE consim::analysis consim::batch consim::run)

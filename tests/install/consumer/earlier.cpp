@@ -2,7 +2,7 @@
 #include <type_traits>
 
 #include "scenarios/execute.h"
-#include "scenarios/load.h"
+#include "scenarios/loading/load.h"
 #include "sim/algorithms/gossip.h"
 #include "sim/kernel/engine.h"
 #include "sim/learning/executor.h"

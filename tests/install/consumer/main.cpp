@@ -4,7 +4,7 @@
 #include <iostream>
 #include <numbers>
 
-#include "scenarios/load.h"
+#include "scenarios/loading/load.h"
 #include "sim/run/execute.h"
 #include "topologies/report.h"
 

@@ -17,7 +17,7 @@ from torch import nn
 from torch.nn import functional as F
 
 import consim
-import consim.launcher.coordinator  # which the forks would otherwise import one by one
+import consim.launcher._coordinator.coordinator  # which the forks would otherwise import one by one
 
 FORK = multiprocessing.get_context("fork")
 RING = {"topology": {"family": "ring", "nodes": 4}, "workload": {"batch_size": 8}, "run": {"steps": 2}}

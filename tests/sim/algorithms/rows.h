@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/random.h"
-#include "sim/learning/measurement.h"
+#include "sim/learning/schedules/measurement.h"
 #include "topologies/mixing_matrix.h"
 
 namespace consim::tests {

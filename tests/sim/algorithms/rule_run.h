@@ -17,8 +17,8 @@
 
 #include "models/quadratic.h"
 #include "sim/algorithms/rule.h"
-#include "sim/cluster/disturbances.h"
-#include "sim/learning/optimizer.h"
+#include "sim/cluster/nodes/disturbances.h"
+#include "sim/learning/optimizers/optimizer.h"
 #include "topologies/mixing_matrix.h"
 
 namespace consim::tests {

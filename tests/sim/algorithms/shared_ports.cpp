@@ -12,7 +12,7 @@
 
 #include "sim/algorithms/gossip.h"
 #include "sim/algorithms/rules/centralized.h"
-#include "sim/cluster/fabric_kinds.h"
+#include "sim/cluster/fabrics/fabric_kinds.h"
 #include "sim/cluster/network_cost.h"
 #include "tests/sim/algorithms/order_text.h"
 #include "tests/support/dsgd_run.h"

@@ -9,7 +9,7 @@
 
 #include "base/check.h"
 #include "sim/cluster/cluster.h"
-#include "sim/cluster/profiles.h"
+#include "sim/cluster/nodes/profiles.h"
 
 namespace consim::sim {
 BOOST_AUTO_TEST_SUITE(device)

@@ -24,7 +24,7 @@
 #include <vector>
 
 #include "base/random.h"
-#include "sim/cluster/distribution.h"
+#include "sim/cluster/nodes/distribution.h"
 
 namespace consim::sim {
 BOOST_AUTO_TEST_SUITE(distribution)

@@ -3,7 +3,7 @@
 #include <boost/test/unit_test.hpp>
 #include <cmath>
 
-#include "sim/cluster/disturbances.h"
+#include "sim/cluster/nodes/disturbances.h"
 
 namespace consim::sim {
 BOOST_AUTO_TEST_SUITE(disturbances)

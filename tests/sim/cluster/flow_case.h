@@ -6,7 +6,7 @@
 
 #include <vector>
 
-#include "sim/cluster/flows.h"
+#include "sim/cluster/fabrics/flows.h"
 
 namespace consim::tests {
 

@@ -5,8 +5,8 @@
 #include <set>
 
 #include "base/archive.h"
-#include "sim/cluster/fabric.h"
-#include "sim/cluster/flows.h"
+#include "sim/cluster/fabrics/fabric.h"
+#include "sim/cluster/fabrics/flows.h"
 #include "tests/sim/cluster/flow_case.h"
 
 namespace consim::sim {

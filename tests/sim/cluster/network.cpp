@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "base/archive.h"
-#include "sim/cluster/fabric_kinds.h"
-#include "sim/cluster/network.h"
+#include "sim/cluster/fabrics/fabric_kinds.h"
+#include "sim/cluster/fabrics/network.h"
 #include "sim/cluster/network_cost.h"
 
 namespace consim::sim {

@@ -8,7 +8,7 @@
 #include <memory>
 
 #include "base/check.h"
-#include "sim/cluster/fabric_kinds.h"
+#include "sim/cluster/fabrics/fabric_kinds.h"
 #include "sim/kernel/engine.h"
 #include "tests/sim/kernel/toy_algorithms.h"
 #include "tests/support/timed_run.h"

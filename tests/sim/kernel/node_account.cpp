@@ -3,7 +3,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "sim/cluster/fabric_kinds.h"
+#include "sim/cluster/fabrics/fabric_kinds.h"
 #include "sim/kernel/message_flows.h"
 #include "sim/kernel/node_account.h"
 #include "sim/kernel/outbox.h"

@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/random.h"
-#include "sim/learning/optimizer.h"
+#include "sim/learning/optimizers/optimizer.h"
 
 using namespace consim;
 

@@ -1,5 +1,5 @@
 // Column kernels against naive loops in long double, and their independence of how columns are cut.
-#include "sim/learning/column_kernels.h"
+#include "sim/learning/operations/column_kernels.h"
 
 #include <boost/mpl/list.hpp>
 #include <boost/test/unit_test.hpp>

@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "base/random.h"
-#include "sim/learning/column_kernels.h"
-#include "sim/learning/compression.h"
-#include "sim/learning/cosine_blocks.h"
-#include "sim/learning/low_rank.h"
+#include "sim/learning/operations/column_kernels.h"
+#include "sim/learning/operations/compression.h"
+#include "sim/learning/operations/cosine_blocks.h"
+#include "sim/learning/operations/low_rank.h"
 #include "tests/support/decompositions.h"
 #include "tests/support/toy_learner.h"
 

@@ -1,4 +1,4 @@
-#include "sim/learning/task_executor.h"
+#include "sim/learning/tasks/task_executor.h"
 
 #include <fmt/format.h>
 
@@ -6,8 +6,8 @@
 #include <string>
 
 #include "base/check.h"
-#include "sim/learning/batched_tasks.h"
-#include "sim/learning/column_kernels.h"
+#include "sim/learning/operations/column_kernels.h"
+#include "sim/learning/tasks/batched_tasks.h"
 #include "tests/sim/learning/task_graph.h"
 
 using namespace consim;

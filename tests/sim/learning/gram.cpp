@@ -1,5 +1,5 @@
 // The Gram matrix of centred rows, against Eigen-free double loops, and of a swarm's parameters.
-#include "sim/learning/gram.h"
+#include "sim/learning/operations/gram.h"
 
 #include <boost/test/data/monomorphic.hpp>
 #include <boost/test/data/test_case.hpp>

@@ -8,7 +8,7 @@
 #include <numbers>
 #include <vector>
 
-#include "sim/learning/optimizer.h"
+#include "sim/learning/optimizers/optimizer.h"
 
 BOOST_AUTO_TEST_SUITE(muon)
 

@@ -1,5 +1,5 @@
 // Evaluations and checkpoints get the attributes of their own step, although the nodes run ahead.
-#include "sim/learning/node_models.h"
+#include "sim/learning/learner/node_models.h"
 
 #include <array>
 #include <boost/test/unit_test.hpp>

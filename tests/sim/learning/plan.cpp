@@ -1,7 +1,7 @@
 
 #include <boost/test/unit_test.hpp>
 
-#include "sim/learning/plan.h"
+#include "sim/learning/schedules/plan.h"
 
 BOOST_AUTO_TEST_SUITE(plan)
 namespace {

@@ -7,7 +7,7 @@
 #include <mutex>
 #include <thread>
 
-#include "sim/learning/remote_worker.h"
+#include "sim/learning/learner/remote_worker.h"
 #include "sim/learning/swarm.h"
 #include "tests/support/toy_learner.h"
 

@@ -1,4 +1,4 @@
-#include "sim/learning/versions.h"
+#include "sim/learning/tasks/versions.h"
 
 #include <rapidcheck.h>
 

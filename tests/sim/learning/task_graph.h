@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "base/random.h"
-#include "sim/learning/task_executor.h"
+#include "sim/learning/tasks/task_executor.h"
 
 namespace consim::tests {
 

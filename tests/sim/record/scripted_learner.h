@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "sim/learning/learner.h"
+#include "sim/learning/learner/learner.h"
 
 namespace consim::tests {
 

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "models/network_learner.h"
-#include "sim/learning/optimizer.h"
+#include "sim/learning/optimizers/optimizer.h"
 
 namespace consim::models {
 

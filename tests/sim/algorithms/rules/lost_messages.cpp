@@ -5,7 +5,7 @@
 
 #include "sim/algorithms/rules/dsgd.h"
 #include "sim/algorithms/rules/gradient_tracking.h"
-#include "sim/cluster/disturbances.h"
+#include "sim/cluster/nodes/disturbances.h"
 #include "tests/sim/algorithms/rule_run.h"
 
 using namespace consim;

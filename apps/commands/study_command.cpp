@@ -1,0 +1,215 @@
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <atomic>
+#include <charconv>
+#include <filesystem>
+#include <memory>
+
+#include "analysis/aligned_text.h"
+#include "analysis/svg.h"
+#include "apps/batch/jobs.h"
+#include "apps/command.h"
+#include "apps/own_share.h"
+#include "apps/run_summary.h"
+#include "apps/terminal/print.h"
+#include "apps/terminal/progress.h"
+#include "base/cores.h"
+#include "run/forecast.h"
+#include "run/study/study.h"
+#include "scenarios/loading/load.h"
+
+namespace consim::apps {
+namespace {
+
+struct StudyCommandOptions {
+  std::string scenario, folder;
+  std::vector<std::string> overrides, boundaries, fractions;
+  run::StudyOptions question = {.prefix = "--"};
+  JobOptions work;
+  bool dry_run = false, json = false;
+};
+
+// Reads "0.25" or "1/4".
+double fraction_in(const std::string& option, const std::string& text) {
+  double value = 0, divisor = 1;
+  const char* const last = text.data() + text.size();
+  std::from_chars_result read = std::from_chars(text.data(), last, value);
+  if (read.ec == std::errc() && read.ptr != last && *read.ptr == '/')
+    read = std::from_chars(read.ptr + 1, last, divisor);
+  if (read.ec == std::errc() && read.ptr == last) return value / divisor;
+  reject_option(option, fmt::format("found \"{}\"", text),
+                "expected numbers such as 0.25 or 1/4, separated by commas");
+}
+
+run::StudyOptions question_of(const StudyCommandOptions& options) {
+  run::StudyOptions question = options.question;
+  if (!options.fractions.empty()) question.fractions.clear();
+  for (const std::string& text : options.fractions)
+    question.fractions.push_back(fraction_in("--fractions", text));
+  for (const std::string& text : options.boundaries)
+    question.boundaries.push_back(fraction_in("--boundaries", text));
+  return question;
+}
+
+run::StudySubject subject_of(const StudyCommandOptions& options) {
+  if (is_result_file(options.scenario))
+    base::refuse_file(options.scenario, "is a result, not a scenario", "expected a TOML file");
+  if (scenarios::file_kind(options.scenario) == scenarios::FileKind::kSweep)
+    base::refuse_file(options.scenario, "is a sweep, not a scenario",
+                      "a study derives its own sweep, so give it the base of this one");
+  return run::load_study_subject(scenarios::named_text(options.scenario), options.overrides);
+}
+
+run::Batch plan_stage(const run::Study& study, const JobOptions& work, NotePrinter& notes) try {
+  run::Batch batch =
+      run::plan_batch(scenarios::load_sweep(study.sweep()), {.retry_failed = work.retry_failed});
+  for (const std::string& note : check_points(batch))
+    if (own_rank().number == 0) notes.of_plan(note);
+  return batch;
+} catch (const base::InputError& error) {
+  throw study.located(error);
+}
+
+// The time is that of the scenario's own gossip, measured for a moment.
+int print_dry_run(const run::Study& study, const run::Batch& batch,
+                  const StudyCommandOptions& options) {
+  const run::StudyDesign& design = study.design();
+  double runs = 0;
+  for (const run::PlannedRun& one : batch.runs)
+    if (one.will_run()) runs += trained_part(one).length();
+  const std::int64_t confirming = 2 * design.options.seeds;
+  run::Schedule gossip;
+  for (std::size_t i = 0; i < design.baseline.phase.size(); ++i) gossip.push_back({i, true});
+  std::atomic<bool> stop = false;
+  const int cores = base::usable_cores();
+  const run::Forecast each =
+      run::forecast(scheduled(design, gossip), cores, options.work.device, stop);
+  const double seconds = (runs + static_cast<double>(confirming)) * each.seconds;
+  if (options.json) {
+    Json object = points_json(reports(batch));
+    object["cost"] = {{"full_runs", runs},
+                      {"confirmation_runs", confirming},
+                      {"seconds", seconds},
+                      {"threads", cores},
+                      {"memory", each.memory}};
+    print_json(object);
+    return kDone;
+  }
+  print_plan(batch, {});
+  print_line(fmt::format(
+      "With shared phases, they cost as much as {:.3g} full runs. The confirmation adds up to {}.",
+      runs, confirming));
+  print_line(
+      fmt::format("Training takes roughly {} on {}, plus consensus control and starting each run. "
+                  "Each job needs "
+                  "{} of memory.",
+                  clock_text(seconds), analysis::count_text(cores, "core"),
+                  analysis::bytes_text(static_cast<double>(each.memory))));
+  return kDone;
+}
+
+// Every process waits for all runs of a stage, since the next one follows from their results.
+int execute_stage(const run::Study& study, const JobOptions& work, NotePrinter& notes) {
+  const std::string name = study.sweep().directory.string();
+  const SharedFolder folder(name);
+  check_locks(folder, name);
+  run::Batch batch = plan_stage(study, work, notes);
+  folder.mark();
+  study.write_sweep();
+  const Rank rank = own_rank();
+  BatchOptions how{.awaits_others = true, .keeps_failed = rank.count > 1 && rank.number == 0};
+  how.note = [&](const std::string& run, const std::string& note) {
+    if (!study.has_caused(note)) notes.of_run(run, note);
+  };
+  const BatchReport report = run_jobs(batch, work, folder, std::move(how));
+  return exit_code(reports(batch), report);
+}
+
+void print_answer(const run::Study& study, const StudyCommandOptions& options) {
+  if (options.json) return print_json(Json::parse(study.json()));
+  print_text(study.text());
+  std::string files;
+  for (const char* name : {"study.svg", "recommended.toml"})
+    if (const auto path = std::filesystem::path(options.folder) / name; exists(path))
+      files += (files.empty() ? "" : " and ") + path.string();
+  if (!files.empty()) print_line(fmt::format("Wrote {}.", files));
+}
+
+int run_study(const StudyCommandOptions& options) {
+  keep_modules();
+  run::Study study(subject_of(options), question_of(options), options.folder);
+  const bool leads = own_rank().number == 0;
+  if (leads) print_notes(study.design().notes);
+  NotePrinter notes;
+  if (options.dry_run) return print_dry_run(study, plan_stage(study, options.work, notes), options);
+  note_idle_machines("study");
+  int code = kDone;
+  do {
+    code = std::max(code, execute_stage(study, options.work, notes));
+    if (code > kEndedEarly) {  // a signal
+      print_note("consim: to continue, run the same command again");
+      return code;
+    }
+  } while (study.advance());
+  if (leads) print_answer(study, options);
+  return leads ? code : kDone;  // mpirun kills all ranks if one exits with a nonzero code
+}
+
+void add_question_options(CLI::App& app, StudyCommandOptions& options) {
+  run::StudyOptions& question = options.question;
+  const auto add_list = [&](const char* name, auto& values, const char* help) {
+    app.add_option(name, values, help)->delimiter(',')->allow_extra_args(false)->take_all();
+  };
+  add_list("--boundaries", options.boundaries,
+           "where phases end, as fractions of the run, such as 0.5,0.75 (default: the scenario's "
+           "phases, or its learning rate decays)");
+  add_list("--phases", question.phases, "phases to study, counted from 0 (default: all)");
+  add_list("--fractions", options.fractions,
+           "targets of consensus control, as fractions of a phase's largest uncontrolled distance "
+           "(default: 1/2,1/4,1/8)");
+  app.add_option("--seeds", question.seeds,
+                 "number of seeds, counted up from the scenario's (default: 3)");
+  app.add_option("--metric", question.metric,
+                 "metric to compare, as in `consim table` (default: the test metric, or else the "
+                 "loss)");
+  app.add_option("--goal", question.goal,
+                 "whether the highest or the lowest metric is best (default: as its name implies)")
+      ->check(CLI::IsMember({"highest", "lowest"}));
+  app.add_option("--tolerance", question.tolerance,
+                 "largest harmless difference: a number in the metric's units, or a percentage, "
+                 "which means points of an accuracy and otherwise a share of the baseline's value "
+                 "(default: 1%)");
+}
+
+}  // namespace
+
+Command study_command(CLI::App& program) {
+  const auto options = std::make_shared<StudyCommandOptions>();
+  CLI::App* app = program.add_subcommand(
+      "study", "Find out how much consensus a training needs, and what that costs");
+  app->add_option("scenario", options->scenario, "scenario file (TOML) with a gossip algorithm")
+      ->required();
+  app->add_option("-o,--output-dir", options->folder, "folder for the results and the answer")
+      ->required();
+  app->add_option("--set", options->overrides,
+                  "override a key of the scenario: key=value; repeatable")
+      ->allow_extra_args(false)
+      ->take_all();
+  add_question_options(*app, *options);
+  add_job_options(*app, options->work);
+  app->add_flag("--dry-run", options->dry_run,
+                "print the runs and their cost without running them");
+  app->add_flag("--json", options->json, "print one JSON object");
+  app->footer(
+      "Compares all-reduce with gossip in one phase at a time, uncontrolled and with consensus\n"
+      "control. It then recommends a schedule, and tests it with fresh seeds. Repeat the command "
+      "to\n"
+      "resume it, to add seeds, or to judge the same runs by another metric or tolerance.\n\n"
+      "Examples:\n"
+      "  consim study non-iid-torus -o results/consensus --dry-run\n"
+      "  consim study mine.toml -o results/mine --seeds 5 --tolerance 0.5%");
+  return {app, [options] { return run_study(*options); }};
+}
+
+}  // namespace consim::apps

@@ -1,0 +1,44 @@
+#include <fmt/format.h>
+
+#include <memory>
+#include <ostream>
+
+#include "analysis/timeline.h"
+#include "apps/command.h"
+#include "apps/run_summary.h"
+#include "apps/terminal/print.h"
+#include "apps/write_file.h"
+
+namespace consim::apps {
+
+Command trace_command(CLI::App& program) {
+  struct Options {
+    std::string result, output;
+    bool overwrite = false;
+  };
+  const auto options = std::make_shared<Options>();
+  CLI::App* app = program.add_subcommand(
+      "trace", "Export a timeline of node activity for Perfetto and chrome://tracing");
+  app->add_option("result", options->result, "result file of a run with output.trace = true")
+      ->required();
+  app->add_option("-o,--output", options->output, "file to write (JSON)")->required();
+  app->add_flag("--overwrite", options->overwrite, "replace an existing file");
+  app->footer(
+      "Open the file at https://ui.perfetto.dev, which keeps it on your machine.\n\n"
+      "Example:\n"
+      "  consim run quickstart --set output.trace=true --set run.epochs=1 -o one.h5\n"
+      "  consim trace one.h5 -o trace.json");
+  return {app, [options] {
+            const results::ResultFile file = read_traced(options->result);
+            write_file(
+                options->output,
+                [&](std::ostream& out) {
+                  analysis::write_trace(file, [&](std::string_view part) { out << part; });
+                },
+                options->overwrite);
+            print_line(fmt::format("{}  {} events", options->output, file.events.size()));
+            return int{kDone};
+          }};
+}
+
+}  // namespace consim::apps

@@ -1,0 +1,246 @@
+"""The server that a program finds: its ranks, and its GPUs with their properties and clock.
+
+It is built from the scenario, and is the same for every package and thread, whatever hardware the host has. Only
+PyTorch's own code gets the real answers."""
+
+from __future__ import annotations
+
+import collections
+import contextlib
+import dataclasses
+import os
+from collections.abc import Callable, Mapping
+from typing import Any
+
+import torch
+import torch.distributed as dist
+
+from consim.launcher._hardware import streams, without_gpu
+from consim.launcher._hardware.devices import Devices
+from consim.launcher._rank.clock import Clock
+from consim.launcher._rank.memory import Memory
+from consim.launcher.callers import (
+    ByCaller,
+    Globals,
+    constructor,
+    is_outside_pytorch,
+    substitute,
+    substitute_everywhere,
+)
+from consim.launcher.torch_internals import wrap_everywhere
+
+Gpu = tuple[str, Any, Any]  # name, bytes and compute capability; the profile may lack the last two
+
+_MEMORY, _CAPABILITY = 16 << 30, 8.0
+_UNKNOWN_GPU = (
+    "the program asks for the properties of its GPU, but cluster.device lacks memory or compute_capability; the "
+    "defaults are 16 GiB and 8.0"
+)
+_NO_MEMORY = "the program asks for its GPU's memory statistics, which are 0 with cluster.step_time"
+_real_properties = torch.cuda.get_device_properties
+
+
+@dataclasses.dataclass
+class _Properties:
+    """The properties of a simulated GPU. All others are those of the real one, whose kernels depend on them."""
+
+    name: str
+    major: int
+    minor: int
+    total_memory: int
+    _real: int | None = dataclasses.field(repr=False)  # its index
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("_") or self._real is None:
+            raise AttributeError(f"the simulated GPU has no property {name}")
+        return getattr(_real_properties(self._real), name)  # which initializes CUDA
+
+
+class Machine:
+    """Answers the program's questions about its hardware.
+
+    Attributes:
+        notes: Caveats on what the program has been told.
+        has_gpus: Whether the program finds the simulated GPUs.
+    """
+
+    def __init__(self, settings: Mapping[str, Any], gpu_of: Callable[[int], Gpu], clock: Clock) -> None:
+        self._ranks, self._per_server = settings["ranks"], settings["ranks_per_server"]
+        self._gpu_of, self._clock = gpu_of, clock
+        self._server = self._current = 0
+        self.notes: dict[str, None] = {}
+        self.memory, self.streams = Memory(), streams.Streams()
+        self.has_gpus = os.environ.get("CUDA_VISIBLE_DEVICES") not in ("", "-1")
+        self._tracks_memory = settings["counts_operators"]
+        if settings["timing_only"] and torch.cuda.device_count():  # only the host's memory can stay unwritten
+            os.environ["CUDA_VISIBLE_DEVICES"] = ""
+        self._devices = Devices(self.notes, clock, not settings["timing_only"])
+
+    def place(self, rank: int) -> None:
+        """Puts this process on the server of a rank."""
+        self._server = rank // self._per_server
+
+    def environment(self, rank: int) -> dict[str, str]:
+        """Returns the variables that `torchrun` sets."""
+        server, local = divmod(rank, self._per_server)
+        values = {
+            **dict.fromkeys(["RANK", "ROLE_RANK"], rank),
+            **dict.fromkeys(["WORLD_SIZE", "ROLE_WORLD_SIZE"], self._ranks),
+            **dict(LOCAL_RANK=local, LOCAL_WORLD_SIZE=self._per_server),
+            **dict(GROUP_RANK=server, GROUP_WORLD_SIZE=self._ranks // self._per_server, ROLE_NAME="default"),
+            **dict(MASTER_ADDR="127.0.0.1", MASTER_PORT=29500, TORCHELASTIC_RUN_ID="consim"),
+            **dict(TORCHELASTIC_RESTART_COUNT=0, TORCHELASTIC_MAX_RESTARTS=0),
+        }
+        return {name: str(value) for name, value in values.items()}
+
+    def install(self, imported: Globals) -> None:
+        """`imported` holds the globals of code that belongs to no module."""
+        if not self.has_gpus:
+            return
+        self._devices.install()
+        answers = {} if self._devices.gpus else without_gpu.install(self._devices)
+        if self._devices.gpus:
+            current = torch.cuda.current_stream
+            self.streams.install(torch.cuda.Stream, torch.cuda.Event, lambda: torch.cuda.is_initialized() and current())
+        else:
+            self.streams.install(without_gpu.Stream, without_gpu.Event, without_gpu.current_stream)
+        for module, suffix in ((torch.cuda, "device"), (torch.accelerator, "device_index")):  # type: ignore[attr-defined]
+            wrap_everywhere(module, f"set_{suffix}", self._set_device)
+            wrap_everywhere(module, "synchronize", self._synchronize)
+        for (module, name), answer in {**answers, **self._answers(), **self._memory_answers()}.items():
+            if (real := getattr(module, name, None)) is not None:
+                substitute_everywhere(module, name, ByCaller(real, answer, is_outside_pytorch))
+                substitute({id(real): getattr(module, name)}, imported)
+        owner: Any
+        for owner in (torch.cuda, torch):
+            event = _timed(owner.Event if self._devices.gpus else without_gpu.Event, self._clock)
+            owner.Event = event if owner is torch.cuda else constructor(owner.Event, event, event)
+        for owner, name in ((torch.cuda, "device"), (torch.accelerator, "device_index")):  # type: ignore[attr-defined]
+            setattr(owner, name, self._selected(getattr(owner, name)))
+
+    def _answers(self) -> dict[tuple[Any, str], Callable[..., Any]]:
+        cuda, accelerator = torch.cuda, torch.accelerator  # type: ignore[attr-defined]
+        return {
+            **dict.fromkeys([(cuda, "is_available"), (accelerator, "is_available")], lambda: True),
+            **dict.fromkeys([(cuda, "device_count"), (accelerator, "device_count")], lambda: self._per_server),
+            **dict.fromkeys([(cuda, "current_device"), (accelerator, "current_device_index")], lambda: self._current),
+            **dict.fromkeys([(cuda, "mem_get_info"), (accelerator, "get_memory_info")], self._free_memory),
+            (accelerator, "current_accelerator"): lambda check_available=False: torch.device("cuda"),
+            (dist, "is_nccl_available"): lambda: True,
+            (cuda, "get_rng_state_all"): lambda: [cuda.get_rng_state(one) for one in range(self._per_server)],
+            (cuda, "get_device_properties"): self._properties,
+            (cuda, "get_device_name"): lambda device=None: self._gpu(device)[0],
+            (cuda, "get_device_capability"): self._capability,
+            (cuda, "is_bf16_supported"): lambda including_emulation=True: including_emulation or self._is_ampere(),
+            (cuda, "is_tf32_supported"): self._is_ampere,
+        }
+
+    def _memory_answers(self) -> dict[tuple[Any, str], Callable[..., Any]]:
+        """The simulated allocator has no cache, so it reserves what it allocates."""
+        answers: dict[str, Callable[..., Any]] = {
+            **dict.fromkeys(["memory_allocated", "memory_reserved"], lambda *a, **k: self._tracked().allocated),
+            **dict.fromkeys(
+                ["max_memory_allocated", "max_memory_reserved"], lambda *a, **k: self._tracked().recent_peak
+            ),
+            **dict.fromkeys(["reset_peak_memory_stats", "reset_max_memory_allocated"], self.memory.reset_peak),
+            "reset_max_memory_cached": self.memory.reset_peak,
+            "reset_accumulated_memory_stats": lambda *args, **kwargs: None,
+            "memory_stats": self._memory_stats,
+            "memory_summary": self._memory_summary,
+        }
+        return {(module, name): one for module in (torch.cuda, torch.accelerator) for name, one in answers.items()}  # type: ignore[attr-defined]
+
+    def _tracked(self) -> Memory:
+        if not self._tracks_memory:
+            self.notes[_NO_MEMORY] = None
+        return self.memory
+
+    def _memory_stats(self, *device: Any, **named: Any) -> dict[str, int]:
+        values = {"current": self._tracked().allocated, "peak": self.memory.recent_peak}
+        kinds = ("allocated", "reserved", "active", "requested")
+        stats = {f"{kind}_bytes.all.{name}": value for kind in kinds for name, value in values.items()}
+        return collections.defaultdict(int, stats)
+
+    def _memory_summary(self, *device: Any, **named: Any) -> str:
+        return f"simulated GPU memory: {self._tracked().allocated} bytes, with a peak of {self.memory.recent_peak}"
+
+    def _index(self, device: Any) -> int:
+        index = device if device is None or isinstance(device, int) else torch.device(device).index
+        return self._current if index is None else index
+
+    def _gpu(self, device: Any) -> Gpu:
+        return self._gpu_of(self._server * self._per_server + self._index(device) % self._per_server)
+
+    def _properties(self, device: Any = None) -> Any:
+        name, memory, capability = self._gpu(device)
+        if memory is None or capability is None:
+            self.notes[_UNKNOWN_GPU] = None
+        major, minor = divmod(round(10 * (capability or _CAPABILITY)), 10)
+        index = self._index(device) if self._devices.gpus else None
+        return _Properties(name, major, minor, memory or _MEMORY, index)
+
+    def _capability(self, device: Any = None) -> tuple[int, int]:
+        properties = self._properties(device)
+        return properties.major, properties.minor
+
+    def _is_ampere(self) -> bool:
+        return self._capability() >= (8, 0)
+
+    def _free_memory(self, device: Any = None) -> tuple[int, int]:
+        total = self._properties(device).total_memory
+        return max(0, total - self._tracked().allocated), total
+
+    def _set_device(self, original: Callable[..., Any], device: Any) -> None:
+        if (index := self._index(device)) >= 0:
+            self._current = index
+            if self._devices.gpus:
+                original(index)
+
+    def _selected(self, real: Any) -> type:
+        """Returns the replacement of a context manager that selects a GPU, such as `torch.cuda.device`."""
+        machine = self
+
+        class Selected:
+            def __init__(self, device: Any) -> None:
+                self.idx = machine._index(device)
+                self._real = real(device) if machine._devices.gpus else contextlib.nullcontext()
+
+            def __enter__(self) -> None:
+                self._real.__enter__()
+                self.prev_idx = machine._current
+                machine._current = self.prev_idx if self.idx < 0 else self.idx
+
+            def __exit__(self, *error: Any) -> None:
+                machine._current = self.prev_idx
+                self._real.__exit__(*error)
+
+        return constructor(real, Selected, Selected)
+
+    def _synchronize(self, original: Callable[..., Any], device: Any = None) -> None:
+        if (rank := self._clock.rank) and rank.is_its_thread():
+            rank.synchronize()
+        if self._devices.gpus:
+            original(device)
+
+
+def _timed(base: Any, clock: Clock) -> type:
+    """Returns a class of events that read the simulated clock."""
+
+    class Event(base):
+        def __new__(cls, *args: Any, **kwargs: Any) -> Any:
+            event = base.__new__(cls, *args, **kwargs)
+            event.is_timed, event.time = kwargs.get("enable_timing", bool(args) and args[0] is True), None
+            return event
+
+        def record(self, stream: Any = None) -> None:
+            base.record(self, stream)
+            if self.is_timed:  # reading the clock makes the rank wait for the others
+                streams.charge(getattr(self, "progress", None))
+                self.time = clock.read()
+
+        def elapsed_time(self, end_event: Any) -> float:
+            if self.time is None or end_event.time is None:
+                raise RuntimeError("elapsed_time needs two events that were made with enable_timing=True, and recorded")
+            return float(end_event.time - self.time) / 1e6
+
+    return Event

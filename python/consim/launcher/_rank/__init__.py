@@ -1,0 +1,1 @@
+"""A rank's process: it runs the user's program, and reports its computation and communication."""

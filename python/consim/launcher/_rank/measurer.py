@@ -1,0 +1,102 @@
+"""Measures the parameters of a step that has ended, once they are those that training reads.
+
+That is after the next forward pass in training mode, or else when the next backward pass begins, whatever the program
+has swapped in for an evaluation. The last step has neither, so earlier evaluations tell whether its parameters count.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+from collections.abc import Iterator
+
+from torch import Tensor
+
+from consim.launcher import torch_internals
+from consim.launcher._coordinator.table import Measure
+from consim.launcher._rank import measured
+from consim.launcher._rank.rank import Rank
+from consim.launcher.replicas import DECLARE
+
+_EVALUATED = "the parameters after the last step may be those of an evaluation; call consim.end_step after each step"
+
+
+@contextlib.contextmanager
+def unobserved(rank: Rank) -> Iterator[None]:
+    """Hides the block from the program: its operators aren't counted, and its errors become notes."""
+    try:
+        with rank.meter.paused(), torch_internals.without_function_modes(), torch_internals.without_cpu_autocast():
+            yield
+    except Exception as error:
+        reason = f"{type(error).__name__}: {error}".splitlines()[0]
+        rank.note(f"some values are missing, since measuring the model or the loss raised {reason}")
+
+
+@dataclasses.dataclass
+class _Ended:
+    """A step whose parameters aren't measured yet."""
+
+    step: int
+    parameters: list[Tensor]
+    evaluated: dict[int, int] | None = None  # their checksums when an evaluation began
+
+
+class Measurer:
+    def __init__(self, rank: Rank, record_every: int, declared: measured.Declared) -> None:
+        self._rank, self._record_every, self._declared = rank, record_every, declared
+        self._ended: _Ended | None = None
+        self._sizes: tuple[int, ...] = ()
+        self._unreported: Measure | None = None
+        self._swaps = False  # whether evaluations use other parameters than training
+
+    def is_due(self) -> bool:
+        return self._ended is not None
+
+    def end_step(self, step: int, parameters: list[Tensor]) -> None:
+        self._ended = _Ended(step, parameters)
+
+    def before_evaluation(self) -> None:
+        if self._ended:
+            self._ended.evaluated = self._checksums(self._ended.parameters)
+
+    def has_changed(self) -> bool:
+        """Whether the parameters have changed since an evaluation began."""
+        ended = self._ended
+        return bool(ended and ended.evaluated is not None and ended.evaluated != self._checksums(ended.parameters))
+
+    def report(self, is_last: bool = False) -> None:
+        """Measures the step that has ended, if there is one."""
+        if (ended := self._ended) is None:
+            return
+        has_changed, self._ended, measure = self.has_changed(), None, self._measure(ended.parameters)
+        if ended.evaluated is not None:
+            if is_last and has_changed != self._swaps and not self._rank.is_timing_only:
+                measure = measure._replace(model=None, obstacle=_EVALUATED)
+            self._swaps |= has_changed
+        if self._sizes and measure.sizes and measure.sizes != self._sizes:
+            self._rank.note("the steps update different parameters; each row describes those of its own step")
+        self._sizes = measure.sizes
+        self._unreported = measure if ended.step % self._record_every else None
+        self._rank.tell("measure", None if self._unreported else measure)
+
+    def finish(self) -> None:
+        """The last step is always recorded."""
+        if self._unreported:
+            self._rank.tell("last_step", self._unreported)
+
+    def _checksums(self, parameters: list[Tensor]) -> dict[int, int]:
+        with unobserved(self._rank):
+            return measured.checksums(parameters)
+        return {}
+
+    def _measure(self, parameters: list[Tensor]) -> Measure:
+        size = measured.size_of(parameters)
+        if self._rank.is_timing_only:
+            return Measure(tuple(one.numel() for one in parameters), None, bytes=size)
+        if not parameters:
+            return Measure((), None, obstacle=f"a step has no known parameters{DECLARE}")
+        with unobserved(self._rank):
+            if caveat := self._declared.caveat():
+                self._rank.note(caveat)
+            return measured.measure(parameters, self._declared.replicas)._replace(bytes=size)
+        return Measure((), None)

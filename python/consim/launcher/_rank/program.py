@@ -1,0 +1,351 @@
+"""Runs the user's program in a forked process, as `torchrun` would.
+
+The first process starts alone. If it calls `init_process_group` itself, it is rank 0, and the coordinator starts the
+others. If its children do, as with `mp.spawn`, they are the ranks.
+"""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import functools
+import gc
+import importlib
+import inspect
+import io
+import multiprocessing
+import os
+import pickle
+import runpy
+import sys
+import traceback
+import warnings
+import weakref
+from collections.abc import Callable
+from multiprocessing.context import ForkContext, ForkProcess
+from typing import Any, NoReturn
+
+import torch
+import torch.distributed as dist
+
+from consim import _engine
+from consim._cost import unwritten
+from consim.launcher import context, torch_internals, wire
+from consim.launcher._hardware.machine import Machine
+from consim.launcher._rank import measured
+from consim.launcher._rank.backend import Member, SimulatedGroup
+from consim.launcher._rank.clock import Clock
+from consim.launcher._rank.compute import CountedTime, GivenTime, Meter
+from consim.launcher._rank.proxy import Proxy
+from consim.launcher._rank.rank import Rank, fail
+from consim.launcher._rank.seeds import Seeds
+from consim.launcher._rank.steps import Steps
+from consim.launcher.callers import find_imports, is_own, own_globals, own_packages, place
+from consim.launcher.torch_internals import wrap
+
+_MAX_DECISIONS = 10
+_DECISION = (
+    "reads an integer or a Boolean that run.timing_only doesn't compute, and gets 0; the times are wrong if it decides "
+    "on a shape or a branch"
+)
+
+
+class Program:
+    def __init__(self, run: _engine.ScriptRun, function: context.Function | None, folder: str) -> None:
+        self._time_of, self._settings, self._function, self._folder = run.time_of, run.settings(), function, folder
+        self._size, self._gpu_of = self._settings["ranks"], run.gpu
+        self.declared = measured.Declared()
+        self._clock = Clock(self._size)
+        self._rank: Rank | None = None
+        self._is_spawned = self._uses_autocast = False
+        self._notes: dict[str, None] = {}
+        self._unwritten = unwritten.Unwritten(self._on_decision) if self._settings["timing_only"] else None
+        call = inspect.unwrap(function.call.func) if function else None
+        self._package = (self._settings["module"] or getattr(call, "__module__", None) or "").partition(".")[0]
+        self._of_function, self._own_globals = getattr(call, "__globals__", {}), own_globals(self._package)
+        find_imports()
+
+    def main(self, number: int) -> None:
+        self._number = number
+        try:
+            self._prepare_process()
+            self._intercept()
+            self._finish(self._run())
+        except BaseException as error:
+            self._fail(error)
+
+    def _prepare_process(self) -> None:
+        self._machine = Machine(self._settings, self._gpu_of, self._clock)
+        self._machine.place(self._number)
+        os.environ.update(self._machine.environment(self._number))
+        torch.set_num_threads(int(os.environ.setdefault("OMP_NUM_THREADS", "1").partition(",")[0] or 1))
+        self._seeds = Seeds((self._settings["seed"], self._number), self._function is None)
+        # The exit handlers of the launching process must not run here.
+        atexit._clear()
+        finalize: Any = weakref.finalize
+        finalize._registry.clear()
+        finalize._registered_with_atexit = False
+        if self._settings["log"]:
+            mode = os.O_WRONLY | os.O_CREAT | os.O_APPEND | (os.O_TRUNC if self._number == 0 else 0)
+            os.dup2(os.dup2(os.open(self._settings["log"], mode, 0o666), 1), 2)
+        if isinstance(sys.stdout, io.TextIOWrapper):
+            sys.stdout.reconfigure(line_buffering=True, write_through=False)
+
+    def _intercept(self) -> None:
+        own_packages.add(self._package)
+        self._clock.install([*self._own_globals, self._of_function])
+        self._machine.install([self._of_function])
+        context.program = self
+        torch_internals.wrap_everywhere(dist, "init_process_group", self._init_process_group)
+        if hasattr(dist, "shrink_group"):
+            torch_internals.wrap_everywhere(dist, "shrink_group", _reject_shrinking)
+        wrap(torch, "compile", self._compile)
+        torch.compiler.set_stance("force_eager")  # type: ignore[attr-defined]
+        wrap(torch.autocast, "__enter__", self._autocast)
+        if self._unwritten:
+            self._unwritten.__enter__()  # until the process ends
+            for name in ("tolist", "numpy"):
+                wrap(torch.Tensor, name, self._read_values)
+        wrap(torch_internals.DataLoaderIterator, "__next__", self._uncounted)
+        wrap(torch_internals.Future, "wait", self._wait_for_future)
+        wrap(torch_internals.Future, "done", self._poll_future)
+        with contextlib.suppress(ImportError, AttributeError):
+            wrap(importlib.import_module("torch.distributed.rpc"), "init_rpc", _reject_rpc)
+        self._depth = len(multiprocessing.current_process()._identity)
+        _fork_instead_of_spawning()
+        wrap(multiprocessing.process.BaseProcess, "_bootstrap", self._start_child)
+        os.register_at_fork(before=self._seeds.end_import, after_in_child=self._after_fork)
+
+    def _run(self) -> Any:
+        path, module = self._settings["path"], self._settings["module"]
+        options = [(name, value) for name, value in self._settings["options"].items() if value is not False]
+        words = [f"--{name}" if value is True else f"--{name}={value}" for name, value in options]
+        try:
+            if self._function:
+                return self._function.call(**self._settings["options"])
+            sys.argv = [path or module, *self._settings["arguments"], *words]
+            sys.path.insert(0, os.path.dirname(os.path.realpath(path)) if path else os.getcwd())
+            if path:
+                self._globals = runpy.run_path(path, run_name="__main__")  # keeps its open files for _finish
+            else:
+                self._globals = runpy.run_module(module, run_name="__main__", alter_sys=True)
+        except SystemExit as request:
+            if request.code:
+                raise
+
+    def _finish(self, returned: Any = None) -> None:
+        if not self._is_spawned:
+            atexit._run_exitfuncs()
+        _flush_files()
+        if rank := self._rank:
+            for request, deferred in list(rank.on_device.items()):
+                if request not in rank.pending and deferred.kind != "send":  # another stream has waited for it
+                    deferred.charge()
+            self._steps.finish()
+            if work := next(iter(rank.pending.values()), None):
+                rank.note(f"a {work.kind} ({work.caller.place}) was never waited for, so its tensors didn't change")
+            for text in [*self._notes, *rank.meter.notes(), *self._machine.notes]:
+                rank.note(text)
+            if self._settings["counts_operators"]:
+                rank.tell("memory", self._machine.memory.peak)
+            if self._is_spawned:
+                self._clock.publish_end(rank)
+            with rank.meter.paused():
+                rank.tell("exit", _pickled(returned))
+            self._rank = self._clock.rank = self._machine.streams.meter = None
+
+    def _fail(self, error: BaseException) -> NoReturn:
+        if self._is_spawned and isinstance(error, SystemExit) and error.__context__:  # mp.spawn has caught it
+            error = error.__context__
+        trace = error.__traceback__
+        while trace and not is_own(trace.tb_frame):
+            trace = trace.tb_next
+        own = [(frame.f_code.co_filename, line) for frame, line in traceback.walk_tb(trace) if is_own(frame)]
+        who = f"rank {self._number}" + (f" ({os.path.basename(own[-1][0])}:{own[-1][1]})" if own else "")
+        lines = traceback.format_exception(type(error), error, trace or error.__traceback__)
+        reason = f"{who} raised {type(error).__name__}: {error}".splitlines()[0]
+        if self._notes:
+            reason += f"; before that, {next(reversed(self._notes))}"
+        _flush_files()
+        if isinstance(error, KeyboardInterrupt):
+            os._exit(130)
+        connection = self._rank.connection if self._rank else wire.connect(self._folder)
+        fail(connection, reason, "" if isinstance(error, SystemExit) else "".join(lines))
+
+    def _init_process_group(self, original: Callable[..., None], *args: Any, **kwargs: Any) -> None:
+        given = inspect.signature(original).bind(*args, **kwargs).arguments
+        backend = str(given.get("backend") or ("nccl" if self._machine.has_gpus else "gloo")).lower()
+        torch_internals.check_backend(backend)
+        if backend == "mpi":  # PyTorch ignores these arguments for it
+            given.update(rank=-1, world_size=-1)
+        if given.get("_ranks") or given.get("enable_reconfigure"):
+            raise NotImplementedError("consim launch doesn't support _ranks and enable_reconfigure")
+        number, size = (
+            int(os.environ[name.upper()] if given.get(name, -1) == -1 else given[name])
+            for name in ("rank", "world_size")
+        )
+        if size != self._size or not 0 <= number < size:
+            raise ValueError(f"init_process_group has rank {number} of {size}, but topology.nodes is {self._size}")
+        if number != self._number and (self._rank or not self._is_spawned):
+            raise ValueError(f"init_process_group has rank {number}, but RANK is {self._number}")
+        if self._rank is None:
+            self._join(number)
+        original("gloo", store=dist.FileStore(os.path.join(self._folder, "store"), -1), rank=number, world_size=size)
+        torch_internals.name_backend(dist.group.WORLD, backend)
+
+    def _join(self, number: int) -> None:
+        settings, machine, time_of = self._settings, self._machine, functools.partial(self._time_of, number)
+        meter = CountedTime(time_of, machine.memory, self._unwritten) if settings["counts_operators"] else GivenTime()
+        rank = Rank(number, self._folder, meter, machine.streams, settings["timing_only"])
+        rank.ask("join", number, self._is_spawned)
+        self._number, self._rank, self._clock.rank, machine.streams.meter = number, rank, rank, meter
+        if self._uses_autocast:
+            meter.use_autocast()
+        machine.place(number)
+        proxy = Proxy(settings["message_size"], self.declared)
+        self._steps = Steps(rank, settings["record_every"], self.declared, proxy)
+        member = Member(rank, self._steps.on_send, proxy)
+        torch_internals.register_backends(
+            lambda name, ranks, store: SimulatedGroup(member, wire.Group(name, ranks), store)
+        )
+
+    def _after_fork(self) -> None:
+        self._is_spawned = True
+        if self._rank:  # a helper of a rank, such as a worker of a DataLoader
+            self._rank.connection.close()
+            self._rank = self._clock.rank = self._machine.streams.meter = None
+            self._steps.is_active = False
+            torch_internals.leave_modes()
+
+    def _start_child(self, original: Callable[..., Any], process: Any, *args: Any, **kwargs: Any) -> Any:
+        gc.freeze()
+        wrap(process, "run", self._run_child)
+        return original(process, *args, **kwargs)
+
+    def _run_child(self, run: Callable[[], None]) -> None:
+        process = multiprocessing.current_process()
+        seed = self._seeds.in_spawned if isinstance(process, _Spawned) else self._seeds.in_forked
+        seed(process._identity[self._depth :])
+        try:
+            run()
+        except BaseException as error:
+            is_error = not isinstance(error, SystemExit) or error.code
+            if is_error and self._rank:
+                self._fail(error)
+            raise
+        finally:
+            if self._rank:
+                self._finish()
+
+    def steps(self, caller: str) -> Steps:
+        """Returns the rank's steps for the function of consim with this name."""
+        if self._rank is None:
+            raise _engine.InputError(f"consim.{caller}: call it in a rank, after init_process_group")
+        return self._steps
+
+    def meter(self) -> Meter:
+        """Returns the rank's meter, or one without effect in other processes."""
+        return self._rank.meter if self._rank else Meter()
+
+    def _on_decision(self) -> None:
+        if len(self._notes) < _MAX_DECISIONS:
+            self._notes[f"the program ({place()}) {_DECISION}"] = None
+
+    def _read_values(self, original: Callable[..., Any], tensor: torch.Tensor, *args: Any, **kwargs: Any) -> Any:
+        if unwritten.last_write(tensor) and not tensor.is_floating_point():
+            self._on_decision()
+        return original(tensor, *args, **kwargs)
+
+    def _compile(self, original: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
+        """Compiled code runs eagerly, and the meter credits what the compiler would save."""
+        warnings.filterwarnings("ignore", ".*when there are global hooks on modules")  # see Steps
+        compiled, given = original(*args, **kwargs), args[0] if args else kwargs.get("model")
+        if given is None or kwargs.get("disable") or kwargs.get("backend", "inductor") != "inductor":
+            return compiled
+        if isinstance(compiled, torch.nn.Module):
+            wrap(compiled, "forward", self._run_compiled)
+            return compiled
+        return compiled if isinstance(compiled, type) else torch_internals.wrapped(compiled, self._run_compiled)
+
+    def _run_compiled(self, original: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
+        with self.meter().compiled():
+            return original(*args, **kwargs)
+
+    def _autocast(self, original: Callable[..., Any], autocast: Any) -> Any:
+        entered = original(autocast)
+        if not self._uses_autocast and torch.is_autocast_enabled(autocast.device):  # type: ignore[call-arg]
+            self._uses_autocast = True
+            self.meter().use_autocast()
+        return entered
+
+    def _uncounted(self, original: Callable[..., Any], *args: Any) -> Any:
+        with self.meter().paused():
+            return original(*args)
+
+    def _wait_for_future(self, original: Callable[..., Any], future: Any) -> Any:
+        while self._rank and not torch_internals.is_done(future) and (work := self._rank.next_with_future(future)):
+            work.wait()
+        return original(future)
+
+    def _poll_future(self, original: Callable[..., bool], future: Any) -> bool:
+        for work in list(self._rank.pending.values()) if self._rank else []:
+            if work.future is not None and not original(future):
+                work.is_completed()
+        return original(future)
+
+
+class _Spawned(ForkProcess):
+    """A process that the program wanted to spawn."""
+
+
+def _fork_instead_of_spawning() -> None:
+    """Makes all start methods fork, since a new interpreter would use the real backends."""
+    context: Any = ForkContext()
+    context.Process = _Spawned
+    vars(multiprocessing.context)["_concrete_contexts"].update(spawn=context, forkserver=context)
+    multiprocessing.set_start_method(None, force=True)
+    vars(multiprocessing.context)["_default_context"]._default_context = multiprocessing.get_context("fork")
+
+
+def _flush_files() -> None:
+    """Flushes the files that the program has left open, as the interpreter would on exit."""
+    objects = gc.get_objects()  # without the inherited ones, which are frozen
+    kinds = {kind for kind in set(map(type, objects)) if issubclass(kind, io.IOBase)}
+    files = [sys.stdout, sys.stderr, *(one for one in objects if type(one) in kinds)]
+    flushes = [one.flush for one in files]
+    for action in [
+        *flushes,
+        *(one.close for one in files if type(one).__module__ in ("gzip", "bz2", "lzma")),
+        *flushes,
+    ]:
+        with contextlib.suppress(Exception):  # it may be closed
+            action()
+
+
+def _reject_rpc(*args: Any, **kwargs: Any) -> NoReturn:
+    raise NotImplementedError("consim launch doesn't simulate torch.distributed.rpc; use send and recv")
+
+
+def _reject_shrinking(*args: Any, **kwargs: Any) -> NoReturn:
+    raise NotImplementedError("consim launch doesn't simulate shrink_group; use new_group")
+
+
+def _pickled(value: Any) -> bytes:
+    """Pickles by value only the classes that have no name to refer to."""
+    try:
+        torch.save(value, stream := io.BytesIO(), pickle_protocol=pickle.HIGHEST_PROTOCOL)
+    except (pickle.PicklingError, AttributeError):
+        torch.save(value, stream := io.BytesIO(), importlib.import_module("cloudpickle"), pickle.HIGHEST_PROTOCOL)
+    except RuntimeError:  # torch.save rejects views of one tensor with different types
+        torch.save(_Nested(value), stream := io.BytesIO(), pickle_protocol=pickle.HIGHEST_PROTOCOL)
+    return stream.getvalue()
+
+
+class _Nested:
+    """A value that is pickled on its own."""
+
+    def __init__(self, value: Any) -> None:
+        self._data = pickle.dumps(value)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return pickle.loads, (self._data,)

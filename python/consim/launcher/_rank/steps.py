@@ -1,0 +1,289 @@
+"""Finds the training steps of a rank, and reports their loss and parameters.
+
+A step consists of backward passes and an update. It ends when the next forward pass begins, so that it includes the
+gossip or averaging after the update. Unless `Optimizer.step` is in use, a change of the parameters counts as an update.
+With `consim.end_step`, the step ends and is measured at that call.
+"""
+
+from __future__ import annotations
+
+import itertools
+import math
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any
+
+import torch
+from torch import Tensor, nn
+from torch.distributed.algorithms import Join
+from torch.optim.optimizer import register_optimizer_step_post_hook, register_optimizer_step_pre_hook  # type: ignore[attr-defined]
+
+from consim import _engine
+from consim._output import metric_names
+from consim.launcher import torch_internals
+from consim.launcher._coordinator.table import StepReport
+from consim.launcher._rank import measured
+from consim.launcher._rank.losses import ADVICE, Losses
+from consim.launcher._rank.measurer import Measurer, unobserved
+from consim.launcher._rank.proxy import Proxy
+from consim.launcher._rank.rank import Rank
+
+RESERVED_NAMES = ("step", "simulated_time", "bytes_sent")
+
+
+class Steps:
+    def __init__(self, rank: Rank, record_every: int, declared: measured.Declared, proxy: Proxy) -> None:
+        self._rank, self._declared, self._proxy = rank, declared, proxy
+        self._losses, self._witness = Losses(rank), measured.Witness()
+        self._measurer = Measurer(rank, record_every, declared)
+        self.is_active = True  # False in a forked child
+        self._done = 0
+        self._uses_optimizer = self._has_inferred = self._awaits_forward = False
+        self._backward_depth = self._optimizer_depth = 0
+        self._forward_hook: Any = None
+        self._sleeps: set[str] = set()  # the places at which earlier steps have slept after their update
+        self._model: nn.Module | None = None  # the first module with parameters in the latest forward pass
+        self._training_hook: Any = None  # measures the ended step after the running forward pass
+        self._clear()
+        torch_internals.wrap(torch.autograd, "backward", self._backward)
+        torch_internals.wrap(torch.autograd, "grad", self._grad)
+        torch_internals.wrap(torch.amp.GradScaler, "step", self._scaled_update)  # type: ignore[attr-defined]
+        torch_internals.wrap(Join, "__exit__", self._join)
+        self._watch_forward()
+        register_optimizer_step_pre_hook(self._before_update)
+        register_optimizer_step_post_hook(self._after_update)
+
+    def _clear(self) -> None:
+        self._losses.clear()
+        self._leaves: dict[int, Tensor] = {}  # the tensors that the backward passes have differentiated, by id
+        self._updated: list[list[Tensor]] = []  # the parameters of each optimizer that has made a step
+        self._learning_rate = math.nan
+        self._probes: dict[int, int] = {}
+
+    def _is_observing(self) -> bool:
+        return self.is_active and self._rank.is_its_thread()
+
+    def on_send(self, tensors: Sequence[Tensor], sums: Sequence[Tensor]) -> None:
+        if self._done == 0 and not self._updated and self._is_observing():
+            self._witness.on_send(tensors)
+            self._losses.on_sum(sums)
+
+    def _grad(self, original: Callable[..., Any], outputs: Any, inputs: Any, *args: Any, **kwargs: Any) -> Any:
+        inputs = list(inputs) if isinstance(inputs, Iterator) else inputs
+        listed = (
+            inputs.values() if isinstance(inputs, Mapping) else inputs if isinstance(inputs, Sequence) else [inputs]
+        )
+        is_evaluating = self._uses_optimizer and self._model is not None and not self._model.training
+        # A part of the loss, such as a gradient penalty, or a part of an evaluation, such as an adversarial example:
+        if kwargs.get("create_graph") or (is_evaluating and not any(isinstance(one, nn.Parameter) for one in listed)):
+            return original(outputs, inputs, *args, **kwargs)
+        return self._backward(original, outputs, inputs, *args, **kwargs)
+
+    def _backward(self, original: Callable[..., Any], tensors: Any, *args: Any, **kwargs: Any) -> Any:
+        if self._backward_depth or not self._is_observing() or torch_internals.is_preparing_pipeline():
+            return original(tensors, *args, **kwargs)
+        self._end_if_updated()
+        self._measure_ended()
+        roots = [one for one in (tensors if isinstance(tensors, (list, tuple)) else [tensors]) if torch.is_tensor(one)]
+        nodes = _graph(roots)
+        leaves = [node.variable for node in nodes if hasattr(node, "variable") and node.variable.requires_grad]
+        self._leaves.update({id(leaf): leaf for leaf in leaves})
+        self._losses.on_backward(roots, nodes)
+        self._proxy.on_backward(leaves)
+        if leaves and leaves[0].is_meta:
+            self._rank.note("tensors on the meta device take no device memory and ignore autocast; call to_empty first")
+        if self._done == 0:
+            with unobserved(self._rank):
+                self._witness.on_backward(self._leaves.values(), nodes)
+        self._backward_depth += 1
+        try:
+            with self._rank.meter.backward(leaves):
+                return original(tensors, *args, **kwargs)
+        finally:
+            self._backward_depth -= 1
+            self._probes = self._probe()
+            self._watch_forward()
+
+    def _probe(self) -> dict[int, int]:
+        if not (self._uses_optimizer or self._declared.has_manual_steps):
+            with unobserved(self._rank):
+                return measured.checksums(self._leaves.values())
+        return {}
+
+    def _before_update(self, optimizer: Any, args: Any, kwargs: Any) -> Any:
+        if self._is_observing():
+            self._optimizer_depth += 1
+            self._rank.meter.is_in_optimizer = True
+            named = {key: self._as_closure(one) if key == "closure" else one for key, one in kwargs.items()}
+            return (args[0], *map(self._as_closure, args[1:2]), *args[2:]), named
+
+    def _as_closure(self, argument: Any) -> Any:
+        """The operators of a closure aren't those of the optimizer."""
+
+        def closure(*args: Any, **kwargs: Any) -> Any:
+            self._rank.meter.is_in_optimizer = False
+            try:
+                return argument(*args, **kwargs)
+            finally:
+                self._rank.meter.is_in_optimizer = True
+
+        return closure if callable(argument) and not isinstance(argument, nn.Module) else argument
+
+    def _after_update(self, optimizer: Any, args: Any, kwargs: Any) -> None:
+        if not self._is_observing():
+            return
+        self._optimizer_depth -= 1
+        self._rank.meter.is_in_optimizer = self._optimizer_depth > 0
+        if self._optimizer_depth == 0:
+            self._add_update(optimizer)
+
+    def _scaled_update(self, original: Callable[..., Any], scaler: Any, optimizer: Any, *args: Any, **kw: Any) -> Any:
+        """An update that is skipped after an overflow still completes its step."""
+        before = len(self._updated)
+        result = original(scaler, optimizer, *args, **kw)
+        if len(self._updated) == before and self._is_observing():
+            self._add_update(optimizer)
+        return result
+
+    def _add_update(self, optimizer: Any) -> None:
+        if not self._losses.passes:
+            return
+        if not self._updated:
+            with unobserved(self._rank):
+                rate = optimizer.param_groups[0].get("lr")
+                self._learning_rate = math.nan if rate is None else float(rate)
+        self._updated.append([one for group in optimizer.param_groups for one in group["params"]])
+        if self._done == 1 and self._has_inferred and not self._uses_optimizer:
+            self._rank.note(
+                "a change of the parameters before the first Optimizer.step counts as an extra step" + ADVICE
+            )
+        self._uses_optimizer |= self._done <= 1  # otherwise it is the outer optimizer of manual steps
+        self._rank.meter.update()
+        self._rank.tell("update")
+        self._watch_forward()
+
+    def _join(self, original: Callable[..., Any], join: Any, *error: Any) -> Any:
+        """A rank that has run out of inputs shadows the others' steps, and finally takes their model."""
+        if self._is_observing() and error[0] is None:
+            self._end_if_updated()
+            self._measure_ended(is_last=True)
+        return original(join, *error)
+
+    def _watch_forward(self) -> None:
+        self._awaits_forward = True
+        if self._forward_hook is None:
+            self._forward_hook = nn.modules.module.register_module_forward_pre_hook(self._before_forward)
+
+    def _before_forward(self, module: nn.Module, inputs: Any) -> None:
+        is_training = module.training and torch.is_grad_enabled()
+        if not (self._awaits_forward or is_training) or self._backward_depth or not self._is_observing():
+            return
+        if next(module.parameters(), None) is None:
+            return
+        if self._awaits_forward:
+            self._end_if_updated()
+            self._awaits_forward, self._model = False, module
+            if not is_training:
+                self._measurer.before_evaluation()
+        if self._measurer.is_due() and is_training:  # the module itself may restore or receive its parameters
+            self._prolong_if_changed()
+            self._training_hook = nn.modules.module.register_module_forward_hook(
+                lambda finished, *_: self._measure_ended() if finished is module else None
+            )
+        if is_training or not self._measurer.is_due():
+            self._forward_hook.remove()
+            self._forward_hook = None
+
+    def _is_updated(self) -> bool:
+        return bool(self._updated) or any(self._probes.get(key, now) != now for key, now in self._probe().items())
+
+    def _end_if_updated(self, idle_seconds: float = 0.0) -> None:
+        if not self._declared.has_manual_steps and self._is_updated():
+            self._has_inferred = True
+            self._end(None, idle_seconds)
+
+    def _prolong_if_changed(self, idle_seconds: float = 0.0) -> None:
+        """A step whose parameters have changed after an evaluation ends now, so that it includes their gossip."""
+        if self._measurer.has_changed():
+            self._rank.tell("prolong", idle_seconds)
+
+    def end_declared(self, loss: Any) -> None:
+        if self._has_inferred:
+            raise _engine.InputError(
+                "consim.end_step: the end of an earlier step was inferred; call consim.declare(manual_steps=True) first"
+            )
+        self._declared.has_manual_steps = True
+        with self._rank.meter.paused():
+            number = None if loss is None else _as_number("consim.end_step: loss", loss)
+        self._end(None if self._rank.is_timing_only else number)
+        self._measure_ended()
+
+    def _end(self, loss: float | None, idle_seconds: float = 0.0) -> None:
+        self._done += 1
+        loss = self._losses.total() if loss is None else loss
+        parameters: list[Tensor] = []
+        with unobserved(self._rank):
+            parameters = self._declared.parameters() or measured.inferred(self._leaves, self._updated, self._model)
+            parameters = measured.without_placeholders(parameters, self._leaves)
+        self._measurer.end_step(self._done, parameters)
+        self._sleeps.update(place for place, _ in self._rank.sleeps)
+        evidence = self._witness.end_step(self._declared.replicas, loss is not None)
+        self._rank.meter.update()
+        self._rank.tell("step", StepReport(self._done, loss, self._learning_rate, evidence, idle_seconds))
+        self._rank.meter.begin_step(max(1, self._losses.passes))
+        self._clear()
+
+    def _measure_ended(self, is_last: bool = False) -> None:
+        if self._is_observing():
+            if self._training_hook is not None:
+                self._training_hook.remove()
+                self._training_hook = None
+            self._measurer.report(is_last)
+
+    def log(self, values: Mapping[str, Any]) -> None:
+        with self._rank.meter.paused():
+            numbers = {name: _number(name, value) for name, value in values.items()}
+        step = self._done + bool(self._losses.passes)
+        if numbers:
+            self._rank.tell("log", None if step == 0 and self._rank.has_communicated else step, numbers)
+
+    def finish(self) -> None:
+        trailing = itertools.takewhile(lambda sleep: sleep[0] not in self._sleeps, reversed(self._rank.sleeps))
+        idle_seconds = 0.0 if self._rank.meter.due() else sum(seconds for _, seconds in trailing)
+        self._end_if_updated(idle_seconds)
+        self._prolong_if_changed(idle_seconds)
+        self._measure_ended(is_last=True)
+        self._measurer.finish()
+        if self._losses.passes and self._declared.has_manual_steps:
+            self._rank.note("no consim.end_step followed the last backward passes, so they belong to no step")
+        elif self._losses.passes:
+            self._rank.note("the last backward passes led to no update of the parameters, so they belong to no step")
+        self.is_active = False
+
+
+def _graph(roots: list[Tensor]) -> list[Any]:
+    nodes = [root.grad_fn for root in roots if root.grad_fn is not None]
+    seen = {None, *nodes}
+    for node in nodes:
+        for following, _ in node.next_functions:
+            if following not in seen:
+                seen.add(following)
+                nodes.append(following)
+    return nodes
+
+
+def _as_number(what: str, value: Any) -> float:
+    try:
+        return float(value.detach() if isinstance(value, Tensor) else value)
+    except (TypeError, ValueError, RuntimeError):
+        raise _engine.InputError(f"{what} is a {type(value).__name__}; expected one number") from None
+
+
+def _number(name: str, value: Any) -> float:
+    metric_names.check_text(name, "consim.log")
+    column = metric_names.underscored(name)
+    if column in RESERVED_NAMES:
+        raise _engine.InputError(f"consim.log: the name {name} is reserved; the step, time and traffic are automatic")
+    number = _as_number(f"consim.log: {name}", value)
+    if "accuracy" in name and column in _engine.columns["evaluations"] and number > 1:
+        raise _engine.InputError(f"consim.log: {name} is {number}; expected a fraction, not a percentage")
+    return number

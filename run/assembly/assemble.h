@@ -1,0 +1,54 @@
+// Builds the components of a run from its scenario: machine, phases, schedule and algorithm.
+//
+//   Assembly parts = assemble(scenario, "ring.h5");
+//   sim::Variables variables;
+//   auto algorithm = make_algorithm(parts, variables);
+//   auto swarm = make_swarm(scenario, parts, variables, threads);
+//   Engine engine(parts.machine.cluster, {*algorithm, swarm.get(), observer});
+//
+// Errors: InputError, with the scenario's keys, for problems that show only when the data are
+// loaded (run/assembly/machine.h, run/assembly/phases.h), and for runs that would overflow an
+// integer (run/assembly/limits.h).
+#pragma once
+
+#include <filesystem>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "run/assembly/assembly.h"
+#include "scenarios/config/scenario.h"
+#include "sim/kernel/algorithm.h"
+#include "sim/learning/swarm.h"
+
+namespace consim::run {
+
+/// Assembles a run. `output` is the result file, next to which the pilots are stored; without it,
+/// no reference run is read (PhaseSetting). `device` is the training device, or empty if nothing
+/// will be trained.
+Assembly assemble(const scenarios::Scenario& scenario,
+                  const std::optional<std::filesystem::path>& output = {},
+                  const std::string& device = "");
+/// Assembles a run with a custom learner.
+Assembly assemble(const scenarios::Scenario& scenario,
+                  const std::optional<std::filesystem::path>& output, Task task);
+/// Assembles a run on a given machine, without reading any reference run.
+Assembly assemble_on(const scenarios::Scenario& scenario, Machine machine);
+
+/// Returns whether the previous phase's algorithm continues in `phase` with its state, because
+/// neither the algorithm nor the topology changes. Requires phase > 0.
+bool continues(const Assembly& parts, std::size_t phase);
+/// Builds the algorithm and declares its variables, which the Swarm needs. Both arguments must
+/// outlive the result, because loading an older checkpoint may build further algorithms from them.
+std::unique_ptr<sim::Algorithm> make_algorithm(const Assembly& parts, sim::Variables& variables);
+/// Returns the message sizes of compressed variables, scaled by `cluster.message_size` if it is
+/// set. Without a learner, the parameters are treated as a single float32 tensor.
+sim::MessageSizes message_sizes(const Assembly& parts, const sim::Variables& variables);
+/// Builds the Swarm that trains the machine's learner, which must outlive it. Returns null for a
+/// timing-only run.
+std::unique_ptr<sim::Swarm> make_swarm(const scenarios::Scenario& scenario, const Assembly& parts,
+                                       const sim::Variables& variables,
+                                       const sim::Threads& threads);
+
+}  // namespace consim::run

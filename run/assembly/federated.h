@@ -1,0 +1,37 @@
+// Connects the options of federated learning to a run: FedAvg's weights, optimizer state and
+// buffers (sim/algorithms/rules/fedavg.h), a server, and variables that belong to clients.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "run/assembly/assembly.h"
+#include "sim/learning/client_states.h"
+
+namespace consim::run {
+
+/// Returns each client's number of samples, or an empty list if they are equal or no phase runs
+/// FedAvg. Requires a learner with one node per client, if there is a learner.
+std::vector<std::int64_t> unequal_shard_sizes(const Assembly& parts);
+
+/// Returns the exchanges of all kinds of steps.
+std::vector<sim::Exchange> all_exchanges(const sim::Rule& rule);
+
+/// Returns whether the phase weights clients by their numbers of samples.
+bool weights_by_samples(const PhaseParts& phase);
+
+/// Returns which state belongs to clients. The caller sets the function `client`.
+sim::ClientStates::Config client_states(const Assembly& parts);
+
+/// Returns the bytes that the clients' state takes once all of them have taken part.
+std::int64_t client_state_bytes(const scenarios::Scenario& scenario, const Assembly& parts);
+
+/// Throws InputError if the run can't honor one of the options.
+void check_federated(const scenarios::Scenario& scenario, const Assembly& parts);
+
+/// Returns notes on options without an effect, and on defaults that depart from published FedAvg.
+std::vector<std::string> federated_notes(const scenarios::Scenario& scenario,
+                                         const Assembly& parts);
+
+}  // namespace consim::run

@@ -1,0 +1,111 @@
+#include "run/assembly/methods.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+#include <variant>
+
+#include "base/errors.h"
+#include "scenarios/config/lock_step_obstacle.h"
+#include "sim/algorithms/list.h"
+#include "sim/learning/learner/layer_names.h"
+
+namespace consim::run {
+
+using namespace scenarios;
+namespace {
+
+[[noreturn]] void reject_method(std::string key, std::string what, std::string allowed) {
+  throw base::InputError(
+      base::Problem{.key = std::move(key), .what = std::move(what), .allowed = std::move(allowed)});
+}
+
+void require_valid_groups(const PhaseParts& phase, const std::string& table) {
+  const AlgorithmConfig& algorithm = phase.algorithm;
+  const auto* local = std::get_if<sim::LocalSgd::Config>(&algorithm.rule);
+  if (local == nullptr || !local->group_all_reduce) return;
+  if (local->exact || algorithm.gossip_rounds != 1 || !algorithm.control.none() ||
+      algorithm.mixing_scale != sim::MixingScale{})
+    reject_method(table + ".group_all_reduce", "makes one exact average in each group",
+                  "a run without exact, gossip_rounds, control and mixing_scale");
+}
+
+// Requires that each name selects a tensor with at least `min_rank` dimensions.
+void require_layers(const std::string& key, const std::vector<std::string>& names,
+                    const Assembly& parts, std::size_t min_rank) {
+  if (parts.machine.learner == nullptr) return;
+  std::vector<std::string> tensors;
+  for (const sim::ParameterBlock& block : parts.machine.learner->layout().blocks)
+    if (block.shape.size() >= min_rank) tensors.push_back(block.name);
+  for (const std::string& name : names)
+    if (std::ranges::none_of(tensors,
+                             [&](const std::string& one) { return sim::is_in_layer(name, one); }))
+      reject_method(key,
+                    fmt::format("\"{}\" names no {} of the model", name,
+                                min_rank > 1 ? "matrix" : "parameter"),
+                    fmt::format("layers or parameters among [{}]; frozen ones aren't listed, and "
+                                "tied ones only under their first name",
+                                fmt::join(tensors, ", ")));
+}
+
+}  // namespace
+
+bool is_gradient_all_reduce(const PhaseParts& phase) {
+  const auto* config = std::get_if<sim::Centralized::Config>(&phase.algorithm.rule);
+  return config != nullptr && config->average == sim::Centralized::Average::kGradients;
+}
+
+bool has_auto_z(const Scenario& scenario) {
+  const auto* alie = std::get_if<sim::ALittle>(&scenario.cluster.attackers);
+  return alie != nullptr && alie->deviations == sim::ALittle::kAuto;
+}
+
+int byzantine_count(const Scenario& scenario) {
+  return static_cast<int>(
+      sim::attackers(scenario.cluster.attackers, clients(scenario), scenario.seed).size());
+}
+
+double auto_z(const Scenario& scenario) {
+  return sim::alie_z(clients(scenario), byzantine_count(scenario));
+}
+
+bool is_omniscient(const Scenario& scenario) {
+  return sim::needs_others(scenario.cluster.attackers) && byzantine_count(scenario) > 0;
+}
+
+void require_valid_methods(const Scenario& scenario, const Assembly& parts) {
+  if (has_auto_z(scenario) && byzantine_count(scenario) > 0 && std::isnan(auto_z(scenario)))
+    reject_method("cluster.attackers.z",
+                  fmt::format("\"auto\" is undefined for {} of {}", byzantine_count(scenario),
+                              clients(scenario)),
+                  "a number, or at least 3 nodes of which at most half are Byzantine");
+  if (scenario.optimizer.clip_after_average &&
+      !std::ranges::all_of(parts.phases, is_gradient_all_reduce))
+    reject_method("optimizer.clip_after_average",
+                  "is set, but the algorithm doesn't average gradients",
+                  "the algorithm \"allreduce\" with average = \"gradients\", in all phases");
+  for (std::size_t i = 0; i < parts.phases.size(); ++i) {
+    const std::string table = algorithm_key(scenario, i);
+    require_valid_groups(parts.phases[i], table);
+    const sim::RuleConfig& rule = parts.phases[i].algorithm.rule;
+    if (const auto* config = std::get_if<sim::DecoupledDiLoCo::Config>(&rule))
+      require_layers(table + ".plain_average_for", config->plain_average_for, parts, 0);
+  }
+  if (const auto* muon = std::get_if<sim::Muon>(&scenario.optimizer.rule))
+    require_layers("optimizer.adamw_for", muon->adamw_for, parts, 2);
+}
+
+sim::Attack resolved_attack(const Scenario& scenario) {
+  sim::Attack attack = scenario.cluster.attackers;
+  if (has_auto_z(scenario)) std::get<sim::ALittle>(attack).deviations = auto_z(scenario);
+  return attack;
+}
+
+bool attacks_in_lock_step(const Scenario& scenario) {
+  return is_omniscient(scenario) && obstacle_to_lock_step(scenario).empty();
+}
+
+}  // namespace consim::run

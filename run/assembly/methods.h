@@ -1,0 +1,37 @@
+// Checks and resolves the keys that make a method follow its authors' code.
+//
+//   require_valid_methods(scenario, parts);
+//   const sim::Attack attack = resolved_attack(scenario);
+#pragma once
+
+#include "run/assembly/assembly.h"
+#include "scenarios/config/scenario.h"
+
+namespace consim::run {
+
+/// Throws InputError if `z = "auto"`, `adamw_for`, `clip_after_average` or
+/// `group_all_reduce` can't apply to this run.
+void require_valid_methods(const scenarios::Scenario& scenario, const Assembly& parts);
+
+/// Returns whether the phase averages gradients with an all-reduce.
+bool is_gradient_all_reduce(const PhaseParts& phase);
+
+/// Returns the number of Byzantine nodes, or clients if they are sampled.
+int byzantine_count(const scenarios::Scenario& scenario);
+/// Returns whether the Byzantine nodes use the honest nodes' values.
+bool is_omniscient(const scenarios::Scenario& scenario);
+/// Returns whether the attack has `z = "auto"`.
+bool has_auto_z(const scenarios::Scenario& scenario);
+/// Returns the number that `z = "auto"` stands for, or NaN if it is undefined.
+double auto_z(const scenarios::Scenario& scenario);
+
+/// Returns the scenario's attack, with a number in place of `z = "auto"`.
+sim::Attack resolved_attack(const scenarios::Scenario& scenario);
+
+/// Whether the run has an omniscient attack that sees the honest nodes' values of the same round
+/// (sim/learning/lock_step.h). It can't if the algorithm is asynchronous, or if values are needed
+/// before a step is over: to store messages, to test a threshold, or to save a checkpoint while
+/// calls of functions are pending. It then sees the values that the nodes hold when it sends.
+bool attacks_in_lock_step(const scenarios::Scenario& scenario);
+
+}  // namespace consim::run

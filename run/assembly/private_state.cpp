@@ -1,0 +1,169 @@
+#include "run/assembly/private_state.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <variant>
+
+#include "base/errors.h"
+#include "run/assembly/federated.h"
+#include "run/assembly/tied_names.h"
+#include "sim/algorithms/list.h"
+
+namespace consim::run {
+
+using namespace scenarios;
+namespace {
+
+constexpr const char* kTensorsKey = "cluster.client_state.tensors";
+constexpr const char* kAttributesKey = "cluster.client_state.attributes";
+
+// What the rule of a phase sends.
+class SentVariables {
+ public:
+  explicit SentVariables(const PhaseParts& phase)
+      : rule_(sim::make_rule(phase.algorithm.rule, variables_)) {
+    for (const sim::Exchange& one : all_exchanges(*rule_)) sent_ = sent_ | one.variables;
+  }
+  const sim::Rule& rule() const { return *rule_; }
+  bool has_model() const { return sent_.has(sim::kModel); }
+  bool has_buffers() const { return (sent_ & variables_.buffers()).size() > 0; }
+  /// Returns the name of a variable other than x that is sent with this parameter, or "".
+  std::string carrier_of(const sim::ParameterBlock& block) const {
+    std::string name;
+    sent_.without(variables_.buffers() | sim::kModel).for_each([&](sim::Variable one) {
+      const auto* declared = std::get_if<sim::DeclaredSize>(variables_.compression(one));
+      if (declared == nullptr || declared->selects(block.name)) name = variables_.name(one);
+    });
+    return name;
+  }
+
+ private:
+  sim::Variables variables_;
+  std::unique_ptr<const sim::Rule> rule_;
+  sim::VariableSet sent_;
+};
+
+std::optional<std::string> unmatched_pattern(const sim::PrivateState& state,
+                                             const sim::ParameterLayout& layout) {
+  for (const std::string& pattern : state.tensors) {
+    const auto is_match = [&](const sim::TensorAlias& alias) {
+      return sim::DeclaredSize{.include = {pattern}}.selects(alias.name);
+    };
+    if (!private_columns({.tensors = {pattern}}, layout).any() &&
+        std::ranges::none_of(layout.aliases, is_match))
+      return pattern;
+  }
+  return {};
+}
+
+// Only mixing x by weights leaves private parameters alone. A custom rule may declare that its
+// other variables don't include them.
+void require_unmixed(const Scenario& scenario, const PhaseParts& phase,
+                     const sim::ParameterLayout& layout) {
+  const auto reject = [&](const std::string& what, const std::string& allowed) {
+    throw base::InputError(
+        {.key = kTensorsKey,
+         .what = fmt::format("\"{}\" {}", sim::rule_name(phase.algorithm.rule), what),
+         .allowed = allowed});
+  };
+  const SentVariables sent(phase);
+  const bool is_custom = sim::is_users_own(phase.algorithm.rule);
+  const std::string others =
+      "expected an algorithm that only averages the models, such as fedavg, dsgd or local_sgd";
+  if (!phase.algorithm.control.none())
+    reject("with control can't keep parameters private", "expected no control");
+  if ((sent.has_model() && !std::holds_alternative<sim::ByWeights>(sent.rule().mixing())) ||
+      (!is_custom && sent.rule().variables().size() > 0))
+    reject("can't keep parameters private", others);
+  for (const sim::ParameterBlock& block : layout.blocks) {
+    if (!scenario.cluster.client_state.has(block)) continue;
+    if (const std::string carrier = sent.carrier_of(block); !carrier.empty())
+      reject(fmt::format("sends {} in its variable {}", block.name, carrier),
+             is_custom ? "give that variable the kind \"declared\", and exclude the private ones"
+                       : others);
+  }
+}
+
+std::string inherited(const std::string& what, const std::string& advice) {
+  return fmt::format("cluster.clients: a sampled client inherits {} from another client; {}", what,
+                     advice);
+}
+
+// FedAvg has its own note on buffers, and other built-in algorithms are meant to pass them on.
+std::string unsent_note(const sim::PrivateState& state, const PhaseParts& phase,
+                        const sim::ParameterLayout& layout) {
+  const SentVariables sent(phase);
+  const std::string advice = fmt::format("if it is private, list it in {}", kTensorsKey);
+  const bool is_custom = sim::is_users_own(phase.algorithm.rule);
+  for (const sim::ParameterBlock& block : layout.blocks)
+    if (is_custom && !sent.has_model() && !state.has(block) && sent.carrier_of(block).empty())
+      return inherited(block.name + ", which the rule never sends,", advice);
+  if (state.tensors.empty() || sent.has_buffers() ||
+      std::holds_alternative<sim::FedAvg::Config>(phase.algorithm.rule))
+    return "";
+  for (const sim::ParameterBlock& block : layout.buffer_blocks)
+    if (!state.has(block) && block.name.find('@') == std::string::npos)
+      return inherited("the buffer " + block.name, advice);
+  return "";
+}
+
+std::string attributes_note(const Scenario& scenario, const Assembly& parts) {
+  const auto* workload = std::get_if<NetworkWorkload>(&scenario.workload);
+  const bool is_sampled = parts.clients_take_turns && !scenario.run.timing_only;
+  if (!scenario.cluster.client_state.attributes)
+    return is_sampled && parts.machine.learner->changes_attributes()
+               ? inherited("the model's attributes",
+                           fmt::format("set {} to \"client\" or \"node\"", kAttributesKey))
+               : "";
+  if (workload == nullptr || !std::holds_alternative<models::GivenNetwork>(workload->model))
+    return base::no_effect({kAttributesKey}, "only custom models have attributes");
+  if (is_sampled || !parts.private_columns.buffers.empty()) return "";
+  return base::no_effect({kAttributesKey}, "the run trains no sampled clients");
+}
+
+}  // namespace
+
+sim::PrivateColumns checked_private_columns(const Scenario& scenario, const Assembly& parts) {
+  if (!parts.machine.learner) return {};
+  const sim::ParameterLayout& layout = parts.machine.learner->layout();
+  const sim::PrivateState& state = scenario.cluster.client_state;
+  require_first_names(state, layout);
+  // A large model that is only timed doesn't list its buffers, so that case gets a note.
+  if (const auto pattern = unmatched_pattern(state, layout);
+      pattern && (!scenario.run.timing_only || !layout.buffer_blocks.empty()))
+    throw base::InputError(
+        {.key = kTensorsKey,
+         .what = fmt::format("\"{}\" matches no trained parameter or buffer", *pattern),
+         .allowed = fmt::format("expected a name such as \"{}\", in which * stands for any text",
+                                layout.blocks.back().name)});
+  sim::PrivateColumns columns = private_columns(state, layout);
+  if (!columns.parameters.empty())
+    for (const PhaseParts& phase : parts.phases) require_unmixed(scenario, phase, layout);
+  if (!state.tensors.empty() && !scenario.output.messages.empty())
+    throw base::InputError({.key = "output.messages",
+                            .what = "would record private tensors, which are never sent",
+                            .allowed = fmt::format("expected no {}", kTensorsKey)});
+  return columns;
+}
+
+bool has_shared_buffers(const Assembly& parts) {
+  return parts.machine.learner->layout().buffers > sim::width_of(parts.private_columns.buffers);
+}
+
+std::vector<std::string> private_state_notes(const Scenario& scenario, const Assembly& parts) {
+  std::vector<std::string> notes = {attributes_note(scenario, parts)};
+  if (parts.clients_take_turns && !scenario.run.timing_only)
+    for (const PhaseParts& phase : parts.phases)
+      notes.push_back(
+          unsent_note(scenario.cluster.client_state, phase, parts.machine.learner->layout()));
+  if (const sim::Learner* learner = parts.machine.learner.get())
+    if (const auto pattern = unmatched_pattern(scenario.cluster.client_state, learner->layout()))
+      notes.push_back(
+          base::no_effect({kTensorsKey}, fmt::format("\"{}\" matches no parameter", *pattern)));
+  std::erase(notes, "");
+  return notes;
+}
+
+}  // namespace consim::run

@@ -1,0 +1,24 @@
+// Connects `cluster.client_state` (sim/learning/operations/private_state.h) to a run: its columns,
+// the algorithms that can honor it, and notes on state that a sampled client inherits from another.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "run/assembly/assembly.h"
+#include "sim/learning/operations/private_state.h"
+
+namespace consim::run {
+
+/// Returns the private columns; without a learner, there are none. Throws InputError if a pattern
+/// matches no tensor, or if an algorithm would send or mix a private parameter.
+sim::PrivateColumns checked_private_columns(const scenarios::Scenario& scenario,
+                                            const Assembly& parts);
+
+/// Returns whether any buffer isn't private. Requires a learner.
+bool has_shared_buffers(const Assembly& parts);
+
+std::vector<std::string> private_state_notes(const scenarios::Scenario& scenario,
+                                             const Assembly& parts);
+
+}  // namespace consim::run

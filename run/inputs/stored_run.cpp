@@ -1,0 +1,108 @@
+#include "run/inputs/stored_run.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "base/errors.h"
+#include "run/inputs/input_files.h"
+#include "scenarios/loading/load.h"
+
+namespace consim::run {
+
+using namespace scenarios;
+namespace fs = std::filesystem;
+
+namespace {
+
+std::string content_identity(const fs::path& path, const std::string& fingerprint) {
+  return fingerprint + " " + path.filename().string();
+}
+
+// A reference run's name may contain "{seed}", in which case only its folder can be looked up.
+bool is_present(const fs::path& path) {
+  std::error_code absent;
+  if (path.string().find("{seed}") != std::string::npos) return is_present(path.parent_path());
+  return fs::exists(path, absent);
+}
+
+}  // namespace
+
+fs::path directory_of(const fs::path& result) {
+  return fs::absolute(result).lexically_normal().parent_path();
+}
+
+StoredRun::StoredRun(const results::ResultFile& file)
+    : scenario_(stored_scenario(file.scenario, file.summary.path.string())),
+      before_(file.summary.attributes.directory),
+      now_(directory_of(file.summary.path)),
+      fingerprints_(fingerprints_by_path(file.summary.attributes.input_files, scenario_)) {
+  // Earlier versions didn't store the folder, but the runs of their sweeps have output.path.
+  const fs::path output = scenario_.output.path.value_or("");
+  if (before_.empty())
+    before_ = output.filename() == file.summary.path.filename() ? output.parent_path() : now_;
+}
+
+std::string StoredRun::moved(const std::string& path) const {
+  if (before_ == now_) return path;
+  const fs::path found = (now_ / fs::path(path).lexically_relative(before_)).lexically_normal();
+  return found.has_filename() || path.ends_with('/') ? found : found.parent_path();
+}
+
+std::string StoredRun::identity(const std::string& path) const {
+  const auto found = fingerprints_.find(path);
+  if (found == fingerprints_.end()) return moved(path);
+  const bool is_script = scenario_.script && scenario_.script->path == path;
+  return content_identity(path, found->second) + (is_script ? moved(path) : "");
+}
+
+Scenario stored_like(const Scenario& current, const results::ResultFile& file) {
+  if (file.scenario == to_toml(current)) return current;
+  const StoredRun stored(file);
+  const std::vector<std::string> paths = paths_in(current);
+  const auto locate = [&](const std::string& path) -> std::string {
+    if (std::ranges::count(paths, path) > 0) return path;
+    std::string moved = stored.moved(path);
+    if (std::ranges::count(paths, moved) > 0) return moved;
+    if (stored.fingerprints().contains(path))
+      for (const auto& [other, hash] : fingerprints_by_path(input_fingerprints(current), current))
+        if (content_identity(other, hash) == stored.identity(path)) return other;
+    return path == stored.scenario().output.path ? moved : path;
+  };
+  Scenario scenario =
+      stored_scenario(file.scenario, file.summary.path.string(), {locate, libraries_in(current)});
+  read_profile_files(scenario);
+  return scenario;
+}
+
+Scenario stored_like(const Scenario& current, const record::Checkpoint& checkpoint,
+                     const fs::path& output) {
+  results::ResultFile file;
+  file.scenario = checkpoint.text("scenario");
+  file.summary.path = output;
+  results::RootAttributes& place = file.summary.attributes;
+  place.directory = text_of(checkpoint.texts(), "directory");
+  place.input_files = text_of(checkpoint.texts(), "input_files");
+  base::AllProblems ignored;    // without fingerprints, fewer paths are recognized
+  if (place.directory.empty())  // earlier versions stored them only in the result
+    ignored.of([&] { place.input_files = results::read_summary(output).attributes.input_files; });
+  return stored_like(current, file);
+}
+
+void add_place(record::CheckpointTexts& texts, const Scenario& scenario, const fs::path& output) {
+  texts.push_back({"directory", directory_of(output).string()});
+  texts.push_back({"input_files", input_fingerprints(scenario)});
+}
+
+std::string runnable_text(const results::ResultFile& file) {
+  const StoredRun stored(file);
+  bool has_moved = false;
+  const auto locate = [&](const std::string& path) {
+    if (is_present(path) || !is_present(stored.moved(path))) return path;
+    has_moved = true;
+    return stored.moved(path);
+  };
+  const Scenario scenario = stored_scenario(file.scenario, file.summary.path.string(), {locate});
+  return has_moved ? to_toml_as_spelled(scenario) : file.scenario;
+}
+
+}  // namespace consim::run

@@ -1,0 +1,85 @@
+#include "run/notes/notes.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "run/assembly/client_rounds.h"
+#include "run/assembly/federated.h"
+#include "run/assembly/private_state.h"
+#include "run/assembly/tied_names.h"
+#include "run/notes/fabric_notes.h"
+#include "run/notes/method_notes.h"
+#include "run/notes/ring_note.h"
+#include "run/notes/unused_keys.h"
+
+namespace consim::run {
+
+using namespace scenarios;
+namespace {
+
+/// Returns whether the phase may send recordable messages along `edge`.
+bool sends(const PhaseParts& phase, const topologies::Edge& edge) {
+  if (!gossips(phase)) return false;
+  const auto senders = phase.topology->graph.in_neighbours(edge.to);
+  return !phase.topology->mixing.fixed() || std::ranges::find(senders, edge.from) != senders.end();
+}
+
+std::vector<std::string> silent_edges(const Scenario& scenario, const Assembly& parts) {
+  std::vector<std::string> notes;
+  for (std::size_t i = 0; i < scenario.output.messages.size(); ++i) {
+    const topologies::Edge& edge = scenario.output.messages[i];
+    if (std::ranges::none_of(parts.phases, [&](const PhaseParts& one) { return sends(one, edge); }))
+      notes.push_back(fmt::format("output.messages.{}: node {} sends node {} no messages", i,
+                                  edge.from, edge.to));
+  }
+  return notes;
+}
+
+// Returns a note if a phase ends before its first round does.
+std::string short_phase_note(const Scenario& scenario, const Assembly& parts, std::size_t i) {
+  const std::int64_t period = sim::rule_of(parts.phases[i].algorithm.rule)->period();
+  const std::int64_t steps = parts.end_of(i) - parts.phases[i].start;
+  if (period <= steps) return "";
+  const bool has_epochs = passes(scenario) != models::Passes::kContinuous;
+  return fmt::format("{}.{} exceeds the number of steps, {}", algorithm_key(scenario, i),
+                     has_epochs ? fmt::format("local_epochs: a round of {} steps", period)
+                                : fmt::format("period: {}", period),
+                     steps);
+}
+
+}  // namespace
+
+std::vector<std::string> notes_on(const Scenario& scenario, const Assembly& parts) {
+  std::vector<std::string> notes;
+  const auto add = [&](const std::string& note) {
+    if (!note.empty() && std::ranges::find(notes, note) == notes.end()) notes.push_back(note);
+  };
+  std::vector<SharedTopology> graphs;
+  for (const PhaseParts& phase : parts.phases) graphs.push_back(phase.topology);
+  add(gossip_note(scenario, graphs));
+  for (std::size_t i = 0; i < parts.phases.size(); ++i) add(short_phase_note(scenario, parts, i));
+  for (const std::string& note : round_notes(parts)) add(note);
+  for (const sim::MembershipSpan& stay : parts.machine.cluster.stays)
+    if (stay.from >= parts.plan.steps)
+      add(fmt::format("cluster.members: node {} never joins: the run has {} steps", stay.node,
+                      parts.plan.steps));
+    else if (stay.until && *stay.until > parts.plan.steps)
+      add(fmt::format("cluster.members: node {} never leaves: the run has {} steps", stay.node,
+                      parts.plan.steps));
+  for (const std::string& note : silent_edges(scenario, parts)) add(note);
+  for (const std::string& note : unused_keys(scenario, parts)) add(note);
+  for (const std::string& note : method_notes(scenario, parts)) add(note);
+  for (const std::string& note : federated_notes(scenario, parts)) add(note);
+  for (const std::string& note : private_state_notes(scenario, parts)) add(note);
+  for (const std::string& note : tied_name_notes(scenario, parts)) add(note);
+  add(ring_note(parts));
+  add(parts.machine.data_note);
+  for (const std::string& note :
+       fabric_notes(scenario.cluster.network, parts.machine.cluster.link.bandwidth))
+    add(note);
+  for (const SharedTopology& topology : graphs) add(topologies::facts(topology->spec).note);
+  return notes;
+}
+
+}  // namespace consim::run

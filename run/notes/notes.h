@@ -1,0 +1,18 @@
+// The notes that follow from a scenario and its assembled parts, before the run starts.
+//
+//   for (const std::string& note : notes_on(scenario, assemble(scenario))) …
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "run/assembly/assembly.h"
+#include "scenarios/config/scenario.h"
+
+namespace consim::run {
+
+/// Returns warnings for the user: why gossip won't converge to the average, periods longer than
+/// their phase, keys without effect, and graph or data files that may be misinterpreted.
+std::vector<std::string> notes_on(const scenarios::Scenario& scenario, const Assembly& parts);
+
+}  // namespace consim::run

@@ -1,0 +1,17 @@
+// The note on a run whose time depends on the plain ring all-reduce not being pipelined.
+//
+//   if (const std::string note = ring_note(assemble(scenario)); !note.empty()) …
+#pragma once
+
+#include <string>
+
+#include "run/assembly/assemble.h"
+
+namespace consim::run {
+
+/// Returns a note if collective = "pipelined_ring" would save at least a tenth of the time of the
+/// local steps and all-reduces, and "" otherwise. It counts only the all-reduces that all nodes are
+/// certain to wait for, and thus none that is delayed, may be skipped or runs in a subgroup.
+std::string ring_note(const Assembly& parts);
+
+}  // namespace consim::run

@@ -1,0 +1,49 @@
+#include "run/notes/run_notes.h"
+
+#include <fmt/format.h>
+
+#include <cmath>
+
+#include "models/files/data_files.h"
+#include "run/resume/checkpoints.h"
+#include "run/resume/numerics.h"
+#include "run/resume/numerics_text.h"
+
+namespace consim::run {
+
+std::string data_place_note(const Assembly& parts) {
+  const std::string used = parts.machine.data_dir.value_or("");
+  const auto user = models::user_data_place();
+  if (!used.starts_with(models::DataFiles::kSystemPlace) &&
+      !(user && used.starts_with(user->string())))
+    return "";
+  const auto wanted = models::chosen_data_place();
+  if (!wanted || used.starts_with(wanted->string())) return "";
+  return fmt::format("using the data in {}; $CONSIM_DATA is set, but not used", used);
+}
+
+std::string other_build_note(const std::filesystem::path& checkpoint,
+                             const record::CheckpointTexts& texts,
+                             const scenarios::Scenario& scenario, const Assembly& parts) {
+  const std::string before = as_used(text_of(texts, "numerics"), scenario, parts);
+  const std::string now = as_used(numerics(parts), scenario, parts);
+  if (before == now) return "";
+  const NumericsText stored(before), own(now);
+  if (text_of(texts, "program") == program() && stored.networks != own.networks)
+    return fmt::format(
+        "{} was computed with \"{}\". This run, with \"{}\", {}. The result file records this",
+        checkpoint.string(), stored.networks, own.networks, difference(before, now));
+  return fmt::format("{} is from consim {}. This build, {}, {}. The result file records this",
+                     checkpoint.string(), text_of(texts, "program"), program(),
+                     difference(before, now));
+}
+
+std::string missing_accuracy_note(const scenarios::Scenario& scenario,
+                                  const std::optional<results::EvaluationRow>& last) {
+  const bool is_missing = last && std::isnan(last->test_accuracy) && std::isfinite(last->test_loss);
+  return scenario.run.stop_when.test_accuracy && is_missing
+             ? "run.stop_when.test_accuracy has no effect, since the accuracy is NaN"
+             : "";
+}
+
+}  // namespace consim::run

@@ -1,0 +1,29 @@
+// Notes that depend on the machine, the data or the course of a run. Each is empty if it doesn't
+// apply. The result stores them together with those of notes_on() (notes.h).
+#pragma once
+
+#include <filesystem>
+#include <optional>
+#include <string>
+
+#include "run/assembly/assemble.h"
+#include "sim/record/checkpoint_file.h"
+#include "sim/results/rows.h"
+
+namespace consim::run {
+
+inline constexpr const char* kLostCurves = "the TensorBoard log couldn't be written completely";
+
+/// Warns if the data comes from a fallback location, where it may not be what the user expects.
+std::string data_place_note(const Assembly& parts);
+
+/// Describes how the numerics of a checkpoint differ from those of this build.
+std::string other_build_note(const std::filesystem::path& checkpoint,
+                             const record::CheckpointTexts& texts,
+                             const scenarios::Scenario& scenario, const Assembly& parts);
+
+/// Warns of a stopping criterion on an accuracy that the model doesn't have.
+std::string missing_accuracy_note(const scenarios::Scenario& scenario,
+                                  const std::optional<results::EvaluationRow>& last);
+
+}  // namespace consim::run

@@ -1,0 +1,339 @@
+#include "run/notes/unused_keys.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <set>
+#include <string_view>
+#include <utility>
+#include <variant>
+
+#include "run/resume/extension.h"
+
+namespace consim::run {
+
+using namespace scenarios;
+namespace {
+
+class UnusedKeys {
+ public:
+  UnusedKeys(const Scenario& scenario, const Assembly& parts) : scenario_(scenario), parts_(parts) {
+    if (scenario.run.timing_only) check_timing_only();
+    check_evaluation();
+    add("run.",
+        {{"measure", !scenario.run.measures_all_steps && scenario.run.record_every_steps <= 2}},
+        "every step is recorded, or precedes a recorded one");
+    check_params();
+    check_passes();
+    if (!scenario.phase.empty()) check_replaced_by_phases();
+    check_optimizer();
+    check_schedule("optimizer.learning_rate.", scenario.optimizer.learning_rate);
+    for (std::size_t i = 0; i < parts.phases.size(); ++i) check_phase(i);
+    check_step_time();
+    check_network();
+    if (const std::string cause = obstacle_to_extension(scenario); !cause.empty())
+      add("output.", {{"extendable", scenario.output.extendable}}, cause);
+  }
+
+  const std::vector<std::string>& notes() const { return notes_; }
+
+ private:
+  using Keys = std::vector<std::pair<std::string_view, bool>>;  // names, and whether they are set
+
+  void add(const std::string& table, const Keys& keys, const std::string& cause) {
+    std::vector<std::string> names;
+    for (const auto& [name, is_set] : keys)
+      if (std::string key = table + std::string(name); is_set && reported_.insert(key).second)
+        names.push_back(std::move(key));
+    if (!names.empty()) notes_.push_back(no_effect(names, cause));
+  }
+
+  template <class Table, class Value>
+  static bool is_set(const Table& table, Value Table::* key) {
+    return table.*key != Table{}.*key;
+  }
+
+  bool decay_ends_phase() const {
+    return std::ranges::any_of(scenario_.phase, [](const Phase& phase) {
+      return phase.until && std::holds_alternative<LearningRateDecay>(*phase.until);
+    });
+  }
+
+  template <class Table>
+  bool every_phase_has(std::optional<Table> Phase::* table) const {
+    return std::ranges::all_of(scenario_.phase,
+                               [&](const Phase& phase) { return (phase.*table).has_value(); });
+  }
+
+  template <class Value>
+  bool every_phase_has(std::optional<Value> PhaseOptimizer::* key) const {
+    return std::ranges::all_of(scenario_.phase, [&](const Phase& phase) {
+      return phase.optimizer && ((*phase.optimizer).*key).has_value();
+    });
+  }
+
+  void check_replaced_by_phases() {
+    const OptimizerConfig& optimizer = scenario_.optimizer;
+    const auto* sgd = std::get_if<sim::Sgd>(&optimizer.rule);
+    const auto sets_decay = []<class Rule>(const Rule& rule) {
+      return rule.weight_decay != Rule{}.weight_decay;
+    };
+    // The last phase of a pilot has a copy of its inherited algorithm, without the control.
+    const bool may_be_pilot = scenario_.run.end_after_phase &&
+                              scenario_.algorithm.control.get<sim::FractionOfMax>() != nullptr;
+    const bool rate_has_other_use = std::holds_alternative<sim::GivenOptimizer>(optimizer.rule) ||
+                                    std::ranges::any_of(parts_.phases, [](const PhaseParts& phase) {
+                                      return phase.algorithm.mixing_scale.from_epoch.has_value();
+                                    });
+    Keys keys;
+    const auto check = [&](const char* key, auto in_phase, bool differs_from_default) {
+      keys.emplace_back(key, every_phase_has(in_phase) &&
+                                 (differs_from_default || scenario_.overridden.contains(key)));
+    };
+    const bool lends_its_rule = std::ranges::any_of(parts_.phases, [](const PhaseParts& phase) {
+      return std::holds_alternative<sim::GivenRule::Config>(phase.algorithm.rule);
+    });
+    if (!may_be_pilot && !lends_its_rule)
+      check("algorithm", &Phase::algorithm, scenario_.algorithm != AlgorithmConfig{});
+    check("topology.family", &Phase::topology, true);
+    if (!rate_has_other_use && decay_ends_phase())
+      check("optimizer.learning_rate.peak", &PhaseOptimizer::learning_rate,
+            is_set(optimizer.learning_rate, &sim::LearningRate::peak));
+    else if (!rate_has_other_use)
+      check("optimizer.learning_rate", &PhaseOptimizer::learning_rate,
+            is_set(optimizer, &OptimizerConfig::learning_rate));
+    if (sgd != nullptr) {
+      check("optimizer.momentum", &PhaseOptimizer::momentum, sgd->momentum != 0);
+      check("optimizer.nesterov", &PhaseOptimizer::nesterov, sgd->nesterov);
+    }
+    check("optimizer.weight_decay", &PhaseOptimizer::weight_decay,
+          std::visit(sets_decay, optimizer.rule));
+    add("", keys, "every [[phase]] sets its own");
+  }
+
+  void check_params() {
+    const auto* workload = std::get_if<NetworkWorkload>(&scenario_.workload);
+    if (workload != nullptr && std::holds_alternative<models::GivenNetwork>(workload->model))
+      return;
+    if (!std::holds_alternative<sim::GivenRule::Config>(scenario_.algorithm.rule))
+      add("", {{"params", !scenario_.params.empty()}}, "the run has no custom model or rule");
+  }
+
+  // Returns the keys of [run] that control which samples are evaluated, and how.
+  Keys sample_keys() const {
+    const RunConfig& run = scenario_.run;
+    return {{"run.train_samples_evaluated", is_set(run, &RunConfig::train_samples_evaluated)},
+            {"run.test_samples_evaluated", run.test_samples_evaluated.has_value()},
+            {"run.evaluation_batch_size", run.evaluation_batch_size.has_value()},
+            {"run.batch_norm_statistics", is_set(run, &RunConfig::batch_norm_statistics)},
+            {"run.evaluate_before_mixing", run.evaluate_before_mixing},
+            {"run.evaluate_clients", run.evaluates_all_clients},
+            {"run.local_samples", is_set(run, &RunConfig::local_samples)},
+            {"run.gradient_samples", run.gradient_samples > 0},
+            {"run.translations", is_set(run, &RunConfig::translations)}};
+  }
+
+  void check_timing_only() {
+    const RunConfig& run = scenario_.run;
+    const OptimizerConfig& optimizer = scenario_.optimizer;
+    const auto* sgd = std::get_if<sim::Sgd>(&optimizer.rule);
+    Keys keys = sample_keys();
+    keys.insert(
+        keys.end(),
+        {{"run.evaluate_every_epochs", run.evaluate_every_epochs > 1},
+         {"run.evaluate_every_steps", run.evaluate_every_steps.has_value()},
+         {"run.evaluate_local_models", run.evaluate_local_models == sim::LocalModels::kAlways},
+         {"run.sharpness", run.sharpness},
+         {"run.measure", !run.measures_all_steps},
+         {"run.memory", run.memory.has_value()},
+         {"run.scratch", run.scratch.has_value()},
+         {"run.estimates", run.estimates == Estimates::kAlways},
+         {"optimizer.learning_rate",
+          is_set(optimizer, &OptimizerConfig::learning_rate) && !decay_ends_phase()},
+         {"optimizer.dampening", sgd != nullptr && sgd->dampening > 0},
+         {"optimizer.clip_norm", optimizer.clip_norm > 0},
+         {"optimizer.decay_norms_and_biases", !optimizer.decay_norms_and_biases},
+         {"cluster.attackers", is_set(scenario_.cluster, &ClusterConfig::attackers)}});
+    if (const auto* workload = std::get_if<NetworkWorkload>(&scenario_.workload))
+      keys.insert(keys.end(),
+                  {{"workload.augment", workload->augment},
+                   {"workload.threads_per_gradient", workload->threads_per_gradient > 1},
+                   {"workload.precision", is_set(*workload, &NetworkWorkload::precision)},
+                   {"workload.partition", is_set(*workload, &NetworkWorkload::partition) &&
+                                              parts_.machine.client_batches.empty()},
+                   {"workload.start_from", workload->start_from.has_value()}});
+    add("", keys, "a timing-only run doesn't train or evaluate");
+  }
+
+  void check_evaluation() {
+    const RunConfig& run = scenario_.run;
+    const auto* workload = std::get_if<NetworkWorkload>(&scenario_.workload);
+    if (workload == nullptr) return add("", sample_keys(), "a quadratic objective has no samples");
+    if (run.timing_only) return;
+    if (!std::holds_alternative<models::Multi30k>(workload->dataset))
+      add("run.", {{"translations", is_set(run, &RunConfig::translations)}},
+          "BLEU is measured only for the built-in transformer on multi30k");
+    if (!has_running_statistics(*workload))
+      add("run.", {{"batch_norm_statistics", is_set(run, &RunConfig::batch_norm_statistics)}},
+          "the model has no batch norm with running statistics");
+    if (run.evaluate_local_models == sim::LocalModels::kNever)
+      add("run.",
+          {{"local_samples", run.local_samples > 0 && is_set(run, &RunConfig::local_samples)}},
+          "run.evaluate_local_models is \"never\"");
+    if (run.local_samples == 0)
+      add("run.", {{"evaluate_before_mixing", run.evaluate_before_mixing}},
+          "run.local_samples is 0");
+    if (parts_.plan.evaluated_clients == 0)
+      add("run.", {{"evaluate_clients", run.evaluates_all_clients}},
+          parts_.clients_take_turns ? "no local models are evaluated" : "all clients are nodes");
+    if (run.train_samples_evaluated == 0)
+      add("run.", {{"stop_when.train_loss", run.stop_when.train_loss.has_value()}},
+          "run.train_samples_evaluated is 0");
+  }
+
+  void check_passes() {
+    const auto* workload = std::get_if<NetworkWorkload>(&scenario_.workload);
+    if (workload == nullptr) return;
+    const Keys micro_batch = {{"micro_batch_size", workload->micro_batch_size.has_value()}};
+    if (workload->micro_batch_size >= workload->batch_size)
+      add("workload.", micro_batch, "it isn't smaller than workload.batch_size");
+    const ClusterConfig& cluster = scenario_.cluster;
+    if (!scenario_.run.timing_only) {
+      if (parts_.machine.learner->threads_per_gradient() != workload->threads_per_gradient)
+        add("workload.", {{"threads_per_gradient", true}},
+            "it applies only to the Python package on CPUs");
+    } else if (cluster.step_time && cluster.network.bucket.count == 0) {
+      add("workload.", micro_batch, "a timing-only run has cluster.step_time");
+    }
+  }
+
+  // The buffers of a custom model can be any state of a node.
+  bool has_running_statistics(const NetworkWorkload& workload) const {
+    const sim::ParameterLayout& layout = parts_.machine.learner->layout();
+    if (!std::holds_alternative<models::GivenNetwork>(workload.model)) return layout.buffers > 0;
+    return std::ranges::any_of(layout.buffer_blocks, [](const sim::ParameterBlock& block) {
+      return block.name.find("running_mean") != std::string::npos;
+    });
+  }
+
+  template <class Predicate>
+  bool any_optimizer(const Predicate& holds) const {
+    return std::visit(holds, parts_.optimizer) ||
+           std::ranges::any_of(parts_.optimizer_changes, [&](const sim::OptimizerChange& change) {
+             return std::visit(holds, change.optimizer);
+           });
+  }
+
+  void check_optimizer() {
+    const OptimizerConfig& optimizer = scenario_.optimizer;
+    if (std::holds_alternative<models::QuadraticConfig>(scenario_.workload))
+      add("optimizer.",
+          {{"decay_norms_and_biases", !optimizer.decay_norms_and_biases},
+           {"foreach", !optimizer.foreach}},
+          "a quadratic objective has no layers");
+    if (std::holds_alternative<sim::GivenOptimizer>(optimizer.rule))
+      add("optimizer.", {{"decay_norms_and_biases", !optimizer.decay_norms_and_biases}},
+          "a custom optimizer applies its own weight decay");
+    if (!any_optimizer([](const auto& one) { return one.weight_decay > 0; }))
+      add("optimizer.", {{"decay_norms_and_biases", !optimizer.decay_norms_and_biases}},
+          "optimizer.weight_decay is 0");
+    const auto* sgd = std::get_if<sim::Sgd>(&optimizer.rule);
+    const auto has_momentum = [](const auto& one) {
+      if constexpr (requires { one.momentum; }) return one.momentum > 0;
+      return false;
+    };
+    if (sgd != nullptr && !any_optimizer(has_momentum))
+      add("optimizer.", {{"dampening", sgd->dampening > 0}}, "optimizer.momentum is 0");
+  }
+
+  void check_schedule(const std::string& table, const sim::LearningRate& rate) {
+    if (scenario_.run.timing_only) return;
+    if (!rate.has_warmup())
+      add(table, {{"warmup_from", rate.warmup_from > 0}},
+          rate.warmup_steps ? "warmup_steps is 0" : "warmup_epochs is 0");
+    if (rate.decay_at.empty())
+      add(table, {{"decay_factor", is_set(rate, &sim::LearningRate::decay_factor)}},
+          "decay_at is empty");
+  }
+
+  void check_phase(std::size_t i) {
+    const sim::MixingScale& scale = parts_.phases[i].algorithm.mixing_scale;
+    const std::string table = algorithm_key(scenario_, i) + ".mixing_scale.";
+    if (scale.from_epoch)
+      add(table, {{"value", is_set(scale, &sim::MixingScale::value)}}, "from_epoch is given");
+    else
+      add(table,
+          {{"minimum", is_set(scale, &sim::MixingScale::least)},
+           {"power", is_set(scale, &sim::MixingScale::power)}},
+          "from_epoch isn't given");
+    if (passes(scenario_) == models::Passes::kWholeDropLast &&
+        parts_.machine.client_batches.empty())
+      add(algorithm_key(scenario_, i), {{".drop_last", true}},
+          "a quadratic objective has no samples");
+    if (scenario_.phase.empty()) return;
+    if (const auto& own = scenario_.phase[i].optimizer; own && own->learning_rate)
+      check_schedule(fmt::format("phase.{}.optimizer.learning_rate.", i), *own->learning_rate);
+  }
+
+  void check_step_time() {
+    const ClusterConfig& cluster = scenario_.cluster;
+    if (!cluster.step_time) return;
+    add("",
+        {{"cluster.device", is_set(cluster, &ClusterConfig::device)},
+         {"cluster.precision", is_set(cluster, &ClusterConfig::precision)},
+         {"optimizer.foreach", !scenario_.optimizer.foreach}},
+        "cluster.step_time replaces the modeled compute time");
+  }
+
+  // Consensus control averages exactly where its target is 0.
+  static bool may_all_reduce(const PhaseParts& phase) {
+    if (!phase.algorithm.control.none() || variables_sent(phase).exact > 0) return true;
+    const auto rule = sim::rule_of(phase.algorithm.rule);
+    return std::holds_alternative<sim::QuorumMeans>(rule->mixing()) ||
+           std::ranges::any_of(rule->exchanges({true, rule->period() == 1}), &sim::Exchange::exact);
+  }
+
+  static bool averages_gradients(const PhaseParts& phase) {
+    sim::Variables variables;
+    sim::make_rule(phase.algorithm.rule, variables);
+    return variables.early() != sim::VariableSet{};
+  }
+
+  void check_network() {
+    const NetworkConfig& network = scenario_.cluster.network;
+    const std::string table = "cluster.network.";
+    if (is_set(network, &NetworkConfig::collective) &&
+        std::ranges::none_of(parts_.phases, may_all_reduce))
+      add(table, {{"collective", true}}, "the algorithm uses no all-reduce");
+    if (network.collective != sim::AllReduce::kPipelinedRing ||
+        std::ranges::none_of(parts_.phases, may_all_reduce))
+      add(table, {{"nccl", network.nccl.has_value()}}, "no all-reduce uses the pipelined ring");
+    if (network.server_bandwidth) {
+      add(table, {{"collective", is_set(network, &NetworkConfig::collective)}},
+          "averages go through the server");
+      if (std::ranges::none_of(parts_.phases, may_all_reduce))
+        add(table, {{"server_bandwidth", true}}, "the algorithm takes no exact averages");
+    }
+    if (network.bucket.count > 0 && std::ranges::none_of(parts_.phases, averages_gradients))
+      add(table, {{"bucket", true}}, "the algorithm doesn't average gradients");
+    if (network.loss.probability == 0)
+      add(table,
+          {{"loss.kind", is_set(network.loss, &sim::Loss::kind)},
+           {"loss.timeout", is_set(network.loss, &sim::Loss::timeout)}},
+          "loss.probability is 0");
+  }
+
+  const Scenario& scenario_;
+  const Assembly& parts_;
+  std::set<std::string> reported_;
+  std::vector<std::string> notes_;
+};
+
+}  // namespace
+
+std::vector<std::string> unused_keys(const Scenario& scenario, const Assembly& parts) {
+  return UnusedKeys(scenario, parts).notes();
+}
+
+}  // namespace consim::run

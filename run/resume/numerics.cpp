@@ -1,0 +1,256 @@
+#include "run/resume/numerics.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <gnu/libc-version.h>
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <map>
+#include <set>
+
+#include "run/assembly/methods.h"
+#include "run/resume/numerics_text.h"
+#include "sim/algorithms/list.h"
+
+// Present only if BLAS is OpenBLAS.
+extern "C" __attribute__((weak)) char* openblas_get_corename(void);
+
+namespace consim::run {
+
+using namespace scenarios;
+
+namespace {
+
+constexpr std::string_view kVersion = "calculations ";
+
+struct Change {
+  std::int64_t version;   ///< first numerics version with this change
+  std::string_view what;  ///< description of the change
+};
+constexpr std::array kChanges = {
+    Change{2, "steps and messages take different simulated times"},
+    Change{3,
+           "some algorithms follow their publications more closely, and keep their state across "
+           "phases"},
+    Change{4, "evaluations use a subset of long texts"},
+    Change{5, "training, metrics and timing of Python models follow PyTorch more closely"},
+    Change{6,
+           "omniscient attacks, FedAvg's traffic, Shatter's consensus distance and the columns of "
+           "fabric files are corrected"},
+    Change{7, "with a quorum, offline nodes receive averages in order"},
+    Change{8, "each node keeps all state of a custom model, and its optimizer gets that model"},
+    Change{9,
+           "launched scripts find the scenario's GPU on every host, and their consensus distance "
+           "covers the parameters that training reads"},
+    Change{10, "modeled compute times and the times of NCCL's collectives are more accurate"},
+    Change{11, "the fastest all-reduce may be the pipelined ring, or hierarchical across regions"},
+    Change{12, "batch-norm statistics are recomputed on augmented images"},
+};
+
+bool trains_custom_model(const Scenario& scenario) {
+  const auto* workload = std::get_if<NetworkWorkload>(&scenario.workload);
+  return workload != nullptr && !scenario.run.timing_only &&
+         std::holds_alternative<models::GivenNetwork>(workload->model);
+}
+
+// Whether version 12 may have changed the run. Custom data can come from consim.dataset(), which
+// augments without `workload.augment`.
+bool augments_statistics(const Scenario& scenario, const Assembly& parts) {
+  const auto* workload = std::get_if<NetworkWorkload>(&scenario.workload);
+  const sim::Learner* learner = parts.machine.learner.get();
+  return workload != nullptr && learner != nullptr && !scenario.run.timing_only &&
+         learner->statistics_parts() > 0 && learner->inputs().shape.size() == 3 &&
+         (workload->augment || std::holds_alternative<models::GivenData>(workload->dataset));
+}
+
+// Whether version 10 may have changed the run's simulated times.
+bool has_refined_times(const Scenario& scenario) {
+  return scenario.cluster.network.collective == sim::AllReduce::kPipelinedRing ||
+         (std::holds_alternative<NetworkWorkload>(scenario.workload) &&
+          !scenario.cluster.step_time);
+}
+
+// Whether version 7 may have changed the run.
+bool has_quorum_and_outages(const Scenario& scenario, const Assembly& parts) {
+  if (std::holds_alternative<sim::NoOutages>(scenario.cluster.outages)) return false;
+  return std::ranges::any_of(parts.phases, [](const PhaseParts& phase) {
+    return phase.algorithm.quorum < 1 ||
+           std::holds_alternative<sim::QuorumMeans>(sim::rule_of(phase.algorithm.rule)->mixing());
+  });
+}
+
+// Whether one of the corrections of version 6 applies to the run.
+bool is_corrected(const Scenario& scenario, const Assembly& parts) {
+  const auto* file = std::get_if<sim::FabricFile>(&scenario.cluster.network.fabric);
+  if (file != nullptr && file->has_other_headers) return true;
+  const bool trains = !scenario.run.timing_only;
+  if (trains && attacks_in_lock_step(scenario)) return true;
+  return std::ranges::any_of(parts.phases, [&](const PhaseParts& phase) {
+    const sim::RuleConfig& rule = phase.algorithm.rule;
+    if (const auto* shatter = std::get_if<sim::Shatter::Config>(&rule))
+      return trains && shatter->pieces > 1;
+    return parts.clients_take_turns && std::holds_alternative<sim::FedAvg::Config>(rule);
+  });
+}
+
+// Whether version 5 may have changed the run: it corrected the training and the metrics of custom
+// models, and the counted work of attention in the Python package.
+bool follows_pytorch(const Scenario& scenario, const Assembly& parts) {
+  const auto* workload = std::get_if<NetworkWorkload>(&scenario.workload);
+  const sim::Learner* learner = parts.machine.learner.get();
+  if (workload == nullptr || learner == nullptr) return false;
+  return std::holds_alternative<models::GivenNetwork>(workload->model) ||
+         (learner->inputs().text && learner->library().numerics.starts_with("PyTorch"));
+}
+
+// Whether version 4 evaluates a subset of the test set where earlier versions evaluated all of it.
+bool leaves_out_texts(const Scenario& scenario, const Assembly& parts) {
+  return parts.machine.leaves_out_tests && !scenario.run.timing_only &&
+         !scenario.run.test_samples_evaluated;
+}
+
+// Whether version 3 changed what this phase computes.
+bool follows_closer(const Scenario& scenario, const Assembly& parts, std::size_t i) {
+  const PhaseParts& phase = parts.phases[i];
+  const sim::RuleConfig& config = phase.algorithm.rule;
+  const auto rule = sim::rule_of(config);
+  const bool is_fixed = phase.topology->mixing.fixed();
+  if (i > 0 && continues(parts, i) &&
+      (rule->variables() != sim::VariableSet() || rule->period() > 1 || !is_fixed ||
+       !phase.algorithm.control.none() || sim::extra_numbers(rule->mixing()) > 0))
+    return true;
+  if (rule->needs_new_statistics() && std::holds_alternative<NetworkWorkload>(scenario.workload))
+    return true;
+  const sim::LearningRate& rate = parts.learning_rate;
+  const bool is_constant = rate == sim::LearningRate{.peak = rate.peak, .run = rate.run} &&
+                           parts.optimizer_changes.empty();
+  const sim::OptimizerChange* change = sim::in_force(parts.optimizer_changes, phase.start);
+  const sim::Optimizer& optimizer = change != nullptr ? change->optimizer : parts.optimizer;
+  const std::string name = sim::rule_name(config);
+  const auto* dpa = std::get_if<sim::Dpa::Config>(&config);
+  return name == "momentum_tracking" || (dpa != nullptr && dpa->period > 1) ||
+         (!is_fixed && (name == "gradient_tracking" || name == "gt_nsgdm")) ||
+         (!is_constant && (name == "decentlam" || name == "gut")) ||
+         (rule->decays_parameters() && sim::decay_in_gradient(optimizer) != 0);
+}
+
+// The C library and LibTorch select their kernels by instruction set.
+std::string_view instructions() {
+#if defined(__x86_64__)
+  if (__builtin_cpu_supports("avx512f")) return "AVX-512";
+  if (__builtin_cpu_supports("avx2")) return "AVX2";
+#endif
+  return "no AVX2";
+}
+
+// OpenBLAS selects its kernels by CPU model.
+std::string blas() {
+  return openblas_get_corename ? fmt::format("OpenBLAS for {}", openblas_get_corename())
+                               : "another BLAS";
+}
+
+// Describes the changes in the numerics versions (after, until].
+std::vector<std::string> changes(std::int64_t after, std::int64_t until) {
+  std::vector<std::string> texts;
+  for (const Change& change : kChanges)
+    if (after < change.version && change.version <= until)
+      texts.push_back(fmt::format("since version {}, {}", change.version, change.what));
+  return texts;
+}
+
+std::string list_of(const std::vector<std::string>& texts) {
+  return texts.empty() ? "" : fmt::format(" ({})", fmt::join(texts, "; "));
+}
+
+// Returns the numerics versions of all builds that computed part of the run.
+std::set<std::int64_t> versions_of(const results::RootAttributes& attributes) {
+  std::set<std::int64_t> versions = {attributes.numerics_version};
+  const NumericsText later(attributes.continued_by);
+  versions.insert(later.versions.begin(), later.versions.end());
+  return versions;
+}
+
+}  // namespace
+
+NumericsText::NumericsText(std::string_view text)
+    : networks(text.substr(std::min(text.find("networks: "), text.size()))),
+      is_from_python(networks.starts_with("networks: PyTorch")) {
+  for (std::size_t at = text.find(kVersion); at != std::string_view::npos;
+       at = text.find(kVersion, at + 1))
+    std::from_chars(text.data() + at + kVersion.size(), text.data() + text.size(),
+                    versions.emplace_back(2));
+}
+
+std::int64_t calculations(const Scenario& scenario, const Assembly& parts, std::int64_t program) {
+  if (program >= 12 && augments_statistics(scenario, parts)) return 12;
+  if (program >= 11 && scenario.cluster.network.collective == sim::AllReduce::kFastest) return 11;
+  if (program >= 10 && has_refined_times(scenario)) return 10;
+  if (program >= 8 && trains_custom_model(scenario)) return 8;
+  if (program >= 7 && has_quorum_and_outages(scenario, parts)) return 7;
+  if (program >= 6 && is_corrected(scenario, parts)) return 6;
+  if (program >= 5 && follows_pytorch(scenario, parts)) return 5;
+  if (program >= 4 && leaves_out_texts(scenario, parts)) return 4;
+  for (std::size_t i = 0; i < parts.phases.size() && program >= 3; ++i)
+    if (follows_closer(scenario, parts, i)) return 3;
+  return std::min<std::int64_t>(program, 2);
+}
+
+// The text may contain a second version, for the library that computes gradients.
+std::string as_used(std::string text, const Scenario& scenario, const Assembly& parts) {
+  const NumericsText parsed(text);
+  std::size_t begin = 0;
+  for (const std::int64_t program : parsed.versions) {
+    begin = text.find(kVersion, begin);
+    if (begin == std::string::npos) break;
+    begin += kVersion.size();
+    text.replace(begin, text.find(',', begin) - begin,
+                 std::to_string(calculations(scenario, parts, program)));
+  }
+  return text;
+}
+
+std::string numerics(const Assembly& parts) {
+  std::string text = fmt::format("{}{}, GCC {}, glibc {}, {}, {}", kVersion, base::kNumericsVersion,
+                                 __GNUC__, gnu_get_libc_version(), instructions(), blas());
+  if (!parts.machine.learner) return text;
+  const sim::Library library = parts.machine.learner->library();
+  if (library.numerics.empty()) return text;
+  const std::string device = parts.machine.learner->device();
+  return fmt::format("{}, networks: {} on {}", text, library.numerics,
+                     device.substr(0, device.find(':')));
+}
+
+std::string difference(std::string_view before, std::string_view now) {
+  const std::int64_t old = NumericsText(before).version(), version = NumericsText(now).version();
+  if (version == old) return "may round differently";
+  return fmt::format("computes different results: its numerics version is {}, not {}{}", version,
+                     old, list_of(changes(old, version)));
+}
+
+std::string calculations_of(const results::RootAttributes& attributes) {
+  return fmt::format("version {}", fmt::join(versions_of(attributes), " and "));
+}
+
+std::string mixed_numerics(const std::vector<const results::ResultSummary*>& results) {
+  std::map<std::string, std::vector<const results::ResultSummary*>> groups;
+  std::set<std::int64_t> all;
+  std::int64_t oldest_program = base::kNumericsVersion;
+  for (const results::ResultSummary* result : results) {
+    oldest_program = std::min(oldest_program, result->attributes.program_numerics);
+    const std::set<std::int64_t> versions = versions_of(result->attributes);
+    groups[calculations_of(result->attributes)].push_back(result);
+    all.insert(versions.begin(), versions.end());
+  }
+  // If every build had the newest version that matters, all would have given the same results.
+  if (all.size() < 2 || *all.rbegin() <= oldest_program) return {};
+  std::vector<std::string> names;
+  for (const auto& [versions, members] : groups)
+    names.push_back(fmt::format("{} of {}, such as {}", members.size(), versions,
+                                members.front()->path.string()));
+  return fmt::format("these results come from different numerics versions: {}{}",
+                     fmt::join(names, "; "), list_of(changes(*all.begin(), *all.rbegin())));
+}
+
+}  // namespace consim::run

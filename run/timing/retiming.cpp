@@ -1,0 +1,238 @@
+#include "run/timing/retiming.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+#include <variant>
+
+#include "base/errors.h"
+#include "run/inputs/stored_run.h"
+#include "scenarios/loading/load.h"
+#include "scenarios/loading/stored.h"
+#include "sim/algorithms/list.h"
+#include "sim/cluster/links.h"
+#include "sim/kernel/engine.h"
+
+namespace consim::run {
+namespace {
+
+class StepEnds final : public sim::Observer {
+ public:
+  explicit StepEnds(std::int64_t pause_after) : pause_after_(pause_after) {}
+  bool on_step_end(const sim::StepEnd& end) override {
+    times.push_back(end.time);
+    return std::ssize(times) == pause_after_;
+  }
+  std::vector<base::Time> times;
+
+ private:
+  std::int64_t pause_after_;
+};
+
+void widen(base::Bandwidth& rate) { rate.bytes_per_second *= 1e6; }
+
+bool remove_from_links(sim::LinkModel& link, sim::Fabric& fabric, const Remedy& remedy) {
+  const bool is_latency = remedy.kind == Remedy::kLatency;
+  bool is_removed = false;
+  const auto remove = [&](base::Duration& latency, base::Bandwidth& bandwidth) {
+    is_removed = true;
+    if (is_latency)
+      latency = {};
+    else
+      widen(bandwidth);
+  };
+  const auto is_chosen = [&](int cable) {
+    if (remedy.place == Remedy::kBetweenSwitches) return is_between_switches(fabric, cable);
+    return remedy.place == Remedy::kEverywhere ||
+           std::ranges::count(cables_of(fabric, remedy.place), cable) > 0;
+  };
+  for (std::size_t i = 0; i < fabric.cables.size(); ++i)
+    if (is_chosen(static_cast<int>(i)))
+      remove(fabric.cables[i].latency, fabric.cables[i].bandwidth);
+  if (remedy.place != Remedy::kEverywhere) return is_removed;
+  remove(link.latency, link.bandwidth);
+  remove(fabric.latency, fabric.limit);
+  if (is_latency)
+    link.overhead = {};
+  else
+    fabric.window = {};
+  return true;
+}
+
+bool remove_from_network(sim::Cluster& cluster, const Remedy& remedy) {
+  if (cluster.nccl) remove_from_links(cluster.nccl->link, cluster.nccl->fabric, remedy);
+  const bool is_removed = remove_from_links(cluster.link, cluster.fabric, remedy);
+  if (!cluster.server_bandwidth || remedy.kind != Remedy::kBandwidthLimit ||
+      (remedy.place != Remedy::kEverywhere && remedy.place != server_link(cluster)))
+    return is_removed;
+  widen(*cluster.server_bandwidth);
+  return true;
+}
+
+bool remove_straggling(std::vector<base::Duration>& times, int node) {
+  const base::Duration fastest = std::ranges::min(times);
+  bool is_removed = false;
+  for (std::size_t i = 0; i < times.size(); ++i)
+    if (node == Remedy::kEverywhere || std::cmp_equal(i, node))
+      is_removed |= std::exchange(times[i], fastest) > fastest;
+  return is_removed;
+}
+
+bool remove_outages(sim::OutageConfig& outages, int node) {
+  if (node == Remedy::kEverywhere)
+    return !std::holds_alternative<sim::NoOutages>(std::exchange(outages, sim::NoOutages{}));
+  auto* given = std::get_if<sim::GivenOutages>(&outages);
+  return given != nullptr &&
+         std::erase_if(given->list, [&](const sim::Outage& one) { return one.node == node; }) > 0;
+}
+
+bool apply_remedy(sim::Cluster& cluster, const Remedy& remedy) {
+  switch (remedy.kind) {
+    case Remedy::kCompute:
+      cluster.step_time = {base::Duration{1}};
+      cluster.jitter = sim::Constant{};
+      return true;
+    case Remedy::kStraggling:
+      return remove_straggling(cluster.step_time, remedy.place);
+    case Remedy::kJitter:
+      return !std::holds_alternative<sim::Constant>(std::exchange(cluster.jitter, sim::Constant{}));
+    case Remedy::kLatency:
+    case Remedy::kBandwidthLimit:
+      return remove_from_network(cluster, remedy);
+    case Remedy::kLoss:
+      return std::exchange(cluster.loss, {}).probability > 0;
+    case Remedy::kOutages:
+      return remove_outages(cluster.outages, remedy.place);
+  }
+  return false;
+}
+
+void require_own_timing(const scenarios::Scenario& stored, const std::string& file) {
+  bool has_custom = false;
+  for (std::size_t i = 0; i < std::max<std::size_t>(1, stored.phase.size()); ++i)
+    has_custom |= sim::is_users_own(algorithm_of(stored, i).rule);
+  if (stored.script || has_custom)
+    throw base::InputError(
+        {.file = file,
+         .what =
+             fmt::format("can't be timed again from the result, since that needs the code of {}",
+                         stored.script ? "its script" : "its algorithm"),
+         .allowed = "run it with the changed cluster and run.timing_only = true"});
+}
+
+std::int64_t epoch_length(const results::ResultFile& file) {
+  if (file.steps.empty() || !(file.steps.back().epoch > 0))
+    throw base::InputError({.file = file.summary.path.string(),
+                            .what = "has no recorded step, so there is nothing to time again"});
+  const results::StepRow& last = file.steps.back();
+  return std::max<std::int64_t>(1, std::llround(static_cast<double>(last.step) / last.epoch));
+}
+
+void require_valid_record(const results::ResultFile& file, int nodes) {
+  const results::ClusterRecord& record = file.cluster;
+  const auto is_time = [](std::int64_t ns) {
+    return ns >= 0 && ns <= base::kMaxModeledDuration.count();
+  };
+  // A message may hold 64 variables.
+  const auto is_size = [](std::int64_t bytes) { return bytes >> (sim::kSizeBits - 6) == 0; };
+  if ((record.step_ns.size() != 1 && std::ssize(record.step_ns) != nodes) ||
+      !std::ranges::all_of(record.step_ns, is_time) ||
+      !std::ranges::all_of(record.variable_bytes, is_size) || !is_size(file.work.message_bytes))
+    base::refuse_file(file.summary.path,
+                      "its step times or message sizes are missing or out of range",
+                      "run it again");
+}
+
+Assembly assemble_recorded(const results::ResultFile& file) {
+  const std::string name = file.summary.path.string(), text = runnable_text(file);
+  require_own_timing(scenarios::stored_scenario(text, name), name);
+  scenarios::Scenario scenario = scenarios::parse_scenario(text, {.file = name});
+  scenario.run.timing_only = true;
+  Machine machine;
+  machine.cluster = recorded_cluster(scenario, file);
+  machine.steps_per_epoch = epoch_length(file);
+  machine.client_batches = file.cluster.client_batches;
+  if (!machine.client_batches.empty() && std::ssize(machine.client_batches) != clients(scenario))
+    base::refuse_file(file.summary.path, "it lacks the batches of some clients", "run it again");
+  return assemble_on(scenario, std::move(machine));
+}
+
+}  // namespace
+
+std::vector<base::Time> step_ends(const sim::Cluster& cluster, sim::Algorithm& algorithm,
+                                  const sim::MessageSizes& sizes, std::int64_t steps) {
+  const bool is_whole = steps >= algorithm.steps().end;
+  StepEnds ends(is_whole ? -1 : steps);
+  sim::Engine engine(cluster, {.algorithm = algorithm, .observer = ends, .sizes = sizes});
+  engine.start();
+  if (engine.run() == sim::Engine::Outcome::kTimeExhausted)
+    throw base::InputError(
+        base::Problem{.key = "cluster", .what = "simulated time would exceed 146 years"});
+  if (is_whole && !ends.times.empty()) ends.times.back() = engine.now();
+  return std::move(ends.times);
+}
+
+sim::Cluster recorded_cluster(scenarios::Scenario scenario, const results::ResultFile& file) {
+  require_valid_record(file, nodes(scenario.topology));
+  scenario.cluster.stragglers = sim::NoStragglers{};  // the recorded times include them
+  if (!scenario.cluster.step_time) scenario.cluster.step_time.emplace();
+  std::vector<base::Duration>& nominal = scenario.cluster.step_time->nominal;
+  nominal.clear();
+  for (const std::int64_t ns : file.cluster.step_ns) nominal.emplace_back(ns);
+  return make_cluster(scenario, {}, {file.work.message_bytes});
+}
+
+std::optional<sim::Cluster> without(sim::Cluster cluster, const Remedy& remedy) {
+  return apply_remedy(cluster, remedy) ? std::optional(std::move(cluster)) : std::nullopt;
+}
+
+Retiming::Retiming(const results::ResultFile& file)
+    : parts_(assemble_recorded(file)),
+      variable_bytes_(file.cluster.variable_bytes),
+      steps_(file.summary.totals.steps_done) {
+  if (std::ranges::any_of(parts_.phases, [](const PhaseParts& phase) {
+        return gossips(phase) && phase.algorithm.control.target();
+      }))
+    repeat_rounds(file);
+  if (std::ranges::any_of(parts_.phases, [](const PhaseParts& phase) {
+        const auto* budget = phase.algorithm.control.get<sim::RoundBudget>();
+        return budget != nullptr && budget->time;
+      }))
+    notes_.emplace_back(
+        "the rounds per step stay the same; on a faster network, the time budget would buy more "
+        "instead");
+  sim::Variables variables;
+  make_algorithm(parts_, variables);
+  if (variables.conditional().size() > 0)
+    notes_.emplace_back(
+        "without training, every message is sent, also those that the run has skipped");
+}
+
+void Retiming::repeat_rounds(const results::ResultFile& file) {
+  using Rounds = std::pair<std::int64_t, std::int64_t>;  // steps done, and the rounds of the last
+  std::vector<Rounds> recorded;
+  for (const results::StepRow& row : file.steps) recorded.emplace_back(row.step, row.gossip_rounds);
+  notes_.emplace_back(
+      "consensus control depends on the training, so its recorded rounds are repeated");
+  if (std::ssize(recorded) < steps_)
+    notes_.back() += "; a step that wasn't recorded takes those of the next recorded one";
+  for (PhaseParts& phase : parts_.phases)
+    phase.recorded_rounds = [recorded](std::uint32_t step) {
+      const auto next = std::ranges::upper_bound(recorded, std::int64_t{step}, {}, &Rounds::first);
+      return static_cast<std::uint32_t>((next == recorded.end() ? recorded.back() : *next).second);
+    };
+}
+
+base::Duration Retiming::time(const sim::Cluster& cluster) const {
+  sim::Variables variables;
+  const std::unique_ptr<sim::Algorithm> algorithm = make_algorithm(parts_, variables);
+  sim::MessageSizes sizes{.early = variables.early()};
+  for (std::size_t i = 0; i < variable_bytes_.size() && i < variables.size(); ++i)
+    sizes.compressed.push_back({static_cast<sim::Variable>(i), {variable_bytes_[i]}});
+  const std::vector<base::Time> ends = step_ends(cluster, *algorithm, sizes, steps_);
+  return ends.empty() ? base::Duration{} : ends.back() - base::kStart;
+}
+
+}  // namespace consim::run

@@ -1,0 +1,586 @@
+#include "scenarios/loading/sweep.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <optional>
+#include <ranges>
+#include <set>
+#include <sstream>
+#include <tuple>
+#include <utility>
+
+#include "base/description/document.h"
+#include "scenarios/loading/control_references.h"
+#include "scenarios/loading/examples.h"
+#include "scenarios/loading/load.h"
+#include "scenarios/schema/scenario_schema.h"
+#include "scenarios/schema/sweep_schema.h"
+
+namespace consim::scenarios {
+
+PointProblems::PointProblems(std::string sweep) : sweep_(std::move(sweep)) {}
+
+void PointProblems::add(const std::string& point, const base::Problem& problem) {
+  const auto [known, added] = index_.try_emplace(to_string(problem), problems_.size());
+  if (added) problems_.push_back({problem, point, 0});
+  ++problems_[known->second].count;
+}
+
+void PointProblems::add(const std::string& point, const base::InputError& error) {
+  for (const base::Problem& problem : error.problems()) add(point, problem);
+}
+
+void PointProblems::throw_if_any(std::size_t points) const {
+  std::vector<base::Problem> all;
+  for (const Seen& seen : problems_) {
+    all.push_back(seen.problem);
+    if (seen.count == points) continue;
+    all.back().what += " (in " + seen.first;
+    if (seen.count > 1) all.back().what += fmt::format(" and {} more", seen.count - 1);
+    all.back().what += ')';
+  }
+  // List the base scenario's problems first, since they don't depend on the swept values.
+  std::ranges::stable_sort(all, {}, [&](const base::Problem& problem) {
+    return std::tuple(problem.file == sweep_, problem.line, problem.column);
+  });
+  if (!all.empty()) throw base::InputError(std::move(all));
+}
+
+using namespace description;
+
+namespace {
+
+namespace fs = std::filesystem;
+
+// Source indices for error locations: 0 is the base, axis i is kFirstAxis + i, overrides come last.
+constexpr int kSet = 1, kArmSet = 2, kTuning = 3, kFirstAxis = 4;
+
+/// A grid point before its scenario is parsed.
+struct Draft {
+  const Arm* arm = nullptr;
+  std::vector<const Axis*> axes;
+  std::vector<std::size_t> at = {};              ///< index of the current value on each axis
+  std::size_t first_tuned = 0, after_tuned = 0;  ///< half-open range of the tuned axes
+  std::string name = {}, name_without_seed = {};
+  std::string tunes = {};                 ///< name without the seed and the tuned values
+  std::set<std::string> parts = {};       ///< name components, without the tuned values
+  std::set<std::string> tuned_keys = {};  ///< short keys, as they appear in names
+
+  bool is_tuned(std::size_t axis) const { return axis >= first_tuned && axis < after_tuned; }
+
+  const Value& value(std::size_t axis) const { return axes[axis]->values[at[axis]]; }
+  const Value* value(const std::string& key) const {
+    const auto found = std::ranges::find(axes, key, &Axis::key);
+    return found == axes.end() ? nullptr : &value(static_cast<std::size_t>(found - axes.begin()));
+  }
+};
+
+void set_source(Value& value, int source) {
+  value.place.source = source;
+  if (Table* table = value.get<Table>())
+    for (Entry& entry : table->entries) {
+      entry.place.source = source;
+      set_source(entry.value, source);
+    }
+  if (Array* array = value.get<Array>())
+    for (Value& element : *array) set_source(element, source);
+}
+
+Change placed(Change change, int source) {
+  change.place.source = source;
+  set_source(change.value, source);
+  return change;
+}
+
+std::vector<std::string> comma_separated(const std::string& text) {
+  std::vector<std::string> parts;
+  std::istringstream in(text);
+  for (std::string part; std::getline(in, part, ',');) parts.push_back(part);
+  return parts;
+}
+
+// Keeps the names of results that a sweep wrote while its axes were spelled differently, so that
+// `kind = ["alie"]` resumes "kind=a_little.h5", and vice versa.
+class StoredNames {
+ public:
+  explicit StoredNames(const fs::path& directory) {
+    std::error_code absent;
+    for (const fs::path& folder : {directory, directory / "trials"})
+      for (const fs::directory_entry& entry : fs::directory_iterator(folder, absent)) {
+        const std::string file = entry.path().filename().string();
+        const std::size_t end = std::min(file.rfind(".h5"), file.rfind(".pilot-"));
+        if (end == std::string::npos) continue;
+        for (const std::string& part : comma_separated(file.substr(0, end))) parts_.insert(part);
+      }
+  }
+
+  /// Returns the part "key=value" of a point's name, spelled as in the stored results if any.
+  std::string name_part(const Axis& axis, const std::string& short_key, const Value& value) const {
+    std::string own = short_key + "=" + value_label(value);
+    if (parts_.empty() || parts_.contains(own)) return own;
+    const std::vector<Spelling> known = spellings_below(axis.key);
+    if (known.empty()) return own;
+    for (const std::string& stored : parts_) {
+      if (!spelled_alike(stored, own, known)) continue;
+      const std::string label = stored.substr(stored.find('=') + 1);
+      const auto is_its_owner = [&](const Value& other) {
+        return &other != &value && value_label(other) == label;
+      };
+      if (std::ranges::none_of(axis.values, is_its_owner)) return stored;
+    }
+    return own;
+  }
+
+ private:
+  // Returns the spellings of `key` and of the keys inside it. A phase repeats the top-level tables.
+  static std::vector<Spelling> spellings_below(std::string key) {
+    if (key.starts_with("phase."))
+      key.erase(0, key.find('.', std::string_view("phase.").size()) + 1);
+    std::vector<Spelling> found;
+    for (const Spelling& one : scenario_spellings())
+      if (is_above(key, one.key) || key.starts_with("phase") ||
+          (!one.is_value && key == one.former_key()))
+        found.push_back(one);
+    return found;
+  }
+
+  std::set<std::string> parts_;
+};
+
+void name_draft(Draft& draft, const std::string& fallback, const StoredNames& stored) {
+  std::vector<std::string> keys;
+  for (const Axis* axis : draft.axes) keys.push_back(axis->key);
+  const std::vector<std::string> shown = short_keys(keys);
+  std::vector<std::string> parts, without_seed, without_tuned;
+  draft.parts = {draft.arm->name};
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    parts.push_back(stored.name_part(*draft.axes[i], shown[i], draft.value(i)));
+    if (draft.is_tuned(i))
+      draft.tuned_keys.insert(shown[i]);
+    else
+      draft.parts.insert(parts.back());
+    if (keys[i] == "seed") continue;
+    without_seed.push_back(parts.back());
+    if (!draft.is_tuned(i)) without_tuned.push_back(parts.back());
+  }
+  draft.name = point_name(draft.arm->name, parts);
+  if (draft.name.empty()) draft.name = fallback;
+  draft.name_without_seed = point_name(draft.arm->name, without_seed);
+  draft.tunes = point_name(draft.arm->name, without_tuned);
+}
+
+// Advances to the next grid point, last axis fastest. Returns false after the last point.
+bool advance(Draft& draft) {
+  for (std::size_t i = draft.axes.size(); i-- > 0;) {
+    if (++draft.at[i] < draft.axes[i]->values.size()) return true;
+    draft.at[i] = 0;
+  }
+  return false;
+}
+
+// Expands a sweep to points. The points keep it alive, because they query it for source locations.
+class Expansion : public std::enable_shared_from_this<Expansion> {
+ public:
+  enum class Of { kPoints, kTrials };
+
+  Expansion(const SweepRequest& request, const NamedText& sweep, Of of)
+      : file_(sweep.file),
+        directory_(fs::absolute(request.directory).lexically_normal()),
+        of_trials_(of == Of::kTrials),
+        choices_(request.choices),
+        only_(request.only),
+        sweep_(parse_sweep(sweep.text, file_.string())),
+        problems_(file_.string()) {
+    const NamedText base = named_base(request);
+    base_ = base.file;
+    document_ = parse_document(base.text, base_.string());
+    if (request.complete_base) change_base(request.complete_base(base));
+    for (std::size_t i = 1; i <= request.overrides.size(); ++i)
+      override_sources_.push_back(fmt::format("--set[{}]", i));
+    Report report(override_sources_);
+    overrides_ = read_overrides(request.overrides, 0, report);
+    reject_overridden_axes(report);
+    report.throw_if_any();
+  }
+
+  const std::optional<Tuning>& tuning() const { return sweep_.tuning; }
+  /// Returns the notes of all points, without duplicates.
+  const std::vector<std::string>& notes() const { return notes_; }
+
+  std::vector<SweepPoint> points() {
+    enumerate_points();
+    std::vector<SweepPoint> points;
+    for (const Draft& draft : drafts_) {
+      points.push_back({.name = draft.name,
+                        .scenario = {},
+                        .name_without_seed = draft.name_without_seed,
+                        .tunes = draft.tunes});
+      for (std::size_t i = draft.first_tuned; i < draft.after_tuned; ++i)
+        points.back().tuned.push_back({draft.axes[i]->key, draft.axes[i]->place, draft.value(i)});
+      points.back().place_of = [self = shared_from_this(), &draft](const std::string& key) {
+        return self->place_of(draft, key);
+      };
+      try {
+        points.back().scenario = scenario(draft);
+      } catch (const base::InputError& error) {
+        problems_.add(draft.name, error);
+      }
+    }
+    problems_.throw_if_any(drafts_.size());
+    return only_.empty() ? points : selected(points);
+  }
+
+ private:
+  // Rejects overrides that an axis would overwrite, including under a former name of the key.
+  void reject_overridden_axes(Report& report) const {
+    const auto replaces = [](const Change& change) {
+      return [now = current_path(change.key, moved_scenario_keys())](const Axis* axis) {
+        return is_above(current_path(axis->key, moved_scenario_keys()), now) ||
+               spelled_alike(axis->key, now, scenario_spellings());
+      };
+    };
+    for (const Change& change : overrides_)
+      for (const Arm& arm : sweep_.arms)
+        if (std::ranges::any_of(axes_of(sweep_, arm), replaces(change)))
+          return report.add(change.place, {.key = change.key,
+                                           .what = "is an axis of the sweep",
+                                           .allowed = "use --only to select some of its values"});
+        else if (std::ranges::any_of(tuned_axes(sweep_, arm), replaces(change)))
+          return report.add(change.place, {.key = change.key,
+                                           .what = "is tuned by the sweep",
+                                           .allowed = "use consim run to try a single value"});
+  }
+
+  bool is_selected(const Draft& draft) const {
+    // Tuned values and the seeds of trials select nothing: the tuning chooses them.
+    const auto has = [&](const std::string& part) {
+      const std::string key = part.substr(0, part.find('='));
+      const auto is_like = [&](const std::string& asked) {
+        return [&](const std::string& own) {
+          return own == asked || (key != part && spelled_alike(own, asked, scenario_spellings()));
+        };
+      };
+      return std::ranges::any_of(draft.parts, is_like(part)) ||
+             std::ranges::any_of(draft.tuned_keys, is_like(key)) || (of_trials_ && key == "seed");
+    };
+    return std::ranges::any_of(only_, [&](const std::string& asked) {
+      return std::ranges::all_of(comma_separated(asked), has);
+    });
+  }
+
+  // Returns the points selected by `only_`, plus the reference runs that they depend on.
+  std::vector<SweepPoint> selected(const std::vector<SweepPoint>& points) const {
+    std::map<std::string, std::size_t> by_output;
+    std::vector<std::size_t> open;
+    for (std::size_t i = 0; i < points.size(); ++i) {
+      by_output[*points[i].scenario.output.path] = i;
+      if (is_selected(drafts_[i])) open.push_back(i);
+    }
+    if (open.empty() && !of_trials_)
+      throw base::InputError({.file = "--only",
+                              .what = fmt::format("no point of the sweep matches \"{}\"",
+                                                  fmt::join(only_, "\" or \"")),
+                              .allowed = "expected parts of a name such as " + points[0].name});
+    std::set<std::size_t> all;
+    while (!open.empty()) {
+      const std::size_t at = open.back();
+      open.pop_back();
+      if (!all.insert(at).second) continue;
+      for (const ControlReference& reference : control_references(points[at].scenario))
+        if (const auto other = by_output.find(reference.path); other != by_output.end())
+          open.push_back(other->second);
+    }
+    std::vector<SweepPoint> some;
+    for (const std::size_t i : all) some.push_back(points[i]);
+    return some;
+  }
+
+  void change_base(const std::vector<std::string>& changes) {
+    Report report(std::vector<std::string>(changes.size() + 1, base_.string()));
+    for (const Change& change : read_overrides(changes, 0, report))
+      apply_change(document_, placed(change, 0), report);
+    report.throw_if_any();
+  }
+
+  NamedText named_base(const SweepRequest& request) const {
+    if (request.base_text) return {file_.parent_path() / sweep_.base, *request.base_text};
+    try {
+      return named_text(sweep_.base, file_.parent_path());
+    } catch (const base::InputError& error) {
+      const Place& place = sweep_.base_place;
+      throw base::InputError({.file = file_.string(),
+                              .line = place.line,
+                              .column = place.column,
+                              .key = "base",
+                              .what = error.what()});
+    }
+  }
+
+  // Tuned axes follow the other axes, and the seed comes last. Trials use the seeds in [tune].
+  Draft first_draft(const Arm& arm, const std::vector<const Axis*>& tuned) const {
+    Draft draft{.arm = &arm, .axes = axes_of(sweep_, arm)};
+    const Axis* seeds =
+        !draft.axes.empty() && draft.axes.back()->key == "seed" ? draft.axes.back() : nullptr;
+    if (seeds != nullptr) draft.axes.pop_back();
+    if (of_trials_) seeds = &sweep_.tuning->seeds;
+    draft.first_tuned = draft.axes.size();
+    draft.axes.insert(draft.axes.end(), tuned.begin(), tuned.end());
+    draft.after_tuned = draft.axes.size();
+    if (seeds != nullptr) draft.axes.push_back(seeds);
+    draft.at.resize(draft.axes.size());
+    return draft;
+  }
+
+  bool is_chosen(const Draft& draft, bool has_trials) const {
+    if (has_trials && !choices_.empty()) return choices_.contains(draft.name_without_seed);
+    return std::ranges::all_of(std::views::iota(draft.first_tuned, draft.after_tuned),
+                               [&](std::size_t i) { return draft.at[i] == 0; });
+  }
+
+  void enumerate_points() {
+    const StoredNames stored(of_trials_ ? directory_.parent_path() : directory_);
+    for (const Arm& arm : sweep_.arms) {
+      const std::vector<const Axis*> tuned = tuned_axes(sweep_, arm);
+      const bool has_trials =
+          std::ranges::any_of(tuned, [](const Axis* axis) { return axis->values.size() > 1; });
+      if (of_trials_ && !has_trials) continue;
+      Draft draft = first_draft(arm, tuned);
+      do {
+        name_draft(draft, base_.stem().string(), stored);
+        if (!of_trials_ && !is_chosen(draft, has_trials)) continue;
+        if (drafts_.size() == kMaxSweepPoints)
+          throw base::InputError({.file = file_.string(),
+                                  .what = "has too many points",
+                                  .allowed = fmt::format("at most {}", kMaxSweepPoints)});
+        drafts_.push_back(draft);
+      } while (advance(draft));
+    }
+  }
+
+  std::vector<std::string> sources(const Draft& draft) const {
+    std::vector<std::string> sources(kFirstAxis + draft.axes.size(), file_.string());
+    sources[0] = base_.string();
+    sources.insert(sources.end(), override_sources_.begin(), override_sources_.end());
+    return sources;
+  }
+  Report report(const Draft& draft) const { return Report(sources(draft)); }
+
+  // Returns the base scenario's document with all of the point's changes applied.
+  Value document(const Draft& draft, Report& report) const {
+    Value root = document_;
+    for (const Change& change : sweep_.set) apply_change(root, placed(change, kSet), report);
+    for (const Change& change : draft.arm->set) apply_change(root, placed(change, kArmSet), report);
+    const int after_axes = kFirstAxis + static_cast<int>(draft.axes.size());
+    for (const Change& change : overrides_)
+      apply_change(root, placed(change, after_axes + change.place.source), report);
+    for (std::size_t i = 0; i < draft.axes.size(); ++i) {
+      if (of_trials_ && i == draft.first_tuned)
+        for (const Change& change : sweep_.tuning->set)
+          apply_change(root, placed(change, kTuning), report);
+      apply_change(root,
+                   placed({draft.axes[i]->key, draft.axes[i]->place, draft.value(i)},
+                          kFirstAxis + static_cast<int>(i)),
+                   report);
+    }
+    move_keys(root, moved_scenario_keys(), report);
+    put_references(root, draft, report);
+    return root;
+  }
+
+  Scenario scenario(const Draft& draft) {
+    Report report = this->report(draft);
+    const Value root = document(draft, report);
+    Scenario scenario =
+        read_scenario(root, {.file = base_.string(), .directory = base_.parent_path()}, report);
+    for (const std::string& note : report.notes())
+      if (std::ranges::find(notes_, note) == notes_.end()) notes_.push_back(note);
+    if (!names_itself(draft) && !draft.name_without_seed.empty())
+      scenario.name = draft.name_without_seed;
+    scenario.output.path = output(draft.name);
+    return scenario;
+  }
+
+  base::Problem place_of(const Draft& draft, const std::string& key) const {
+    Report report = this->report(draft);
+    const Place place = find_place(document(draft, report), key);
+    return {.file = sources(draft)[static_cast<std::size_t>(place.source)],
+            .line = place.line,
+            .column = place.column,
+            .key = key};
+  }
+
+  bool names_itself(const Draft& draft) const {
+    const auto is_name = [](const auto& part) { return part.key == "name"; };
+    return std::ranges::any_of(sweep_.set, is_name) ||
+           std::ranges::any_of(draft.arm->set, is_name) || draft.value("name") != nullptr;
+  }
+
+  std::string output(const std::string& name) const {
+    return (directory_ / (name + ".h5")).string();
+  }
+
+  // Replaces each "arm:NAME" with the result path of the matching point.
+  void put_references(Value& root, const Draft& draft, Report& report) const {
+    std::vector<std::string> keys = {"algorithm.control.reference"};
+    if (const Value* phases = find_value(root, "phase"))
+      if (const Array* list = phases->get<Array>())
+        for (std::size_t i = 0; i < list->size(); ++i)
+          keys.push_back(fmt::format("phase.{}.algorithm.control.reference", i));
+    for (const std::string& key : keys) {
+      const Value* value = find_value(root, key);
+      const auto* text = value == nullptr ? nullptr : value->get<std::string>();
+      if (text == nullptr || !text->starts_with(sim::FractionOfMax::kArm)) continue;
+      const Place place = value->place;
+      if (sweep_.tuning) {
+        report.add(place, {.key = key,
+                           .what = "refers to another arm, whose tuned values may differ",
+                           .allowed = "expected \"pilot\" or a file in a sweep with [tune]"});
+        continue;
+      }
+      const std::string arm = text->substr(sim::FractionOfMax::kArm.size());
+      if (const Draft* other = counterpart(draft, arm, {key, place, {}}, report))
+        apply_change(root, {key, place, {output(name_for_any_seed(*other)), place}}, report);
+    }
+  }
+
+  // Replaces the seed with "{seed}", so that the reference is the same for all seeds.
+  static std::string name_for_any_seed(const Draft& draft) {
+    const Value* seed = draft.value("seed");
+    const std::string ending = seed == nullptr ? "" : "seed=" + value_label(*seed);
+    if (ending.empty() || !draft.name.ends_with(ending)) return draft.name;
+    return draft.name.substr(0, draft.name.size() - ending.size()) + "seed={seed}";
+  }
+
+  const Draft* counterpart(const Draft& draft, const std::string& arm, const Change& at,
+                           Report& report) const {
+    std::vector<std::string> arms;
+    for (const Arm& one : sweep_.arms) arms.push_back(one.name);
+    const Draft* found = nullptr;
+    for (const Draft& other : drafts_) {
+      if (other.arm->name != arm || arm.empty() || !agree(draft, other)) continue;
+      if (found != nullptr) {
+        report.add(at.place, {.key = at.key,
+                              .what = fmt::format("both {} and {} match", found->name, other.name),
+                              .allowed = "the arms should share the axes in which these differ"});
+        return nullptr;
+      }
+      found = &other;
+    }
+    if (found != nullptr) return found;
+    const bool known = !arm.empty() && std::ranges::find(arms, arm) != arms.end();
+    report.add(at.place, {.key = at.key,
+                          .what = known ? fmt::format("no point of \"{}\" has these values", arm)
+                                        : fmt::format("there is no arm \"{}\"", arm),
+                          .suggestion = known ? "" : base::nearest(arm, arms)});
+    return nullptr;
+  }
+
+  // Returns whether two points have the same values on all axes that they share.
+  static bool agree(const Draft& a, const Draft& b) {
+    for (std::size_t i = 0; i < a.axes.size(); ++i)
+      if (const Value* other = b.value(a.axes[i]->key); other && !same_value(a.value(i), *other))
+        return false;
+    return true;
+  }
+
+  fs::path file_, directory_;
+  bool of_trials_;
+  Choices choices_;
+  std::vector<std::string> only_;
+  std::vector<Change> overrides_;
+  std::vector<std::string> override_sources_;
+  SweepText sweep_;
+  fs::path base_;
+  Value document_;
+  std::vector<Draft> drafts_;
+  PointProblems problems_;
+  std::vector<std::string> notes_;
+};
+
+NamedText sweep_text(const SweepRequest& request) {
+  if (!request.text) return named_text(request.file);
+  return {request.file, *request.text};
+}
+
+}  // namespace
+
+std::vector<SweepPoint> load_sweep(const SweepRequest& request, std::vector<std::string>* notes) {
+  const auto expansion =
+      std::make_shared<Expansion>(request, sweep_text(request), Expansion::Of::kPoints);
+  std::vector<SweepPoint> points = expansion->points();
+  if (notes != nullptr) *notes = expansion->notes();
+  return points;
+}
+
+std::vector<SweepPoint> load_sweep(const fs::path& file, const fs::path& directory,
+                                   const Choices& choices, std::vector<std::string>* notes) {
+  return load_sweep({.file = file, .directory = directory, .choices = choices}, notes);
+}
+
+Trials load_trials(const fs::path& file, const fs::path& directory) {
+  return load_trials({.file = file, .directory = directory});
+}
+
+namespace {
+
+void require_stages(const Trials& trials, const fs::path& file, const Place& place) {
+  for (const SweepPoint& point : trials.points)
+    if (const std::string problem = trials.halving.problem_with(point.scenario.run);
+        !problem.empty())
+      throw base::InputError(
+          {.file = file.string(),
+           .line = place.line,
+           .column = place.column,
+           .key = "tune.halving",
+           .what = fmt::format("{} ({})", problem, point.name),
+           .allowed =
+               point.scenario.run.evaluate_every_steps
+                   ? "expected fewer stages, more steps, or a smaller run.evaluate_every_steps"
+                   : "expected fewer stages, more epochs, or a smaller run.evaluate_every_epochs"});
+}
+
+}  // namespace
+
+Trials load_trials(const SweepRequest& request) {
+  SweepRequest trial = request;
+  trial.directory /= "trials";
+  const auto expansion =
+      std::make_shared<Expansion>(trial, sweep_text(request), Expansion::Of::kTrials);
+  const std::optional<Tuning>& tuning = expansion->tuning();
+  if (!tuning) return {};
+  Trials trials{expansion->points(), trial.directory, tuning->value, tuning->highest,
+                tuning->halving};
+  if (tuning->halving.has_stages()) require_stages(trials, request.file, tuning->halving_place);
+  const auto mentions = [&](const char* text) {
+    return tuning->value.find(text) != std::string::npos;
+  };
+  if (!mentions("test_") && !mentions("test[")) return trials;
+  for (const SweepPoint& point : trials.points) {
+    const std::string held_out = value_of(point.scenario, "workload.validation_samples");
+    if (point.scenario.script || (held_out != "0" && held_out != kNotGiven)) continue;
+    throw base::InputError(
+        {.file = request.file.string(),
+         .line = tuning->seeds.place.line,
+         .key = "tune",
+         .what = held_out == "0" ? "trial runs would be compared on the test samples"
+                                 : "a quadratic function has no " + tuning->value,
+         .allowed = held_out == "0" ? "add set = { workload.validation_samples = 1000 } to [tune]"
+                                    : "lowest = \"train_loss\""});
+  }
+  return trials;
+}
+
+base::Problem locate(const base::Problem& problem, const SweepPoint& point) {
+  if (!problem.file.empty() || problem.key.empty()) return problem;
+  base::Problem located = point.place_of(problem.key);
+  located.what = problem.what;
+  located.allowed = problem.allowed;
+  located.suggestion = problem.suggestion;
+  return located;
+}
+
+}  // namespace consim::scenarios

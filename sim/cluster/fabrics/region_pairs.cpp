@@ -1,0 +1,162 @@
+// Reads a table with one pair of regions per row.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <span>
+
+#include "sim/cluster/fabrics/link_units.h"
+#include "sim/cluster/fabrics/region_table.h"
+#include "topologies/files/table_layout.h"
+
+namespace consim::sim {
+namespace {
+
+using PairColumns = topologies::Columns;
+
+// Returns 2 if a header names the quantity, 1 if it has one of its units, and otherwise 0.
+int header_match(const std::string& header, const LinkColumn& column) {
+  const std::string name = lowercase_name(header);
+  const auto has = [&](std::string_view word) { return name.find(word) != std::string::npos; };
+  if (has(column.name) || has(column.synonym) ||
+      (&column == &kLatencyColumn ? has("rtt") || name.starts_with("ping") : has("throughput")))
+    return 2;
+  return unit_of_title(header, column).empty() ? 0 : 1;
+}
+
+// Finds the two columns of regions by their headers, or else as the only ones with names.
+std::optional<PairColumns> pair_columns(const std::vector<TextRow>& rows,
+                                        const LinkColumn& column) {
+  const TextRow& header = rows[0];
+  const auto below = std::span(rows).subspan(1);
+  if (header.size() < 3 || below.empty()) return std::nullopt;
+  std::vector<std::size_t> texts;
+  std::vector<base::TextTable::Field> fields;
+  for (std::size_t k = 0; k < header.size(); ++k) {
+    fields.push_back({header[k]});
+    const auto has_name = [k](const TextRow& row) {
+      return k < row.size() && (row[k] == "NA" || is_region_name(row[k]));
+    };
+    const auto is_na = [k](const TextRow& row) { return row[k] == "NA"; };  // or North America
+    const auto first = below.first(std::min(below.size(), 2 * kMaxRegions));
+    if (std::ranges::all_of(first, has_name) && !std::ranges::all_of(first, is_na))
+      texts.push_back(k);
+  }
+  const std::optional<PairColumns> named = topologies::named_columns(fields, column.name);
+  const bool has_header = std::ranges::all_of(
+      header, [](const std::string& name) { return name.empty() || is_region_name(name); });
+  if (!named || !has_header) {
+    if (texts.size() != 2 || (!has_header && header.size() != 3)) return std::nullopt;
+    return PairColumns{.from = texts[0], .to = texts[1]};
+  }
+  // The regions of a matrix may be named like the ends of a pair: eu-1 and eu-2, or u and v.
+  if (texts.size() >= 2) return named;
+  for (const TextRow& row : below)
+    for (const std::size_t end : {named->from, named->to})
+      if (lowercase_name(row[0]) == lowercase_name(header[end])) return std::nullopt;
+  const bool is_square = below.size() + (header[0].empty() ? 1 : 0) == header.size();
+  const std::string from = lowercase_name(header[named->from]);
+  const bool is_explicit =
+      from == "source" || from == "src" || from == "from" ||
+      std::ranges::any_of(header, [&](const std::string& name) {
+        return header_match(name, column) > (lowercase_name(name).ends_with("us") ? 1 : 0);
+      });
+  return !is_square || is_explicit ? named : std::nullopt;
+}
+
+// Returns the column of the values, and notes those that aren't read.
+std::size_t pair_value_column(const TextRow& header, const PairColumns& ends,
+                              const LinkColumn& column, RegionTable& table) {
+  const LinkColumn& other = &column == &kLatencyColumn ? kBandwidthColumn : kLatencyColumn;
+  TextRow rest, best;
+  int best_match = 0;
+  for (std::size_t k = 0; k < header.size(); ++k) {
+    if (k == ends.from || k == ends.to || header[k].empty()) continue;
+    rest.push_back(header[k]);
+    const int match = header_match(header[k], column) - header_match(header[k], other);
+    if (match > best_match) best.clear();
+    if (match >= best_match) best.push_back(header[k]);
+    best_match = std::max(match, best_match);
+  }
+  if (best.size() != 1)
+    reject_matrix(
+        fmt::format("{} of the columns \"{}\" may hold the {}", best.empty() ? "none" : "each",
+                    fmt::join(best.empty() ? header : best, "\", \""), column.name),
+        fmt::format("expected one column with \"{}\" in its name", column.name));
+  std::erase(rest, best[0]);
+  if (!rest.empty())
+    table.notes.push_back(fmt::format(R"(the {} is read from "{}", and not from "{}")", column.name,
+                                      best[0], fmt::join(rest, "\", \"")));
+  table.titles.insert(table.titles.begin(), best[0]);
+  return static_cast<std::size_t>(std::ranges::find(header, best[0]) - header.begin());
+}
+
+// Orders the regions as they first appear among the sources and then among the targets, or
+// numerically if all are numbers.
+RegionNames names_of_pairs(std::span<const TextRow> pairs, const PairColumns& ends) {
+  RegionNames names, sorted;
+  for (const std::size_t end : {ends.from, ends.to})
+    for (const TextRow& pair : pairs) names.add(pair[end]);
+  TextRow numbers;
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    if (!plain_entry(names[i])) return names;
+    numbers.push_back(names[i]);
+  }
+  std::ranges::stable_sort(numbers, {}, plain_entry);
+  for (const std::string& number : numbers) sorted.add(number);
+  return sorted;
+}
+
+// Notes the numbering if the list mentions the regions in another order.
+void note_region_order(std::span<const TextRow> pairs, const PairColumns& ends,
+                       RegionTable& table) {
+  RegionNames mentioned;
+  for (const TextRow& pair : pairs)
+    for (const std::size_t end : {ends.from, ends.to}) {
+      if (mentioned.size() == table.names.size()) return;
+      const std::size_t region = table.names.add(pair[end]);
+      if (mentioned.add(pair[end]) == region || plain_entry(pair[end])) continue;
+      table.notes.push_back(
+          fmt::format("regions are numbered in the order of the sources: {} is region {}",
+                      table.names.shown(region), region));
+      return;
+    }
+}
+
+}  // namespace
+
+bool read_region_pairs(const std::vector<TextRow>& rows, const LinkColumn& column,
+                       RegionTable& table) {
+  const std::optional<PairColumns> ends = pair_columns(rows, column);
+  if (!ends) return false;
+  const TextRow& first = rows[0];
+  const bool has_header = first.size() > 3 || is_region_name(first[3 - ends->from - ends->to]);
+  const std::size_t value =
+      has_header ? pair_value_column(first, *ends, column, table) : 3 - ends->from - ends->to;
+  if (!ends->are_named)
+    table.notes.push_back(
+        fmt::format("column {} is read as the source, and column {} as the target", ends->from + 1,
+                    ends->to + 1));
+  const auto pairs = std::span(rows).subspan(has_header ? 1 : 0);
+  for (const TextRow& pair : pairs)
+    if (pair.size() != first.size())
+      reject_matrix(fmt::format("{} fields in \"{:.60}\"", pair.size(),
+                                fmt::format("{}", fmt::join(pair, ","))),
+                    fmt::format("expected {}; quote values with a decimal comma", first.size()));
+  table.names = names_of_pairs(pairs, *ends);
+  note_region_order(pairs, *ends, table);
+  table.entries.assign(table.names.size(), TextRow(table.names.size()));
+  for (const TextRow& pair : pairs) {
+    const std::size_t from = table.names.add(pair[ends->from]),
+                      to = table.names.add(pair[ends->to]);
+    std::string& entry = table.entries[from][to];
+    if (!entry.empty() && entry != pair[value])
+      reject_matrix(fmt::format(R"(both "{:.60}" and "{:.60}" from {} to {})", entry, pair[value],
+                                table.names.shown(from), table.names.shown(to)),
+                    "expected one value per direction, such as the median of the measurements");
+    entry = pair[value];
+  }
+  return true;
+}
+
+}  // namespace consim::sim

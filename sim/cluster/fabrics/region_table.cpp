@@ -1,0 +1,198 @@
+#include "sim/cluster/fabrics/region_table.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <span>
+
+#include "base/errors.h"
+#include "base/text_table.h"
+#include "sim/cluster/fabrics/link_units.h"
+#include "topologies/files/table_layout.h"
+
+namespace consim::sim {
+namespace {
+
+constexpr std::size_t kMaxMatrixBytes = std::size_t{64} << 20;
+constexpr std::size_t kMaxTableFields = 8 * kMaxRegions * kMaxRegions;
+
+std::string region_key(const std::string& name) {
+  return lowercase_name(name.ends_with(".0") && plain_entry(name) ? name.substr(0, name.size() - 2)
+                                                                  : name);
+}
+
+// Converts the lines of a Markdown table to tab-separated ones.
+std::string without_markdown(std::string text) {
+  if (text.find('|') == std::string::npos) return text;
+  std::string plain;
+  bool has_rule = false;
+  for (base::Lines lines(base::without_bom(text)); lines.next(); plain += '\n') {
+    std::string_view line = lines.line().substr(0, lines.line().find_last_not_of(' ') + 1);
+    if (!has_rule && line.find_first_not_of("|-: ") == line.npos && line.find('|') != line.npos) {
+      has_rule = true;
+      continue;
+    }
+    if (line.starts_with('|')) line = line.substr(1, line.size() - (line.ends_with('|') ? 2 : 1));
+    for (const char c : line)
+      if (c != '*' && c != '`') plain += c == '|' ? '\t' : c;
+  }
+  return has_rule ? plain : text;
+}
+
+std::string quoted_rows(const std::vector<TextRow>& rows) {
+  std::string text;
+  for (const TextRow& row : rows) {
+    for (const std::string& field : row) {
+      text += &field == row.data() ? "\"" : ",\"";
+      for (const char c : field) text.append(c == '"' ? 2 : 1, c);
+      text += '"';
+    }
+    text += '\n';
+  }
+  return text;
+}
+
+TextRow filled_fields(const base::TextTable& lines) {
+  TextRow row;
+  for (const auto& field : lines.row())
+    if (!field.text.empty()) row.emplace_back(field.text);
+  return row;
+}
+
+// A title is a line with a single text, or any text above a header of names.
+std::size_t count_region_titles(base::TextTable lines) {
+  std::size_t titles = 0;
+  for (std::size_t line = 0; lines.next() && !lines.is_line_of_numbers(); ++line) {
+    const TextRow row = filled_fields(lines);
+    const auto names = std::ranges::count_if(row, is_region_name);
+    const auto values = std::ssize(row) - names - std::ranges::count_if(row, is_missing_entry);
+    if (names == 0 || values > 1 || (values == 1 && line > titles)) break;
+    if (row.size() == 1 && titles == line && !lines.row()[0].text.empty()) ++titles;
+    // A pair without a value, such as "a,b,", is no header.
+    if (names > 1 && names + (lines.row()[0].text.empty() ? 1 : 0) == std::ssize(lines.row()))
+      titles = line;
+    // Below the header of a list, "a,b,timeout" is a pair.
+    if (titles == line && lines.separator() != ' ' && topologies::named_columns(lines.row(), ""))
+      break;
+  }
+  return titles;
+}
+
+// Returns the rows below the titles.
+std::vector<TextRow> read_region_rows(base::TextTable& lines, RegionTable& table) {
+  for (std::size_t titles = count_region_titles(lines); titles > 0 && lines.next(); --titles) {
+    const TextRow row = filled_fields(lines);
+    table.titles.push_back(fmt::format("{}", fmt::join(row, " ")));
+    if (row.size() > 1 && table.notes.empty())
+      table.notes.push_back(fmt::format("\"{:.60}\" is read as a title", table.titles.back()));
+  }
+  std::vector<TextRow> rows;
+  for (std::size_t fields = 0; lines.next();) {
+    fields += lines.row().size();
+    if (fields > kMaxTableFields || rows.size() > kMaxRegions * kMaxRegions)
+      reject_matrix("too many values", fmt::format("expected at most {} regions", kMaxRegions));
+    TextRow& row = rows.emplace_back();
+    for (const auto& field : lines.row()) row.emplace_back(field.text);
+  }
+  if (rows.empty()) require_square(rows);
+  // Spaces also split a header such as "latency (ms)".
+  TextRow& first = rows[0];
+  const auto unit = std::ranges::find_if(first, [](const std::string& field) {
+    return field.starts_with('(') || field.starts_with('[');
+  });
+  if (lines.separator() == ' ' && unit != first.begin() && unit != first.end()) {
+    *(unit - 1) += ' ' + *unit;
+    first.erase(unit);
+  }
+  return rows;
+}
+
+}  // namespace
+
+std::size_t RegionNames::add(const std::string& name) {
+  if (name.empty())
+    reject_matrix("a region without a name", "expected names for all regions or for none");
+  const auto [place, is_new] = indices_.try_emplace(region_key(name), names_.size());
+  if (is_new) names_.push_back(name);
+  if (names_.size() > kMaxRegions)
+    reject_matrix("too many regions", fmt::format("expected 1 to {}", kMaxRegions));
+  return place->second;
+}
+
+std::optional<std::size_t> RegionNames::find(const std::string& name) const {
+  const auto place = indices_.find(region_key(name));
+  return place == indices_.end() ? std::nullopt : std::optional(place->second);
+}
+
+std::string RegionNames::shown(std::size_t region) const {
+  return empty() ? fmt::format("region {}", region) : fmt::format("\"{:.60}\"", names_[region]);
+}
+
+void reject_matrix(std::string what, std::string allowed) {
+  throw base::InputError(base::Problem{.what = std::move(what), .allowed = std::move(allowed)});
+}
+
+bool is_missing_entry(const std::string& text) {
+  constexpr std::string_view kWords[] = {"",    "-",    "--",   "---",  "–",   "—",    "?",   "na",
+                                         "n/a", "n.a.", "#n/a", "<na>", "nan", "null", "none"};
+  return text.size() <= 4 && std::ranges::count(kWords, lowercase_name(text)) > 0;
+}
+
+std::optional<double> plain_entry(const std::string& text) {
+  static const base::TextTable kNoTable("");
+  return kNoTable.number(text);
+}
+
+bool is_region_name(const std::string& text) {
+  if (is_missing_entry(text) || plain_entry(text) || lowercase_name(text) == "inf") return false;
+  const std::string field = '"' + text + '"';
+  const std::string value = base::TextTable(field).with_point(text);
+  const std::string size = value.substr(value.starts_with('-') ? 1 : 0);
+  return !plain_entry(value) && !kLatencyColumn.value_of(size, "") &&
+         !(unit_of_value(size) != size && kBandwidthColumn.value_of('1' + size, ""));
+}
+
+void require_square(const std::vector<TextRow>& rows) {
+  if (rows.empty() || rows.size() > kMaxRegions)
+    reject_matrix(fmt::format("{} rows of values", rows.size()),
+                  fmt::format("expected 1 to {}", kMaxRegions));
+  for (std::size_t i = 0; i < rows.size(); ++i)
+    if (rows[i].size() != rows.size())
+      reject_matrix(
+          fmt::format("{} rows, but row {} has {} values", rows.size(), i + 1, rows[i].size()),
+          "expected a square matrix, names above the columns and left of the rows, or pairs below "
+          "a header with source and target");
+}
+
+bool has_region_labels(const std::vector<TextRow>& rows) {
+  if (rows.size() < 2 || rows[0].empty()) return false;
+  // A mistyped value, such as "5 mss", doesn't make a header.
+  return std::ranges::all_of(rows[0], is_region_name) ||
+         std::ranges::any_of(rows[0], [](const std::string& text) {
+           return text.find_first_of("0123456789+-.") != 0 && is_region_name(text);
+         });
+}
+
+RegionTable read_region_table(const RegionMatrix& matrix, const LinkColumn& column) {
+  RegionTable table;
+  if (matrix.path.empty() && !has_region_labels(matrix.rows)) {
+    require_square(matrix.rows);
+    table.entries = matrix.rows;
+    return table;
+  }
+  const std::string text =
+      matrix.path.empty() ? quoted_rows(matrix.rows)
+                          : without_markdown(base::read_table_file(matrix.path, kMaxMatrixBytes));
+  base::TextTable lines(text);
+  const base::TextTable::Ambiguity& ambiguity = lines.ambiguity();
+  if (ambiguity.is_error) reject_matrix(ambiguity.text, ambiguity.kAllowed);
+  std::vector<TextRow> rows = read_region_rows(lines, table);
+  if (!read_region_pairs(rows, column, table)) read_region_grid(std::move(rows), table);
+  for (TextRow& row : table.entries)
+    for (std::string& entry : row) entry = lines.with_point(entry);
+  if (!ambiguity.text.empty()) table.notes.push_back(ambiguity.text);
+  return table;
+}
+
+}  // namespace consim::sim

@@ -1,4 +1,0 @@
-// Compatibility header: a former location of run/execute.h.
-#pragma once
-
-#include "run/execute.h"
