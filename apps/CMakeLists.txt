@@ -14,8 +14,7 @@ add_library(consim_program STATIC
     "${notebook}")
 target_include_directories(consim_program PUBLIC "${PROJECT_SOURCE_DIR}")
 target_link_libraries(consim_program PRIVATE
-  consim::analysis consim::batch consim::compare consim::models consim::results consim::run consim::study consim::timing
-  CLI11::CLI11 nlohmann_json::nlohmann_json)
+  consim::analysis consim::experiments consim::models consim::results consim::run CLI11::CLI11 nlohmann_json::nlohmann_json)
 target_compile_definitions(consim_program PRIVATE CONSIM_VERSION="${CONSIM_VERSION}")
 consim_compile_settings(consim_program)
 consim_optimise_less(consim_program)

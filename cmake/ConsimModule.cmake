@@ -5,10 +5,10 @@
 # top of the tree ("topologies/mixing.h"), and a target sees only what PUBLIC and PRIVATE name. Other modules may
 # also include the INTERNAL headers, but these aren't installed, so they can change.
 #
-# With CMAKE_UNITY_BUILD a module's sources are compiled 25 at a time, which takes a fraction of the time. Where the
+# With CMAKE_UNITY_BUILD a module's sources are compiled as one unit, which takes a fraction of the time. Where the
 # anonymous namespaces of two of them have the same name, give one the property SKIP_UNITY_BUILD_INCLUSION.
 include(GNUInstallDirs)
-set(CMAKE_UNITY_BUILD_BATCH_SIZE 25)
+set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
 
 find_program(CONSIM_CCACHE ccache DOC "Compiler cache, used where it is installed")
 if(CONSIM_CCACHE AND NOT DEFINED CMAKE_CXX_COMPILER_LAUNCHER)
@@ -67,6 +67,14 @@ function(consim_embed source function header)
   # clang-tidy reads the sources without a build, which makes this file.
   set_source_files_properties("${output}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   set(${source} "${output}" PARENT_SCOPE)
+endfunction()
+
+# consim_former_module(NAME FORMER): installs the module also under the name that earlier versions used.
+function(consim_former_module name former)
+  add_library(consim_${former} INTERFACE)
+  target_link_libraries(consim_${former} INTERFACE consim::${name})
+  set_target_properties(consim_${former} PROPERTIES EXPORT_NAME ${former})
+  set_property(GLOBAL APPEND PROPERTY CONSIM_MODULES ${former})
 endfunction()
 
 function(consim_add_module name)

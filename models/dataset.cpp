@@ -6,6 +6,7 @@
 #include <span>
 
 #include "base/errors.h"
+#include "base/large_variant_members.h"
 #include "base/random.h"
 #include "models/draws.h"
 
@@ -108,3 +109,5 @@ std::optional<std::string> data_place(const DatasetConfig& config) {
 }
 
 }  // namespace consim::models
+
+template class consim::base::LargeVariant<consim::models::DatasetConfig::Variant>;

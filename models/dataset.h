@@ -31,6 +31,7 @@
 #include <string>
 #include <variant>
 
+#include "base/large_variant.h"
 #include "models/datasets/arrays.h"
 #include "models/datasets/cifar.h"
 #include "models/datasets/digits.h"
@@ -44,8 +45,9 @@
 
 namespace consim::models {
 
-using DatasetConfig = std::variant<Digits, FashionMnist, Mnist, Cifar, Imagenet, Multi30k, Arrays,
-                                   TextFile, SyntheticImages, GivenData>;
+using DatasetConfig =
+    base::LargeVariant<std::variant<Digits, FashionMnist, Mnist, Cifar, Imagenet, Multi30k, Arrays,
+                                    TextFile, SyntheticImages, GivenData>>;
 
 /// Loads the first `train_samples` training samples and all test samples. Normalization statistics
 /// cover all training samples that were read, including unused ones. Throws InputError for invalid

@@ -1,5 +1,7 @@
 #include "models/network.h"
 
+#include "base/large_variant_members.h"
+
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -27,3 +29,5 @@ std::vector<base::Problem> check(const NetworkConfig& config, const DataShape& d
 }
 
 }  // namespace consim::models
+
+template class consim::base::LargeVariant<consim::models::NetworkConfig::Variant>;

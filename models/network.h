@@ -26,6 +26,7 @@
 #include <vector>
 
 #include "base/errors.h"
+#include "base/large_variant.h"
 #include "models/networks/given.h"
 #include "models/networks/lenet.h"
 #include "models/networks/mlp.h"
@@ -35,8 +36,8 @@
 
 namespace consim::models {
 
-using NetworkConfig =
-    std::variant<Mlp, Lenet, GnLenet, Vgg11, Resnet, Transformer, Gpt, TorchScript, GivenNetwork>;
+using NetworkConfig = base::LargeVariant<
+    std::variant<Mlp, Lenet, GnLenet, Vgg11, Resnet, Transformer, Gpt, TorchScript, GivenNetwork>>;
 
 /// Returns the scenario format of a model: a name such as "resnet20", or a table with `name` and
 /// options.

@@ -6,6 +6,7 @@
 #include <ranges>
 
 #include "base/description/tagged.h"
+#include "base/large_variant_members.h"
 #include "base/random.h"
 #include "models/draws.h"
 
@@ -132,3 +133,5 @@ void AssignedPartition::batch(sim::BatchPlace place, std::span<std::int64_t> ind
 }
 
 }  // namespace consim::models
+
+template class consim::base::LargeVariant<consim::models::PartitionKind::Variant>;

@@ -37,6 +37,7 @@
 
 #include "base/description/forward.h"
 #include "base/errors.h"
+#include "base/large_variant.h"
 #include "models/partitions/by_label.h"
 #include "models/partitions/dirichlet.h"
 #include "models/partitions/given.h"
@@ -54,8 +55,9 @@ struct Iid {
 };
 
 /// The method that partitions the training samples over the nodes.
-using PartitionKind = std::variant<Iid, Dirichlet, DirichletByClass, ByLabel, Shards, Unequal,
-                                   PartitionFile, GivenPartition>;
+using PartitionKind =
+    base::LargeVariant<std::variant<Iid, Dirichlet, DirichletByClass, ByLabel, Shards, Unequal,
+                                    PartitionFile, GivenPartition>>;
 using Dealing = PartitionKind;  // former name
 
 /// How an epoch of the run relates to the nodes' passes over their shards.

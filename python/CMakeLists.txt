@@ -7,12 +7,11 @@ find_package(nanobind REQUIRED CONFIG HINTS "${PROJECT_SOURCE_DIR}/build/nanobin
 nanobind_add_module(consim_python STABLE_ABI NB_STATIC engine/caught_signals.cpp engine/data.cpp engine/results.cpp engine/given.cpp engine/module.cpp engine/program.cpp
                    engine/counted_work.cpp engine/cpu_kernels.cpp engine/python_backend.cpp engine/python_learner.cpp engine/python_optimizer.cpp engine/rule_bindings.cpp engine/watcher.cpp
                    engine/python_rule.cpp engine/script.cpp engine/stop_request.cpp engine/study.cpp engine/sweep.cpp engine/topology.cpp engine/values.cpp)
-set_target_properties(consim_python PROPERTIES OUTPUT_NAME _engine UNITY_BUILD OFF
+set_target_properties(consim_python PROPERTIES OUTPUT_NAME _engine
   LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/python/consim")
 target_include_directories(consim_python PRIVATE "${PROJECT_SOURCE_DIR}")
 target_include_directories(consim_python SYSTEM BEFORE PRIVATE "${NB_DIR}/include")  # not for our warnings
-target_link_libraries(consim_python PRIVATE consim_program consim::batch consim::compare consim::run consim::study consim::timing
-  consim::models consim::scenarios consim::topologies consim::analysis)
+target_link_libraries(consim_python PRIVATE consim_program consim::experiments consim::run consim::models consim::scenarios consim::topologies consim::analysis)
 consim_compile_settings(consim_python)
 
 # In the build tree the package is complete: PYTHONPATH=build/release/python.

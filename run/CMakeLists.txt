@@ -34,12 +34,27 @@ consim_add_module(run
     "${git_revision}"
   PUBLIC consim::scenarios consim::topologies consim::kernel consim::recorder consim::record
   PRIVATE consim::algorithms consim::models)
-# The module's name in earlier versions.
-add_library(consim_execution INTERFACE)
-target_link_libraries(consim_execution INTERFACE consim::run)
-set_target_properties(consim_execution PROPERTIES EXPORT_NAME execution)
-set_property(GLOBAL APPEND PROPERTY CONSIM_MODULES execution)
+consim_former_module(run execution)
 add_dependencies(consim_run consim_git_revision)
 target_compile_definitions(consim_run PRIVATE CONSIM_VERSION="${CONSIM_VERSION}")
 set_source_files_properties("${git_revision}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 consim_optimise_less(consim_run)
+
+# What is built on runs and on analysis/, for the command and Python alike: questions about time, sweeps, comparisons of
+# results, and consensus studies.
+consim_add_module(experiments
+  HEADERS
+    batch/halving.h batch/plan.h batch/tuned_batch.h batch/tuning.h
+  INTERNAL
+    timing/what_if.h
+    compare/compared_runs.h compare/continued_runs.h compare/time_to_target.h
+    study/answer.h study/design.h study/presentation.h study/study.h
+  SOURCES
+    timing/what_if.cpp
+    batch/halving.cpp batch/plan.cpp batch/tuned_batch.cpp batch/tuning.cpp
+    compare/compared_runs.cpp compare/continued_runs.cpp compare/time_to_target.cpp
+    study/answer.cpp study/design.cpp study/presentation.cpp study/sentences.cpp study/study.cpp
+  PUBLIC consim::analysis consim::run consim::scenarios
+  PRIVATE $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>) # header-only
+consim_former_module(experiments batch)
+consim_optimise_less(consim_experiments)

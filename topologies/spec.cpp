@@ -11,6 +11,7 @@
 #include <iterator>
 #include "base/check.h"
 #include "base/description/tagged.h"
+#include "base/large_variant_members.h"
 #include "topologies/files/mixing_file.h"
 
 namespace consim::topologies {
@@ -526,3 +527,5 @@ MixingCheck check_mixing(const Topology& topology) {
 }
 
 }  // namespace consim::topologies
+
+template class consim::base::LargeVariant<consim::topologies::Family::Variant>;

@@ -19,6 +19,7 @@
 
 #include "base/description/forward.h"
 #include "base/errors.h"
+#include "base/large_variant.h"
 #include "topologies/families/alternating.h"
 #include "topologies/families/base_graph.h"
 #include "topologies/families/cliques.h"
@@ -41,13 +42,12 @@
 
 namespace consim::topologies {
 
-using Family =
-    std::variant<Ring, Path, Star, Complete, Torus, Hypercube, Exponential, BalancedTree,
-                 BinaryTree, RandomRegular, ErdosRenyi, WattsStrogatz, BarabasiAlbert,
-                 RandomGeometric, StochasticBlock, RingOfCliques, Barbell, Margulis, Paley,
-                 DeBruijn, Kautz, Karate, DavisWomen, OnePeerExponential, InnerOuterExponential,
-                 OnePeerHypercube, BipartiteExponential, RandomMatching, Epidemic, BaseGraph,
-                 EquiStatic, EquiDyn, Matcha, Alternating, GraphFile>;
+using Family = base::LargeVariant<std::variant<
+    Ring, Path, Star, Complete, Torus, Hypercube, Exponential, BalancedTree, BinaryTree,
+    RandomRegular, ErdosRenyi, WattsStrogatz, BarabasiAlbert, RandomGeometric, StochasticBlock,
+    RingOfCliques, Barbell, Margulis, Paley, DeBruijn, Kautz, Karate, DavisWomen,
+    OnePeerExponential, InnerOuterExponential, OnePeerHypercube, BipartiteExponential,
+    RandomMatching, Epidemic, BaseGraph, EquiStatic, EquiDyn, Matcha, Alternating, GraphFile>>;
 
 struct TopologySpec {
   Family family;

@@ -30,12 +30,12 @@ namespace consim::apps {
 namespace {
 
 // Global, because a signal handler can access nothing else.
-std::atomic<bool> g_stop = false;
-std::atomic<int> g_signal = 0;
+std::atomic<bool> g_stop_trial = false;
+std::atomic<int> g_trial_signal = 0;
 
-void stop_on_signal(int signal) {
-  g_signal = signal;
-  g_stop = true;
+void stop_trial_on_signal(int signal) {
+  g_trial_signal = signal;
+  g_stop_trial = true;
 }
 
 struct EstimateOptions {
@@ -177,18 +177,19 @@ Json to_json(const std::vector<Kind>& kinds, int threads) {
 
 int estimate(const EstimateOptions& options) {
   std::vector<Kind> kinds = kinds_of(options);
-  for (const int signal : base::kStopSignals) base::catch_unless_ignored(signal, stop_on_signal);
+  for (const int signal : base::kStopSignals)
+    base::catch_unless_ignored(signal, stop_trial_on_signal);
   std::size_t width = 4;
   for (const Kind& kind : kinds) width = std::max(width, base::printable(kind.name).size());
   LiveText live;
   for (Kind& kind : kinds) {
-    g_stop = g_signal != 0;
+    g_stop_trial = g_trial_signal != 0;
     if (isatty(STDERR_FILENO) == 1)
       live.draw({fitted({{"measuring " + kind.name, 0}}, room().columns)});
-    kind.needs = run::forecast(kind.scenario, options.threads, options.device, g_stop);
+    kind.needs = run::forecast(kind.scenario, options.threads, options.device, g_stop_trial);
     kind.needs.seconds *= kind.part;
     live.clear();
-    if (g_signal != 0) return 128 + g_signal;
+    if (g_trial_signal != 0) return 128 + g_trial_signal;
     if (!options.json && &kind == &kinds.front())
       print_line(fmt::format("{:<{}}  runs  time each    memory      disk", "", width));
     if (!options.json) print_kind(kind, width);

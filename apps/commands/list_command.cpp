@@ -27,9 +27,9 @@
 namespace consim::apps {
 namespace {
 
-using Lines = std::vector<std::pair<std::string, std::string>>;
+using NamedLines = std::vector<std::pair<std::string, std::string>>;
 
-void print_columns(const Lines& lines) {
+void print_columns(const NamedLines& lines) {
   std::size_t width = 0;
   for (const auto& [name, text] : lines) width = std::max(width, name.size());
   for (const auto& [name, text] : lines) print_line(fmt::format("{:<{}}  {}", name, width, text));
@@ -37,8 +37,8 @@ void print_columns(const Lines& lines) {
 
 /// Returns the name and description of each alternative of the variant.
 template <class Parts>
-Lines lines_of() {
-  Lines lines;
+NamedLines lines_of() {
+  NamedLines lines;
   description::for_each_part<Parts>(
       [&](const auto& part) { lines.emplace_back(part.tag(), part.doc); });
   return lines;
@@ -51,7 +51,7 @@ void list_parts() {
 
 template <class Parts, class More>
 void list_parts_and() {
-  Lines lines = lines_of<Parts>();
+  NamedLines lines = lines_of<Parts>();
   lines.emplace_back(More::part().name, More::part().doc);
   print_columns(lines);
 }
@@ -86,7 +86,7 @@ void list_mixing() {
 
 // Each example starts with a comment, whose first clause serves as its summary.
 void list_examples() {
-  Lines lines;
+  NamedLines lines;
   for (const base::EmbeddedText& one : scenarios::embedded_examples())
     lines.emplace_back(one.name, one.text.substr(2, one.text.find_first_of(".:\n") - 2));
   print_columns(lines);
@@ -96,7 +96,7 @@ void list_examples() {
 void list_keys(const std::string& library) {
   const auto algorithm = sim::rule_in(std::filesystem::absolute(library).string());
   print_line(algorithm->name() + ": " + algorithm->doc());
-  Lines lines;
+  NamedLines lines;
   for (const description::KeyDoc& key : algorithm->keys())
     lines.emplace_back(key.name,
                        fmt::format("{}; {}; default {}", key.doc, key.allowed, key.default_text));

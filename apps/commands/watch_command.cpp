@@ -32,7 +32,7 @@ namespace fs = std::filesystem;
 using analysis::Quantity;
 using Lines = std::vector<std::string>;
 
-constexpr int kPollInterval = 1000;  // milliseconds
+constexpr int kRefreshInterval = 1000;  // milliseconds
 constexpr std::size_t kCurveColumns = 40;
 
 std::atomic<bool> g_stop_watching = false;
@@ -280,7 +280,7 @@ int watch(const std::string& place) {
     LiveText live;
     while (!g_stop_watching && !runs.is_over()) {
       live.draw(runs.lines(room()));
-      poll(nullptr, 0, kPollInterval);
+      poll(nullptr, 0, kRefreshInterval);
       runs.look();
     }
   }

@@ -178,6 +178,14 @@ std::vector<KeyDoc> merge_docs(const std::string& tag,
   return merged;
 }
 
+FieldList::FieldList() = default;
+FieldList::FieldList(const FieldList&) = default;
+FieldList& FieldList::operator=(const FieldList&) = default;
+FieldList::~FieldList() = default;
+
+void FieldList::add(Field field) { fields_.push_back(std::move(field)); }
+void FieldList::add(Check check) { checks_.push_back(std::move(check)); }
+
 void FieldList::append(const FieldList& more) {
   fields_.insert(fields_.end(), more.fields_.begin(), more.fields_.end());
   checks_.insert(checks_.end(), more.checks_.begin(), more.checks_.end());

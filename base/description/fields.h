@@ -121,8 +121,21 @@ class FieldList {
  public:
   using Check = std::function<bool(void* whole, const Given&)>;
 
-  void add(Field field) { fields_.push_back(std::move(field)); }
-  void add(Check check) { checks_.push_back(std::move(check)); }
+  // Cold: every function that declares keys calls these, and so isn't optimized for speed, which
+  // shortens the build.
+  [[gnu::cold]] FieldList();
+  FieldList(const FieldList& other);
+  FieldList& operator=(const FieldList& other);
+  ~FieldList();
+
+  template <class V>
+  [[gnu::cold, gnu::noinline]] void add(const Format<V>& format, Key&& key, PartOfWhole&& member) {
+    add(Field{std::move(key), format.allowed, format.schema, format.inner, format.section,
+              format.repeated, std::make_shared<const PartOfWhole>(std::move(member)),
+              std::make_shared<const Conversion>(conversion(format))});
+  }
+  void add(Field field);
+  void add(Check check);
   void append(const FieldList& more);
 
   std::vector<Key> keys() const;
@@ -149,9 +162,7 @@ class Fields {
       V& value = std::invoke(member, *static_cast<T*>(whole));
       return &value;
     };
-    list_.add(Field{std::move(key), format.allowed, format.schema, format.inner, format.section,
-                    format.repeated, std::make_shared<const PartOfWhole>(find),
-                    std::make_shared<const Conversion>(conversion(format))});
+    list_.add(format, std::move(key), find);
     return *this;
   }
 
@@ -207,7 +218,7 @@ struct Layout {
 };
 
 template <class T>
-Format<T> table(const Fields<T>& fields, const Layout& layout = {}) {
+[[gnu::cold]] Format<T> table(const Fields<T>& fields, const Layout& layout = {}) {
   std::string allowed = "a table";
   if (!layout.shorthand.empty()) allowed = fields.field(layout.shorthand).allowed + ", or a table";
   const auto shared = std::make_shared<const Fields<T>>(fields);

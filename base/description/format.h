@@ -105,8 +105,8 @@ struct Allowed {
 
 /// Returns a format for scalar values. A value is rejected if `parse` returns nullopt.
 template <class V>
-Format<V> plain_format(const Allowed& allowed, const Parser<V>& parse,
-                       std::function<Value(const V&)> write) {
+[[gnu::cold]] Format<V> plain_format(const Allowed& allowed, const Parser<V>& parse,
+                                     std::function<Value(const V&)> write) {
   const auto read = [text = allowed.text, parse](const Value& value, const At& at, V& out) {
     std::optional<V> parsed = parse(value, at);
     if (!parsed) return at.unexpected(value, text);
@@ -153,7 +153,7 @@ inline Allowed whole_numbers(std::int64_t least, std::int64_t most) {  // former
 
 /// Format of an integer in [least, most].
 template <class Integer>
-Format<Integer> integer(std::int64_t least, std::int64_t most) {
+[[gnu::cold]] Format<Integer> integer(std::int64_t least, std::int64_t most) {
   return plain_format<Integer>(
       integer_range(least, most),
       [=](const Value& value, const At&) -> std::optional<Integer> {
@@ -173,7 +173,7 @@ std::string one_of_text(const std::vector<std::string>& names);
 
 /// Format of an enum, given by name. Error messages suggest the closest name.
 template <class Enum>
-Format<Enum> choice(const std::vector<std::pair<std::string, Enum>>& options) {
+[[gnu::cold]] Format<Enum> choice(const std::vector<std::pair<std::string, Enum>>& options) {
   std::vector<std::string> names;
   for (const auto& [name, option] : options) names.push_back(name);
   const std::string allowed = one_of_text(names);
@@ -197,7 +197,8 @@ Format<Enum> choice(const std::vector<std::pair<std::string, Enum>>& options) {
 
 /// Format of an optional value. `absent` describes what omitting it means.
 template <class V>
-Format<std::optional<V>> optional(const Format<V>& format, const std::string& absent) {
+[[gnu::cold]] Format<std::optional<V>> optional(const Format<V>& format,
+                                                const std::string& absent) {
   const auto read = [format](const Value& value, const At& at, std::optional<V>& out) {
     V parsed{};
     if (!format.read(value, at, parsed)) return false;
@@ -212,7 +213,7 @@ Format<std::optional<V>> optional(const Format<V>& format, const std::string& ab
 
 /// Format of a list. Each invalid element is reported separately.
 template <class V>
-Format<std::vector<V>> list_of(const Format<V>& format) {
+[[gnu::cold]] Format<std::vector<V>> list_of(const Format<V>& format) {
   const std::string allowed = "a list, each element " + format.allowed;
   const auto read = [=](const Value& value, const At& at, std::vector<V>& out) {
     const Array* array = value.get<Array>();
@@ -235,7 +236,7 @@ Format<std::vector<V>> list_of(const Format<V>& format) {
 
 /// Format of an array of tables, [[header]]. `absent` describes what an empty array means.
 template <class V>
-Format<std::vector<V>> tables_of(const Format<V>& format, const std::string& absent) {
+[[gnu::cold]] Format<std::vector<V>> tables_of(const Format<V>& format, const std::string& absent) {
   const Format<std::vector<V>> list = list_of(format);
   const auto write = [list, absent](const std::vector<V>& values) {
     return values.empty() ? Value{Remark{absent}, {}} : list.write(values);
@@ -246,7 +247,8 @@ Format<std::vector<V>> tables_of(const Format<V>& format, const std::string& abs
 /// Format of either a single value that applies to all items, or a nonempty list with one value per
 /// item. A list of length one is equivalent to a single value.
 template <class V>
-Format<std::vector<V>> one_or_list(const Format<V>& format, const std::string& of_each) {
+[[gnu::cold]] Format<std::vector<V>> one_or_list(const Format<V>& format,
+                                                 const std::string& of_each) {
   const std::string allowed = format.allowed + ", or a list with one for " + of_each;
   const auto read = [=](const Value& value, const At& at, std::vector<V>& out) {
     if (const Array* array = value.get<Array>()) {

@@ -92,7 +92,7 @@ std::optional<int> number_of_tag(const std::string& tag, const std::string& name
 
 /// Returns an option with a single tag value. `is` tests whether a value belongs to this option.
 template <class V, class Is>
-Option<V> named_option(const Part<V>& part, const V& prototype, Is is) {
+[[gnu::cold]] Option<V> named_option(const Part<V>& part, const V& prototype, Is is) {
   const auto match = [name = part.name, prototype](const std::string& tag) {
     return tag == name ? std::optional(prototype) : std::nullopt;
   };
@@ -117,7 +117,7 @@ class Tagged {
  public:
   explicit Tagged(std::string tag, std::string doc) : tag_(std::move(tag)), doc_(std::move(doc)) {}
 
-  Tagged& option(Option<V> option) {
+  [[gnu::cold]] Tagged& option(Option<V> option) {
     options_.push_back(std::move(option));
     return *this;
   }
@@ -148,7 +148,7 @@ class Tagged {
 
   const std::vector<Option<V>>& options() const { return options_; }
 
-  Format<V> format(const TagLayout& layout) const {
+  [[gnu::cold]] Format<V> format(const TagLayout& layout) const {
     const auto self = std::make_shared<const Tagged>(*this);  // shared by the closures below
     const auto read = [self, layout](const Value& value, const At& at, V& out) {
       return self->read(value, at, out, layout);
@@ -224,7 +224,7 @@ class Tagged {
     return false;
   }
 
-  bool read(const Value& value, const At& at, V& out, const TagLayout& layout) const {
+  [[gnu::cold]] bool read(const Value& value, const At& at, V& out, const TagLayout& layout) const {
     const Table* table = value.get<Table>();
     if (table == nullptr) {
       const auto* text = value.get<std::string>();
@@ -249,7 +249,7 @@ class Tagged {
     return tags;
   }
 
-  Value write(const V& value, const TagLayout& layout) const {
+  [[gnu::cold]] Value write(const V& value, const TagLayout& layout) const {
     Table table;
     table.section = layout.section;
     for (const Option<V>& option : options_)
@@ -261,7 +261,7 @@ class Tagged {
     return Value{std::move(table), {}};
   }
 
-  Table schema(const TagLayout& layout) const {
+  [[gnu::cold]] Table schema(const TagLayout& layout) const {
     std::vector<OptionSchema> options;
     std::vector<std::string> patterns;
     Table tags = names_schema(names());
@@ -307,9 +307,7 @@ class Tagged {
 /// Calls `use` with the Part of each alternative of the variant V, in order.
 template <class V, class Use>
 void for_each_part(Use&& use) {
-  [&]<class... A>(std::type_identity<std::variant<A...>>) {
-    (use(A::part()), ...);
-  }(std::type_identity<V>());
+  [&]<class... A>(std::variant<A...>*) { (use(A::part()), ...); }(static_cast<V*>(nullptr));
 }
 
 /// Returns a Tagged with one option per alternative of the variant V.

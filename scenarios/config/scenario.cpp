@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "base/large_variant_members.h"
 #include "scenarios/config/lock_step_obstacle.h"
 #include "scenarios/loading/load.h"
 
@@ -188,3 +189,5 @@ bool needs_learner(const Scenario& scenario) {
 }
 
 }  // namespace consim::scenarios
+
+template class consim::base::LargeVariant<consim::scenarios::WorkloadConfig::Variant>;

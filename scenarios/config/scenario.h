@@ -20,6 +20,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/large_variant.h"
 #include "base/quantity.h"
 #include "base/time.h"
 #include "models/dataset.h"
@@ -85,7 +86,7 @@ struct NetworkConfig {
   base::Bytes bucket = {};
   sim::Loss loss = {};
   // Used only with Sharing::kFlows:
-  sim::FabricConfig fabric = sim::StarFabric{};
+  sim::FabricConfig fabric = {};  ///< a star by default
   /// Total bandwidth of a host's concurrent messages: one value for all hosts, or one per host.
   /// Defaults to the port bandwidth of the link profile.
   std::optional<std::vector<base::Bandwidth>> port = {};
@@ -151,7 +152,7 @@ struct NetworkWorkload {
   bool operator==(const NetworkWorkload&) const = default;
 };
 
-using WorkloadConfig = std::variant<models::QuadraticConfig, NetworkWorkload>;
+using WorkloadConfig = base::LargeVariant<std::variant<models::QuadraticConfig, NetworkWorkload>>;
 
 /// Returns the number of training samples without the held-out ones, or nullopt if it is known only
 /// after reading the dataset.
@@ -179,7 +180,7 @@ struct OptimizerConfig {
 /// more if consensus control requires it. Algorithms that use only exact averages can drop
 /// stragglers with a quorum.
 struct AlgorithmConfig {
-  sim::RuleConfig rule = sim::Dsgd::Config{};
+  sim::RuleConfig rule = {};  ///< D-SGD by default
   std::uint32_t gossip_rounds = 1;
   sim::Control control = {};
   sim::MixingScale mixing_scale = {};

@@ -1,5 +1,6 @@
 #include "sim/algorithms/list.h"
 
+#include "base/large_variant_members.h"
 #include "sim/algorithms/any_rule.h"
 
 namespace consim::sim {
@@ -14,6 +15,10 @@ const AnyRule* own_rule(const RuleConfig& config) {
 }
 
 }  // namespace
+
+std::unique_ptr<const Rule> make_rule(const RuleConfig& config, Variables& variables) {
+  return std::visit([&](const auto& one) { return one.make(variables); }, config);
+}
 
 bool is_users_own(const RuleConfig& config) { return own_rule(config) != nullptr; }
 
@@ -49,3 +54,5 @@ std::optional<Exchange> last_gossip(const RuleConfig& config) {
 }
 
 }  // namespace consim::sim
+
+template class consim::base::LargeVariant<consim::sim::RuleConfig::Variant>;

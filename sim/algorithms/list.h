@@ -14,6 +14,7 @@
 #include <string>
 #include <variant>
 
+#include "base/large_variant.h"
 #include "sim/algorithms/rules/ad_psgd.h"
 #include "sim/algorithms/rules/centralized.h"
 #include "sim/algorithms/rules/choco.h"
@@ -53,20 +54,17 @@
 
 namespace consim::sim {
 
-using RuleConfig =
-    std::variant<Dsgd::Config, LocalSgd::Config, GradientTracking::Config, D2::Config,
-                 QgDsgdm::Config, DecentLaM::Config, MomentumTracking::Config, GtNsgdm::Config,
-                 DAmsgrad::Config, GlobalUpdateTracking::Config, Dpa::Config, Sgp::Config,
-                 RelaySgd::Config, Choco::Config, EventTriggered::Config, PowerGossip::Config,
-                 DeepSqueeze::Config, Demo::Config, RobustDsgd::Config, GossipPga::Config,
-                 SlowMo::Config, FedAvg::Config, DiLoCo::Config, Gasloc::Config, NoLoCo::Config,
-                 SparseLoCo::Config, StreamingDiLoCo::Config, Shatter::Config, AdPsgd::Config,
-                 Swift::Config, GossipLearning::Config, DivShare::Config, DecoupledDiLoCo::Config,
-                 Centralized::Config, FromLibrary::Config, GivenRule::Config>;
+using RuleConfig = base::LargeVariant<std::variant<
+    Dsgd::Config, LocalSgd::Config, GradientTracking::Config, D2::Config, QgDsgdm::Config,
+    DecentLaM::Config, MomentumTracking::Config, GtNsgdm::Config, DAmsgrad::Config,
+    GlobalUpdateTracking::Config, Dpa::Config, Sgp::Config, RelaySgd::Config, Choco::Config,
+    EventTriggered::Config, PowerGossip::Config, DeepSqueeze::Config, Demo::Config,
+    RobustDsgd::Config, GossipPga::Config, SlowMo::Config, FedAvg::Config, DiLoCo::Config,
+    Gasloc::Config, NoLoCo::Config, SparseLoCo::Config, StreamingDiLoCo::Config, Shatter::Config,
+    AdPsgd::Config, Swift::Config, GossipLearning::Config, DivShare::Config,
+    DecoupledDiLoCo::Config, Centralized::Config, FromLibrary::Config, GivenRule::Config>>;
 
-inline std::unique_ptr<const Rule> make_rule(const RuleConfig& config, Variables& variables) {
-  return std::visit([&](const auto& one) { return one.make(variables); }, config);
-}
+std::unique_ptr<const Rule> make_rule(const RuleConfig& config, Variables& variables);
 /// Returns the algorithm's name in scenarios, such as "dsgd", or the name of a custom rule.
 std::string rule_name(const RuleConfig& config);
 /// Creates a rule outside of a run, to query its properties.

@@ -18,8 +18,8 @@ consim_add_module(learning
     tasks/row_owner.h tasks/store_views.h
   SOURCES
     learner/members.cpp learner/remote_worker.cpp
-    operations/aggregation.cpp operations/attacks.cpp operations/column_kernels.cpp operations/compression.cpp
-    operations/cosine_blocks.cpp operations/gram.cpp operations/low_rank.cpp operations/private_state.cpp
+    operations/aggregation.cpp operations/attacks.cpp operations/compression.cpp
+    operations/private_state.cpp
     schedules/learning_rate.cpp schedules/measurement.cpp schedules/stop_when.cpp
     optimizers/optimizer.cpp
     tasks/batched_tasks.cpp tasks/metric_tasks.cpp tasks/moments.cpp tasks/optimizer_step.cpp tasks/radial_mean.cpp
@@ -27,10 +27,18 @@ consim_add_module(learning
     tasks/versions.cpp
     adversary.cpp backlog.cpp client_models.cpp evaluation.cpp lock_step.cpp measures.cpp node_averages.cpp
     node_buffers.cpp node_variables.cpp swarm.cpp
-    ${optimizers_sources}
   PUBLIC consim::base consim::results Threads::Threads
   PRIVATE consim::description consim::topologies Eigen3::Eigen)
+consim_inline_more(consim_learning)
+
+# The loops over parameters have their own options.
 # -ffp-contract=off: bitwise identical results on every machine; see operations/vector_clones.h.
 # -fno-math-errno: loops with a square root can be vectorized.
-set_source_files_properties(operations/column_kernels.cpp operations/cosine_blocks.cpp operations/gram.cpp operations/low_rank.cpp ${optimizers_sources} PROPERTIES COMPILE_OPTIONS "-O3;-ffp-contract=off;-fno-math-errno")
-consim_inline_more(consim_learning)
+add_library(consim_learning_loops OBJECT
+  operations/column_kernels.cpp operations/cosine_blocks.cpp operations/gram.cpp operations/low_rank.cpp
+  ${optimizers_sources})
+consim_compile_settings(consim_learning_loops)
+consim_inline_more(consim_learning_loops)
+target_link_libraries(consim_learning_loops PRIVATE consim::description Eigen3::Eigen)
+target_compile_options(consim_learning_loops PRIVATE -O3 -ffp-contract=off -fno-math-errno)
+target_sources(consim_learning PRIVATE $<TARGET_OBJECTS:consim_learning_loops>)

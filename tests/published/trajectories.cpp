@@ -157,7 +157,7 @@ int main(int count, char** arguments) {
   if (count == 1) {
     []<class... Config>(std::type_identity<std::variant<Config...>>) {
       ((std::cout << Config::part().name << '\n'), ...);
-    }(std::type_identity<consim::sim::RuleConfig>());
+    }(std::type_identity<consim::sim::RuleConfig::Variant>());
     return 0;
   }
   for (const fs::directory_entry& entry : fs::directory_iterator(arguments[1])) {

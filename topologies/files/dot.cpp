@@ -145,7 +145,7 @@ class Tokens {
 };
 
 /// The whole graph, or a subgraph in braces.
-struct Group {
+struct Subgraph {
   std::optional<std::string> number;  // default weight of its edges
   std::vector<NodeId> nodes;          // may contain duplicates
   int depth = 0;
@@ -162,7 +162,7 @@ class DotReader {
     next();
     if (is_name()) next();
     if (!token_.is('{')) refuse("{");
-    Group graph;
+    Subgraph graph;
     read_group(graph);
     if (token_.kind != TokenKind::kEnd) refuse("the end of the file: one graph in a file");
     return finish();
@@ -181,7 +181,7 @@ class DotReader {
                    "expected " + std::move(allowed));
   }
 
-  void read_group(Group& group) {
+  void read_group(Subgraph& group) {
     if (group.depth > kMaxGroupDepth)
       source_.refuse(token_.offset, fmt::format("groups within {} groups", kMaxGroupDepth));
     next();
@@ -195,7 +195,7 @@ class DotReader {
     next();
   }
 
-  void read_statement(Group& group) {
+  void read_statement(Subgraph& group) {
     if (token_.is("graph") || token_.is("node") || token_.is("edge")) {
       const bool of_edges = token_.is("edge");
       next();
@@ -229,7 +229,7 @@ class DotReader {
   }
 
   // Reads an edge endpoint: comma-separated nodes or a subgraph. Empty for an attribute name.
-  std::vector<NodeId> read_end(Group& group) {
+  std::vector<NodeId> read_end(Subgraph& group) {
     if (token_.is("subgraph") || token_.is('{')) return read_subgraph(group);
     std::vector<NodeId> nodes;
     while (true) {
@@ -256,13 +256,13 @@ class DotReader {
   }
 
   // A named subgraph may be reopened, or referenced without a body.
-  std::vector<NodeId> read_subgraph(Group& group) {
+  std::vector<NodeId> read_subgraph(Subgraph& group) {
     std::string name;
     if (token_.is("subgraph")) {
       next();
       if (is_name()) name = read_name();
     }
-    Group inner{.number = group.number, .nodes = {}, .depth = group.depth + 1};
+    Subgraph inner{.number = group.number, .nodes = {}, .depth = group.depth + 1};
     if (!name.empty()) inner.nodes = groups_[name];
     if (token_.is('{'))
       read_group(inner);

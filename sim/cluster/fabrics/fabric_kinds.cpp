@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/description/tagged.h"
 #include "base/errors.h"
+#include "base/large_variant_members.h"
 #include "sim/cluster/fabrics/fabric_file.h"
 #include "sim/cluster/nodes/profiles.h"
 
@@ -297,3 +298,5 @@ void add_gpus(Fabric& fabric, int gpus, base::Duration latency, base::Bandwidth 
 }
 
 }  // namespace consim::sim
+
+template class consim::base::LargeVariant<consim::sim::FabricConfig::Variant>;

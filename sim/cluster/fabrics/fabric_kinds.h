@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/description/forward.h"
+#include "base/large_variant.h"
 #include "sim/cluster/fabrics/fabric.h"
 #include "sim/cluster/fabrics/region_fabric.h"
 #include "topologies/spec.h"
@@ -78,8 +79,8 @@ struct FabricFile {
   static description::Part<FabricFile> part();
 };
 
-using FabricConfig =
-    std::variant<StarFabric, FatTree, Dragonfly, Dgx1, DirectFabric, FabricFile, RegionFabric>;
+using FabricConfig = base::LargeVariant<
+    std::variant<StarFabric, FatTree, Dragonfly, Dgx1, DirectFabric, FabricFile, RegionFabric>>;
 
 /// Servers whose GPUs are joined by a switch, such as NVSwitch. Consecutive nodes fill a server,
 /// which is one host of the fabric.

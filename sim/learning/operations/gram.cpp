@@ -10,22 +10,22 @@
 namespace consim::sim {
 namespace {
 
-constexpr std::size_t kStrip = 256;  // columns centered at a time
-constexpr std::size_t kLanes = 4;
+constexpr std::size_t kGramStrip = 256;  // columns centered at a time
+constexpr std::size_t kGramLanes = 4;
 constexpr std::size_t kTile = 2;  // a pass over a strip computes kTile × kTile products
 
-using Lanes = std::array<double, kLanes>;
+using Lanes = std::array<double, kGramLanes>;
 
 [[gnu::always_inline]] inline double sum_lanes(const Lanes& lanes) {
   return (lanes[0] + lanes[2]) + (lanes[1] + lanes[3]);
 }
 
-// Centers one strip into rows of kStrip values, padded with zeros.
+// Centers one strip into rows of kGramStrip values, padded with zeros.
 template <class T>
 [[gnu::always_inline]] inline double centre(std::span<const T* const> rows, ColumnRange strip,
                                             double* centred) {
   const auto width = static_cast<std::size_t>(strip.end - strip.begin);
-  std::array<double, kStrip> mean{};
+  std::array<double, kGramStrip> mean{};
   for (const T* row : rows)
     for (std::size_t c = 0; c < width; ++c)
       mean[c] += static_cast<double>(row[static_cast<std::size_t>(strip.begin) + c]);
@@ -35,10 +35,10 @@ template <class T>
     square += mean[c] * mean[c];
   }
   for (std::size_t i = 0; i < rows.size(); ++i) {
-    double* __restrict out = centred + i * kStrip;
+    double* __restrict out = centred + i * kGramStrip;
     const T* __restrict row = rows[i] + strip.begin;
     for (std::size_t c = 0; c < width; ++c) out[c] = static_cast<double>(row[c]) - mean[c];
-    std::fill(out + width, out + kStrip, 0.0);
+    std::fill(out + width, out + kGramStrip, 0.0);
   }
   return square;
 }
@@ -51,13 +51,13 @@ struct Place {
 [[gnu::always_inline]] inline void add_tile(const double* centred, std::size_t n, Place place,
                                             double* gram) {
   const auto [i, j] = place;
-  const double* a[kTile] = {centred + i * kStrip, centred + (i + 1) * kStrip};
-  const double* b[kTile] = {centred + j * kStrip, centred + (j + 1) * kStrip};
+  const double* a[kTile] = {centred + i * kGramStrip, centred + (i + 1) * kGramStrip};
+  const double* b[kTile] = {centred + j * kGramStrip, centred + (j + 1) * kGramStrip};
   Lanes sums[kTile][kTile] = {};
-  for (std::size_t c = 0; c < kStrip; c += kLanes)
+  for (std::size_t c = 0; c < kGramStrip; c += kGramLanes)
     for (std::size_t k = 0; k < kTile; ++k)
       for (std::size_t l = 0; l < kTile; ++l)
-        for (std::size_t lane = 0; lane < kLanes; ++lane)
+        for (std::size_t lane = 0; lane < kGramLanes; ++lane)
           sums[k][l][lane] += a[k][c + lane] * b[l][c + lane];
   for (std::size_t k = 0; k < kTile; ++k)
     for (std::size_t l = 0; l < kTile; ++l)
@@ -68,11 +68,11 @@ template <class T>
 [[gnu::always_inline]] inline double add_gram_any(std::span<const T* const> rows,
                                                   ColumnRange columns, std::span<double> gram) {
   const std::size_t n = rows.size();
-  std::vector<double> centred((n + kTile - 1) / kTile * kTile * kStrip);
+  std::vector<double> centred((n + kTile - 1) / kTile * kTile * kGramStrip);
   double square = 0;
   for (std::int64_t begin = columns.begin; begin < columns.end;
-       begin += static_cast<std::int64_t>(kStrip)) {
-    const auto end = std::min(columns.end, begin + static_cast<std::int64_t>(kStrip));
+       begin += static_cast<std::int64_t>(kGramStrip)) {
+    const auto end = std::min(columns.end, begin + static_cast<std::int64_t>(kGramStrip));
     square += centre(rows, {begin, end}, centred.data());
     for (std::size_t i = 0; i < n; i += kTile)
       for (std::size_t j = 0; j <= i; j += kTile) add_tile(centred.data(), n, {i, j}, gram.data());

@@ -1,6 +1,6 @@
 #include "sim/learning/optimizers/muon.h"
 
-#include <Eigen/Dense>
+#include <Eigen/Core>
 #include <algorithm>
 #include <cmath>
 
@@ -16,14 +16,14 @@ constexpr double kA = 3.4445, kB = -4.7750, kC = 2.0315;
 constexpr double kMinNorm = 1e-7;
 
 template <class T>
-using Matrix = Eigen::Matrix<T, Eigen::Dynamic, Eigen::Dynamic, Eigen::RowMajor>;
+using RowMajorMatrix = Eigen::Matrix<T, Eigen::Dynamic, Eigen::Dynamic, Eigen::RowMajor>;
 
 // Newton-Schulz iteration, using the smaller of XXᵀ and XᵀX.
 template <class T>
-void orthogonalize(Matrix<T>& x) {
+void orthogonalize(RowMajorMatrix<T>& x) {
   x /= std::max(x.norm(), static_cast<T>(kMinNorm));
   const bool is_wide = x.rows() <= x.cols();
-  Matrix<T> squares, factor, next;
+  RowMajorMatrix<T> squares, factor, next;
   for (int k = 0; k < kIterations; ++k) {
     if (is_wide)
       squares.noalias() = x * x.transpose();
@@ -41,15 +41,16 @@ void orthogonalize(Matrix<T>& x) {
 
 template <class T>
 void update_matrix(const Muon& muon, double learning_rate, const StepRows<T>& rows) {
-  using Map = Eigen::Map<const Matrix<T>>;
+  using Map = Eigen::Map<const RowMajorMatrix<T>>;
   const auto height = static_cast<Eigen::Index>(rows.height);
   const auto width = static_cast<Eigen::Index>(rows.x.size()) / height;
   const auto mu = static_cast<T>(muon.momentum);
   const Map gradient(rows.gradient.data(), height, width), x(rows.x.data(), height, width);
-  Eigen::Map<Matrix<T>> momentum(rows.state[0].data(), height, width),
+  Eigen::Map<RowMajorMatrix<T>> momentum(rows.state[0].data(), height, width),
       out(rows.out.data(), height, width);
   momentum = mu * momentum + (1 - mu) * gradient;
-  Matrix<T> direction = muon.nesterov ? Matrix<T>((1 - mu) * gradient + mu * momentum) : momentum;
+  RowMajorMatrix<T> direction =
+      muon.nesterov ? RowMajorMatrix<T>((1 - mu) * gradient + mu * momentum) : momentum;
   orthogonalize(direction);
   const double scale = 0.2 * std::sqrt(static_cast<double>(std::max(height, width)));
   out = static_cast<T>(1 - learning_rate * muon.weight_decay) * x -

@@ -18,7 +18,7 @@ std::vector<sim::RuleConfig> all_rules() {
   std::vector<sim::RuleConfig> rules;
   [&]<class... Config>(std::type_identity<std::variant<Config...>>) {
     (rules.push_back(Config{}), ...);
-  }(std::type_identity<sim::RuleConfig>());
+  }(std::type_identity<sim::RuleConfig::Variant>());
   std::erase_if(rules, [](const sim::RuleConfig& rule) {  // it has no algorithm by default
     return std::holds_alternative<sim::FromLibrary::Config>(rule) ||
            std::holds_alternative<sim::GivenRule::Config>(rule) ||
