@@ -11,16 +11,33 @@
 #pragma once
 
 #include <cstddef>
+#include <type_traits>
+#include <utility>
 #include <variant>
 
 namespace consim::base {
+
+template <class A, class V>
+inline constexpr bool kIsAlternative = false;
+template <class A, class... All>
+inline constexpr bool kIsAlternative<A, std::variant<All...>> = (std::is_same_v<A, All> || ...);
 
 template <class V>
 class LargeVariant : public V {
  public:
   using Variant = V;
 
-  using V::V;
+  /// Takes one of the alternatives. Unlike std::variant, it doesn't try conversions to all of them.
+  template <class A>
+    requires kIsAlternative<A, V>
+  LargeVariant(A value) : V(std::in_place_type<A>, std::move(value)) {}
+  template <class A, class... Arguments>
+  explicit LargeVariant(std::in_place_type_t<A> type, Arguments&&... arguments)
+      : V(type, std::forward<Arguments>(arguments)...) {}
+  template <std::size_t I, class... Arguments>
+  explicit LargeVariant(std::in_place_index_t<I> index, Arguments&&... arguments)
+      : V(index, std::forward<Arguments>(arguments)...) {}
+
   LargeVariant();
   LargeVariant(const LargeVariant& other);
   LargeVariant(LargeVariant&& other) noexcept;

@@ -243,16 +243,41 @@ std::vector<KeySchema> FieldList::schemas(const void* defaults) const {
 }
 
 FieldList FieldList::inside(const PartOfWhole& part) const {
-  const auto shared = std::make_shared<const PartOfWhole>(part);
   FieldList lifted;
   for (const Field& field : fields_)
-    lifted.fields_.emplace_back(field).member = std::make_shared<const PartOfWhole>(
-        [shared, member = field.member](void* whole) { return (*member)((*shared)(whole)); });
+    lifted.fields_.emplace_back(field).member = [part, member = field.member](void* whole) {
+      return member(part(whole));
+    };
   for (const Check& check : checks_)
-    lifted.add([check, shared](void* whole, const Given& given) {
-      return check((*shared)(whole), given);
-    });
+    lifted.add(
+        [check, part](void* whole, const Given& given) { return check(part(whole), given); });
   return lifted;
+}
+
+TableFormat::TableFormat(const FieldList& fields, const Layout& layout,
+                         const SharedObject& defaults)
+    : allowed(layout.shorthand.empty() ? "a table"
+                                       : fields.field(layout.shorthand).allowed + ", or a table"),
+      docs(fields.docs(defaults.get())) {
+  const auto shared = std::make_shared<const FieldList>(fields);
+  conversion.read = [shared, layout, expected = allowed](const Value& value, const At& at,
+                                                         void* out) {
+    if (value.get<Table>() != nullptr) return shared->read(value, at, out, {});
+    if (layout.shorthand.empty() || value.get<Array>() != nullptr)
+      return at.unexpected(value, expected);
+    return shared->field(layout.shorthand).read(value, at, out);
+  };
+  conversion.write = [shared, section = layout.section](const void* whole) {
+    Table table;
+    table.section = section;
+    shared->write(whole, table);
+    return Value{std::move(table), {}};
+  };
+  schema = [shared, layout, defaults] {
+    const Table keys = table_schema(shared->schemas(defaults.get()));
+    return layout.shorthand.empty() ? keys
+                                    : either_schema(shared->field(layout.shorthand).schema(), keys);
+  };
 }
 
 }  // namespace consim::description

@@ -9,7 +9,7 @@
 // A member is given as a pointer to member, or as a function from T& to a reference.
 //
 // A description is immutable once built. Its reader, its writer and their copies share its
-// components (shared_ptr to const), so copying is shallow.
+// closures (function.h), so copying is shallow.
 #pragma once
 
 #include <functional>
@@ -40,12 +40,12 @@ struct Key {
 bool is_called(const Key& key, std::string_view name);
 
 /// Type-erased accessor: maps a pointer to an object to a pointer to one of its members.
-using PartOfWhole = std::function<void*(void* whole)>;
+using PartOfWhole = Function<void*(void* whole)>;
 
 /// Type-erased reader and writer of a Format<V>. `value` points to a V.
 struct Conversion {
-  std::function<bool(const Value&, const At&, void* value)> read;
-  std::function<Value(const void* value)> write;
+  Function<bool(const Value&, const At&, void* value)> read;
+  Function<Value(const void* value)> write;
 };
 
 template <class V>
@@ -66,14 +66,14 @@ struct Field {
   std::vector<KeyDoc> inner;
   bool section = false;
   bool repeated = false;
-  std::shared_ptr<const PartOfWhole> member;
-  std::shared_ptr<const Conversion> conversion;
+  PartOfWhole member;
+  Conversion conversion;
 
   bool read(const Value& value, const At& at, void* whole) const {
-    return conversion->read(value, at, (*member)(whole));
+    return conversion.read(value, at, member(whole));
   }
   Value write(const void* whole) const {
-    return conversion->write((*member)(const_cast<void*>(whole)));  // the accessor doesn't write
+    return conversion.write(member(const_cast<void*>(whole)));  // the accessor doesn't write
   }
 };
 
@@ -85,7 +85,7 @@ struct Tag {
   std::string key;
   std::string value;
   /// Returns the other tag values that allow `key`.
-  std::function<std::vector<std::string>(const std::string& key)> others = {};
+  Function<std::vector<std::string>(const std::string& key)> others = {};
 };
 
 /// View of a table whose keys have been read individually, for checks that involve several keys.
@@ -119,7 +119,7 @@ KeySchema key_schema(const Key& key, Table values, const Value& value);
 /// Type-erased implementation of Fields<T>.
 class FieldList {
  public:
-  using Check = std::function<bool(void* whole, const Given&)>;
+  using Check = Function<bool(void* whole, const Given&)>;
 
   // Cold: every function that declares keys calls these, and so isn't optimized for speed, which
   // shortens the build.
@@ -131,8 +131,7 @@ class FieldList {
   template <class V>
   [[gnu::cold, gnu::noinline]] void add(const Format<V>& format, Key&& key, PartOfWhole&& member) {
     add(Field{std::move(key), format.allowed, format.schema, format.inner, format.section,
-              format.repeated, std::make_shared<const PartOfWhole>(std::move(member)),
-              std::make_shared<const Conversion>(conversion(format))});
+              format.repeated, std::move(member), conversion(format)});
   }
   void add(Field field);
   void add(Check check);
@@ -173,13 +172,14 @@ class Fields {
 
   /// Adds a check that runs after all keys were read successfully. It can reject invalid
   /// combinations and set values derived from several keys, and returns true on success.
-  Fields& check(std::function<bool(T&, const Given&)> check) {
+  Fields& check(Function<bool(T&, const Given&)> check) {
     list_.add([check = std::move(check)](void* whole, const Given& given) {
       return check(*static_cast<T*>(whole), given);
     });
     return *this;
   }
 
+  const FieldList& list() const { return list_; }
   std::vector<Key> keys() const { return list_.keys(); }
   bool has(const std::string& name) const { return list_.has(name); }
   const Field& field(const std::string& name) const { return list_.field(name); }
@@ -217,29 +217,25 @@ struct Layout {
   std::string shorthand = {};
 };
 
+/// Type-erased implementation of table(). `defaults` points to a T with default values.
+struct TableFormat {
+  TableFormat(const FieldList& fields, const Layout& layout, const SharedObject& defaults);
+
+  std::string allowed;
+  Schema schema;
+  Conversion conversion;
+  std::vector<KeyDoc> docs;
+};
+
 template <class T>
 [[gnu::cold]] Format<T> table(const Fields<T>& fields, const Layout& layout = {}) {
-  std::string allowed = "a table";
-  if (!layout.shorthand.empty()) allowed = fields.field(layout.shorthand).allowed + ", or a table";
-  const auto shared = std::make_shared<const Fields<T>>(fields);
-  const auto read = [=](const Value& value, const At& at, T& out) {
-    if (value.get<Table>() != nullptr) return shared->read(value, at, out);
-    if (layout.shorthand.empty() || value.get<Array>() != nullptr)
-      return at.unexpected(value, allowed);
-    return shared->field(layout.shorthand).read(value, at, &out);
+  const TableFormat table(fields.list(), layout,
+                          {new T{}, [](void* whole) { delete static_cast<T*>(whole); }});
+  const auto read = [read = table.conversion.read](const Value& value, const At& at, T& out) {
+    return read(value, at, &out);
   };
-  const auto write = [=](const T& whole) {
-    Table table;
-    table.section = layout.section;
-    shared->write(whole, table);
-    return Value{std::move(table), {}};
-  };
-  const auto schema = [=] {
-    const Table keys = table_schema(shared->schemas(T{}));
-    return layout.shorthand.empty() ? keys
-                                    : either_schema(shared->field(layout.shorthand).schema(), keys);
-  };
-  return {allowed, schema, read, write, fields.docs(T{}), layout.section};
+  const auto write = [write = table.conversion.write](const T& whole) { return write(&whole); };
+  return {table.allowed, table.schema, read, write, table.docs, layout.section};
 }
 
 }  // namespace consim::description

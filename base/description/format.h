@@ -86,8 +86,8 @@ template <class V>
 struct Format {
   std::string allowed;
   Schema schema;
-  std::function<bool(const Value&, const At&, V&)> read;
-  std::function<Value(const V&)> write;
+  Function<bool(const Value&, const At&, V&)> read;
+  Function<Value(const V&)> write;
   std::vector<KeyDoc> inner = {};
   bool section = false;
   bool in_lists = false;  ///< one_or_list accepts its tables, which are documented elsewhere
@@ -95,7 +95,7 @@ struct Format {
 };
 
 template <class V>
-using Parser = std::function<std::optional<V>(const Value&, const At&)>;
+using Parser = Function<std::optional<V>(const Value&, const At&)>;
 
 /// The allowed values, as a description and as a schema.
 struct Allowed {
@@ -106,7 +106,7 @@ struct Allowed {
 /// Returns a format for scalar values. A value is rejected if `parse` returns nullopt.
 template <class V>
 [[gnu::cold]] Format<V> plain_format(const Allowed& allowed, const Parser<V>& parse,
-                                     std::function<Value(const V&)> write) {
+                                     Function<Value(const V&)> write) {
   const auto read = [text = allowed.text, parse](const Value& value, const At& at, V& out) {
     std::optional<V> parsed = parse(value, at);
     if (!parsed) return at.unexpected(value, text);

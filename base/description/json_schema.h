@@ -17,10 +17,11 @@
 #include <vector>
 
 #include "base/description/document.h"
+#include "base/description/function.h"
 
 namespace consim::description {
 
-using Schema = std::function<Table()>;
+using Schema = Function<Table()>;
 
 /// Builds a schema from keywords: `keywords({{"type", "string"}, {"minLength", std::int64_t{1}}})`.
 Table keywords(std::initializer_list<std::pair<const char*, Value::Data>> entries);

@@ -33,9 +33,9 @@ struct Option {
   std::string note;                ///< describes the pattern's other values; may be empty
   std::string doc;
   V prototype;  ///< this option with default values, for the reference
-  std::function<std::optional<V>(const std::string& tag)>
+  Function<std::optional<V>(const std::string& tag)>
       match;  ///< returns nullopt for another option's tag
-  std::function<std::optional<std::string>(const V&)>
+  Function<std::optional<std::string>(const V&)>
       tag_of;  ///< returns nullopt for another option's value
   Fields<V> fields;
   std::string pattern = {};  ///< regular expression for other tag values; may be empty
@@ -59,9 +59,9 @@ std::vector<KeyDoc> merge_docs(const std::string& tag,
 /// Describes a tag that ends in a number, such as "resnet20".
 template <class A>
 struct Numbered {
-  std::vector<int> usual = {};                            ///< typical numbers; at least one
-  std::string note = {};                                  ///< describes the other valid numbers
-  std::function<std::optional<A>(int number)> make = {};  ///< returns nullopt if invalid
+  std::vector<int> usual = {};                       ///< typical numbers; at least one
+  std::string note = {};                             ///< describes the other valid numbers
+  Function<std::optional<A>(int number)> make = {};  ///< returns nullopt if invalid
   int A::* number = nullptr;
 };
 
@@ -160,7 +160,7 @@ class Tagged {
 
  private:
   /// Gives the last option a numeric tag suffix. `number_of` extracts the number from a value.
-  void take_numbers(const Numbered<V>& numbered, const std::function<int(const V&)>& number_of) {
+  void take_numbers(const Numbered<V>& numbered, const Function<int(const V&)>& number_of) {
     Option<V>& option = options_.back();
     const std::string name = option.names.front();
     option.names.clear();

@@ -42,10 +42,10 @@ constexpr WordPair kPairs[] = {{"from", "to"},
                                {"1", "2", false},
                                {"a", "b", false}};
 
-enum class Sign : std::uint8_t { kOther, kDigit, kSmall, kLarge };
+enum class Sign : std::uint8_t { kOther, kDigit, kSmall, kCapital };
 Sign sign_of(char c) {
   if ('0' <= c && c <= '9') return Sign::kDigit;
-  if ('A' <= c && c <= 'Z') return Sign::kLarge;
+  if ('A' <= c && c <= 'Z') return Sign::kCapital;
   return ('a' <= c && c <= 'z') || static_cast<unsigned char>(c) >= 0x80 ? Sign::kSmall
                                                                          : Sign::kOther;
 }
@@ -56,7 +56,7 @@ std::string words_of(std::string_view name) {
   Sign before = Sign::kOther;
   for (const char c : name) {
     const Sign sign = sign_of(c);
-    const bool goes_on = sign == before || (before == Sign::kLarge && sign == Sign::kSmall);
+    const bool goes_on = sign == before || (before == Sign::kCapital && sign == Sign::kSmall);
     if (!goes_on && words.back() != ' ') words += ' ';
     if (sign != Sign::kOther) words += lower(c);
     before = sign;
