@@ -16,6 +16,7 @@
 #include "models/network.h"
 #include "models/partition.h"
 #include "models/quadratic.h"
+#include "run/resume/numerics_text.h"
 #include "scenarios/loading/examples.h"
 #include "sim/algorithms/any_rule.h"
 #include "sim/algorithms/list.h"
@@ -92,6 +93,13 @@ void list_examples() {
   print_columns(lines);
 }
 
+void list_numerics() {
+  NamedLines lines;
+  for (const auto& [version, change] : run::numerics_changes())
+    lines.emplace_back(fmt::format("since version {}", version), change);
+  print_columns(lines);
+}
+
 // Prints a custom algorithm's keys, such as "momentum  μ; a number in [0, 1); default `0.9`".
 void list_keys(const std::string& library) {
   const auto algorithm = sim::rule_in(std::filesystem::absolute(library).string());
@@ -118,7 +126,8 @@ Command list_command(CLI::App& program) {
       {"optimizers", list_parts<sim::Optimizer>},
       {"partitions", list_parts<models::PartitionKind>},
       {"jitter", list_parts<sim::Distribution>},
-      {"examples", list_examples}};
+      {"examples", list_examples},
+      {"numerics", list_numerics}};
   const auto in_plural = [](std::string& word) {
     if (word == "topology") word = "topologies";
     if (kLists.contains(word + "s")) word += 's';
@@ -129,25 +138,25 @@ Command list_command(CLI::App& program) {
       "list", "List the available algorithms, models, datasets, examples and more");
   app->add_option("what", *what,
                   "algorithms|optimizers|models|datasets|partitions|topologies|mixing|devices|"
-                  "links|fabrics|jitter|examples")
+                  "links|fabrics|jitter|examples|numerics")
       ->required()
       ->transform(CLI::Validator(in_plural, ""))
       ->check(CLI::IsMember(kLists));
   const auto library = std::make_shared<std::string>();
   app->add_option("library", *library, "shared library with a custom algorithm, to list its keys");
   app->footer("Example:\n  consim list links");
-  return {
-      app, [what, library] {
-        if (!library->empty()) {
-          if (*what != "algorithms")
-            throw base::InputError(base::Problem{.what = "a library can only contain algorithms",
-                                                 .allowed = "consim list algorithms " + *library});
-          list_keys(*library);
-          return int{kDone};
-        }
-        kLists.at (*what)();
-        return int{kDone};
-      }};
+  return {app, [what, library] {
+            if (!library->empty()) {
+              if (*what != "algorithms")
+                throw base::InputError(base::Problem{
+                    .what = "a library can only contain algorithms",
+                    .allowed = "to list its keys, run consim list algorithms " + *library});
+              list_keys(*library);
+              return int{kDone};
+            }
+            kLists.at (*what)();
+            return int{kDone};
+          }};
 }
 
 }  // namespace consim::apps

@@ -24,32 +24,9 @@ using namespace scenarios;
 namespace {
 
 constexpr std::string_view kVersion = "calculations ";
+constexpr std::string_view kListOfChanges = "run consim list numerics to see what changed";
 
-struct Change {
-  std::int64_t version;   ///< first numerics version with this change
-  std::string_view what;  ///< description of the change
-};
-constexpr std::array kChanges = {
-    Change{2, "steps and messages take different simulated times"},
-    Change{3,
-           "some algorithms follow their publications more closely, and keep their state across "
-           "phases"},
-    Change{4, "evaluations use a subset of long texts"},
-    Change{5, "training, metrics and timing of Python models follow PyTorch more closely"},
-    Change{6,
-           "omniscient attacks, FedAvg's traffic, Shatter's consensus distance and the columns of "
-           "fabric files are corrected"},
-    Change{7, "with a quorum, offline nodes receive averages in order"},
-    Change{8, "each node keeps all state of a custom model, and its optimizer gets that model"},
-    Change{9,
-           "launched scripts find the scenario's GPU on every host, and their consensus distance "
-           "covers the parameters that training reads"},
-    Change{10, "modeled compute times and the times of NCCL's collectives are more accurate"},
-    Change{11, "the fastest all-reduce may be the pipelined ring, or hierarchical across regions"},
-    Change{12, "batch-norm statistics are recomputed on augmented images"},
-};
-
-bool trains_custom_model(const Scenario& scenario) {
+bool trains_custom_model(const Scenario& scenario, const Assembly&) {
   const auto* workload = std::get_if<NetworkWorkload>(&scenario.workload);
   return workload != nullptr && !scenario.run.timing_only &&
          std::holds_alternative<models::GivenNetwork>(workload->model);
@@ -65,8 +42,12 @@ bool augments_statistics(const Scenario& scenario, const Assembly& parts) {
          (workload->augment || std::holds_alternative<models::GivenData>(workload->dataset));
 }
 
+bool uses_fastest_all_reduce(const Scenario& scenario, const Assembly&) {
+  return scenario.cluster.network.collective == sim::AllReduce::kFastest;
+}
+
 // Whether version 10 may have changed the run's simulated times.
-bool has_refined_times(const Scenario& scenario) {
+bool has_refined_times(const Scenario& scenario, const Assembly&) {
   return scenario.cluster.network.collective == sim::AllReduce::kPipelinedRing ||
          (std::holds_alternative<NetworkWorkload>(scenario.workload) &&
           !scenario.cluster.step_time);
@@ -136,6 +117,46 @@ bool follows_closer(const Scenario& scenario, const Assembly& parts, std::size_t
          (rule->decays_parameters() && sim::decay_in_gradient(optimizer) != 0);
 }
 
+bool any_phase_follows_closer(const Scenario& scenario, const Assembly& parts) {
+  for (std::size_t i = 0; i < parts.phases.size(); ++i)
+    if (follows_closer(scenario, parts, i)) return true;
+  return false;
+}
+
+struct Change {
+  std::int64_t version;                               ///< first numerics version with this change
+  std::string_view what;                              ///< description of the change
+  bool (*affects)(const Scenario&, const Assembly&);  ///< whether it may have changed this run
+};
+constexpr std::array kChanges = {
+    Change{2, "steps and messages take different simulated times",
+           [](const Scenario&, const Assembly&) { return true; }},
+    Change{3,
+           "some algorithms follow their publications more closely, and keep their state across "
+           "phases",
+           any_phase_follows_closer},
+    Change{4, "evaluations use a subset of long texts", leaves_out_texts},
+    Change{5, "training, metrics and timing of Python models follow PyTorch more closely",
+           follows_pytorch},
+    Change{6,
+           "omniscient attacks, FedAvg's traffic, Shatter's consensus distance and the columns of "
+           "fabric files are corrected",
+           is_corrected},
+    Change{7, "with a quorum, offline nodes receive averages in order", has_quorum_and_outages},
+    Change{8, "each node keeps all state of a custom model, and its optimizer gets that model",
+           trains_custom_model},
+    Change{9,
+           "launched scripts find the scenario's GPU on every host, and their consensus distance "
+           "covers the parameters that training reads",
+           [](const Scenario&, const Assembly&) { return false; }},  // scripts have no Assembly
+    Change{10, "modeled compute times and the times of NCCL's collectives are more accurate",
+           has_refined_times},
+    Change{11, "the fastest all-reduce may be the pipelined ring, or hierarchical across regions",
+           uses_fastest_all_reduce},
+    Change{12, "batch-norm statistics are recomputed on augmented images", augments_statistics},
+};
+static_assert(kChanges.back().version == base::kNumericsVersion, "each version needs a row");
+
 // The C library and LibTorch select their kernels by instruction set.
 std::string_view instructions() {
 #if defined(__x86_64__)
@@ -149,19 +170,6 @@ std::string_view instructions() {
 std::string blas() {
   return openblas_get_corename ? fmt::format("OpenBLAS for {}", openblas_get_corename())
                                : "another BLAS";
-}
-
-// Describes the changes in the numerics versions (after, until].
-std::vector<std::string> changes(std::int64_t after, std::int64_t until) {
-  std::vector<std::string> texts;
-  for (const Change& change : kChanges)
-    if (after < change.version && change.version <= until)
-      texts.push_back(fmt::format("since version {}, {}", change.version, change.what));
-  return texts;
-}
-
-std::string list_of(const std::vector<std::string>& texts) {
-  return texts.empty() ? "" : fmt::format(" ({})", fmt::join(texts, "; "));
 }
 
 // Returns the numerics versions of all builds that computed part of the run.
@@ -183,18 +191,16 @@ NumericsText::NumericsText(std::string_view text)
                     versions.emplace_back(2));
 }
 
+std::map<std::int64_t, std::string_view> numerics_changes() {
+  std::map<std::int64_t, std::string_view> texts;
+  for (const Change& change : kChanges) texts[change.version] = change.what;
+  return texts;
+}
+
 std::int64_t calculations(const Scenario& scenario, const Assembly& parts, std::int64_t program) {
-  if (program >= 12 && augments_statistics(scenario, parts)) return 12;
-  if (program >= 11 && scenario.cluster.network.collective == sim::AllReduce::kFastest) return 11;
-  if (program >= 10 && has_refined_times(scenario)) return 10;
-  if (program >= 8 && trains_custom_model(scenario)) return 8;
-  if (program >= 7 && has_quorum_and_outages(scenario, parts)) return 7;
-  if (program >= 6 && is_corrected(scenario, parts)) return 6;
-  if (program >= 5 && follows_pytorch(scenario, parts)) return 5;
-  if (program >= 4 && leaves_out_texts(scenario, parts)) return 4;
-  for (std::size_t i = 0; i < parts.phases.size() && program >= 3; ++i)
-    if (follows_closer(scenario, parts, i)) return 3;
-  return std::min<std::int64_t>(program, 2);
+  for (auto change = kChanges.rbegin(); change != kChanges.rend(); ++change)
+    if (change->version <= program && change->affects(scenario, parts)) return change->version;
+  return program;
 }
 
 // The text may contain a second version, for the library that computes gradients.
@@ -225,8 +231,8 @@ std::string numerics(const Assembly& parts) {
 std::string difference(std::string_view before, std::string_view now) {
   const std::int64_t old = NumericsText(before).version(), version = NumericsText(now).version();
   if (version == old) return "may round differently";
-  return fmt::format("computes different results: its numerics version is {}, not {}{}", version,
-                     old, list_of(changes(old, version)));
+  return fmt::format("computes different results: its numerics version is {}, not {} ({})", version,
+                     old, kListOfChanges);
 }
 
 std::string calculations_of(const results::RootAttributes& attributes) {
@@ -249,8 +255,8 @@ std::string mixed_numerics(const std::vector<const results::ResultSummary*>& res
   for (const auto& [versions, members] : groups)
     names.push_back(fmt::format("{} of {}, such as {}", members.size(), versions,
                                 members.front()->path.string()));
-  return fmt::format("these results come from different numerics versions: {}{}",
-                     fmt::join(names, "; "), list_of(changes(*all.begin(), *all.rbegin())));
+  return fmt::format("these results come from different numerics versions: {}; {}",
+                     fmt::join(names, "; "), kListOfChanges);
 }
 
 }  // namespace consim::run

@@ -44,8 +44,8 @@ std::string difference(std::string_view before, std::string_view now);
 /// Returns a result's numerics version: "version 2", or "version 1 and 2" if both contributed.
 std::string calculations_of(const results::RootAttributes& attributes);
 
-/// Returns a warning that names results from different numerics versions and lists the changes
-/// between these versions, or an empty string if all results are comparable.
+/// Returns a warning that names results from different numerics versions and points to the list of
+/// changes, or an empty string if all results are comparable.
 std::string mixed_numerics(const std::vector<const results::ResultSummary*>& results);
 
 }  // namespace consim::run

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,5 +24,8 @@ struct NumericsText {
   std::string networks;                ///< "networks: " with that library and its device, or empty
   bool is_from_python = false;
 };
+
+/// Returns what each numerics version changed, as `consim list numerics` prints it.
+std::map<std::int64_t, std::string_view> numerics_changes();
 
 }  // namespace consim::run

@@ -136,6 +136,24 @@ class Upgrade(program.ProgramTest):
             self.run_ok("table", *files).stderr,
         )
 
+    def test_the_warning_on_versions_is_short_and_points_to_the_list_of_changes(self):
+        scenario = self.scenario(program.QUADRATIC.replace("epochs = 40", "epochs = 2"))
+        old, new = self.folder / "old.h5", self.folder / "new.h5"
+        for path in (old, new):
+            self.run_ok("run", scenario, "-o", path)
+        with h5py.File(old, "r+") as file:
+            newest = int(file.attrs["program_numerics"])
+            file.attrs.modify("numerics_version", 1)
+            del file.attrs["program_numerics"]
+        with h5py.File(new, "r+") as file:
+            file.attrs.modify("numerics_version", newest)
+        (warning,) = [line for line in self.run_ok("table", old, new).stderr.splitlines() if "numerics" in line]
+        self.assertLess(len(warning) - len(f"{old}{new}"), 200)
+        self.assertIn(f"1 of version {newest}, such as {new}; run consim list numerics to see what changed", warning)
+        lines = self.run_ok("list", "numerics").stdout.splitlines()
+        self.assertEqual([int(line.split()[2]) for line in lines], list(range(2, newest + 1)))
+        self.assertRegex(lines[0], "^since version 2 +steps and messages take different simulated times$")
+
 
 class Batches(program.ProgramTest):
     SWEEP = 'base = "scenario.toml"\n[axes]\nseed = [1, 2, 3]\n'
