@@ -76,7 +76,7 @@ class Split(Samples):
 
     def __getitem__(self, index: int) -> tuple[Tensor, Tensor]:
         if not 0 <= index < len(self):
-            raise IndexError(f"{index}: there are {len(self)} samples")
+            raise IndexError(f"index {index} is out of range for {len(self)} samples")
         inputs, targets = self.batch(torch.tensor([index], dtype=torch.int64, device="cpu"))
         return inputs[0], targets[0]
 
@@ -243,7 +243,9 @@ def write_script(
             if name in tensors and tensors[name].shape == tensor.shape:
                 tensor.copy_(torch.tensor(tensors[name]))
             elif tensor.requires_grad or (tensor.is_floating_point() and name in dict(trained.named_buffers())):
-                raise _engine.InputError(f"the result has no {name} that fits the model")
+                raise _engine.InputError(
+                    f"the result has no tensor {name} of shape {list(tensor.shape)}, which the model needs"
+                )
         warnings.simplefilter("ignore", torch.jit.TracerWarning)  # they concern sizes that all images share
         is_script = isinstance(trained, torch.jit.ScriptModule)
         torch.jit.save(trained if is_script else torch.jit.trace(trained, torch.zeros(2, *shape)), file)

@@ -107,7 +107,10 @@ class EarlyStopping(Callback):
         if mode not in ("min", "max"):
             raise _engine.InputError(f'EarlyStopping: mode is {mode!r}; expected "min" or "max" for {metric!r}')
         if not (patience >= 1 and min_delta >= 0):
-            raise _engine.InputError("EarlyStopping: expected patience >= 1 and min_delta >= 0")
+            raise _engine.InputError(
+                f"EarlyStopping: found patience={patience} and min_delta={min_delta}; expected patience >= 1 and "
+                "min_delta >= 0"
+            )
         self.metric, self.patience, self.mode, self.min_delta = metric, patience, mode, min_delta
         self._best, self._waited = math.inf, 0
 
@@ -129,7 +132,9 @@ class EarlyStopping(Callback):
         self._best, self._waited = (value, 0) if improves else (self._best, self._waited + 1)
         if self._waited >= self.patience and self._best == math.inf:
             advice = (
-                'set run.evaluate_local_models = "always"' if self.metric.startswith("local_") else "choose another"
+                'set run.evaluate_local_models = "always"'
+                if self.metric.startswith("local_")
+                else "choose another metric"
             )
             raise _engine.InputError(f"EarlyStopping: {self.metric} is NaN in all evaluations; {advice}")
         return self._waited >= self.patience
@@ -155,7 +160,9 @@ def check_callbacks(callbacks: Any) -> None:
         own = dir(one) if isinstance(one, Callback) else []
         if unknown := [name for name in own if name.startswith("on_") and name not in vars(Callback)]:
             hooks = ", ".join(name for name in vars(Callback) if name.startswith("on_"))
-            raise _engine.InputError(f"callbacks: {type(one).__name__}.{unknown[0]} is no hook; expected {hooks}")
+            raise _engine.InputError(
+                f"callbacks: {type(one).__name__}.{unknown[0]} is not a hook; expected one of {hooks}"
+            )
 
 
 class Dispatcher:
@@ -204,7 +211,10 @@ class Dispatcher:
         with_model = self.wants_model and hook == "on_evaluation"
         with self._alone(int(row["step"]), with_model) as model:
             if with_model and model is None:
-                raise _engine.InputError("callbacks: one has a parameter model, but the run tests no PyTorch model")
+                raise _engine.InputError(
+                    "callbacks: a callback takes the argument model, but the run evaluates no PyTorch model; remove "
+                    "that argument"
+                )
             for name, callback, options in zip(self._names, self._callbacks, self._options):
                 answer = getattr(callback, hook)(dict(row), **dict.fromkeys(options if with_model else (), model))
                 is_flag = isinstance(answer, bool) or str(getattr(answer, "dtype", "")).endswith("bool")

@@ -26,7 +26,7 @@ def make(name: str, shape: Sequence[int], outputs: int, **keys: Any) -> nn.Modul
         return _NETWORKS[name](shape, outputs, **keys)
     depth = re.fullmatch(r"resnet(\d+)", name)
     if depth is None:
-        raise ValueError(f"{name}: no such model")
+        raise ValueError(f"{name}: no such model; expected one of {', '.join(_NETWORKS)}, or a ResNet such as resnet20")
     return Resnet(shape, outputs, depth=int(depth[1]), **keys)
 
 

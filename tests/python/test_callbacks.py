@@ -234,7 +234,7 @@ class Callbacks(unittest.TestCase):
         for text, callbacks in {
             "expected a list": print,
             "expected a consim.Callback": [Log],
-            "on_evaluate is no hook": [Misspelled()],
+            "on_evaluate is not a hook": [Misspelled()],
             "found 'val_loss'; expected one of": [consim.EarlyStopping("val_loss", mode="min")],
             "can't start within": [lambda row: run()],
             "is NaN in all evaluations": [consim.EarlyStopping("test_bleu")],

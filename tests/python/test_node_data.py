@@ -196,7 +196,7 @@ class Mistakes(unittest.TestCase):
             "local_test: expected a list": {"train": SETS, "local_test": SETS[0]},
             "outside 0 to 63": {"train": (X, Y), "partition": [[0], [1], [2], [64]]},
             "has 2 entries for 4 nodes": {"train": (X, Y), "partition": [[0], [1]]},
-            "partition: 0 has int64 of shape": {"train": (X, Y), "partition": Y.numpy()},
+            "partition: node 0 has int64 values of shape": {"train": (X, Y), "partition": Y.numpy()},
             "were passed from Python": {"train": (X, Y), "set": {"workload.partition": {"kind": "given"}}},
             "need whole batches": {"train": SETS, "set": {"run.estimates": "always"}},
         }.items():

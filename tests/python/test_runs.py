@@ -213,7 +213,7 @@ class Runs(unittest.TestCase):
         refused('workload.precision: "tf32" needs a GPU', set={"workload.precision": "tf32"})
         refused("loss: missing", loss=None)
         refused("expected float32", model=network().double())
-        refused("train: 64 inputs, but 3 targets", train=(samples()[0], [0, 1, 2]))
+        refused("train: found 64 inputs, but 3 targets", train=(samples()[0], [0, 1, 2]))
         refused("test: found Tensor; expected a pair", test=samples()[0])
         refused('loss: found reduction = "sum"', loss=nn.CrossEntropyLoss(reduction="sum"))
         refused("loss: found 'cross_entropy'; expected a function", loss="cross_entropy")

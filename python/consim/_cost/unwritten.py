@@ -224,7 +224,10 @@ def _run_anyway(function: Any, args: Any, kwargs: Any, inputs: list[Tensor]) -> 
     if not any(map(lacks_values, inputs)):
         return function(*args, **kwargs)
     if any(is_large(one) and one.layout == torch.strided for one in inputs):
-        raise NeedsValues(f"run.timing_only can't skip {function.name()}, since it has no meta kernel for its inputs")
+        raise NeedsValues(
+            f"run.timing_only can't skip {function.name()}, since it has no meta kernel for its inputs; register one, "
+            "or use another operator"
+        )
     result = function(*args, **kwargs)
     for tensor in _flat([result], Tensor):
         skip_write(tensor)

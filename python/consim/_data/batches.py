@@ -97,8 +97,8 @@ class Data:
             )
         if self.partition is not None and len(self.partition) != nodes:
             raise _engine.InputError(
-                f"partition: has {len(self.partition)} entries for {nodes} nodes or clients; expected "
-                "cluster.clients of them if that key is set, and otherwise topology.nodes"
+                f"partition: has {len(self.partition)} entries for {nodes} nodes or clients; expected one for each "
+                "client if cluster.clients is set, and otherwise one for each of topology.nodes"
             )
         return int(self.node_samples.sum()) or len(self.train)
 
@@ -131,7 +131,7 @@ class Batches:
         self._flipped = frozenset(settings.flipped_nodes)
         if self._flipped and len(train.labels) == 0:
             raise _engine.InputError(
-                'cluster.attackers.kind: "label_flipping" needs one class for each sample; expected another kind'
+                'cluster.attackers.kind: "label_flipping" needs one class for each sample; use another attack'
             )
         is_custom = isinstance(train, (Arrays, Columns, UserSamples))  # its loss may count classes from 1
         self._first_class = int(train.labels.min()) if self._flipped and is_custom else 0
@@ -166,7 +166,7 @@ class Batches:
         targets = collation.targets_of(batch)
         if not isinstance(targets, Tensor):
             raise _engine.InputError(
-                'cluster.attackers.kind: "label_flipping" finds no tensor of labels in a batch; expected another kind'
+                'cluster.attackers.kind: "label_flipping" finds no tensor of labels in a batch; use another attack'
             )
         is_one_hot = targets.dim() == 2 and targets.shape[1] > 1
         flipped = targets.flip(1) if is_one_hot else self._first_class + self.inputs.outputs - 1 - targets

@@ -41,14 +41,16 @@ def samples_of(data: Any, argument: str, collate_fn: Any = None, needs_pairs: bo
             _tensor_of(part, f"{argument}: its {name}") for part, name in zip(data, ("inputs", "targets"))
         )
         if len(inputs) != len(targets):
-            raise _engine.InputError(f"{argument}: {len(inputs)} inputs, but {len(targets)} targets")
+            raise _engine.InputError(
+                f"{argument}: found {len(inputs)} inputs, but {len(targets)} targets; expected the same number"
+            )
         samples = Arrays(inputs, targets)
     elif is_table:
         samples = _columns_of(data, argument)
     else:
         samples = Items(data, argument, collate_fn, needs_pairs, torch_data.default_collate if is_loader else stacked)
     if len(samples) == 0:
-        raise _engine.InputError(f"{argument}: has no samples")
+        raise _engine.InputError(f"{argument}: has no samples; expected at least one")
     return samples
 
 
@@ -105,7 +107,9 @@ def _columns_of(data: Any, argument: str) -> Columns:
                 "tokens[: len(tokens) // 256 * 256].reshape(-1, 256)"
             )
     if len(set(lengths.values())) > 1:
-        raise _engine.InputError(f"{argument}: its columns have different lengths: {lengths}")
+        raise _engine.InputError(
+            f"{argument}: its columns have different lengths: {lengths}; expected one row per sample in each"
+        )
     return Columns(columns, next(iter(lengths.values()), 0))
 
 
@@ -143,7 +147,9 @@ def drops_last(data: Any) -> bool:
 def _collate_fn_of(loader: Any, argument: str, given: Any) -> Any:
     own = None if loader.collate_fn is torch_data.default_collate else loader.collate_fn
     if given is not None and own is not None and own is not given:
-        raise _engine.InputError(f"collate_fn: the DataLoader of {argument} has another one; expected only one of them")
+        raise _engine.InputError(
+            f"collate_fn: the DataLoader of {argument} has its own collate_fn; pass only one of the two"
+        )
     return given if own is None else own
 
 

@@ -48,8 +48,8 @@ class PerNode(UserSamples):
         """Sets the number of nodes or clients. Loads each new dataset once, to learn its size."""
         if not callable(self.source) and nodes != len(self.source):
             raise _engine.InputError(
-                f"{self._argument}: found {len(self.source)} datasets for {nodes} nodes or clients; expected "
-                "cluster.clients of them if that key is set, and otherwise topology.nodes"
+                f"{self._argument}: found {len(self.source)} datasets for {nodes} nodes or clients; expected one for "
+                "each client if cluster.clients is set, and otherwise one for each of topology.nodes"
             )
         self._use(nodes)
 
@@ -66,7 +66,9 @@ class PerNode(UserSamples):
             if node == 0:
                 self.collate = samples.collate
             elif bool(samples.collate) != bool(self.collate):
-                raise _engine.InputError(f"{self._argument}: only some of its DataLoaders have a collate_fn")
+                raise _engine.InputError(
+                    f"{self._argument}: only some of its DataLoaders have a collate_fn; give the same one to all"
+                )
             elif self.collate and not _collate_alike(self.of_node(0), samples):
                 raise _engine.InputError(
                     f"{self._argument}: the DataLoaders of nodes 0 and {node} have different collate functions, but "
@@ -178,14 +180,14 @@ def indices_of(partition: Any, samples: int) -> list[numpy.ndarray]:
         own = partition[key]
         indices = numpy.asarray(sorted(own) if isinstance(own, (set, frozenset)) else own)
         if indices.size == 0:
-            raise _engine.InputError(f"partition: {key!r} has no samples")
+            raise _engine.InputError(f"partition: node {key!r} has no samples; expected at least one for each node")
         if indices.ndim != 1 or indices.dtype.kind not in "iu":
             raise _engine.InputError(
-                f"partition: {key!r} has {indices.dtype} of shape {list(indices.shape)}; {expected}"
+                f"partition: node {key!r} has {indices.dtype} values of shape {list(indices.shape)}; {expected}"
             )
         if indices.min() < 0 or indices.max() >= samples:
             raise _engine.InputError(
-                f"partition: {key!r} has an index outside 0 to {samples - 1}, the samples of train"
+                f"partition: node {key!r} has an index outside 0 to {samples - 1}; expected indices into train"
             )
         found.append(indices.astype(numpy.int64))
     return found

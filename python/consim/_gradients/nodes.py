@@ -236,7 +236,7 @@ class Nodes:
                     elif form.fits(value):
                         form.leaves[0].encode(value, values[i])
                     else:
-                        replica.findings.note(f"model: nodes store {name} as NaN if it isn't shaped as on the first")
+                        replica.findings.note(f"model: {name} is stored as NaN for nodes on which its shape differs")
         first = self._replicas.first
         tensors = []
         for name, (form, values) in found.items():

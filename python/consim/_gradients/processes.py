@@ -86,7 +86,7 @@ def _receive(process: BaseProcess, connection: Connection) -> Any:
         process.join(5)
         raise RuntimeError(
             f"a worker process ended with exit code {process.exitcode}; "
-            "−9 usually means that the machine ran out of memory"
+            "−9 usually means that the machine ran out of memory, so use fewer threads"
         ) from None
 
 

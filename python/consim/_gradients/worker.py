@@ -170,8 +170,8 @@ class Worker:
         is_table = found.dim() == 2 and len(found) == count and found.dtype == torch.int64
         if not (is_table and ((found >= 0) & (found < vocabulary)).all()):
             raise _engine.InputError(
-                f"model: returns no translations for {count} sentences; expected a row of int64 below {vocabulary} "
-                "for each"
+                f"model: translate() returns no valid translations for {count} sentences; expected a row of int64 "
+                f"token IDs below {vocabulary} for each"
             )
         return found.contiguous().view(-1).numpy()
 

@@ -32,8 +32,8 @@ from consim._loss.objectives import Objective
 from consim._torch.nested import cloned, each, tensors_in
 
 NO_ACCURACY = (
-    "accuracy is NaN, since the loss doesn't show which scores predict which labels; it is measured for one class per "
-    "sample, token or pixel, so pass metrics= for others"
+    "accuracy is NaN, since the loss doesn't show which logits predict which labels; it is measured for one class per "
+    "sample, token or pixel, so pass metrics= for other tasks"
 )
 
 _MAX_PROBED = 4  # outputs of a model that may be its scores

@@ -197,7 +197,10 @@ def _key(value: Any) -> Any:
 
 
 def _unknown(name: str) -> Exception:
-    return _engine.InputError(f"model: the checkpoint refers to {name}, which this program doesn't use")
+    return _engine.InputError(
+        f"model: the checkpoint refers to {name}, which this program doesn't use; resume with the code that started "
+        "the run, or start over"
+    )
 
 
 def _imported(path: str) -> Any:

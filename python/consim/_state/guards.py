@@ -70,7 +70,7 @@ class Guards:
         names += [slot.name for slot, one, version in versions if compat.version_of(one) != version]
         for name in (one for one in names if one not in by_steps):
             text = (
-                f"callbacks: one of them changes {name}, which parallel workers don't see in time; if training depends "
+                f"callbacks: a callback changes {name}, which parallel workers don't see in time; if training depends "
                 "on it, compute it from context.step, or pass threads=1"
             )
             if is_parallel and name.rpartition(".")[2] in self._names:
@@ -169,7 +169,10 @@ _CREATED = (
     "model: {} was created during training, so consim neither updates nor mixes its parameters, although they get a "
     "gradient; create it in __init__, or call requires_grad_(False) on it"
 )
-_FROZEN = "{} is in evaluation mode, so its parameters aren't trained; requires_grad_(False) saves their gradients"
+_FROZEN = (
+    "{} is in evaluation mode, so its parameters aren't trained; call requires_grad_(False) on it to skip computing "
+    "their gradients"
+)
 _FOREIGN = (
     "loss: the gradient reaches {}, which belongs to neither the model nor the loss module; to train it, make it an "
     "attribute of one of them, and otherwise call requires_grad_(False) on it"

@@ -88,7 +88,7 @@ def restored(objects: reach.Reach) -> Iterator[None]:
 
 def iterator_error(name: str) -> Exception:
     return _engine.InputError(
-        f"model: a step advances the iterator {name}, which nodes can't each have a copy of; count the steps in an "
+        f"model: a step advances the iterator {name}, which can't be copied for each node; count the steps in an "
         "attribute of the model, and index a list or a dataset with it"
     )
 

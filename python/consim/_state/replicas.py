@@ -148,7 +148,7 @@ class Replicas:
             yield
             for name in [one.name for one in before.changes() if one.slot.key != "training"][:1]:
                 self.findings.note(
-                    f"callbacks: one of them changes {name} in the model that you passed, which has no effect on the "
+                    f"callbacks: a callback changes {name} in the model that you passed, which has no effect on the "
                     "nodes' models; set it in step=, from context.step"
                 )
             if self.is_borrowed:

@@ -48,7 +48,7 @@ class _GeneratorLock:
     def alone(self) -> Iterator[None]:
         if self._owner == threading.get_ident():
             raise _engine.InputError(
-                "a run can't start within a step, a metric or a callback of another; use a subprocess"
+                "a run can't start within a step, a metric or a callback of another run; use a subprocess"
             )
         try:
             with self._changed:

@@ -93,5 +93,8 @@ class Archive:
         try:
             Pickler(stream, protocol=4).dump(value)
         except (pickle.PicklingError, TypeError, AttributeError, NotImplementedError) as error:
-            raise _engine.InputError(f"optimizer: a checkpoint can't store its state: {error}") from None
+            raise _engine.InputError(
+                f"optimizer: a checkpoint can't store its state: {error}; keep the state in tensors, numbers and "
+                "containers"
+            ) from None
         return stream.getvalue()

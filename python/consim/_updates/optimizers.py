@@ -185,7 +185,9 @@ class Optimizer:
         else:
             own = Own(self._recipe.make(replica, replica.model, self._rate))
             if not same_bits(replica.parameters.values(), tensor_of(rows.parameters)):
-                self._findings.note("optimizer: the function changes parameters, without effect; do that in model=")
+                self._findings.note(
+                    "optimizer: the function changes parameters, which has no effect; change them in model= instead"
+                )
         rows.state[:] = replica.state.current(rows.state)
         groups = groups_of(own.optimizers)
         if (
@@ -286,7 +288,10 @@ class Optimizer:
         for optimizer in own.optimizers:
             name, closure = type(optimizer).__name__, inspect.signature(optimizer.step).parameters.get("closure")
             if closure is not None and closure.default is closure.empty:
-                raise _engine.InputError(f"optimizer: {name} needs a closure, but a step computes only one gradient")
+                raise _engine.InputError(
+                    f"optimizer: {name} needs a closure, but a step computes only one gradient; use an optimizer whose "
+                    "step() works without one"
+                )
             if callable(getattr(optimizer, "eval", None)):
                 note(f"optimizer: {name}.eval() is never called, so evaluations use the training iterate")
         listed = {id(one) for group in groups_of(own.optimizers) for one in group["params"]}

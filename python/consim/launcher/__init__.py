@@ -53,11 +53,19 @@ def execute(run: _engine.ScriptRun) -> None:
     torch, settings, function = import_torch(), run.settings(), context.launched_function.get()
     if tuple(map(int, torch.__version__.split(".")[:2])) < OLDEST_PYTORCH or not torch.distributed.is_available():
         oldest = ".".join(map(str, OLDEST_PYTORCH))
-        raise _engine.InputError(f"launch needs PyTorch {oldest} or newer with distributed; found {torch.__version__}")
+        raise _engine.InputError(
+            f"launch needs PyTorch {oldest} or newer with torch.distributed; found {torch.__version__}"
+        )
     if context.program is not None or torch.distributed.is_initialized():
-        raise _engine.InputError("launch needs a process that hasn't initialized torch.distributed")
+        raise _engine.InputError(
+            "launch needs a process that hasn't initialized torch.distributed; call init_process_group only in the "
+            "launched program"
+        )
     if not (function or settings["path"] or settings["module"]):
-        raise _engine.InputError("script.function: pass the function to consim.launch, or to consim.sweep as program=")
+        raise _engine.InputError(
+            "script.function: a scenario holds only the function's name; pass the function to consim.launch, or to "
+            "consim.sweep as program="
+        )
     if function and settings["arguments"]:
         raise _engine.InputError("script: a function has no command line; pass args= instead")
     if not (is_fresh or forks.can_train()):

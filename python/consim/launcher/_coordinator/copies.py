@@ -25,7 +25,9 @@ class Copies:
         return lambda rank, *arguments: [method(one, *arguments) for one in self._ranks]
 
     def send(self, *arguments: Any) -> None:
-        raise Failure("script.identical_ranks: only collectives can be copied, but the script uses send or recv")
+        raise Failure(
+            "script.identical_ranks: only collectives can be copied, but the script uses send or recv; set it to false"
+        )
 
     receive = send
 
@@ -36,7 +38,10 @@ class Copies:
             if first not in groups:
                 shifted = [first + one for one in members]
                 if any(one in groups or one not in self._ranks for one in shifted):
-                    raise Failure(f"script.identical_ranks: copies of the group {list(members)} don't cover all ranks")
+                    raise Failure(
+                        f"script.identical_ranks: shifted copies of the group {list(members)} don't cover all ranks; "
+                        "set it to false"
+                    )
                 groups.update(dict.fromkeys(shifted, self._run.add_group(shifted)))
         self._groups.append(groups)
         return len(self._groups) - 1

@@ -176,7 +176,7 @@ class Table:
                 self.note(f"consim.log: {name} is also a built-in metric; in tables, yours is logged[{name}]")
         self._names.update(values)
         if len(self._names) > MAX_NAMES:
-            raise Failure(f"consim.log: there are more than {MAX_NAMES} names")
+            raise Failure(f"consim.log: there are more than {MAX_NAMES} names; log under the same names in each step")
         step = max(self._furthest, *self.steps) if step is None else step
         rows = self._logged.setdefault(step, [])
         repeats = self._repeats.setdefault(step, collections.Counter())

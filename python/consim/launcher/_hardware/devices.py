@@ -18,7 +18,7 @@ from consim.launcher._rank.memory import is_on_host, put_on_host
 from consim.launcher.callers import constructor, is_outside_pytorch
 from consim.launcher.torch_internals import MOVES, changing, has_memory, wrap
 
-_ON_CPU = "the program asks for CUDA and runs on the CPU, where .cuda() copies only what came from .cpu()"
+_ON_CPU = "the program asks for CUDA and runs on the CPU, where .cuda() copies only tensors that came from .cpu()"
 # What `tensor.device` returns. Moving a tensor to this very object leaves it on the GPU, unlike any other "cpu".
 _OF_TENSORS, _GET_DEVICE = torch.device("cpu"), Tensor.device.__get__  # type: ignore[attr-defined]
 

@@ -35,7 +35,9 @@ class Declared:
             self.model = model if isinstance(model, nn.Module) else _tensors(model)
             self._shards = {}
             if not self.parameters():
-                raise _engine.InputError("consim.declare: model has no parameters that require gradients")
+                raise _engine.InputError(
+                    "consim.declare: model has no parameters that require gradients; pass the model that is trained"
+                )
             self.replicas = self.replicas or ()
         if replicas is not None:
             self.replicas = _ranks(replicas)
@@ -68,7 +70,7 @@ def _tensors(given: Any) -> list[Tensor]:
 
 def _ranks(given: Any) -> tuple[int, ...]:
     if not dist.is_initialized():
-        raise _engine.InputError("consim.declare: give replicas after init_process_group")
+        raise _engine.InputError("consim.declare: replicas needs a process group; declare it after init_process_group")
     ranks = dist.get_process_group_ranks(given) if isinstance(given, dist.ProcessGroup) else given
     ranks = list(ranks) if isinstance(ranks, Iterable) else []
     if dist.get_rank() not in ranks or not all(one in range(dist.get_world_size()) for one in ranks):

@@ -240,7 +240,9 @@ class Program:
     def steps(self, caller: str) -> Steps:
         """Returns the rank's steps for the function of consim with this name."""
         if self._rank is None:
-            raise _engine.InputError(f"consim.{caller}: call it in a rank, after init_process_group")
+            raise _engine.InputError(
+                f"consim.{caller}: this process has no rank yet; call it in a rank, after init_process_group"
+            )
         return self._steps
 
     def meter(self) -> Meter:

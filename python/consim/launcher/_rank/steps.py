@@ -282,7 +282,10 @@ def _number(name: str, value: Any) -> float:
     metric_names.check_text(name, "consim.log")
     column = metric_names.underscored(name)
     if column in RESERVED_NAMES:
-        raise _engine.InputError(f"consim.log: the name {name} is reserved; the step, time and traffic are automatic")
+        raise _engine.InputError(
+            f"consim.log: the name {name} is reserved, since the step, time and traffic are logged automatically; "
+            "choose another name"
+        )
     number = _as_number(f"consim.log: {name}", value)
     if "accuracy" in name and column in _engine.columns["evaluations"] and number > 1:
         raise _engine.InputError(f"consim.log: {name} is {number}; expected a fraction, not a percentage")
