@@ -44,7 +44,7 @@ void require_words(const CLI::App& app) {
       if (word.empty())
         problems.push_back({.key = option->get_name(),
                             .what = "found \"\"",
-                            .allowed = "expected: " + option->get_description()});
+                            .allowed = "expected a non-empty value: " + option->get_description()});
   if (!problems.empty()) throw base::InputError(std::move(problems));
 }
 
@@ -92,7 +92,7 @@ void require_known(const CLI::App& program, const std::string& word) {
   if (const std::string command = command_for(word); !command.empty())
     throw base::InputError({.key = word,
                             .what = "no such subcommand",
-                            .allowed = "expected one, such as run",
+                            .allowed = "expected a subcommand before the file",
                             .suggestion = fmt::format("consim {} {}", command, word)});
   require_one_of(names, word, "no such subcommand");
 }
@@ -110,7 +110,7 @@ void require_known_options(const CLI::App& program, std::span<char*> words) {
         std::ranges::find(names, "--set") != names.end())
       throw base::InputError({.key = option,
                               .what = "no such option",
-                              .allowed = "expected a key of the scenario",
+                              .allowed = "use --set to change a key of the scenario",
                               .suggestion = fmt::format("--set {}=VALUE", key)});
     require_one_of(names, option, "no such option");
   }
@@ -205,7 +205,9 @@ int run_program(int argc, char** argv) {
     for (const auto& problem : error.problems()) print_note(to_string(problem));
     return kWrongInput;
   } catch (const std::bad_alloc&) {
-    print_note("consim: not enough memory");
+    print_note(
+        "consim: there is not enough memory; close other programs, or use fewer nodes, threads or "
+        "jobs");
     return kInternalError;
   } catch (const std::exception& error) {
     print_note(fmt::format("consim: internal error: {}", error.what()));

@@ -96,7 +96,9 @@ Ranks::Workers Ranks::begin(const scenarios::Scenario& scenario, const sim::Lear
     if (answer.threads == 0)
       problems.push_back({.file = where, .what = link.receive_text()});
     else if (answer.data != learner.fingerprint())
-      problems.push_back({.file = where, .what = "its data differ from those of rank 0"});
+      problems.push_back({.file = where,
+                          .what = "its data differ from those of rank 0",
+                          .allowed = "give all machines the same dataset files"});
   }
   if (!problems.empty()) throw base::InputError(std::move(problems));
   return workers;

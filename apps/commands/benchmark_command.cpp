@@ -25,7 +25,9 @@ Command benchmark_command(CLI::App& program) {
       "  consim benchmark --device cuda");
   return {app, [options] {
             if (own_program().benchmark == nullptr)
-              reject_option("benchmark", "needs the Python package", "see docs/install.md");
+              reject_option(
+                  "benchmark", "needs the Python package",
+                  "install it with pip, as docs/install.md describes, and use its consim command");
             const auto& [device, nodes, steps] = *options;
             return int{own_program().benchmark(device, nodes, steps) ? kDone : kInternalError};
           }};

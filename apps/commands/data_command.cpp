@@ -124,11 +124,13 @@ void check_set(const Set& set) {
   if (set.is_built_in()) return print_sample_counts(set, ", built in");
   const std::optional<fs::path> place = place_of(set);
   if (!place)
-    throw base::InputError({.key = set.name,
-                            .what = "not found",
-                            .allowed = set.published.files.empty()
-                                           ? set.published.by_hand + ": " + set.published.address
-                                           : "consim data fetch " + set.name});
+    throw base::InputError(
+        {.key = set.name,
+         .what = "the dataset was not found",
+         .allowed = set.published.files.empty()
+                        ? fmt::format("download it from {}, which {}", set.published.address,
+                                      set.published.by_hand)
+                        : "download it with consim data fetch " + set.name});
   const bool published = is_as_published(set, *place);
   print_sample_counts(
       set, " in " + place->string() +
@@ -160,7 +162,7 @@ fs::path folder_for(const FetchOptions& options) {
   if (const auto user = models::user_data_place()) return *user;
   throw base::InputError(
       {.key = "--output-dir",
-       .what = "not given, and neither $CONSIM_DATA nor $HOME is set",
+       .what = "is not given, and neither $CONSIM_DATA nor $HOME is set",
        .allowed = "choose a folder for the data, and set $CONSIM_DATA to that folder"});
 }
 
@@ -181,9 +183,10 @@ int fetch_set(const FetchOptions& options) {
     return kDone;
   }
   if (published.files.empty())
-    throw base::InputError({.key = set.name,
-                            .what = "can't be downloaded automatically: " + published.by_hand,
-                            .allowed = "see " + published.address});
+    throw base::InputError(
+        {.key = set.name,
+         .what = "can't be downloaded automatically, since it " + published.by_hand,
+         .allowed = "download it from " + published.address});
   if (const auto place = place_in_system(set, options)) {
     print_line(fmt::format("{} is already present", place->string()));
     return kDone;

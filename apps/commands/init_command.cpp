@@ -78,7 +78,7 @@ std::vector<NewFile> files_of(const std::string& name, const fs::path& path) {
 
 void require_new(const fs::path& file) {
   if (fs::exists(file))
-    base::refuse_file(file.string(), "already exists", "another name or folder");
+    base::refuse_file(file.string(), "already exists", "choose another name or folder");
 }
 
 int write_notebook(const fs::path& file) {

@@ -56,9 +56,10 @@ std::shared_ptr<const std::vector<double>> scheduled_rates(const Machine& machin
 std::int64_t planned_steps(const RunConfig& run, std::int64_t steps_per_epoch) {
   const std::int64_t steps = run.steps ? *run.steps : *run.epochs * steps_per_epoch;
   if (steps > kMaxSteps)
-    throw base::InputError(base::Problem{.key = run.steps ? "run.steps" : "run.epochs",
-                                         .what = fmt::format("{} steps are too many", steps),
-                                         .allowed = fmt::format("at most {} steps", kMaxSteps)});
+    throw base::InputError(
+        base::Problem{.key = run.steps ? "run.steps" : "run.epochs",
+                      .what = fmt::format("{} steps are too many", steps),
+                      .allowed = fmt::format("expected at most {} steps", kMaxSteps)});
   return steps;
 }
 

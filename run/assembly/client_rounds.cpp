@@ -79,7 +79,7 @@ void resolve_local_epochs(const Scenario& scenario, Assembly& parts) {
     auto* fedavg = std::get_if<sim::FedAvg::Config>(&parts.phases[i].algorithm.rule);
     const bool has_epochs = fedavg != nullptr && fedavg->local_epochs;
     if (has_epochs != is_used || (has_epochs && fedavg->drop_last != drops_last))
-      reject("its epochs differ from those of the first phase",
+      reject("its local_epochs or drop_last differs from that of the first phase",
              "expected local_epochs in all phases or in none, and the same drop_last");
     if (!has_epochs) continue;
     if (parts.phases[i].gradients == sim::Gradients::kSpread)

@@ -59,11 +59,14 @@ void check_client_variables(const Scenario& scenario, const Assembly& parts, std
   const sim::VariableSet own = client_variables(phase);
   if (own.size() == 0 && !parts.has_private_state) return;
   const std::string state = own.size() > 0 ? "has client variables" : "has cluster.client_state";
-  if (phase.algorithm.quorum < 1) reject(state + " and a quorum", "expected no quorum");
+  if (phase.algorithm.quorum < 1)
+    reject(state + " and a quorum", "remove the quorum, since the two can't be combined");
   for (const sim::Exchange& one : all_exchanges(*sim::rule_of(phase.algorithm.rule))) {
     if ((one.variables & own).size() > 0)
       reject("exchanges a variable that belongs to the client", "exchange a copy of it");
-    if (one.delay > 0) reject(state + " and a delayed average", "expected no delay");
+    if (one.delay > 0)
+      reject(state + " and a delayed average",
+             "use an average without delay, since the two can't be combined");
   }
 }
 
@@ -73,9 +76,11 @@ void check_server(const NetworkConfig& network) {
         {.key = "cluster.network.server_bandwidth", .what = what, .allowed = allowed});
   };
   if (network.sharing == sim::Sharing::kFlows)
-    reject("a fabric has no host for a server", "expected sharing = \"nic\" or \"none\"");
+    reject("sharing = \"flows\" can't simulate a parameter server",
+           "expected sharing = \"nic\" or \"none\"");
   if (network.bucket.count > 0)
-    reject("gradient buckets need an all-reduce", "expected no cluster.network.bucket");
+    reject("a parameter server replaces the all-reduce, which gradient buckets need",
+           "remove this key or cluster.network.bucket");
 }
 
 // Returns the unsent variables of a custom rule whose owner the rule doesn't declare.
@@ -130,7 +135,9 @@ std::string buffers_note(const std::string& key, const FedAvg::Config& config,
   if (!has_shared_buffers(parts))
     return config.average_buffers ? base::no_effect({key}, "all buffers are private") : "";
   if (config.average_buffers) return "";
-  return key + ": buffers such as batch-norm statistics stay on each node; set it to send them";
+  return key +
+         ": buffers such as batch-norm statistics stay on each node; set it to true to average "
+         "them";
 }
 
 // Rounds restart with each stretch of phases and each change of membership.

@@ -134,10 +134,12 @@ void check_traffic(const Scenario& scenario, const Assembly& parts) {
   const std::string steps_key = scenario.run.steps ? "run.steps" : "run.epochs";
   throw base::InputError(base::Problem{
       .key = scenario.cluster.message_size ? "cluster.message_size" : steps_key,
-      .what = fmt::format("messages of {} in {} steps on {} nodes are up to {:.2g} bytes",
+      .what = fmt::format("messages of {} in {} steps on {} nodes add up to as much as {:.2g} "
+                          "bytes, which would overflow the traffic counters",
                           base::to_string(parts.machine.cluster.message_size), parts.plan.steps,
                           parts.machine.cluster.nodes, bytes),
-      .allowed = fmt::format("expected fewer than {:.2g} bytes", kMaxTraffic)});
+      .allowed = fmt::format(
+          "expected fewer than {:.2g} bytes; use smaller messages or fewer steps", kMaxTraffic)});
 }
 
 }  // namespace consim::run

@@ -230,9 +230,10 @@ Task make_task(const Scenario& scenario, const std::string& device,
   } catch (const base::InputError& error) {
     throw base::InputError(with_workload_keys(error.problems()));
   } catch (const std::bad_alloc&) {
-    throw base::InputError({.key = "workload",
-                            .what = "not enough memory for its data and model",
-                            .allowed = "use a smaller one, or give this process more memory"});
+    throw base::InputError(
+        {.key = "workload",
+         .what = "there is not enough memory for its data and model",
+         .allowed = "use a smaller dataset or model, or give this process more memory"});
   }
 }
 
@@ -256,7 +257,7 @@ Machine make_machine(const Scenario& scenario, Task task) {
   if (scenario.script)
     throw base::InputError({.key = "script",
                             .what = "the work of a script is known only when it runs",
-                            .allowed = "launch it for a few steps"});
+                            .allowed = "run it for a few steps with consim launch"});
   if (!task.learner) {
     CONSIM_ASSERT(!needs_learner(scenario), scenario.name);
     sim::Cluster cluster = make_cluster(scenario, {}, {});

@@ -29,8 +29,9 @@ void require_valid_groups(const PhaseParts& phase, const std::string& table) {
   if (local == nullptr || !local->group_all_reduce) return;
   if (local->exact || algorithm.gossip_rounds != 1 || !algorithm.control.none() ||
       algorithm.mixing_scale != sim::MixingScale{})
-    reject_method(table + ".group_all_reduce", "makes one exact average in each group",
-                  "a run without exact, gossip_rounds, control and mixing_scale");
+    reject_method(
+        table + ".group_all_reduce", "makes one exact average in each group",
+        "remove exact, gossip_rounds, control and mixing_scale, which can't be combined with it");
 }
 
 // Requires that each name selects a tensor with at least `min_rank` dimensions.
@@ -43,12 +44,13 @@ void require_layers(const std::string& key, const std::vector<std::string>& name
   for (const std::string& name : names)
     if (std::ranges::none_of(tensors,
                              [&](const std::string& one) { return sim::is_in_layer(name, one); }))
-      reject_method(key,
-                    fmt::format("\"{}\" names no {} of the model", name,
-                                min_rank > 1 ? "matrix" : "parameter"),
-                    fmt::format("layers or parameters among [{}]; frozen ones aren't listed, and "
-                                "tied ones only under their first name",
-                                fmt::join(tensors, ", ")));
+      reject_method(
+          key,
+          fmt::format("\"{}\" names no {} of the model", name,
+                      min_rank > 1 ? "matrix" : "parameter"),
+          fmt::format("expected layers or parameters among [{}]; frozen ones aren't listed, and "
+                      "tied ones only under their first name",
+                      fmt::join(tensors, ", ")));
 }
 
 }  // namespace
@@ -79,14 +81,14 @@ bool is_omniscient(const Scenario& scenario) {
 void require_valid_methods(const Scenario& scenario, const Assembly& parts) {
   if (has_auto_z(scenario) && byzantine_count(scenario) > 0 && std::isnan(auto_z(scenario)))
     reject_method("cluster.attackers.z",
-                  fmt::format("\"auto\" is undefined for {} of {}", byzantine_count(scenario),
-                              clients(scenario)),
-                  "a number, or at least 3 nodes of which at most half are Byzantine");
+                  fmt::format("\"auto\" is undefined if {} of {} nodes are Byzantine",
+                              byzantine_count(scenario), clients(scenario)),
+                  "expected a number, or at least 3 nodes of which at most half are Byzantine");
   if (scenario.optimizer.clip_after_average &&
       !std::ranges::all_of(parts.phases, is_gradient_all_reduce))
-    reject_method("optimizer.clip_after_average",
-                  "is set, but the algorithm doesn't average gradients",
-                  "the algorithm \"allreduce\" with average = \"gradients\", in all phases");
+    reject_method(
+        "optimizer.clip_after_average", "is set, but the algorithm doesn't average gradients",
+        "expected the algorithm \"allreduce\" with average = \"gradients\", in all phases");
   for (std::size_t i = 0; i < parts.phases.size(); ++i) {
     const std::string table = algorithm_key(scenario, i);
     require_valid_groups(parts.phases[i], table);

@@ -24,7 +24,7 @@ std::string missing_classes(const char* key, std::int64_t used,
     excess += (seen.contains(label) ? 0 : p) - p * std::pow(1 - p, n);
   if (excess < 3 / std::sqrt(n)) return "";
   return fmt::format(
-      "{}: the first {} test samples have only {} of the {} classes, so their scores aren't "
+      "{}: the first {} test samples have only {} of the {} classes, so their metrics aren't "
       "representative; shuffle the test set, or set this key to {}",
       key, used, seen.size(), frequencies.size(), labels.size());
 }

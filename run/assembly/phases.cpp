@@ -141,8 +141,9 @@ std::optional<std::uint32_t> rounds_of(const Scenario& scenario, std::size_t i,
       rounds_within(*budget, cluster, representative_rounds(topology), messages);
   if (rounds >= algorithm.gossip_rounds) return rounds;
   base::Problem problem = problem_of(scenario, i, budget->bytes ? "bytes" : "time");
-  problem.what = fmt::format("enough for {} rounds per step", rounds);
-  problem.allowed = fmt::format("expected enough for gossip_rounds = {}", algorithm.gossip_rounds);
+  problem.what = fmt::format("the budget is enough for only {} gossip rounds per step", rounds);
+  problem.allowed =
+      fmt::format("expected a budget that covers gossip_rounds = {}", algorithm.gossip_rounds);
   throw base::InputError(std::move(problem));
 }
 
@@ -154,13 +155,14 @@ std::optional<double> smallest_move_of(const Scenario& scenario, std::size_t i,
   problem.allowed = "expected \"sketch\", or a single doubly stochastic W that connects all nodes";
   std::optional<double> found;
   if (mixing.period() != 1)
-    problem.what = "\"theta\" with a topology that changes from round to round";
+    problem.what = "\"theta\" can't be used with a topology that changes from round to round";
   else if (!topologies::check_mixing(mixing.at(0)).doubly_stochastic())
-    problem.what = "\"theta\" with a W that isn't doubly stochastic";
+    problem.what = "\"theta\" can't be used with a W that isn't doubly stochastic";
   else if (found = topologies::smallest_move(mixing.at(0)); !found)
-    problem.what = "\"theta\" with one node, or with a W that is too large to analyze";
+    problem.what =
+        "\"theta\" can't be used with one node, or with a W that is too large to analyze";
   else if (*found <= 0)
-    problem.what = "\"theta\" with a W that doesn't connect all nodes";
+    problem.what = "\"theta\" can't be used with a W that doesn't connect all nodes";
   if (!problem.what.empty()) throw base::InputError(std::move(problem));
   return found;
 }
@@ -218,9 +220,9 @@ std::optional<sim::Refusal> refused_loss(const sim::Rule& rule,
        {std::pair{kMessages, "\"messages\""}, {kLinks, "\"links\""}, {kResent, "\"resent\""}})
     if (tolerates_loss(rule, topology, kind))
       kinds += (kinds.empty() ? "" : " or ") + std::string(name);
-  return sim::Refusal{
-      loss.is_final() ? "lost messages" : "delayed messages",
-      kinds.empty() ? "no cluster.network.loss" : "cluster.network.loss.kind = " + kinds};
+  return sim::Refusal{loss.is_final() ? "lost messages" : "delayed messages",
+                      kinds.empty() ? "a scenario without cluster.network.loss"
+                                    : "cluster.network.loss.kind = " + kinds};
 }
 
 bool is_attacked(const Scenario& scenario) {
@@ -234,10 +236,13 @@ bool changes_members(const Scenario& scenario) {
 std::optional<sim::Refusal> refused_members(const Scenario& scenario, const sim::Rule& rule,
                                             const sim::Control& control) {
   if (sim::is_asynchronous(rule.mixing()))
-    return sim::Refusal{"cluster.members: the algorithm is asynchronous", "no cluster.members"};
-  if (control.target()) return sim::Refusal{"cluster.members and control", "no cluster.members"};
+    return sim::Refusal{"churn, since the algorithm is asynchronous",
+                        "a scenario without cluster.members"};
+  if (control.target())
+    return sim::Refusal{"both churn and consensus control", "either cluster.members or control"};
   if (scenario.cluster.clients)
-    return sim::Refusal{"cluster.members and client sampling", "no cluster.clients"};
+    return sim::Refusal{"both churn and client sampling",
+                        "either cluster.members or cluster.clients"};
   return {};
 }
 
@@ -256,23 +261,26 @@ void check_rule(const Scenario& scenario, std::size_t i, const topologies::Topol
   if (!refusal && scenario.phase.size() > 1 && sim::is_asynchronous(rule->mixing()))
     refusal = {"several phases, which asynchronous nodes wouldn't enter together", "one phase"};
   if (!refusal && scenario.cluster.clients && sim::is_asynchronous(rule->mixing()))
-    refusal = {"client sampling, which requires synchronous rounds", "no cluster.clients"};
+    refusal = {"client sampling, which requires synchronous rounds",
+               "a scenario without cluster.clients"};
   if (!refusal && changes_members(scenario))
     refusal = refused_members(scenario, *rule, algorithm.control);
   const bool is_controlled = does_gossip && algorithm.control.target().has_value();
   if (!refusal && is_controlled && std::holds_alternative<sim::ByWeights>(rule->mixing()) &&
       !topologies::check_mixing(topology).row_stochastic())
-    refusal = {"control and a W whose rows don't sum to 1", "another mixing"};
+    refusal = {"consensus control on a W whose rows don't sum to 1", "another topology.mixing"};
   if (!refusal && is_controlled && is_attacked(scenario) &&
       !std::holds_alternative<sim::Oracle>(algorithm.control.estimator))
-    refusal = {"Byzantine nodes and an estimator, which trusts all nodes",
+    refusal = {"both Byzantine nodes and an estimator, which trusts all nodes",
                "control.estimator = \"oracle\""};
   if (!refusal && is_controlled && loss.is_final())
-    refusal = {"control and lost messages", "cluster.network.loss.kind = \"resent\""};
+    refusal = {"both consensus control and lost messages",
+               "cluster.network.loss.kind = \"resent\""};
   if (!refusal) return;
   throw base::InputError(base::Problem{
       .key = algorithm_key(scenario, i) + ".kind",
-      .what = fmt::format("\"{}\" with {}", sim::rule_name(algorithm.rule), refusal->what),
+      .what =
+          fmt::format("\"{}\" can't run with {}", sim::rule_name(algorithm.rule), refusal->what),
       .allowed = "expected " + refusal->expected});
 }
 

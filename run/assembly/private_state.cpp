@@ -73,7 +73,7 @@ void require_unmixed(const Scenario& scenario, const PhaseParts& phase,
   const std::string others =
       "expected an algorithm that only averages the models, such as fedavg, dsgd or local_sgd";
   if (!phase.algorithm.control.none())
-    reject("with control can't keep parameters private", "expected no control");
+    reject("can't keep parameters private with consensus control", "remove the control");
   if ((sent.has_model() && !std::holds_alternative<sim::ByWeights>(sent.rule().mixing())) ||
       (!is_custom && sent.rule().variables().size() > 0))
     reject("can't keep parameters private", others);
@@ -144,7 +144,7 @@ sim::PrivateColumns checked_private_columns(const Scenario& scenario, const Asse
   if (!state.tensors.empty() && !scenario.output.messages.empty())
     throw base::InputError({.key = "output.messages",
                             .what = "would record private tensors, which are never sent",
-                            .allowed = fmt::format("expected no {}", kTensorsKey)});
+                            .allowed = fmt::format("remove this key or {}", kTensorsKey)});
   return columns;
 }
 

@@ -97,8 +97,8 @@ void require_free(const results::PhaseRow& row, const Scenario& other, Refusal& 
   const sim::ExchangePlan plan(*rule, {0, steps}, sim::RoundPolicy({}, 0));
   if (std::llround(row.mean_rounds * steps) == plan.gossips_before(steps) * algorithm.gossip_rounds)
     return;
-  refusal.now(fmt::format("its phase {} is controlled itself, with {:.4g} rounds in a step and "
-                          "gossip_rounds = {}",
+  refusal.now(fmt::format("its phase {} is controlled itself, since it took {:.4g} rounds per step "
+                          "with gossip_rounds = {}",
                           phase, row.mean_rounds, algorithm.gossip_rounds),
               "expected a run with this phase's control off");
 }
@@ -174,7 +174,8 @@ void require_target(const ControlReference& reference, const ReferenceRun& run, 
   const std::optional<double>& had = run.targets.at(phase);
   if (!had || *had == target) return;
   Refusal refusal(reference, run.file);
-  refusal.now(fmt::format("its phase {} had the target {}, which is {} now", phase, *had, target),
+  refusal.now(fmt::format("its phase {} was controlled to the target {}, but the target is now {}",
+                          phase, *had, target),
               refusal.expected("that is newer than its own reference"));
 }
 
@@ -183,13 +184,13 @@ void require_target(const ControlReference& reference, const ReferenceRun& run, 
 ReferenceRun read_reference(const Scenario& scenario, const ControlReference& reference,
                             const fs::path& output) {
   if (reference.is_arm())
-    throw base::InputError(
-        base::Problem{.key = reference.key,
-                      .what = fmt::format("found \"{}\"", reference.path),
-                      .allowed = "arms work only in a sweep, with consim batch"});
+    throw base::InputError(base::Problem{
+        .key = reference.key,
+        .what = fmt::format("found \"{}\", but arms work only in a sweep", reference.path),
+        .allowed = "run the sweep with consim batch, or use \"pilot\" or a result file"});
   if (std::error_code absent; fs::equivalent(reference.path, output, absent))
     throw base::InputError(base::Problem{.key = reference.key,
-                                         .what = output.string() + ": is the output of this run",
+                                         .what = output.string() + " is the output of this run",
                                          .allowed = "expected another --output"});
   return read_run(scenario, reference, file_of(reference, output));
 }

@@ -101,7 +101,8 @@ std::vector<base::Problem> branch_problems(const fs::path& from, const Scenario&
   };
   std::size_t phase = 1;
   while (phase <= kMaxKeptPhase && !fs::exists(branch_path(from, phase))) ++phase;
-  if (phase > kMaxKeptPhase && !fs::exists(from)) return one(from, "no such file", "");
+  if (phase > kMaxKeptPhase && !fs::exists(from))
+    return one(from, "no such file", "expected the result file of the run to branch from");
   if (phase > kMaxKeptPhase)
     return one(from, "has saved no checkpoint before a phase",
                "run it with --keep-phase K; none is saved if nodes are more than 32 steps apart");
@@ -122,7 +123,8 @@ std::vector<base::Problem> branch_problems(const fs::path& from, const Scenario&
     problems.push_back(
         {.file = file.string(),
          .key = difference.key,
-         .what = fmt::format("is {} there, but {} here", difference.first, difference.second),
+         .what = fmt::format("is {} in this checkpoint, but {} in the scenario", difference.first,
+                             difference.second),
          .allowed = fmt::format("before phase {} both runs must be the same", phase)});
   if (!problems.empty()) return problems;
   return one(
@@ -137,7 +139,7 @@ void require_other_output(const RunOptions& options) {
     if (std::error_code absent; fs::equivalent(from, options.output, absent))
       throw base::InputError(base::Problem{.file = options.output.string(),
                                            .what = "is the run to branch from",
-                                           .allowed = "expected another output"});
+                                           .allowed = "write the branch to another output file"});
 }
 
 std::optional<BranchStart> branch_start(const Scenario& scenario, const Assembly& parts,

@@ -43,8 +43,8 @@ void require_same(const fs::path& file, const Scenario& stored, const Scenario& 
   for (const Difference& difference : differences(stored, scenario))
     problems.push_back({.file = file.string(),
                         .key = difference.key,
-                        .what = fmt::format("is {} here, but {} in the scenario", difference.first,
-                                            difference.second),
+                        .what = fmt::format("is {} in this file, but {} in the scenario",
+                                            difference.first, difference.second),
                         .allowed = "to resume a run, use the scenario that it started with"});
   if (!problems.empty()) throw base::InputError(std::move(problems));
 }
@@ -269,7 +269,9 @@ std::size_t next_phase(const record::Checkpoint& checkpoint) {
   const std::string& text = checkpoint.text("next_phase");
   std::size_t phase = 0;
   if (std::from_chars(text.data(), text.data() + text.size(), phase).ec != std::errc())
-    throw base::InputError({.key = "next_phase", .what = fmt::format("is \"{}\"", text)});
+    throw base::InputError({.key = "next_phase",
+                            .what = fmt::format("the checkpoint is damaged: found \"{}\"", text),
+                            .allowed = "expected the index of a phase"});
   return phase;
 }
 
@@ -281,8 +283,9 @@ void require_no_lost_checkpoint(const fs::path& output, double host_seconds) {
   throw base::InputError(base::Problem{
       .file = (has_ended(summary.status) ? extension_path(output) : record::checkpoint_path(output))
                   .string(),
-      .what = fmt::format("is missing, and the run of {} took {:.0f} s", output.string(), taken),
-      .allowed = "restore it, or remove the result to start over"});
+      .what = fmt::format("is missing, so the run in {}, which took {:.0f} s, can't be resumed",
+                          output.string(), taken),
+      .allowed = "restore the checkpoint, or remove the result to start over"});
 }
 
 }  // namespace consim::run

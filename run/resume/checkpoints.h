@@ -125,7 +125,7 @@ std::optional<BranchStart> find_branch(const std::filesystem::path& from, std::s
 
 /// Explains why find_branch() finds nothing, with one problem per differing key or a single other
 /// reason. It examines the earliest branch checkpoint of `from`, which is the easiest to match:
-///   a.h5.phase-1.checkpoint: seed: is 1 there, but 2 here; before phase 1 both must be the same
+///   a.h5.phase-1.checkpoint: seed: is 1 in this checkpoint, but 2 in the scenario; before …
 std::vector<base::Problem> branch_problems(const std::filesystem::path& from,
                                            const scenarios::Scenario& scenario);
 

@@ -353,9 +353,11 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
         name_draft(draft, base_.stem().string(), stored);
         if (!of_trials_ && !is_chosen(draft, has_trials)) continue;
         if (drafts_.size() == kMaxSweepPoints)
-          throw base::InputError({.file = file_.string(),
-                                  .what = "has too many points",
-                                  .allowed = fmt::format("at most {}", kMaxSweepPoints)});
+          throw base::InputError(
+              {.file = file_.string(),
+               .what = "the sweep has too many points",
+               .allowed = fmt::format("expected at most {}; use fewer values, or split the sweep",
+                                      kMaxSweepPoints)});
         drafts_.push_back(draft);
       } while (advance(draft));
     }
@@ -464,18 +466,25 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
       if (other.arm->name != arm || arm.empty() || !agree(draft, other)) continue;
       if (found != nullptr) {
         report.add(at.place, {.key = at.key,
-                              .what = fmt::format("both {} and {} match", found->name, other.name),
-                              .allowed = "the arms should share the axes in which these differ"});
+                              .what = fmt::format("is ambiguous, since both {} and {} match",
+                                                  found->name, other.name),
+                              .allowed = "give both arms the axes in which these points differ"});
         return nullptr;
       }
       found = &other;
     }
     if (found != nullptr) return found;
     const bool known = !arm.empty() && std::ranges::find(arms, arm) != arms.end();
-    report.add(at.place, {.key = at.key,
-                          .what = known ? fmt::format("no point of \"{}\" has these values", arm)
-                                        : fmt::format("there is no arm \"{}\"", arm),
-                          .suggestion = known ? "" : base::nearest(arm, arms)});
+    report.add(
+        at.place,
+        {.key = at.key,
+         .what = known
+                     ? fmt::format(
+                           "no point of the arm \"{}\" has the same values on the shared axes", arm)
+                     : fmt::format("there is no arm \"{}\"", arm),
+         .allowed = known ? "add the missing values to that arm's axes"
+                          : "expected the name of one of the sweep's [[arms]]",
+         .suggestion = known ? "" : base::nearest(arm, arms)});
     return nullptr;
   }
 
@@ -567,9 +576,9 @@ Trials load_trials(const SweepRequest& request) {
          .line = tuning->seeds.place.line,
          .key = "tune",
          .what = held_out == "0" ? "trial runs would be compared on the test samples"
-                                 : "a quadratic function has no " + tuning->value,
+                                 : "a quadratic objective has no " + tuning->value,
          .allowed = held_out == "0" ? "add set = { workload.validation_samples = 1000 } to [tune]"
-                                    : "lowest = \"train_loss\""});
+                                    : "add lowest = \"train_loss\" to [tune]"});
   }
   return trials;
 }

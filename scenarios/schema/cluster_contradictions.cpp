@@ -35,8 +35,8 @@ class ClusterContradictions : private Inspection {
   void check_length(const std::string& key, std::size_t length) const {
     if (length == 1 || static_cast<std::int64_t>(length) == nodes() || !sound({key, "topology"}))
       return;
-    add(key, fmt::format("a list of {} for {} nodes", length, nodes()),
-        "expected one for each node");
+    add(key, fmt::format("found a list of {} for {} nodes", length, nodes()),
+        "expected one for each node, or a single value for all");
   }
 
   void check_cluster() const {
@@ -113,8 +113,8 @@ class ClusterContradictions : private Inspection {
     if (std::holds_alternative<sim::FlippedLabels>(attack) &&
         std::holds_alternative<models::QuadraticConfig>(scenario_.workload))
       add("cluster.attackers.kind",
-          "\"label_flipping\" with a quadratic function, which has no labels",
-          "expected another kind");
+          "\"label_flipping\" needs labels, but a quadratic objective has none",
+          "use another attack, or a dataset with classes");
   }
 
   void check_messages() const {
@@ -125,14 +125,15 @@ class ClusterContradictions : private Inspection {
         add(fmt::format("output.messages.{}", i), fmt::format("there is no node {}", last),
             fmt::format("expected 0 to {}", nodes() - 1));
     if (scenario_.run.timing_only)
-      add("output.messages", "messages have no content in a timing-only run", "expected none");
+      add("output.messages", "messages have no content in a timing-only run",
+          "remove this key, or set run.timing_only = false");
   }
 
   void check_clients() const {
     const std::optional<int>& clients = scenario_.cluster.clients;
     if (clients && *clients < nodes() && sound({"cluster.clients", "topology"}))
-      add("cluster.clients", fmt::format("{} clients for {} nodes", *clients, nodes()),
-          fmt::format("expected at least {}", nodes()));
+      add("cluster.clients", fmt::format("found {} clients for {} nodes", *clients, nodes()),
+          fmt::format("expected at least {}, since each node runs one client", nodes()));
   }
 
   void check_precision() const {
@@ -141,7 +142,7 @@ class ClusterContradictions : private Inspection {
     if (!sound({"cluster.device", "cluster.precision"})) return;
     const auto reject = [&](const std::string& name) {
       add("cluster.precision",
-          fmt::format("not supported by the profile of the device \"{}\"", name),
+          fmt::format("is not supported by the profile of the device \"{}\"", name),
           "expected \"float32\", or a device whose profile has a peak throughput for this "
           "precision");
     };
@@ -168,7 +169,8 @@ class ClusterContradictions : private Inspection {
     } catch (const base::InputError& error) {
       const base::Problem& first = error.problems().front();
       if (first.line > 0) return report_.add_elsewhere(error.problems());
-      add(key, first.file + " " + first.what, "expected a profile");
+      add(key, first.file + " " + first.what,
+          "expected a .toml file with a profile, or the name of a built-in profile");
     }
   }
 
@@ -182,7 +184,8 @@ class ClusterContradictions : private Inspection {
     const bool drawn =
         cluster.step_time && !std::holds_alternative<sim::Constant>(cluster.step_time->spread);
     if (drawn && !std::holds_alternative<sim::Constant>(cluster.jitter))
-      add("cluster.jitter", "step_time is a distribution already", "expected one of the two");
+      add("cluster.jitter", "can't be combined with a cluster.step_time that is a distribution",
+          "remove the jitter, or use a fixed step time");
   }
 
   void check_network() const {
@@ -198,7 +201,7 @@ class ClusterContradictions : private Inspection {
     if (network.collective == sim::AllReduce::kHierarchical && sound({"topology"}) && nodes() > 1 &&
         server_size(network, static_cast<int>(nodes())) == 1 &&
         (network.servers || !std::holds_alternative<sim::RegionFabric>(network.fabric)))
-      add("cluster.network.collective", "\"hierarchical\", but the nodes don't fill servers",
+      add("cluster.network.collective", "is \"hierarchical\", but the nodes don't fill servers",
           "expected sharing = \"flows\" and a fabric of regions, or a fabric with servers, such as "
           "\"dgx1\", and a number of nodes that fills them");
   }
@@ -222,15 +225,15 @@ class ClusterContradictions : private Inspection {
     if (!sound({"cluster.network", "topology"})) return;
     if (network.sharing != sim::Sharing::kFlows) return reject_flow_keys(network);
     if (nodes() > kMaxFlowNodes)
-      add("cluster.network.sharing", fmt::format("\"flows\" for {} nodes", nodes()),
-          fmt::format("expected at most {} nodes, or \"nic\"", kMaxFlowNodes));
+      add("cluster.network.sharing", fmt::format("\"flows\" can't simulate {} nodes", nodes()),
+          fmt::format("expected at most {} nodes, or sharing = \"nic\"", kMaxFlowNodes));
     if (!network.hosts.empty() && std::ssize(network.hosts) != nodes())
       add("cluster.network.hosts",
-          fmt::format("a list of {} for {} nodes", network.hosts.size(), nodes()),
-          "expected one for each node");
+          fmt::format("found a list of {} for {} nodes", network.hosts.size(), nodes()),
+          "expected the index of each node's host");
     if (network.servers &&
         (!network.hosts.empty() || std::holds_alternative<sim::Dgx1>(network.fabric)))
-      return add("cluster.network.servers", "given together with hosts or the fabric \"dgx1\"",
+      return add("cluster.network.servers", "can't be combined with hosts or the fabric \"dgx1\"",
                  "expected only one way to group the nodes");
     check_ports(network);
     if (const auto* direct = std::get_if<sim::DirectFabric>(&network.fabric))
@@ -241,8 +244,9 @@ class ClusterContradictions : private Inspection {
       const int hosts = host_count(network, static_cast<int>(nodes()));
       if (file->vertices < hosts || !file->connected)
         add("cluster.network.fabric.path",
-            file->connected ? fmt::format("{} vertices for {} hosts", file->vertices, hosts)
-                            : "not connected",
+            file->connected
+                ? fmt::format("the file has {} vertices for {} hosts", file->vertices, hosts)
+                : "the file's graph is not connected",
             "expected a vertex for each host, and a path between any two");
     }
   }
@@ -250,10 +254,11 @@ class ClusterContradictions : private Inspection {
   void check_placement(const sim::RegionFabric& fabric, int hosts) const {
     const std::string key = "cluster.network.fabric.placement";
     if (fabric.placement.empty() && hosts < fabric.regions)
-      add(key, fmt::format("missing for {} hosts in {} regions", hosts, fabric.regions),
+      add(key,
+          fmt::format("is missing, but required for {} hosts in {} regions", hosts, fabric.regions),
           "expected the region of each host");
     if (!fabric.placement.empty() && std::ssize(fabric.placement) != hosts)
-      add(key, fmt::format("a list of {} for {} hosts", fabric.placement.size(), hosts),
+      add(key, fmt::format("found a list of {} for {} hosts", fabric.placement.size(), hosts),
           "expected the region of each host");
   }
 
@@ -261,12 +266,13 @@ class ClusterContradictions : private Inspection {
     if (!network.port || network.port->size() == 1) return;
     const int hosts = host_count(network, static_cast<int>(nodes()));
     if (std::holds_alternative<sim::Dgx1>(network.fabric))
-      add("cluster.network.port", "a list, but the GPUs of a server share their ports",
-          "expected one for all");
+      add("cluster.network.port",
+          "found a list, but the GPUs of a \"dgx1\" server share their ports",
+          "expected a single bandwidth for all");
     else if (std::ssize(*network.port) != hosts)
       add("cluster.network.port",
-          fmt::format("a list of {} for {} hosts", network.port->size(), hosts),
-          "expected one for each host");
+          fmt::format("found a list of {} for {} hosts", network.port->size(), hosts),
+          "expected one for each host, or a single value for all");
   }
 
   void check_direct(const topologies::TopologySpec& graph, const NetworkConfig& network) const {
@@ -275,13 +281,16 @@ class ClusterContradictions : private Inspection {
                                   ? (nodes() - 1) / (network.servers ? network.servers->gpus : 1)
                                   : std::ranges::max(network.hosts);
     if (last >= topologies::nodes(graph))
-      return add(key, fmt::format("{} nodes, and none for host {}", topologies::nodes(graph), last),
-                 "expected one for each host");
+      return add(key,
+                 fmt::format("the graph has {} nodes, so host {} isn't in it",
+                             topologies::nodes(graph), last),
+                 "expected a node for each host");
     const topologies::FamilyFacts facts = topologies::facts(graph);
     if (facts.directed || facts.period != 1)
-      return add(key, "a directed or time-varying graph", "expected a static undirected graph");
+      return add(key, "found a directed or time-varying graph",
+                 "expected a static undirected graph");
     if (topologies::component_count(make_graph(graph)) > 1)
-      add(key, "not connected", "expected a path between any two nodes");
+      add(key, "the graph is not connected", "expected a path between any two nodes");
   }
 };
 

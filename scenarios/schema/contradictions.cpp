@@ -32,7 +32,9 @@ class GossipContradictions : private Inspection {
     for (std::size_t i = 0; i < phases_run(scenario_); ++i)
       needs_all |= control_of(scenario_, i).target().has_value();
     if (needs_all)
-      add("run.measure", "\"recorded\" with consensus control or estimates, which need every step",
+      add("run.measure",
+          "is \"recorded\", but consensus control and run.estimates need the consensus distance of "
+          "every step",
           "expected \"all\"");
   }
 
@@ -55,27 +57,30 @@ class GossipContradictions : private Inspection {
                                        .grace = algorithm.grace})
         add(key,
             fmt::format("\"{}\" has a fixed communication pattern", sim::rule_name(algorithm.rule)),
-            "expected no gossip_rounds, control and mixing_scale");
+            "remove gossip_rounds, control and mixing_scale");
       return;
     }
     if (algorithm.quorum < 1 && sim::last_gossip(algorithm.rule))
-      add(key + ".quorum", "not possible with gossip",
+      add(key + ".quorum",
+          fmt::format("is below 1, but \"{}\" uses gossip, which has no quorum",
+                      sim::rule_name(algorithm.rule)),
           "expected 1, or an algorithm with only exact averages");
     check_control(key, algorithm);
     check_scale(key + ".mixing_scale.from_epoch", algorithm.mixing_scale);
     if (algorithm.mixing_scale == sim::MixingScale{} && algorithm.gossip_rounds == 1) return;
     if (!sim::last_gossip(algorithm.rule))
       add(key, "the algorithm uses only exact averages",
-          "expected no gossip_rounds and no mixing_scale");
+          "remove gossip_rounds and mixing_scale, which apply only to gossip");
     else if (sim::extra_numbers(sim::rule_of(algorithm.rule)->mixing()) > 0 &&
              algorithm.mixing_scale != sim::MixingScale{})
       add(key + ".mixing_scale",
-          fmt::format("not possible with \"{}\"", sim::rule_name(algorithm.rule)), "expected 1");
+          fmt::format("is not supported by \"{}\"", sim::rule_name(algorithm.rule)),
+          "expected 1, or another algorithm");
   }
 
   // Rejects measurements that need the gradients or mixing of all nodes in the same step.
   void check_asynchronous(const AlgorithmConfig& algorithm) const {
-    const std::string what = fmt::format("not possible with \"{}\", which is asynchronous",
+    const std::string what = fmt::format("is not supported by \"{}\", which is asynchronous",
                                          sim::rule_name(algorithm.rule));
     if (scenario_.run.estimates == Estimates::kAlways)
       add("run.estimates", what, "expected \"control\" or \"never\"");
@@ -99,7 +104,8 @@ class GossipContradictions : private Inspection {
                       *rate.warmup_steps),
           "expected an epoch after the warm-up");
     else if (rate.peak == 0)
-      add(key, "the learning rate is 0", "expected a learning rate above 0");
+      add(key, "makes the mixing scale follow the learning rate, which is 0",
+          "expected a learning rate above 0");
   }
 
   // Returns the first step of an epoch, or nullopt if it depends on a dataset that hasn't been
@@ -117,13 +123,15 @@ class GossipContradictions : private Inspection {
     const std::optional<sim::Exchange> controlled = sim::last_gossip(algorithm.rule);
     if (!controlled) {
       add(key + ".control", "the algorithm uses only exact averages",
-          "expected no control without gossip");
+          "remove the control, or use an algorithm with gossip");
       return;
     }
     if (const auto* budget = control.get<sim::RoundBudget>()) {
       if (budget->bytes.has_value() == budget->time.has_value())
-        add(key + ".control", budget->bytes ? "bytes and time" : "neither bytes nor time",
-            "expected one of the two");
+        add(key + ".control",
+            budget->bytes ? "the budget has both bytes and time"
+                          : "the budget has neither bytes nor time",
+            "set exactly one of the two");
       return;
     }
     if (const auto* schedule = control.get<sim::TargetSchedule>())
@@ -132,15 +140,16 @@ class GossipContradictions : private Inspection {
     const bool critical = control.get<sim::CriticalTarget>() != nullptr;
     if ((adaptive || critical) && controlled->order != sim::Order::kAdaptThenCombine)
       add(key + ".control",
-          fmt::format("\"{}\" with exchanges before the gradient is known",
-                      adaptive ? "adaptive" : "critical"),
-          "expected \"adapt_then_combine\"");
+          fmt::format(
+              "\"{}\" needs the step's gradient, but the algorithm gossips before it is known",
+              adaptive ? "adaptive" : "critical"),
+          "expected order = \"adapt_then_combine\", or another control");
     if (critical && sim::rule_of(algorithm.rule)->period() > 1)
-      add(key + ".control", "\"critical\" with period > 1",
+      add(key + ".control", "\"critical\" can't be used with period > 1",
           "expected another control, or period = 1");
     if (scenario_.run.timing_only && sound({"run.timing_only"}))
-      add(key + ".control", "without training there is no consensus distance",
-          "expected none with run.timing_only = true");
+      add(key + ".control", "a timing-only run has no consensus distance to control",
+          "remove the control, or set run.timing_only = false");
     if (control.max_rounds < algorithm.gossip_rounds)
       add(key + ".control.max_rounds",
           fmt::format("{} is below gossip_rounds = {}", control.max_rounds,
@@ -148,7 +157,7 @@ class GossipContradictions : private Inspection {
           "expected at least gossip_rounds");
     if (every(control.estimator) > control.max_rounds)
       add(key + ".control.estimator.every",
-          fmt::format("{} is above max_rounds", every(control.estimator)),
+          fmt::format("{} is above max_rounds = {}", every(control.estimator), control.max_rounds),
           "expected at most max_rounds");
   }
 
@@ -159,7 +168,7 @@ class GossipContradictions : private Inspection {
       if (control_of(scenario_, i).get<sim::CriticalTarget>() == nullptr) continue;
       const std::string key = algorithm_key(scenario_, i) + ".control", what = without_estimate(i);
       if (what.empty() || !reported.insert(key).second) continue;
-      add(key, "\"critical\" " + what, "expected another control");
+      add(key, "\"critical\" can't be used " + what, "expected another control");
     }
   }
 
@@ -168,23 +177,25 @@ class GossipContradictions : private Inspection {
     OptimizerConfig own = scenario_.optimizer;
     if (!scenario_.phase.empty()) own = optimizer_of(scenario_.phase[phase], own);
     if (std::isnan(sim::reach(own.rule, 1)))
-      return "with an optimizer that rescales gradients, for which Γ isn't defined";
+      return "with an optimizer that rescales gradients, for which the critical consensus distance "
+             "isn't defined";
     const sim::LearningRate& rate = own.learning_rate;
     if (rate.peak == 0 && (rate.warmup_from == 0 || !rate.has_warmup()))
-      return "with a learning rate of 0: smoothness can't be estimated without updates";
+      return "with a learning rate of 0, since smoothness can't be estimated without updates";
     const auto* q = std::get_if<models::QuadraticConfig>(&scenario_.workload);
     const bool flat = q && std::ranges::count(q->curvature, 0) == std::ssize(q->curvature);
-    return flat ? "with curvature = 0: the critical distance is infinite" : "";
+    return flat ? "with curvature = 0, since the critical distance is infinite" : "";
   }
 
   void check_schedule(const std::string& key, const sim::TargetSchedule& schedule) const {
     const std::vector<double>& epochs = schedule.epochs;
     if (epochs.size() != schedule.distances.size() || epochs.empty())
       add(key + ".distances",
-          fmt::format("{} for {} epochs", schedule.distances.size(), epochs.size()),
+          fmt::format("found {} distances for {} epochs", schedule.distances.size(), epochs.size()),
           "expected one for each epoch, and at least one");
     if (std::ranges::adjacent_find(epochs, std::ranges::greater_equal{}) != epochs.end())
-      add(key + ".epochs", "not ascending", "expected each epoch above the one before");
+      add(key + ".epochs", "the epochs are not ascending",
+          "expected each epoch above the one before");
   }
 };
 
@@ -224,15 +235,15 @@ class Contradictions : private Inspection {
   void check_nesterov(const std::string& key, const sim::Optimizer& optimizer) const {
     const auto* sgd = std::get_if<sim::Sgd>(&optimizer);
     if (sgd == nullptr || !sgd->nesterov) return;
-    if (sgd->momentum == 0) add(key, "true without momentum", "expected momentum > 0");
-    if (sgd->dampening != 0) add(key, "true with dampening", "expected dampening = 0");
+    if (sgd->momentum == 0) add(key, "is true, but momentum is 0", "expected momentum > 0");
+    if (sgd->dampening != 0) add(key, "is true, but dampening isn't 0", "expected dampening = 0");
   }
 
   // Rejects the keys `stem`_epochs and `stem`_steps together.
   void check_unit(const std::string& stem, bool has_both) const {
     if (has_both && sound({stem + "_epochs", stem + "_steps"}))
-      add(stem + "_steps", fmt::format("given together with {}_epochs", stem),
-          "expected one of the two");
+      add(stem + "_steps", fmt::format("can't be combined with {}_epochs", stem),
+          "remove one of the two");
   }
 
   void check_schedule(const std::string& key, const sim::LearningRate& rate) const {
@@ -240,7 +251,8 @@ class Contradictions : private Inspection {
     check_unit(key + ".warmup", rate.warmup_steps && rate.warmup_epochs > 0);
     const std::vector<double>& at = rate.decay_at;
     if (std::ranges::adjacent_find(at, std::ranges::greater_equal{}) != at.end())
-      add(key + ".decay_at", "not ascending", "expected each fraction above the one before");
+      add(key + ".decay_at", "the fractions are not ascending",
+          "expected each fraction above the one before");
     if (!at.empty() && rate.schedule != sim::Decay::kSteps)
       add(key + ".decay_at", "the selected schedule doesn't use this key",
           "expected schedule = \"steps\"");
@@ -261,18 +273,20 @@ class Contradictions : private Inspection {
     const auto* sgd = std::get_if<sim::Sgd>(&all);
     if (sgd == nullptr && (own.momentum || own.nesterov))
       add(key + (own.momentum ? ".momentum" : ".nesterov"),
-          "only the optimizer \"sgd\" uses this key", "expected weight_decay or a learning rate");
+          "only the optimizer \"sgd\" uses this key",
+          "remove it; with other optimizers, a phase can change only the weight decay and the "
+          "learning rate");
     if (own.nesterov)
       check_nesterov(key + ".nesterov", all);
     else if (own.momentum && sgd != nullptr && sgd->nesterov && sgd->momentum == 0)
-      add(key + ".momentum", "0, and nesterov is true in [optimizer]",
-          "expected nesterov = false as well");
+      add(key + ".momentum", "is 0, but nesterov is true in [optimizer]",
+          "set nesterov = false in this phase as well");
   }
 
   void check_run() const {
     const RunConfig& run = scenario_.run;
     if (run.epochs && run.steps && sound({"run.epochs", "run.steps"}))
-      add("run.steps", "given together with epochs", "expected one of the two");
+      add("run.steps", "can't be combined with run.epochs", "remove one of the two");
     check_unit("run.evaluate_every", run.evaluate_every_steps && run.evaluate_every_epochs > 0);
     check_unit("run.checkpoint_every",
                run.checkpoint_every_steps && run.checkpoint_every_epochs > 0);
@@ -280,20 +294,22 @@ class Contradictions : private Inspection {
         run.train_samples_evaluated < 2 &&
         sound({"run.batch_norm_statistics", "run.train_samples_evaluated"}))
       add("run.batch_norm_statistics",
-          fmt::format("\"recompute\" on {} of the training samples", run.train_samples_evaluated),
+          fmt::format("is \"recompute\", but run.train_samples_evaluated is {}",
+                      run.train_samples_evaluated),
           "expected run.train_samples_evaluated >= 2");
     if (run.timing_only && run.stop_when != sim::StopWhen{} && sound({"run.stop_when"}))
-      add("run.stop_when", "given together with timing_only, which evaluates nothing",
-          "expected one of the two");
+      add("run.stop_when", "can't be combined with run.timing_only, which evaluates nothing",
+          "remove one of the two");
     if (run.timing_only && scenario_.output.models != StoredModels::kNone && sound({"output"}))
-      add("output.models", "given together with timing_only, which trains no model",
-          "expected one of the two");
+      add("output.models", "can't be combined with run.timing_only, which trains no model",
+          "remove one of the two");
     check_stop(run);
     const bool exact = std::holds_alternative<models::QuadraticConfig>(scenario_.workload);
     if (run.sharpness && run.gradient_samples == 0 && !exact && sound({"run.gradient_samples"}))
-      add("run.sharpness", "true without gradient_samples", "expected run.gradient_samples >= 1");
+      add("run.sharpness", "is true, but there are no samples to measure it on",
+          "expected run.gradient_samples >= 1");
     if (run.evaluate_before_mixing && run.evaluate_local_models == sim::LocalModels::kNever)
-      add("run.evaluate_before_mixing", "true, and evaluate_local_models is \"never\"",
+      add("run.evaluate_before_mixing", "is true, but evaluate_local_models is \"never\"",
           "expected evaluate_local_models = \"end\" or \"always\"");
   }
 
@@ -302,15 +318,16 @@ class Contradictions : private Inspection {
     if (run.stop_when == sim::StopWhen{} || !sound({"run.stop_when", "workload"})) return;
     if (run.evaluate_every_epochs == 0 && !run.evaluate_every_steps &&
         sound({"run.evaluate_every_epochs", "run.evaluate_every_steps"}))
-      add("run.stop_when", "given, but only the end is evaluated",
+      add("run.stop_when", "can't stop the run early, since only its end is evaluated",
           "expected run.evaluate_every_epochs >= 1, or run.evaluate_every_steps");
     const bool has_bound = run.stop_when.at_least || run.stop_when.at_most;
     if (run.stop_when.metric.has_value() != has_bound)
-      add("run.stop_when", has_bound ? "a bound without a metric" : "a metric without a bound",
+      add("run.stop_when",
+          has_bound ? "has a bound without a metric" : "has a metric without a bound",
           "expected metric together with at_least or at_most");
     const bool tests = run.stop_when.test_accuracy || run.stop_when.test_loss;
     if (tests && std::holds_alternative<models::QuadraticConfig>(scenario_.workload))
-      add("run.stop_when", "a quadratic function has no test samples", "expected train_loss");
+      add("run.stop_when", "a quadratic objective has no test samples", "use train_loss instead");
   }
 
   void check_curvature(const models::QuadraticConfig& quadratic) const {
@@ -318,8 +335,8 @@ class Contradictions : private Inspection {
     if (!sound({"workload.curvature", "workload.dimension"})) return;
     if (length != 1 && length != quadratic.dimension)
       add("workload.curvature",
-          fmt::format("a list of {} for {} dimensions", length, quadratic.dimension),
-          "expected one for each dimension");
+          fmt::format("found a list of {} for {} dimensions", length, quadratic.dimension),
+          "expected one for each dimension, or a single value for all");
   }
 
   std::string owners() const {
@@ -335,9 +352,9 @@ class Contradictions : private Inspection {
       return;
     if (*samples <= 0)
       return add("workload.validation_samples",
-                 fmt::format("{} of {} training samples", network.validation_samples,
+                 fmt::format("holds out {} of {} training samples", network.validation_samples,
                              *samples + network.validation_samples),
-                 "expected fewer");
+                 "expected fewer, so that some remain for training");
     const std::int64_t shard = *samples / shard_count();
     if (shard > 0 && sound({"workload.partition"})) check_partition(network.partition, *samples);
     if (network.batch_size <= shard) return;
@@ -364,7 +381,8 @@ class Contradictions : private Inspection {
                       base::divisors_near(shard, shards->shards_per_node)));
     if (by_label != nullptr && by_label->classes_per_node > shard)
       add("workload.partition.classes_per_node",
-          fmt::format("{} classes for a node's {} samples", by_label->classes_per_node, shard),
+          fmt::format("{} classes are more than a node's {} samples", by_label->classes_per_node,
+                      shard),
           fmt::format("expected at most {}", shard));
   }
 
@@ -372,7 +390,8 @@ class Contradictions : private Inspection {
     const std::int64_t bytes = images.pixels();
     const std::int64_t samples = images.train_samples + images.test_samples;
     if (samples > models::kMaxSyntheticBytes / bytes && sound({"workload"}))
-      add("workload.train_samples", fmt::format("{} images of {} bytes", samples, bytes),
+      add("workload.train_samples",
+          fmt::format("{} images of {} bytes are too much synthetic data", samples, bytes),
           fmt::format("expected at most {} bytes in all", models::kMaxSyntheticBytes));
   }
 
@@ -381,7 +400,7 @@ class Contradictions : private Inspection {
     if (!epochs || !sound({"run.epochs", "run.steps", "workload", "topology"})) return;
     const auto steps = steps_per_epoch(scenario_).value_or(0);
     if (steps > 0 && *epochs > kMaxSteps / steps)
-      add("run.epochs", fmt::format("{} epochs of {} steps", *epochs, steps),
+      add("run.epochs", fmt::format("{} epochs of {} steps are too long", *epochs, steps),
           fmt::format("expected at most {} steps", kMaxSteps));
   }
 
@@ -395,9 +414,9 @@ class Contradictions : private Inspection {
       check_phase_optimizer(key + ".optimizer", phase);
       if (!sound({key + ".until", key + ".until_epoch"})) continue;
       if (phase.until && phase.until_epoch)
-        add(key + ".until_epoch", "given together with until", "expected one of the two");
+        add(key + ".until_epoch", "can't be combined with until", "remove one of the two");
       else if (!phase.until && !phase.until_epoch)
-        add(key, "no end", "expected until or until_epoch in each phase but the last");
+        add(key, "has no end", "expected until or until_epoch in each phase but the last");
       else if (check_decay(key + ".until", phase))
         if (const std::optional<double> end = end_of(i); end && check_end(i, before)) before = *end;
     }
@@ -418,8 +437,9 @@ class Contradictions : private Inspection {
     if (!sound({"optimizer.learning_rate"})) return false;
     const std::size_t decays = rate.decay_at.size();
     add(key,
-        fmt::format("optimizer.learning_rate.decay_at has {} fraction{}", decays,
-                    decays == 1 ? "" : "s"),
+        fmt::format(
+            "there is no such decay, since optimizer.learning_rate.decay_at has {} fraction{}",
+            decays, decays == 1 ? "" : "s"),
         decays == 0   ? "expected a fraction of training"
         : decays == 1 ? "expected \"lr_decay:1\""
                       : fmt::format("expected \"lr_decay:1\" to \"lr_decay:{}\"", decays));
@@ -429,7 +449,8 @@ class Contradictions : private Inspection {
   void check_nodes(const std::string& key, const topologies::TopologySpec& topology) const {
     if (topologies::nodes(topology) == nodes() || !sound({"topology"})) return;
     add(key + ".nodes",
-        fmt::format("{} nodes, and {} in [topology]", topologies::nodes(topology), nodes()),
+        fmt::format("the phase has {} nodes, but [topology] has {}", topologies::nodes(topology),
+                    nodes()),
         "expected the same number of nodes in all phases");
   }
 
@@ -446,11 +467,13 @@ class Contradictions : private Inspection {
     const bool last = i + 1 == scenario_.phase.size();
     const std::string key = fmt::format("phase.{}.{}", i, phase.until ? "until" : "until_epoch");
     if (end > 1 || (last && end < 1))
-      add(key, fmt::format("ends at {:.6g} of the run", end),
-          last ? "expected its end, 1" : "expected at most 1");
+      add(key, fmt::format("the phase ends at {:.6g} of the run", end),
+          last ? "expected the last phase to end with the run" : "expected an end within the run");
     else if (end <= before)
-      add(key, fmt::format("ends at {:.6g} of the run, the phase before it at {:.6g}", end, before),
-          "expected ascending ends");
+      add(key,
+          fmt::format("the phase ends at {:.6g} of the run, and the previous phase at {:.6g}", end,
+                      before),
+          "expected each phase to end after the previous one");
     return before < end && end <= 1;
   }
 };

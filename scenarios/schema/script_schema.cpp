@@ -113,8 +113,8 @@ Format<ScriptConfig> script_format() {
         const int count =
             script.path.has_value() + script.module.has_value() + script.function.has_value();
         return count == 1 ||
-               given.refuse("path", count == 0 ? "missing" : "there are several programs",
-                            "expected one of path, module and function");
+               given.refuse("path", count == 0 ? "is missing" : "the table names several programs",
+                            "expected exactly one of path, module and function");
       });
   return table(fields, {.section = true});
 }
@@ -137,7 +137,8 @@ void check_script_cluster(const Scenario& scenario, const Value& root, Report& r
     report.add(find_place(root, key), {.key = key, .what = what, .allowed = allowed});
   };
   if (topologies::nodes(scenario.topology) > kMaxRanks)
-    reject("topology.nodes", "too many for a script, which needs a process per rank",
+    reject("topology.nodes",
+           "there are too many nodes for a script, which needs a process per rank",
            "expected at most " + std::to_string(kMaxRanks));
   if (const int ranks = topologies::nodes(scenario.topology);
       ranks % scenario.script.value().ranks_per_server.value_or(1) != 0)
@@ -152,7 +153,7 @@ void check_script_cluster(const Scenario& scenario, const Value& root, Report& r
            "expected one cluster.device for all");
   if (scenario.cluster.network.loss.is_final())
     reject("cluster.network.loss.kind", "torch.distributed never drops a message",
-           "expected the default, which retransmits them");
+           "expected \"resent\", the default, which retransmits lost messages");
 }
 
 // Adds [script] to the schema. It makes [workload] and topology.family optional.

@@ -139,7 +139,7 @@ class Reader {
         sweep.tuning && std::ranges::none_of(sweep.arms, tunes))
       at.child("tune").problem(
           sweep.tuning->seeds.place,
-          {.what = "nothing to tune", .allowed = "expected axes with the values to try"});
+          {.what = "has nothing to tune", .allowed = "expected axes with the values to try"});
     for (const Arm& arm : sweep.arms) {
       reject_overwriting(sweep, arm);
       if (!arm.tuned.empty() && !sweep.tuning)
@@ -154,7 +154,7 @@ class Reader {
   static void read_base(const Value& root, const At& at, SweepText& sweep) {
     const Entry* entry = root.get<Table>()->find("base");
     if (entry == nullptr)
-      at.problem(root.place, {.what = "missing", .allowed = "expected the path of a scenario"});
+      at.problem(root.place, {.what = "is missing", .allowed = "expected the path of a scenario"});
     else if (const auto* text = entry->value.get<std::string>(); text && !text->empty()) {
       sweep.base = *text;
       sweep.base_place = entry->value.place;
@@ -174,10 +174,12 @@ class Reader {
       }
       const std::vector<std::string> parts = parts_of(key);
       if (std::ranges::find(parts, "") != parts.end())
-        at.child(key).problem(entry.place, {.what = "a part of the key is empty"});
+        at.child(key).problem(
+            entry.place, {.what = "a part of the key is empty",
+                          .allowed = "expected names joined by single dots, such as run.epochs"});
       else if (parts.size() > static_cast<std::size_t>(kMaxDepth))
         at.problem(entry.place, {.what = "a key has too many parts",
-                                 .allowed = fmt::format("at most {}", kMaxDepth)});
+                                 .allowed = fmt::format("expected at most {}", kMaxDepth)});
       else
         use(key, entry, at.child(key));
     }
@@ -197,7 +199,8 @@ class Reader {
       walk(*inner, "", at, [&](const std::string& key, const Entry& entry, const At& here) {
         for (const Change& other : found)
           if (is_above(key, other.key) || is_above(other.key, key))
-            return here.problem(entry.place, {.what = overlap(key, other.key, other.place)});
+            return here.problem(entry.place, {.what = overlap(key, other.key, other.place),
+                                              .allowed = "remove one of the two"});
         found.push_back({key, entry.place, entry.value});
       });
     return found;
@@ -213,7 +216,8 @@ class Reader {
           return;
         }
         if (std::ranges::find(found, key, &Axis::key) != found.end())
-          return here.problem(entry.place, {.what = "given twice"});
+          return here.problem(
+              entry.place, {.what = "is given twice", .allowed = "put all its values in one list"});
         found.push_back({key, entry.place, *values});
         reject_duplicates(found.back(), here);
       });
@@ -226,7 +230,8 @@ class Reader {
       const auto [known, added] = by_label.try_emplace(value_label(value), &value);
       if (added) continue;
       if (same_value(value, *known->second))
-        at.problem(value.place, {.what = found_text(value) + " appears twice"});
+        at.problem(value.place, {.what = found_text(value) + " appears twice",
+                                 .allowed = "expected each value once"});
       else
         at.problem(value.place,
                    {.what = fmt::format("two values have the same label \"{}\" in file names",
@@ -258,13 +263,15 @@ class Reader {
     const Entry* name = table.find("name");
     const auto* text = name == nullptr ? nullptr : name->value.get<std::string>();
     if (name == nullptr)
-      at.child("name").problem(value.place,
-                               {.what = "missing", .allowed = "expected a name for its files"});
+      at.child("name").problem(
+          value.place,
+          {.what = "is missing", .allowed = "expected a name for the arm's result files"});
     else if (text == nullptr || !is_arm_name(*text))
       at.child("name").unexpected(name->value, kArmNames);
     else if (std::ranges::find(arms, *text, &Arm::name) != arms.end())
       at.child("name").problem(name->value.place,
-                               {.what = fmt::format("\"{}\" appears twice", *text)});
+                               {.what = fmt::format("\"{}\" appears twice", *text),
+                                .allowed = "give each arm its own name"});
     if (text != nullptr) arm.name = *text;
     arm.set = changes(table, at.child("set"));
     arm.axes = axes(table, at.child("axes"));
@@ -287,7 +294,7 @@ class Reader {
     const Array* values = seeds == nullptr ? nullptr : seeds->value.get<Array>();
     if (values == nullptr || values->empty())
       at.child("seeds").problem(seeds == nullptr ? value.place : seeds->value.place,
-                                {.what = seeds == nullptr ? "missing" : "isn't a non-empty list",
+                                {.what = seeds == nullptr ? "is missing" : "isn't a non-empty list",
                                  .allowed = "expected the seeds of the trial runs, such as [101]"});
     else
       tuning.seeds.values = *values, reject_duplicates(tuning.seeds, at.child("seeds"));
@@ -295,7 +302,8 @@ class Reader {
     const Entry* decides = highest != nullptr ? highest : lowest;
     const auto* value_name = decides == nullptr ? nullptr : decides->value.get<std::string>();
     if (highest != nullptr && lowest != nullptr)
-      at.child("lowest").problem(lowest->place, {.what = "is given together with tune.highest"});
+      at.child("lowest").problem(lowest->place, {.what = "can't be combined with tune.highest",
+                                                 .allowed = "remove one of the two"});
     else if (value_name != nullptr)
       tuning.value = *value_name;
     else if (decides != nullptr)
@@ -310,7 +318,7 @@ class Reader {
   }
 
   static std::string overlap(const std::string& key, const std::string& other, const Place& place) {
-    return key == other ? "given twice"
+    return key == other ? "is given twice"
                         : fmt::format("overlaps with {} in line {}", other, place.line);
   }
 

@@ -60,10 +60,10 @@ class KindsOfFiles(program.ProgramTest):
 
     def test_names_are_not_empty(self):
         path = self.scenario(QUICK)
-        for words, says in ((["run", path, "-o", ""], '--output: found ""; expected: result file'),
-                            (["run", path, "--branch-from", ""], '--branch-from: found ""; expected: start from a checkpoint that the run with this result file saved'),
-                            (["run", ""], 'scenario: found ""; expected: scenario file'),
-                            (["batch", path, "--output-dir", ""], '--output-dir: found ""; expected: folder'),
+        for words, says in ((["run", path, "-o", ""], '--output: found ""; expected a non-empty value: result file'),
+                            (["run", path, "--branch-from", ""], '--branch-from: found ""; expected a non-empty value: start from a checkpoint that the run with this result file saved'),
+                            (["run", ""], 'scenario: found ""; expected a non-empty value: scenario file'),
+                            (["batch", path, "--output-dir", ""], '--output-dir: found ""; expected a non-empty value: folder'),
                             (["topology", "ring:n=4", "--plot", ""], '--plot: found "";'),
                             (["table", ""], 'results: found "";')):
             self.refused(*words, says=[says])

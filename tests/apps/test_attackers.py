@@ -228,7 +228,7 @@ output = {{ models = "all" }}
         for setting, says in (
             ("cluster.attackers={kind='noise',nodes=[6]}", "there is no node 6"),
             ("cluster.attackers={kind='noise',nodes=[0,1,2,3,4,5]}", "all nodes are Byzantine"),
-            ("cluster.attackers={kind='flipped_labels'}", "quadratic function"),
+            ("cluster.attackers={kind='flipped_labels'}", "a quadratic objective has none"),
             ("cluster.attackers={kind='noise',fraction=0.05}", "0.05 of 6 nodes rounds to no node"),
             ("output.messages=[{from=1,to=9}]", "there is no node 9"),
         ):

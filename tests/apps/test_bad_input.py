@@ -80,7 +80,7 @@ class BadInput(program.ProgramTest):
 
     def test_a_phase_ends_with_a_decay_that_there_is(self):
         path = self.scenario(program.QUADRATIC + '\n[[phase]]\nuntil = "lr_decay:1"\n[[phase]]\n')
-        self.refused("validate", path, says=["phase.0.until: optimizer.learning_rate.decay_at has 0"])
+        self.refused("validate", path, says=["phase.0.until: there is no such decay, since optimizer.learning_rate.decay_at has 0"])
         self.run_ok("validate", path, "--set", "optimizer.learning_rate={decay_at=[0.5]}")
         self.refused("validate", path, "--set", "phase.0.until=lr_deca:1",
                      says=["--set[1]:1:15: phase.0.until", 'did you mean "lr_decay:1"?'])

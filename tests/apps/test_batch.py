@@ -174,17 +174,18 @@ class Failures(BatchTest):
         for words, says in (
             (
                 SWEEP.replace("workload.noise = [0.5, 1.0]", budget),
-                "algorithm.control.bytes: enough for 0 rounds per step (in control=budget-1_B,gossip_rounds=1,seed=1 and 1 more); expected",
+                "algorithm.control.bytes: the budget is enough for only 0 gossip rounds per step "
+                "(in control=budget-1_B,gossip_rounds=1,seed=1 and 1 more); expected",
             ),
             (
                 SWEEP.replace("workload.noise = [0.5, 1.0]", "topology.family = ['ring', 'one_peer_exponential']")
                 + f"[set]\n{theta}\n",
-                'algorithm.control.estimator: "theta" with a topology that changes',
+                'algorithm.control.estimator: "theta" can\'t be used with a topology that changes',
             ),
             (
                 SWEEP.replace("workload.noise = [0.5, 1.0]", "cluster.network.loss.probability = [0.0, 0.1]")
                 + "[set]\nalgorithm.kind = 'gradient_tracking'\ncluster.network.loss.kind = 'messages'\n",
-                'algorithm.kind: "gradient_tracking" with lost messages',
+                'algorithm.kind: "gradient_tracking" can\'t run with lost messages',
             ),
         ):
             for option in ([], ["--dry-run"]):
@@ -260,7 +261,7 @@ class Failures(BatchTest):
         sweep = self.sweep()
         for words, says in (
             (["--jobs", 0], "not in range"),
-            (["--output-dir", ""], "expected: folder"),
+            (["--output-dir", ""], "expected a non-empty value: folder"),
             (["--output-dir", sweep], "isn't a folder"),
             (["--retry"], "--retry-failed"),
         ):

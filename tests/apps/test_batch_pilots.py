@@ -96,7 +96,7 @@ class BatchOfPilots(BatchTest):
                 "its optimizer.momentum is 0.25, not 0.5; expected a run that is the same"])
             self.assertEqual(len(text.splitlines()), 2, text)
             self.refused("batch", self.sweep(control % "kept.h5"), "--output-dir", self.folder / "x", *option,
-                         says=[f"{kept}: its phase 0 is controlled itself, with "])
+                         says=[f"{kept}: its phase 0 is controlled itself, since it took "])
             text = self.refused("batch", self.sweep(control % "pilot"), "--output-dir", self.folder / "out", *option, says=[
                 f"{self.folder / 'out' / 'fraction=0.5,seed=1.pilot-0.h5'}: its optimizer.momentum is 0.25, not 0.5"])
             self.assertEqual(len(text.splitlines()), 4, text)

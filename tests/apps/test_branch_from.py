@@ -58,10 +58,10 @@ class ByHand(program.ProgramTest):
     def test_what_does_not_fit_is_refused(self):
         path, first = self.scenario(QUICK), self.folder / "a.h5"
         self.run_ok("run", path, self.PHASES, "-o", first, "--keep-phase", 1)
-        for words, says in ((["seed=2"], ["seed: is 1 there, but 2 here; before phase 1 both runs must be the same"]),
-                            (["run.epochs=9", "phase.0.until=0.4"], ["run.epochs: is 8 there, but 9 here",
-                                                                     "phase.0.until: is 0.5 there, but 0.4 here"]),
-                            (["algorithm.gossip_rounds=2"], ["algorithm.gossip_rounds: is 1 there, but 2 here"]),
+        for words, says in ((["seed=2"], ["seed: is 1 in this checkpoint, but 2 in the scenario; before phase 1 both runs must be the same"]),
+                            (["run.epochs=9", "phase.0.until=0.4"], ["run.epochs: is 8 in this checkpoint, but 9 in the scenario",
+                                                                     "phase.0.until: is 0.5 in this checkpoint, but 0.4 in the scenario"]),
+                            (["algorithm.gossip_rounds=2"], ["algorithm.gossip_rounds: is 1 in this checkpoint, but 2 in the scenario"]),
                             (["phase.1.optimizer={momentum=0.0}"], None),  # the whole run has momentum all the same
                             (["phase.1.optimizer={weight_decay=1e-3}"], ["the later phases differ in settings that affect the whole run"])):
             more = [word for other in words for word in ("--set", other)]

@@ -121,7 +121,7 @@ class Clients(program.ProgramTest):
     def test_what_cannot_be(self):
         path = self.scenario(FEDAVG)
         self.refused("validate", path, "--set", "cluster.clients=3",
-                     says=["3 clients for 4 nodes; expected at least 4"])
+                     says=["found 3 clients for 4 nodes; expected at least 4"])
         self.refused("validate", path, "--set", "cluster.clients=9", "--set", "algorithm={kind='ad_psgd'}",
                      says=["client sampling"])
         self.refused("validate", path, "--set", "cluster.clients=9", "--set",

@@ -80,8 +80,8 @@ class Extension(program.ProgramTest):
     def test_other_changes_are_rejected(self):
         output = self.folder / "run.h5"
         self.run_ok(*self.words(output))
-        self.refused(*self.words(output, "run.steps=46"), "--resume", says=["run.steps: is 47 here"])
-        self.refused(*self.words(output, "run.steps=60", "seed=2"), "--resume", says=["seed: is 1 here"])
+        self.refused(*self.words(output, "run.steps=46"), "--resume", says=["run.steps: is 47 in this file"])
+        self.refused(*self.words(output, "run.steps=60", "seed=2"), "--resume", says=["seed: is 1 in this file"])
         stop = "run.stop_when.train_loss=1e9"
         self.run_ok(*self.words(output, stop), "--overwrite")
         self.refused(*self.words(output, stop, "run.steps=60"), "--resume", says=["ended early"])

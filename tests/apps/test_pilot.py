@@ -206,7 +206,7 @@ class Pilots(PilotTest):
         answer = json.loads(self.run_ok("run", scenario, "-o", output, "--resume", "--json").stdout)
         self.assertEqual((answer["status"], answer["nothing_to_do"], answer["pilots"]), ("complete", True, []))
         self.assertEqual((self.left(), output.read_bytes()), (["x.h5"], before))
-        self.refused("run", scenario, "--set=seed=2", "-o", output, "--resume", says=["x.h5: seed: is 1 here, but 2"])
+        self.refused("run", scenario, "--set=seed=2", "-o", output, "--resume", says=["x.h5: seed: is 1 in this file, but 2"])
         self.assertEqual(self.left(), ["x.h5"])
 
     def test_what_keeps_the_run_from_beginning_is_told_before_its_pilots(self):
@@ -217,11 +217,11 @@ class Pilots(PilotTest):
         budget = '--set=phase.2.algorithm={kind="dsgd",gossip_rounds=3,control={kind="budget",bytes="8 B"}}'
         for words, says in (
                 (['--set=phase.1.algorithm.control.estimator="theta"', '--set=topology.family="random_matching"'],
-                 "phase.1.algorithm.control.estimator: \"theta\" with a topology that changes"),
-                ([budget], "phase.2.algorithm.control.bytes: enough for 0 rounds"),
+                 "phase.1.algorithm.control.estimator: \"theta\" can't be used with a topology that changes"),
+                ([budget], "phase.2.algorithm.control.bytes: the budget is enough for only 0 gossip rounds"),
                 (["--keep-phase", 9], "there is no phase 9; expected 1 to 2"),
                 (["--branch-from", bare], "has saved no checkpoint before a phase"),
-                (["--branch-from", kept], "seed: is 2 there, but 1 here")):
+                (["--branch-from", kept], "seed: is 2 in this checkpoint, but 1 in the scenario")):
             self.refused("run", scenario, *words, "-o", output, says=[says])
             self.assertEqual(self.left(), [])
 

@@ -132,7 +132,8 @@ class Quorum(program.ProgramTest):
     def test_nodes_that_gossip_have_none(self):
         for algorithm in ("slowmo", "local_sgd"):
             self.refused("run", self.scenario(TIMED), "-o", self.folder / "no.h5",
-                         "--set", f"algorithm={{kind='{algorithm}',quorum=0.5}}", says=["not possible with gossip"])
+                         "--set", f"algorithm={{kind='{algorithm}',quorum=0.5}}",
+                         says=[f'"{algorithm}" uses gossip, which has no quorum'])
         self.refused("run", self.scenario(TIMED), "-o", self.folder / "no.h5",
                      "--set", "algorithm={kind='allreduce',grace='1 s'}", says=["expected a quorum below 1"])
 

@@ -61,7 +61,7 @@ class References(program.ProgramTest):
         before = self.free.read_bytes()
         for word in ("--overwrite", "--resume"):
             self.refused("run", self.path, "-o", self.free, word, says=[
-                PLACE + str(self.free) + ": is the output of this run; expected another --output"])
+                PLACE + str(self.free) + " is the output of this run; expected another --output"])
         self.assertEqual(self.free.read_bytes(), before)
 
     def test_a_run_that_ends_with_the_phase(self):
@@ -72,7 +72,7 @@ class References(program.ProgramTest):
         self.make_free()
         self.run_ok("run", self.path, "-o", self.output)
         self.output.rename(self.free)
-        self.refused_with("its phase 0 is controlled itself, with ")
+        self.refused_with("its phase 0 is controlled itself, since it took ")
 
     def test_a_control_without_effect(self):
         for rule in ("dsgd", "local_sgd"):  # with exchanges in every step, and in every eighth
@@ -120,8 +120,8 @@ class References(program.ProgramTest):
             before = largest[0]
             largest[0] = numpy.nextafter(before, numpy.inf)
             now = largest[0]
-        told = (f"phase.1.algorithm.control.reference: {self.folder / 'second.h5'}: its phase 0 had the target {0.5 * before}, "
-                f"which is {0.5 * now} now")
+        told = (f"phase.1.algorithm.control.reference: {self.folder / 'second.h5'}: its phase 0 was controlled to the target {0.5 * before}, "
+                f"but the target is now {0.5 * now}")
         self.refused("run", self.path, *both, "-o", self.output, "--overwrite", says=[told])
         self.refused("validate", self.path, *both, says=[told])
 
@@ -137,7 +137,7 @@ class References(program.ProgramTest):
             del file["phases/checksum"]
             file["phases/max_consensus_distance_after_mixing"][1] *= 1.5
         self.refused("run", self.path, phases.format(control("pilot"), control(second), control(third)), "-o", self.output,
-                     says=[f"{third}: its phase 1 had the target "])
+                     says=[f"{third}: its phase 1 was controlled to the target "])
         self.assertEqual(list(self.folder.glob("x.*")), [])
 
     def test_a_target_of_0_is_recorded(self):
@@ -151,7 +151,7 @@ class References(program.ProgramTest):
     def test_an_arm_is_of_a_sweep(self):
         arm = '--set=phase.0.algorithm.control.reference="arm:free"'
         self.refused("run", self.path, arm, "-o", self.output,
-                     says=['phase.0.algorithm.control.reference: found "arm:free"; arms work only in a sweep, with consim batch'])
+                     says=['phase.0.algorithm.control.reference: found "arm:free", but arms work only in a sweep; run the sweep with consim batch'])
         self.assertIn("works only in a sweep", self.run_ok("validate", self.path, arm).stderr)
 
 

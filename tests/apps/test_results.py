@@ -127,7 +127,7 @@ class Rows(program.ProgramTest):
                          self.simulated(*matcha, "--set", "algorithm.gossip_rounds=8"))
         self.refused("run", self.scenario(TIMING), "-o", self.folder / "no.h5", "--set",
                      "algorithm.control={kind='budget',time='2 ms'}",
-                     says=["algorithm.control.time: enough for 0 rounds per step"])
+                     says=["algorithm.control.time: the budget is enough for only 0 gossip rounds per step"])
 
     def test_timing_is_that_of_the_training_run(self):
         times = []

@@ -65,7 +65,7 @@ class Steps(KeysTest):
     def test_both_units_together_are_rejected(self):
         for stem in ("run.evaluate_every", "run.checkpoint_every", f"{RATE}.warmup"):
             text = SCENARIO.replace("run = { steps = 30 }", f"{stem}_epochs = 1\n{stem}_steps = 5")
-            self.refused(*self.words(text=text), says=[f"{stem}_steps: given together with {stem}_epochs"])
+            self.refused(*self.words(text=text), says=[f"{stem}_steps: can't be combined with {stem}_epochs"])
 
     def test_the_mixing_scale_decays_only_after_the_warm_up(self):
         scale = "algorithm.mixing_scale.from_epoch=1"

@@ -186,14 +186,14 @@ class Tuning(TuningTest):
 
     def test_bad_tuning_is_refused_before_anything_runs(self):
         for old, new, says in (
-            ("seeds = [11, 12]", "", "tune.seeds: missing"),
+            ("seeds = [11, 12]", "", "tune.seeds: is missing"),
             ("seeds = [11, 12]", "seeds = 11", "tune.seeds"),
             ('lowest = "train_loss"', 'lowest = "loss"', "tune.lowest"),
-            ('lowest = "train_loss"', 'lowest = "train_loss"\nhighest = "epoch"', "together with"),
+            ('lowest = "train_loss"', 'lowest = "train_loss"\nhighest = "epoch"', "can't be combined with tune.highest"),
             ("set = { run.epochs = 3 }", "sets = {}", "tune.sets"),
             ("[0.001, 0.02, 0.6]", '["fast"]', "optimizer.learning_rate"),
             ("seeds = [11, 12]", "seeds = [11, 11]", "appears twice"),
-            ('lowest = "train_loss"', 'lowest = "test_loss"', "a quadratic function has no test_loss"),
+            ('lowest = "train_loss"', 'lowest = "test_loss"', "a quadratic objective has no test_loss"),
             (
                 "run.epochs = 4",
                 'run.epochs = 4\nalgorithm.control = { kind = "fraction_of_max", reference = "arm:ring" }',

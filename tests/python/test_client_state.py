@@ -296,7 +296,7 @@ class Messages(unittest.TestCase):
             ({"cluster.client_state.tensors": ["nrom.*"]}, {}, "matches no trained parameter or buffer"),
             ({"algorithm": {"kind": "diloco"}}, {}, "can't keep parameters private"),
             ({"algorithm": {"kind": "allreduce", "average": "gradients"}}, {}, "only averages the models"),
-            ({"algorithm": controlled}, {}, "with control"),
+            ({"algorithm": controlled}, {}, "with consensus control"),
             ({"algorithm.quorum": 0.5}, {}, "cluster.client_state and a quorum"),
             ({"algorithm": None}, {"rule": FedBN(["norm.*"])}, "sends head.bias in its variable shared"),
             ({**OWN, "optimizer": None}, {"optimizer": hooking}, "optimizer= changes the model"),

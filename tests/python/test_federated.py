@@ -262,7 +262,7 @@ class Traffic(unittest.TestCase):
             self.assertAlmostEqual(last.simulated_time, 0.5 + self.AVERAGES * 2 * (0.002 + transfer), places=9)
 
     def test_a_fabric_has_no_server(self) -> None:
-        with self.assertRaisesRegex(consim.InputError, "no host for a server"):
+        with self.assertRaisesRegex(consim.InputError, "can't simulate a parameter server"):
             self.timed(server_bandwidth="1 GB/s", sharing="flows")
 
 

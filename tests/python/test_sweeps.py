@@ -301,7 +301,7 @@ class Tuning(InFolder):
         with self.assertWarnsRegex(UserWarning, "optimizer.learning_rate = 0.004 is at the edge of the search grid"):
             done = consim.sweep(scenario, tune=tune, output_dir="out")
         self.assertEqual(done.tuned, {"": {"optimizer.learning_rate": 0.004}})  # small steps only get less far
-        with self.assertRaisesRegex(consim.InputError, "^tune.seeds: missing"):
+        with self.assertRaisesRegex(consim.InputError, "^tune.seeds: is missing"):
             consim.sweep(scenario, tune={"axes": tune["axes"]}, output_dir="other")
 
     def test_nothing_is_chosen_while_a_trial_has_failed(self):

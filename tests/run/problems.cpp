@@ -91,8 +91,9 @@ const Change kChanges[] = {
     // The ring's 12 weights times 2^40 bytes are 1.3e13 bytes a step, of 9.2e18 in a run.
     {{"cluster.message_size='1024 GiB'", "run.steps=699050"}},
     {{"cluster.message_size='1024 GiB'", "run.steps=699051"},
-     "cluster.message_size: messages of 1024 GiB in 699051 steps on 4 nodes are up to 9.2e+18 "
-     "bytes; expected fewer than 9.2e+18 bytes"},
+     "cluster.message_size: messages of 1024 GiB in 699051 steps on 4 nodes add up to as much as "
+     "9.2e+18 bytes, which would overflow the traffic counters; expected fewer than 9.2e+18 bytes; "
+     "use smaller messages or fewer steps"},
     {{"cluster.message_size='1024 GiB'", "run.steps=349525", "algorithm.gossip_rounds=2"}},
     {{"cluster.message_size='1024 GiB'", "run.steps=349526", "algorithm.gossip_rounds=2"},
      "cluster.message_size: "},
@@ -212,9 +213,10 @@ BOOST_AUTO_TEST_CASE(a_default_that_does_not_fit_is_called_one) {
 BOOST_AUTO_TEST_CASE(a_node_has_no_more_classes_than_samples) {
   std::string text = pictures("{ kind = 'by_label', classes_per_node = 8 }");
   text.replace(text.find("402"), 3, "31");
-  BOOST_TEST(problems_in(text).find(
-                 "f.toml:8:53: workload.partition.classes_per_node: 8 classes for a node's 7 "
-                 "samples; expected at most 7") != std::string::npos);
+  BOOST_TEST(
+      problems_in(text).find(
+          "f.toml:8:53: workload.partition.classes_per_node: 8 classes are more than a node's 7 "
+          "samples; expected at most 7") != std::string::npos);
 }
 
 // 3 nodes of 2 classes each have 6 of the 10, which don't hold all but two of the samples.
@@ -303,7 +305,7 @@ BOOST_DATA_TEST_CASE(algorithms_say_which_losses_they_go_with, data::make(kNamed
         problems_with({"algorithm.kind=" + named.algorithm, "topology.mixing=lazy_metropolis",
                        "cluster.network.loss={ kind = \"" + kind + "\", probability = 0.1 }"});
     const std::string expected = named.kinds.empty()
-                                     ? "expected no cluster.network.loss"
+                                     ? "expected a scenario without cluster.network.loss"
                                      : "expected cluster.network.loss.kind = " + named.kinds;
     if (named.kinds.find(kind) != std::string::npos)
       BOOST_TEST(problems == "");

@@ -42,7 +42,8 @@ const Wrong kWrongValues[] = {
      "f.toml:7:25: run.batch_norm_statistics: found \"recomputed\"; expected \"average\" or "
      "\"recompute\"; did you mean \"recompute\"?"},
     {"[run]\nbatch_norm_statistics = 'recompute'\ntrain_samples_evaluated = 1",
-     "f.toml:7:25: run.batch_norm_statistics: \"recompute\" on 1 of the training samples; expected "
+     "f.toml:7:25: run.batch_norm_statistics: is \"recompute\", but run.train_samples_evaluated is "
+     "1; expected "
      "run.train_samples_evaluated >= 2"},
     {"noise = nan", "f.toml:6:9: workload.noise: found nan; expected a number in [0, 1000000]"},
     {"noise = inf", "f.toml:6:9: workload.noise: found inf; expected a number in [0, 1000000]"},
@@ -107,7 +108,7 @@ const Wrong kWrongValues[] = {
      "\"v100-sxm2-16gb\") or the path of a .toml file; did you mean \"v100-sxm2-16gb\"?"},
     {"[cluster]\ndevice = './no.toml'",
      "f.toml:7:10: cluster.device: /home/me/no.toml can't be read: No such file or directory; "
-     "expected a profile"},
+     "expected a .toml file with a profile, or the name of a built-in profile"},
     {"[optimizer]\nmomentum = 1",
      "f.toml:7:12: optimizer.momentum: found 1; expected a number in [0, 1)"},
     {"[optimizer]\nnesterov = 1",
@@ -243,12 +244,13 @@ const WrongKeys kContradictions[] = {
      "f.toml:5:10: topology.mixing: metropolis weights need an undirected graph; expected uniform, "
      "column_stochastic, with or without the prefix lazy_, or a CSV or .npy file"},
     {RING QUADRATIC "[run]\nepochs = 1\nsteps = 2",
-     "f.toml:8:9: run.steps: given together with epochs; expected one of the two"},
+     "f.toml:8:9: run.steps: can't be combined with run.epochs; remove one of the two"},
     {RING QUADRATIC "steps_per_epoch = 1000000\n[run]\nepochs = 5000",
-     "f.toml:8:10: run.epochs: 5000 epochs of 1000000 steps; expected at most 4294967295 steps"},
+     "f.toml:8:10: run.epochs: 5000 epochs of 1000000 steps are too long; expected at most "
+     "4294967295 steps"},
     {RING QUADRATIC "dimension = 3\ncurvature = [1, 2]",
-     "f.toml:7:13: workload.curvature: a list of 2 for 3 dimensions; expected one for each "
-     "dimension"},
+     "f.toml:7:13: workload.curvature: found a list of 2 for 3 dimensions; expected one for each "
+     "dimension, or a single value for all"},
     {RING SYNTHETIC "train_samples = 100\nbatch_size = 26",
      "f.toml:8:14: workload.batch_size: 26 is more than a node's shard of 25 samples (100 over 4 "
      "nodes); expected at most the shard size"},
@@ -257,13 +259,15 @@ const WrongKeys kContradictions[] = {
      "f.toml:4:1: workload.batch_size: 32 is more than a node's shard of 30 samples (60000 over "
      "2000 nodes); expected at most the shard size"},
     {RING SYNTHETIC "train_samples = 3000000",
-     "f.toml:7:17: workload.train_samples: 3001000 images of 784 bytes; expected at most "
+     "f.toml:7:17: workload.train_samples: 3001000 images of 784 bytes are too much synthetic "
+     "data; expected at most "
      "2147483648 bytes in all"},
     {RING QUADRATIC "[optimizer]\nnesterov = true",
-     "f.toml:7:12: optimizer.nesterov: true without momentum; expected momentum > 0"},
+     "f.toml:7:12: optimizer.nesterov: is true, but momentum is 0; expected momentum > 0"},
     {RING QUADRATIC
      "[optimizer]\nmomentum = 0.9\ndampening = 0.5\n[[phase]]\noptimizer = { nesterov = true }",
-     "f.toml:10:26: phase.0.optimizer.nesterov: true with dampening; expected dampening = 0"},
+     "f.toml:10:26: phase.0.optimizer.nesterov: is true, but dampening isn't 0; expected dampening "
+     "= 0"},
     {RING QUADRATIC "[optimizer.learning_rate]\nschedule = 'cosine'\ndecay_at = [0.5]",
      "f.toml:8:12: optimizer.learning_rate.decay_at: the selected schedule doesn't use this key; "
      "expected "
@@ -274,38 +278,44 @@ const WrongKeys kContradictions[] = {
      "\"cosine\", \"linear\" or \"wsd\""},
     {RING QUADRATIC "[optimizer]\nkind = 'adam'\n[algorithm]\ncontrol = { kind = 'critical', "
                     "fraction = 1 }",
-     "f.toml:9:11: algorithm.control: \"critical\" with an optimizer that rescales gradients, for "
-     "which Γ isn't defined; expected another control"},
+     "f.toml:9:11: algorithm.control: \"critical\" can't be used with an optimizer that rescales "
+     "gradients, for which the critical consensus distance isn't defined; expected another "
+     "control"},
     {RING QUADRATIC "[optimizer.learning_rate]\ndecay_at = [0.5, 0.5]",
-     "f.toml:7:12: optimizer.learning_rate.decay_at: not ascending; expected each fraction above "
+     "f.toml:7:12: optimizer.learning_rate.decay_at: the fractions are not ascending; expected "
+     "each fraction above "
      "the one before"},
     {RING QUADRATIC "[cluster.network]\ncollective = 'hierarchical'",
-     "f.toml:7:14: cluster.network.collective: \"hierarchical\", but the nodes don't fill servers; "
+     "f.toml:7:14: cluster.network.collective: is \"hierarchical\", but the nodes don't fill "
+     "servers; "
      "expected sharing = \"flows\" and a fabric of regions, or a fabric with servers, such as "
      "\"dgx1\", and a number of nodes that fills them"},
     {RING QUADRATIC "[cluster.network]\nsharing = 'flows'\nport = ['1 Gbit/s', '2 Gbit/s']",
-     "f.toml:8:8: cluster.network.port: a list of 2 for 4 hosts; expected one for each host"},
+     "f.toml:8:8: cluster.network.port: found a list of 2 for 4 hosts; expected one for each host, "
+     "or a single value for all"},
     {RING QUADRATIC "[cluster.network]\nsharing = 'flows'\nfabric = { kind = 'dgx1' }\n"
                     "port = ['1 Gbit/s', '1 Gbit/s', '1 Gbit/s', '2 Gbit/s']",
-     "f.toml:9:8: cluster.network.port: a list, but the GPUs of a server share their ports; "
-     "expected one for all"},
+     "f.toml:9:8: cluster.network.port: found a list, but the GPUs of a \"dgx1\" server share "
+     "their ports; expected a single bandwidth for all"},
     {RING QUADRATIC "[cluster.network]\nport = '1 Gbit/s'\nhosts = [0, 1, 2, 3]",
      "f.toml:7:8: cluster.network.port: only the flow-level network model uses this key; expected "
      "sharing = \"flows\"\n"
      "f.toml:8:9: cluster.network.hosts: only the flow-level network model uses this key; expected "
      "sharing = \"flows\""},
     {RING QUADRATIC "[cluster.network]\nsharing = 'flows'\nhosts = [0, 1]",
-     "f.toml:8:9: cluster.network.hosts: a list of 2 for 4 nodes; expected one for each node"},
+     "f.toml:8:9: cluster.network.hosts: found a list of 2 for 4 nodes; expected the index of each "
+     "node's host"},
     {RING QUADRATIC "[cluster.network]\nsharing = 'flows'\n"
                     "fabric = { kind = 'direct', graph = { family = 'ring', nodes = 3 } }",
-     "f.toml:8:37: cluster.network.fabric.graph: 3 nodes, and none for host 3; expected one for "
-     "each host"},
+     "f.toml:8:37: cluster.network.fabric.graph: the graph has 3 nodes, so host 3 isn't in it; "
+     "expected a node for each host"},
     {RING QUADRATIC "[cluster.network]\nsharing = 'flows'\nfabric = { kind = 'direct', graph = "
                     "{ family = 'one_peer_exponential', nodes = 4 } }",
-     "f.toml:8:37: cluster.network.fabric.graph: a directed or time-varying graph; expected a "
+     "f.toml:8:37: cluster.network.fabric.graph: found a directed or time-varying graph; expected "
+     "a "
      "static undirected graph"},
     {RING QUADRATIC "[cluster]\nprecision = 'tf32'",
-     "f.toml:7:13: cluster.precision: not supported by the profile of the device "
+     "f.toml:7:13: cluster.precision: is not supported by the profile of the device "
      "\"v100-sxm2-16gb\"; expected "
      "\"float32\", or a device whose profile has a peak throughput for this precision"},
     {RING QUADRATIC "[cluster]\nstragglers = { kind = 'nodes', slow = { 4 = 2, x = 3 } }",
@@ -321,14 +331,17 @@ const WrongKeys kContradictions[] = {
     {RING QUADRATIC "[cluster]\nstragglers = { kind = 'nodes', slow = { 4 = 2 } }",
      "f.toml:7:45: cluster.stragglers.slow.4: there is no node 4; expected 0 to 3"},
     {RING QUADRATIC "[cluster]\nstep_time = ['1 ms', '2 ms']",
-     "f.toml:7:13: cluster.step_time: a list of 2 for 4 nodes; expected one for each node"},
+     "f.toml:7:13: cluster.step_time: found a list of 2 for 4 nodes; expected one for each node, "
+     "or a single value for all"},
     {RING QUADRATIC "[cluster]\ndevice = ['v100-sxm2-16gb', 'v100-sxm2-16gb']",
-     "f.toml:7:10: cluster.device: a list of 2 for 4 nodes; expected one for each node"},
+     "f.toml:7:10: cluster.device: found a list of 2 for 4 nodes; expected one for each node, or a "
+     "single value for all"},
     {RING QUADRATIC "[cluster]\njitter = { kind = 'uniform', low = 1, high = 0.5 }",
      "f.toml:7:46: cluster.jitter.high: 0.5 is below low = 1; expected at least low"},
     {RING QUADRATIC "[cluster]\njitter = { kind = 'exponential' }\nstep_time = { kind = "
                     "'exponential', mean = '1 ms' }",
-     "f.toml:7:10: cluster.jitter: step_time is a distribution already; expected one of the two"},
+     "f.toml:7:10: cluster.jitter: can't be combined with a cluster.step_time that is a "
+     "distribution; remove the jitter, or use a fixed step time"},
     {RING QUADRATIC "[cluster.network]\nlink = 'wan'\nlatency = '1 us'\nbandwidth = '1 GB/s'",
      "f.toml:7:8: cluster.network.link: given together with latency or bandwidth; expected either "
      "a link or latency and "
@@ -366,7 +379,7 @@ BOOST_AUTO_TEST_CASE(a_contradiction_with_a_wrong_key_isnt_reported_on_top) {
       problems_in(RING SYNTHETIC
                   "train_samples = -1\nbatch_size = 10000000\n[optimizer]\nnesterov = true\n") ==
       "f.toml:7:17: workload.train_samples: found -1; expected an integer from 1 to 100000000\n"
-      "f.toml:10:12: optimizer.nesterov: true without momentum; expected momentum > 0");
+      "f.toml:10:12: optimizer.nesterov: is true, but momentum is 0; expected momentum > 0");
 }
 
 BOOST_AUTO_TEST_CASE(all_problems_come_in_one_report_by_position) {

@@ -199,8 +199,8 @@ const Wrong kWrong[] = {
      "workload, optimizer, "
      "algorithm, phase, run, output; did you mean \"topology\"?"},
     {"workload.curvature=[1, 2]",
-     "--set[1]:1:20: workload.curvature: a list of 2 for 64 dimensions; expected one for each "
-     "dimension"},
+     "--set[1]:1:20: workload.curvature: found a list of 2 for 64 dimensions; expected one for "
+     "each dimension, or a single value for all"},
 };
 
 BOOST_DATA_TEST_CASE(a_wrong_override_is_reported_at_its_place,

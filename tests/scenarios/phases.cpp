@@ -45,21 +45,26 @@ const Wrong kWrong[] = {
      "optimizer, topology; did you "
      "mean \"until\"?"},
     {"[[phase]]\n[[phase]]",
-     "f.toml:6:1: phase.0: no end; expected until or until_epoch in each phase but the last"},
+     "f.toml:6:1: phase.0: has no end; expected until or until_epoch in each phase but the last"},
     {"[[phase]]\nuntil = 0.5\nuntil_epoch = 1\n[[phase]]",
-     "f.toml:8:15: phase.0.until_epoch: given together with until; expected one of the two"},
+     "f.toml:8:15: phase.0.until_epoch: can't be combined with until; remove one of the two"},
     {"[[phase]]\nuntil = 0.5\n[[phase]]\nuntil = 0.5\n[[phase]]",
-     "f.toml:9:9: phase.1.until: ends at 0.5 of the run, the phase before it at 0.5; expected "
-     "ascending ends"},
+     "f.toml:9:9: phase.1.until: the phase ends at 0.5 of the run, and the previous phase at 0.5; "
+     "expected "
+     "each phase to end after the previous one"},
     {"[[phase]]\nuntil = 0.5",
-     "f.toml:7:9: phase.0.until: ends at 0.5 of the run; expected its end, 1"},
+     "f.toml:7:9: phase.0.until: the phase ends at 0.5 of the run; expected the last phase to end "
+     "with the run"},
     {"[[phase]]\nuntil_epoch = 3\n[[phase]]\n[run]\nepochs = 2",
-     "f.toml:7:15: phase.0.until_epoch: ends at 1.5 of the run; expected at most 1"},
+     "f.toml:7:15: phase.0.until_epoch: the phase ends at 1.5 of the run; expected an end within "
+     "the run"},
     {"[[phase]]\nuntil = 0.5\n[[phase]]\nuntil_epoch = 1\n[[phase]]\n[run]\nsteps = 400",
-     "f.toml:9:15: phase.1.until_epoch: ends at 0.25 of the run, the phase before it at 0.5; "
-     "expected ascending ends"},
+     "f.toml:9:15: phase.1.until_epoch: the phase ends at 0.25 of the run, and the previous phase "
+     "at 0.5; "
+     "expected each phase to end after the previous one"},
     {"[[phase]]\ntopology = { family = 'star', nodes = 5 }",
-     "f.toml:7:39: phase.0.topology.nodes: 5 nodes, and 4 in [topology]; expected the same number "
+     "f.toml:7:39: phase.0.topology.nodes: the phase has 5 nodes, but [topology] has 4; expected "
+     "the same number "
      "of nodes in all phases"},
     {"[[phase]]\nalgorithm = { kind = 'dsgd', control = { kind = 'target' } }",
      "f.toml:7:40: phase.0.algorithm.control.distance: missing; expected a number >= 0"},
@@ -68,15 +73,17 @@ const Wrong kWrong[] = {
      "f.toml:7:71: phase.0.algorithm.control.max_rounds: 2 is below gossip_rounds = 3; expected at "
      "least gossip_rounds"},
     {"[algorithm]\ncontrol = { kind = 'schedule', epochs = [0, 1, 2], distances = [1, 2] }",
-     "f.toml:7:64: algorithm.control.distances: 2 for 3 epochs; expected one for each epoch, and "
+     "f.toml:7:64: algorithm.control.distances: found 2 distances for 3 epochs; expected one for "
+     "each epoch, and "
      "at "
      "least one"},
     {"[algorithm]\ncontrol = { kind = 'schedule', epochs = [0, 2, 2], distances = [1, 2, 3] }",
-     "f.toml:7:41: algorithm.control.epochs: not ascending; expected each epoch above the one "
+     "f.toml:7:41: algorithm.control.epochs: the epochs are not ascending; expected each epoch "
+     "above the one "
      "before"},
     {"[algorithm]\norder = 'combine_then_adapt'\ncontrol = { kind = 'adaptive', fraction = 1 }",
-     "f.toml:8:11: algorithm.control: \"adaptive\" with exchanges before the gradient is known; "
-     "expected \"adapt_then_combine\""},
+     "f.toml:8:11: algorithm.control: \"adaptive\" needs the step's gradient, but the algorithm "
+     "gossips before it is known; expected order = \"adapt_then_combine\", or another control"},
     {"[algorithm]\nmixing_scale = { from_epoch = 1 }\n[optimizer.learning_rate]\nwarmup_epochs = 2",
      "f.toml:7:31: algorithm.mixing_scale.from_epoch: 1 is within the warm-up of 2 epochs; "
      "expected an "
@@ -91,23 +98,26 @@ const Wrong kWrong[] = {
      "f.toml:7:74: algorithm.control.estimator.rows: unknown key with kind = \"theta\""},
     {"[algorithm]\ncontrol = { kind = 'target', distance = 1, max_rounds = 5, estimator = { kind = "
      "'theta', every = 6 } }",
-     "f.toml:7:98: algorithm.control.estimator.every: 6 is above max_rounds; expected at most "
+     "f.toml:7:98: algorithm.control.estimator.every: 6 is above max_rounds = 5; expected at most "
      "max_rounds"},
     {"[algorithm]\ncontrol = { kind = 'budget' }",
-     "f.toml:7:11: algorithm.control: neither bytes nor time; expected one of the two"},
+     "f.toml:7:11: algorithm.control: the budget has neither bytes nor time; set exactly one of "
+     "the two"},
     {"[algorithm]\ncontrol = { kind = 'target', distance = 1 }\n[run]\ntiming_only = true",
-     "f.toml:7:11: algorithm.control: without training there is no consensus distance; expected "
-     "none "
-     "with run.timing_only = true"},
+     "f.toml:7:11: algorithm.control: a timing-only run has no consensus distance to control; "
+     "remove the control, or set run.timing_only = false"},
     {"[algorithm]\ncontrol = { kind = 'critical' }\n[optimizer]\nlearning_rate = 0.0",
-     "f.toml:7:11: algorithm.control: \"critical\" with a learning rate of 0: smoothness can't be "
+     "f.toml:7:11: algorithm.control: \"critical\" can't be used with a learning rate of 0, since "
+     "smoothness can't be "
      "estimated without updates; expected another control"},
     {"[[phase]]\nuntil = 0.5\n[[phase]]\nalgorithm = { kind = 'dsgd', control = { kind = "
      "'critical' } "
      "}\noptimizer = { learning_rate = { peak = 0 } }",
-     "f.toml:9:40: phase.1.algorithm.control: \"critical\" with a learning rate of 0"},
+     "f.toml:9:40: phase.1.algorithm.control: \"critical\" can't be used with a learning rate of "
+     "0"},
     {"curvature = 0.0\n[algorithm]\ncontrol = { kind = 'critical' }",
-     "f.toml:8:11: algorithm.control: \"critical\" with curvature = 0: the critical distance is "
+     "f.toml:8:11: algorithm.control: \"critical\" can't be used with curvature = 0, since the "
+     "critical distance is "
      "infinite; expected another control"},
     {"[run]\nend_after_phase = 1",
      "f.toml:7:19: run.end_after_phase: there is no phase 1; expected 0, the only one"},
@@ -188,7 +198,7 @@ BOOST_AUTO_TEST_CASE(a_critical_distance_needs_an_estimate) {
       base::InputError, [](const base::InputError& error) {
         return error.what() ==
                std::string(
-                   "f.toml:7:11: algorithm.control: \"critical\" with one node, "
+                   "f.toml:7:11: algorithm.control: \"critical\" can't be used with one node, "
                    "whose consensus distance is always 0; expected another control");
       });
 }
@@ -260,18 +270,22 @@ const Wrong kWrongOptimizers[] = {
     {"until = [0.5]", NOT_AN_END("a list of 1")},
     {"until = nan", NOT_AN_END("nan")},
     {"until = 'lr_decay:3'\n[[phase]]",
-     "f.toml:10:9: phase.0.until: optimizer.learning_rate.decay_at has 2 fractions; expected "
+     "f.toml:10:9: phase.0.until: there is no such decay, since optimizer.learning_rate.decay_at "
+     "has 2 fractions; expected "
      "\"lr_decay:1\" to \"lr_decay:2\""},
     {"until = 'lr_decay:1'\nuntil_epoch = 1\n[[phase]]",
-     "f.toml:11:15: phase.0.until_epoch: given together with until; expected one of the two"},
+     "f.toml:11:15: phase.0.until_epoch: can't be combined with until; remove one of the two"},
     {"until = 'lr_decay:2'\n[[phase]]\nuntil = 'lr_decay:1'\n[[phase]]",
-     "f.toml:12:9: phase.1.until: ends at 0.5 of the run, the phase before it at 0.75; expected "
-     "ascending ends"},
+     "f.toml:12:9: phase.1.until: the phase ends at 0.5 of the run, and the previous phase at "
+     "0.75; expected "
+     "each phase to end after the previous one"},
     {"until = 'lr_decay:1'\n[[phase]]\nuntil = 0.5\n[[phase]]",
-     "f.toml:12:9: phase.1.until: ends at 0.5 of the run, the phase before it at 0.5; expected "
-     "ascending ends"},
+     "f.toml:12:9: phase.1.until: the phase ends at 0.5 of the run, and the previous phase at 0.5; "
+     "expected "
+     "each phase to end after the previous one"},
     {"until = 'lr_decay:2'",
-     "f.toml:10:9: phase.0.until: ends at 0.75 of the run; expected its end, 1"},
+     "f.toml:10:9: phase.0.until: the phase ends at 0.75 of the run; expected the last phase to "
+     "end with the run"},
     {"optimizer = 'adam'", "f.toml:10:13: phase.0.optimizer: found \"adam\"; expected a table"},
     {"optimizer = { kind = 'sgd' }",
      "f.toml:10:15: phase.0.optimizer.kind: unknown key; expected one of momentum, nesterov, "
@@ -285,10 +299,11 @@ const Wrong kWrongOptimizers[] = {
      "f.toml:10:31: phase.0.optimizer.learning_rate: found \"low\"; expected a number in [0, "
      "1000000]"},
     {"optimizer = { learning_rate = { decay_at = [0.5, 0.5] } }",
-     "f.toml:10:44: phase.0.optimizer.learning_rate.decay_at: not ascending; expected each "
+     "f.toml:10:44: phase.0.optimizer.learning_rate.decay_at: the fractions are not ascending; "
+     "expected each "
      "fraction above the one before"},
     {"optimizer = { momentum = 0, nesterov = true }",
-     "f.toml:10:40: phase.0.optimizer.nesterov: true without momentum; expected momentum > 0"},
+     "f.toml:10:40: phase.0.optimizer.nesterov: is true, but momentum is 0; expected momentum > 0"},
 };
 
 BOOST_DATA_TEST_CASE(a_wrong_end_or_optimizer_is_reported_at_its_place,
@@ -301,11 +316,12 @@ BOOST_DATA_TEST_CASE(a_wrong_end_or_optimizer_is_reported_at_its_place,
 BOOST_AUTO_TEST_CASE(what_the_scenario_says_may_contradict_a_phase) {
   const std::string phase = kMinimal + kTwoDecays + "[[phase]]\noptimizer = { momentum = 0 }";
   BOOST_TEST(problems_in(phase, {"optimizer.nesterov=true"}) ==
-             "f.toml:10:26: phase.0.optimizer.momentum: 0, and nesterov is true in [optimizer]; "
-             "expected nesterov = false as well");
+             "f.toml:10:26: phase.0.optimizer.momentum: is 0, but nesterov is true in [optimizer]; "
+             "set nesterov = false in this phase as well");
   const std::string end = kMinimal + kTwoDecays + "[[phase]]\nuntil = 'lr_decay:1'\n[[phase]]";
   BOOST_TEST(problems_in(end, {"optimizer.learning_rate.decay_at=[]"}) ==
-             "f.toml:10:9: phase.0.until: optimizer.learning_rate.decay_at has 0 fractions; "
+             "f.toml:10:9: phase.0.until: there is no such decay, since "
+             "optimizer.learning_rate.decay_at has 0 fractions; "
              "expected a fraction of training");
 }
 

@@ -94,7 +94,8 @@ BOOST_AUTO_TEST_CASE(each_wrong_line_of_the_largest_files_is_told) {
   BOOST_TEST(
       in_topology.starts_with("f.toml:6:1: topology.key0: unknown key with family = \"ring\"; "));
   BOOST_TEST(std::ranges::count(of_phases, '\n') + 1 == kLines - 1);  // the last ends with the run
-  BOOST_TEST(of_phases.starts_with("f.toml:6:1: phase.0: no end; expected until or until_epoch"));
+  BOOST_TEST(
+      of_phases.starts_with("f.toml:6:1: phase.0: has no end; expected until or until_epoch"));
 }
 
 }  // namespace

@@ -109,11 +109,14 @@ const Wrong kWrong[] = {
     {"[axes]\nseed = 3\nname = { a = 1 }",
      "s.toml:3:8: axes.seed: found 3; expected a list of at least one value\n"
      "s.toml:4:8: axes.name: found a table; expected a list of at least one value"},
-    {"[axes]\nworkload.noise = [1, 2, 1.0]", "s.toml:3:25: axes.workload.noise: 1.0 appears twice"},
+    {"[axes]\nworkload.noise = [1, 2, 1.0]",
+     "s.toml:3:25: axes.workload.noise: 1.0 appears twice; expected each value once"},
     {"[axes]\nname = ['a b', 'a_b']",
      "s.toml:3:16: axes.name: two values have the same label \"a_b\" in file names; define them as "
      "[[arms]] with distinct names"},
-    {"[axes]\n'seed' = [1]\n'run.' = [2]", "s.toml:4:1: axes.run.: a part of the key is empty"},
+    {"[axes]\n'seed' = [1]\n'run.' = [2]",
+     "s.toml:4:1: axes.run.: a part of the key is empty; expected names joined by single dots, "
+     "such as run.epochs"},
     {"[axes]\ntopolgy.family = ['star']",
      "s.toml:3:9: topolgy: unknown key; expected one of schema, name, seed, topology, cluster, "
      "workload, "
@@ -129,15 +132,15 @@ const Wrong kWrong[] = {
      "s.toml:3:1: seed: replaces seed, set in line 6; give that arm its own axis for this key; an "
      "axis that changes a part of another axis's value must come after it"},
     {"[set]\n'run' = { steps = 1 }\n'run.steps' = 3",
-     "s.toml:4:1: set.run.steps: overlaps with run in line 3"},
+     "s.toml:4:1: set.run.steps: overlaps with run in line 3; remove one of the two"},
     {"[[arms]]\nnam = 'a'\n[[arms]]\nname = '../b'\n[[arms]]\nname = 'c'\n[[arms]]\nname = 'c'",
-     "s.toml:2:1: arms.0.name: missing; expected a name for its files\n"
+     "s.toml:2:1: arms.0.name: is missing; expected a name for the arm's result files\n"
      "s.toml:3:1: arms.0.nam: unknown key; expected one of name, set, axes, tune; did you mean "
      "\"name\"?\n"
      "s.toml:5:8: arms.1.name: found \"../b\"; expected a name of 1 to 60 letters, digits, '.', "
      "'_', '+' and '-' "
      "that begins with a letter or digit\n"
-     "s.toml:9:8: arms.3.name: \"c\" appears twice"},
+     "s.toml:9:8: arms.3.name: \"c\" appears twice; give each arm its own name"},
 };
 
 BOOST_DATA_TEST_CASE(what_is_wrong_is_told_at_its_place, boost::unit_test::data::make(kWrong),
@@ -234,10 +237,12 @@ BOOST_AUTO_TEST_CASE(an_override_replaces_what_the_file_and_its_arms_set) {
 
 const Wrong kWrongReferences[] = {
     {"[axes]\nseed = [1, 2]\n" + kControlled,
-     "s.toml:6:77: phase.0.algorithm.control.reference: there is no arm \"free\""},
+     "s.toml:6:77: phase.0.algorithm.control.reference: there is no arm \"free\"; expected the "
+     "name of one of the sweep's [[arms]]"},
     {kControlled + "[[arms]]\nname = 'free'\naxes = { seed = [1, 2] }",
-     "s.toml:4:77: phase.0.algorithm.control.reference: both free,seed=1 and free,seed=2 match (in "
-     "kept,fraction=0 and 1 more); the arms should share the axes in which these differ"},
+     "s.toml:4:77: phase.0.algorithm.control.reference: is ambiguous, since both free,seed=1 and "
+     "free,seed=2 match (in "
+     "kept,fraction=0 and 1 more); give both arms the axes in which these points differ"},
 };
 
 BOOST_DATA_TEST_CASE(what_does_not_fit_is_told_at_its_place,
