@@ -14,6 +14,7 @@ option(CONSIM_PYTHON "Build the Python package; needs nanobind" OFF)
 set(CONSIM_LIBTORCH "" CACHE PATH "Another LibTorch than the system's: the folder with its include and lib, such as PyTorch's package")
 
 list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake")
+include(ConsimJobs)
 include(ConsimModule)
 include(ConsimDependencies)
 
