@@ -44,7 +44,7 @@ struct ArchiveError : std::runtime_error {
 
 /// Throws ArchiveError unless `condition`, an invariant of every saved state, holds.
 inline void require_loaded(bool condition, const char* otherwise) {
-  if (!condition) throw ArchiveError(std::string("the saved state is impossible: ") + otherwise);
+  if (!condition) throw ArchiveError(std::string("the saved state is invalid: ") + otherwise);
 }
 
 /// Types that can be copied bytewise, in bulk.
@@ -178,7 +178,7 @@ class Loader {
   void load(bool& value) {
     std::uint8_t byte = 0;
     load(byte);
-    require_loaded(byte <= 1, "neither true nor false");
+    require_loaded(byte <= 1, "a flag is neither true nor false");
     value = byte == 1;
   }
   std::uint64_t load_size(std::size_t element) {

@@ -54,7 +54,7 @@ PartFile::~PartFile() {
 
 void PartFile::commit() {
   if (fsync(descriptor_) != 0) refuse(target_, "can't be written", errno);
-  if (rename(path_.c_str(), target_.c_str()) != 0) refuse(target_, "cannot replace it", errno);
+  if (rename(path_.c_str(), target_.c_str()) != 0) refuse(target_, "can't be replaced", errno);
   path_.clear();
   const int folder = open(folder_of(target_).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (folder < 0) return;
@@ -105,7 +105,9 @@ std::string read_text_file(const std::filesystem::path& file, std::size_t max_by
   errno = 0;
   std::ifstream stream(file, std::ios::binary);
   if (!stream) throw problem(std::string("can't be read: ") + std::strerror(errno));
-  const auto too_large = [&] { return problem("is larger than " + size_text(max_bytes)); };
+  const auto too_large = [&] {
+    return problem("is larger than the limit of " + size_text(max_bytes));
+  };
   std::string text;
   // Devices and pipes don't report a size.
   if (const auto size = fs::file_size(file, ignored); !ignored) {

@@ -11,6 +11,8 @@
 #include <limits>
 #include <ranges>
 
+#include "base/file_kinds.h"
+
 namespace consim::base {
 
 namespace {
@@ -97,14 +99,18 @@ void sort_for_c(std::span<T> values, std::span<const std::int64_t> shape) {
 NpyReader::NpyReader(Read read, Problem place) : read_(std::move(read)), place_(std::move(place)) {
   unsigned char magic[8];
   read_(std::as_writable_bytes(std::span(magic)));
-  if (std::memcmp(magic, "\x93NUMPY", 6) != 0 || magic[6] < 1 || magic[6] > 3)
-    fail("not a NumPy array");
+  if (std::memcmp(magic, "\x93NUMPY", 6) != 0 || magic[6] < 1 || magic[6] > 3) {
+    // An archive is the right kind of file, even if this member isn't.
+    refuse_known_file(place_.file, "a NumPy array (.npy)", ~(FileKinds::kNumpy | FileKinds::kZip));
+    fail("isn't a NumPy array", "expected a file written by numpy.save");
+  }
   unsigned char size[4] = {};
   read_(std::as_writable_bytes(std::span(size).first(magic[6] == 1 ? 2 : 4)));
   const std::size_t length = size[0] + (std::size_t{size[1]} << 8) + (std::size_t{size[2]} << 16) +
                              (std::size_t{size[3]} << 24);
   constexpr std::size_t kMaxHeaderBytes = 10'000;  // NumPy's own limit
-  if (length > kMaxHeaderBytes) fail("not a NumPy array");
+  if (length > kMaxHeaderBytes)
+    fail(fmt::format("has a header of {} bytes", length), "expected a file written by numpy.save");
   std::string header(length, '\0');
   read_(std::as_writable_bytes(std::span(header)));
 
@@ -128,7 +134,8 @@ void NpyReader::read_shape(const std::string& header) {
     std::int64_t size = 0;
     const auto [end, error] = std::from_chars(sizes.data(), sizes.data() + sizes.size(), size);
     if (end == sizes.data()) continue;
-    if (error != std::errc() || size < 0) fail("has an invalid shape");
+    if (error != std::errc() || size < 0)
+      fail("has an invalid shape", "expected a file written by numpy.save");
     shape_.push_back(size);
     count *= static_cast<double>(std::max<std::int64_t>(size, 1));
     sizes.remove_prefix(static_cast<std::size_t>(end - sizes.data()));

@@ -19,13 +19,13 @@ const void* exported_table(const std::string& file, const ExportedTable& wanted)
   if (table == nullptr)
     throw InputError(
         {.file = file,
-         .what = fmt::format("not a consim module: it doesn't export {}", wanted.symbol)});
+         .what = fmt::format("isn't a consim module: it doesn't export {}", wanted.symbol)});
   using Version = std::string (*)();
   if (const std::string version = (*static_cast<const Version*>(table))();
       version != wanted.version)
     throw InputError({.file = file,
                       .what = fmt::format("was built for consim {}", version),
-                      .allowed = wanted.version});
+                      .allowed = fmt::format("rebuild it for consim {}", wanted.version)});
   return table;
 }
 

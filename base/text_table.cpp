@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "base/errors.h"
+#include "base/file_kinds.h"
 #include "base/files.h"
 
 namespace consim::base {
@@ -54,17 +54,9 @@ std::string in_utf8(std::string text) {
 }  // namespace
 
 std::string read_table_file(const std::filesystem::path& file, std::size_t max_bytes) {
-  constexpr struct {
-    std::string_view beginning, what, instead;
-  } kOthers[] = {
-      {"PK\x03\x04", "is a spreadsheet or an archive", "expected a table saved as CSV"},
-      {"\xD0\xCF\x11\xE0", "is a spreadsheet", "expected a table saved as CSV"},
-      {"MATLAB 5.0 MAT-file", "is a MATLAB file", "export it with writematrix(A, \"a.csv\")"}};
   std::string text = read_text_file(file, max_bytes);
-  for (const auto& [beginning, what, instead] : kOthers)
-    if (text.starts_with(beginning))
-      throw InputError(Problem{
-          .file = file.string(), .what = std::string(what), .allowed = std::string(instead)});
+  refuse_signature(text, file.string(), "a text file, such as a CSV table",
+                   FileKinds::kZip | FileKinds::kDocument);
   return in_utf8(std::move(text));
 }
 

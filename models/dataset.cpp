@@ -57,9 +57,10 @@ NextTokens marked_of(NextTokens& targets, const std::vector<bool>& /*marked*/) {
 
 std::vector<bool> held_out(std::int64_t all, std::int64_t samples) {
   if (samples >= all)
-    throw base::InputError({.key = "validation_samples",
-                            .what = fmt::format("{} of {} training samples", samples, all),
-                            .allowed = fmt::format("expected at most {}", all - 1)});
+    throw base::InputError(
+        {.key = "validation_samples",
+         .what = fmt::format("found {}, but there are only {} training samples", samples, all),
+         .allowed = fmt::format("expected at most {}", all - 1)});
   const KeyedPermutation order(static_cast<std::uint64_t>(all), {0, base::Purpose::kValidation});
   std::vector<bool> marked(static_cast<std::size_t>(all));
   for (std::int64_t i = 0; i < samples; ++i) marked[order(static_cast<std::uint64_t>(i))] = true;
@@ -81,9 +82,10 @@ Dataset load(const DatasetConfig& config, std::uint64_t seed) {
   const std::int64_t wanted =
       std::visit([](const auto& set) { return wanted_samples(set); }, config).value_or(all);
   if (wanted > all)
-    throw base::InputError({.key = "train_samples",
-                            .what = fmt::format("{} samples of {}", wanted, all),
-                            .allowed = fmt::format("expected at most {}", all)});
+    throw base::InputError(
+        {.key = "train_samples",
+         .what = fmt::format("found {}, but the dataset has only {} training samples", wanted, all),
+         .allowed = fmt::format("expected at most {}", all)});
   if (wanted < all) keep_first(data.train, wanted);
   return data;
 }

@@ -32,8 +32,9 @@ std::vector<base::Problem> check(const PartitionConfig& config) {
   if (config.batch_size > shard && !config.has_small_shards)
     problems.push_back(
         {.key = "batch_size",
-         .what = fmt::format("{} samples are more than a node's shard ({} samples over {} nodes)",
-                             config.batch_size, config.samples, config.nodes),
+         .what =
+             fmt::format("a batch of {} is larger than a node's shard ({} samples over {} nodes)",
+                         config.batch_size, config.samples, config.nodes),
          .allowed = fmt::format("expected at most {}", shard)});
   return problems;
 }
@@ -98,10 +99,10 @@ AssignedPartition::AssignedPartition(const PartitionConfig& config, SampleAssign
   const auto size = [&](base::NodeId node) { return std::ssize(shards_.of(node)); };
   const auto smallest = std::ranges::min(std::views::iota(0, config.nodes), {}, size);
   if (size(smallest) < (config.has_small_shards ? 1 : config.batch_size))
-    throw base::InputError(
-        {.key = "batch_size",
-         .what = fmt::format("{} samples are more than node {} has", config.batch_size, smallest),
-         .allowed = fmt::format("expected at most {}", size(smallest))});
+    throw base::InputError({.key = "batch_size",
+                            .what = fmt::format("a batch of {} is larger than the shard of node {}",
+                                                config.batch_size, smallest),
+                            .allowed = fmt::format("expected at most {}", size(smallest))});
   steps_per_epoch_ = config.passes == Passes::kContinuous
                          ? config.steps_per_epoch()
                          : batches(std::ranges::max(std::views::iota(0, config.nodes), {}, size));

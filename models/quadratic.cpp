@@ -24,9 +24,10 @@ void check_deviation(std::vector<base::Problem>& problems, const char* key, doub
 void check_curvature(std::vector<base::Problem>& problems, const QuadraticConfig& config) {
   const auto size = static_cast<std::int64_t>(config.curvature.size());
   if (size != 1 && size != config.dimension)
-    problems.push_back({.key = "curvature",
-                        .what = fmt::format("{} numbers for {} dimensions", size, config.dimension),
-                        .allowed = "expected a number, or a list of length `dimension`"});
+    problems.push_back(
+        {.key = "curvature",
+         .what = fmt::format("found {} numbers for {} dimensions", size, config.dimension),
+         .allowed = "expected a number, or a list of length `dimension`"});
   for (const double h : config.curvature) {
     if (std::isfinite(h)) continue;
     problems.push_back({.key = "curvature",
@@ -143,10 +144,10 @@ std::vector<base::Problem> check(const QuadraticConfig& config) {
   check_deviation(problems, "heterogeneity", config.heterogeneity);
   check_deviation(problems, "initial", config.initial);
   if (config.nodes >= 1 && config.dimension > kMaxNumbers / config.nodes)
-    problems.push_back(
-        {.key = "dimension",
-         .what = fmt::format("{} numbers for each of {} nodes", config.dimension, config.nodes),
-         .allowed = "expected nodes × dimension at most 2^32"});
+    problems.push_back({.key = "dimension",
+                        .what = fmt::format("{} parameters for each of {} nodes are too many",
+                                            config.dimension, config.nodes),
+                        .allowed = "expected nodes × dimension at most 2^32"});
   return problems;
 }
 

@@ -213,10 +213,12 @@ void require_size(const Graph& graph) {
   if (graph.nodes() <= kMaxFastestNodes && graph.edges() <= kMaxFastestEdges) return;
   base::Problem problem;
   problem.key = "mixing";
-  problem.what = fmt::format("fastest: {} nodes and {} edges would take too long", graph.nodes(),
-                             graph.edges());
-  problem.allowed = fmt::format("up to {} nodes and {} edges; best_constant for any size",
-                                kMaxFastestNodes, kMaxFastestEdges);
+  problem.what =
+      fmt::format("the fastest weights would take too long to compute for {} nodes and {} edges",
+                  graph.nodes(), graph.edges());
+  problem.allowed =
+      fmt::format("expected at most {} nodes and {} edges; use best_constant for larger graphs",
+                  kMaxFastestNodes, kMaxFastestEdges);
   throw base::InputError(std::move(problem));
 }
 

@@ -27,7 +27,7 @@ void check_numbers(const std::vector<double>& values, const char* key, bool zero
     base::Problem problem;
     problem.key = key;
     problem.what = fmt::format("{} is out of range", value);
-    problem.allowed = fmt::format("0 {} {} < 1", zero_allowed ? "<=" : "<", key);
+    problem.allowed = fmt::format("expected 0 {} {} < 1", zero_allowed ? "<=" : "<", key);
     problems.push_back(std::move(problem));
   }
 }
@@ -61,7 +61,7 @@ void describe_graph(TopologyReport& report, const Topology& topology) {
   report.diameter = found.diameter;
   add_note(report, known.note);
   if (found.connected && !found.diameter)
-    add_note(report, "no diameter: too many nodes to search from each one");
+    add_note(report, "the diameter isn't computed, because the graph is too large");
 }
 
 void describe_matrix(TopologyReport& report, const Topology& topology, const MixingCheck& check) {
@@ -187,7 +187,8 @@ void describe_fixed(TopologyReport& report, const Topology& topology, const Mixi
   const std::optional<KnownEigenvalues> known = known_eigenvalues(topology);
   const KnownEigenvalues* values = known ? &*known : nullptr;
   if (known == std::nullopt && w.nodes() > options.spectrum_up_to) {
-    add_note(report, fmt::format("no spectrum: more than {} nodes", options.spectrum_up_to));
+    add_note(report, fmt::format("the spectrum isn't computed for more than {} nodes",
+                                 options.spectrum_up_to));
     describe_averaging(report, options.gammas, [](double) { return std::nullopt; });
     describe_rounds(report, options.fractions, [](double) { return std::nullopt; });
     report.rounds_to_agreement = report.rounds_to;
@@ -276,7 +277,7 @@ TopologyReport analyze(const Topology& topology, const AnalyzeOptions& options) 
     throw base::InputError({.file = to_string(topology.spec),
                             .key = "method",
                             .what = "a time-varying topology has no spectrum",
-                            .allowed = "auto"});
+                            .allowed = "use auto"});
   TopologyReport report;
   const std::int64_t period = topology.mixing.period();
   report.period = period;
@@ -294,9 +295,10 @@ TopologyReport analyze(const Topology& topology, const AnalyzeOptions& options) 
   else
     describe_period(report, rounds, check, options);
   if (options.eigenvalues && !report.eigenvalues && !topology.mixing.fixed())
-    add_note(report, "no eigenvalues: the graph changes from round to round");
+    add_note(report, "there are no eigenvalues, because the graph changes from round to round");
   if (options.fiedler && !report.fiedler_vector)
-    add_note(report, "no Fiedler vector: it requires a static, symmetric, connected W");
+    add_note(report,
+             "there is no Fiedler vector, because it requires a static, symmetric, connected W");
   return report;
 }
 

@@ -248,7 +248,7 @@ bool is_directed(const TopologySpec& spec) { return facts(spec).directed; }
 namespace {
 
 constexpr std::size_t kMaxText = 1000;
-constexpr std::string_view kSyntax = "family:key=value,…, such as torus:rows=4,cols=8";
+constexpr std::string_view kSyntax = "expected family:key=value,…, such as torus:rows=4,cols=8";
 
 [[noreturn]] void refuse(std::string_view text, std::string what) {
   base::Problem problem;
@@ -301,9 +301,10 @@ std::size_t end_of_option(std::string_view rest) {
 }
 
 Table split_spec(std::string_view text) {
-  if (text.size() > kMaxText) refuse(text, fmt::format("longer than {} characters", kMaxText));
+  if (text.size() > kMaxText)
+    refuse(text, fmt::format("the spec is longer than {} characters", kMaxText));
   const std::size_t colon = text.find(':');
-  if (colon == 0 || text.empty()) refuse(text, "no family");
+  if (colon == 0 || text.empty()) refuse(text, "the spec names no family");
   Table table;
   table.set("family", {trimmed(text.substr(0, colon)), {}});
   if (colon == std::string_view::npos) return table;
@@ -423,8 +424,9 @@ MixingMatrix weights_of_file(const std::string& path, const Graph& graph, std::s
       if (entry.column == i || entry.weight == 0 || graph.has_edge(entry.column, i)) continue;
       throw base::InputError(base::Problem{
           .file = path,
-          .what = fmt::format("row {}, column {}: weight {} between nodes that aren't neighbors", i,
-                              entry.column, entry.weight),
+          .what = fmt::format(
+              "row {}, column {}: found the weight {} between nodes that aren't neighbors", i,
+              entry.column, entry.weight),
           .allowed = "expected nonzero weights only on the diagonal and on edges"});
     }
   return w;

@@ -170,7 +170,7 @@ constexpr double kRoundedGap = 1e-13;  // rounding error of 1 − |λ| for |λ| 
   base::Problem problem;
   problem.key = "method";
   problem.what = fmt::format("{} {}", to_string(method), why);
-  problem.allowed = fmt::format("allowed: {}", allowed);
+  problem.allowed = fmt::format("use {}", allowed);
   throw base::InputError(std::move(problem));
 }
 
@@ -186,15 +186,15 @@ SpectrumMethod choose(const MixingMatrix& w, const MixingCheck& check,
     case SpectrumMethod::kClosedForm:
       if (options.known == nullptr)
         refuse(options.method, "isn't available for this graph and these weights",
-               "auto, dense, shift_invert, lanczos");
+               "auto, dense, shift_invert or lanczos");
       return options.method;
     case SpectrumMethod::kDense:
       if (n > dense_limit)
         refuse(options.method, fmt::format("isn't available for {} nodes", n),
-               fmt::format("up to {} nodes", dense_limit).c_str());
+               fmt::format("auto, or at most {} nodes", dense_limit).c_str());
       return options.method;
     case SpectrumMethod::kShiftInvert:
-      if (!symmetric) refuse(options.method, "needs a symmetric W", "auto, dense, lanczos");
+      if (!symmetric) refuse(options.method, "needs a symmetric W", "auto, dense or lanczos");
       return n < 3 ? SpectrumMethod::kDense : options.method;
     case SpectrumMethod::kLanczos:
       return n < 3 ? SpectrumMethod::kDense : options.method;
@@ -325,8 +325,9 @@ Spectrum spectrum(const MixingMatrix& w, const MixingCheck& check, const Spectru
   } else if (check.doubly_stochastic()) {
     result = iterative_general_spectrum(w, options);
   } else if (options.eigenvalues) {
-    result.note = fmt::format("no eigenvalues: {} nodes exceed the limit of {}", w.nodes(),
-                              options.limits.general);
+    result.note =
+        fmt::format("the eigenvalues aren't computed, because {} nodes exceed the limit of {}",
+                    w.nodes(), options.limits.general);
   }
   fix_sign(result.fiedler);
   return result;

@@ -314,8 +314,9 @@ class SpectrumSearch {
 [[noreturn]] void refuse_factors() {
   base::Problem problem;
   problem.key = "method";
-  problem.what = "shift_invert: the factors are too large, or I − W has a negative eigenvalue";
-  problem.allowed = "allowed: auto, lanczos";
+  problem.what =
+      "shift_invert failed: the Cholesky factors are too large, or I − W has a negative eigenvalue";
+  problem.allowed = "use auto or lanczos";
   throw base::InputError(std::move(problem));
 }
 
@@ -329,8 +330,9 @@ Spectrum as_spectrum(FoundEnds& ends, SpectrumMethod method, bool connected) {
   result.iterations = ends.iterations;
   result.converged = ends.low.converged && ends.high.converged;
   if (!result.converged)
-    result.note = fmt::format("not converged in {} iterations: within about {:.1e} (residual)",
-                              ends.iterations, std::max(ends.low.residual, ends.high.residual));
+    result.note =
+        fmt::format("the eigenvalues have not converged in {} iterations: the residual is {:.1e}",
+                    ends.iterations, std::max(ends.low.residual, ends.high.residual));
   return result;
 }
 
@@ -373,8 +375,8 @@ Spectrum iterative_general_spectrum(const MixingMatrix& w, const SpectrumOptions
   result.iterations = found.iterations;
   result.converged = found.high.converged;
   if (!result.converged)
-    result.note = fmt::format("not converged in {} iterations: residual {:.1e}", found.iterations,
-                              found.high.residual);
+    result.note = fmt::format("beta has not converged in {} iterations: the residual is {:.1e}",
+                              found.iterations, found.high.residual);
   return result;
 }
 

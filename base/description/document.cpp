@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/errors.h"
+#include "base/file_kinds.h"
 #include "base/files.h"
 
 namespace consim::description {
@@ -264,13 +265,15 @@ Value parse_document(std::string_view text, const std::string& file) {
                              .allowed = allowed});
   };
   if (!within_depth(text, place))
-    throw problem("nested too deeply",
-                  fmt::format("at most {} levels of keys, tables and lists", kMaxDepth));
+    throw problem("the document is nested too deeply",
+                  fmt::format("expected at most {} levels of keys, tables and lists", kMaxDepth));
   try {
     Value root = convert(toml::parse(text));
     root.place = {};
     return root;
   } catch (const toml::parse_error& error) {
+    base::refuse_signature(text, file, "a TOML file",
+                           ~(base::FileKinds::kGraph | base::FileKinds::kMarkup));
     place = place_of(error.source());
     const auto says = [&](std::string_view part) {
       return error.description().find(part) != std::string_view::npos;

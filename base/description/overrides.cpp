@@ -35,26 +35,33 @@ std::optional<Change> read_override(const std::string& text, int source, Report&
   Change result{.key = {}, .place = {source, 1, 1}, .value = {}};
   const std::size_t equals = text.find('=');
   if (equals == std::string::npos) {
-    report.add(result.place,
-               {.what = "no \"=\"", .allowed = "expected key=value, such as topology.nodes=8"});
+    report.add(result.place, {.what = "found no \"=\"",
+                              .allowed = "expected key=value, such as topology.nodes=8"});
     return std::nullopt;
   }
   result.key = trimmed(text.substr(0, equals));
   const std::vector<std::string> path = parts_of(result.key);
   if (path.size() > static_cast<std::size_t>(kMaxDepth)) {
     report.add(result.place, {.what = "the key has too many parts",
-                              .allowed = fmt::format("at most {}", kMaxDepth)});
+                              .allowed = fmt::format("expected at most {}", kMaxDepth)});
     return std::nullopt;
   }
   for (const std::string& part : path)
     if (part.empty()) {
-      report.add(result.place, {.key = result.key, .what = "a part of the key is empty"});
+      report.add(result.place,
+                 {.key = result.key,
+                  .what = "a part of the key is empty",
+                  .allowed = "expected names joined by dots, such as topology.nodes"});
       return std::nullopt;
     }
   const Place place{source, 1, static_cast<int>(equals) + 2};
   std::optional<Value> value = value_of(text.substr(equals + 1), place);
   if (!value) {
-    report.add(place, {.key = result.key, .what = "not a TOML value"});
+    report.add(
+        place,
+        {.key = result.key,
+         .what = "the value isn't valid TOML",
+         .allowed = "check its quotes, brackets and braces, which the shell may have removed"});
     return std::nullopt;
   }
   result.value = std::move(*value);

@@ -12,6 +12,7 @@
 
 #include "base/description/tagged.h"
 #include "base/errors.h"
+#include "base/file_kinds.h"
 #include "models/dataset_files.h"
 #include "models/files/npy_file.h"
 
@@ -49,6 +50,8 @@ void reject_other_formats(const std::string& file) {
       what = format.what;
       reader = format.reader;
     }
+  if (reader == "Python")
+    base::refuse_known_file(file, "an .npz archive with x_train, y_train, x_test and y_test");
   throw base::InputError(
       {.key = "file",
        .what = fmt::format("{} is {}", file, what),
@@ -123,7 +126,8 @@ std::int64_t read_targets(NpyArray array, Samples& samples) {
       std::visit([](const auto& all) { return std::ssize(all); }, samples.inputs) /
       count_of(samples.shape);
   if (inputs > 0 && array.shape().front() != inputs)
-    array.fail(fmt::format("has {} targets for {} inputs", array.shape().front(), inputs));
+    array.fail(fmt::format("has {} targets for {} inputs", array.shape().front(), inputs),
+               "expected one target per input");
   if (array.has_floats()) {
     samples.targets = array.floats();
   } else if (width == 1) {
@@ -181,7 +185,10 @@ Dataset Arrays::all_samples(std::uint64_t /*seed*/) const {
   std::string wrong = fitting(data);
   if (wrong.empty() && of_test != data.outputs)
     wrong = "y_train and y_test have different numbers of values per sample";
-  if (!wrong.empty()) throw base::InputError({.key = "file", .what = wrong});
+  if (!wrong.empty())
+    throw base::InputError({.key = "file",
+                            .what = wrong,
+                            .allowed = "save the training and test sets in the same form"});
   // The largest label of either split determines the number of classes.
   if (data.has_classes() && data.outputs == 1)
     data.outputs =

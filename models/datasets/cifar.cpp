@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "base/errors.h"
+#include "base/file_kinds.h"
 #include "models/dataset_files.h"
 #include "models/files/data_file_keys.h"
 #include "models/files/packed_file.h"
@@ -68,10 +69,10 @@ class CifarReader {
     if (packed_) members_ = read_archive(place_.string(), version_.names, kMaxBytes);
     const auto exists = [&](const std::string& name) { return is_file(place_ / name); };
     if (!packed_ && std::ranges::none_of(version_.names, exists))
-      throw base::InputError(
-          {.file = place_.string(),
-           .what = fmt::format("no {} … {}", version_.names.front(), version_.names.back()),
-           .allowed = looked_in()});
+      throw base::InputError({.file = place_.string(),
+                              .what = fmt::format("found none of the files {} … {}",
+                                                  version_.names.front(), version_.names.back()),
+                              .allowed = looked_in()});
   }
 
   Dataset read() {
@@ -91,16 +92,20 @@ class CifarReader {
     const std::size_t size = version_.record();
     const std::size_t count = bytes->size() / size;
     const std::string allowed = fmt::format("expected images of {} bytes", size);
-    if (bytes->size() % size != 0)
+    if (bytes->size() % size != 0) {
+      // Raw pixels could resemble the shorter signatures.
+      base::refuse_known_file((place_ / name).string(), "a binary CIFAR file",
+                              base::FileKinds::kStandIn);
       add(name, bytes->size(), fmt::format("ends within image {}", count), allowed);
-    if (bytes->empty()) add(name, 0, "no images", allowed);
+    }
+    if (bytes->empty()) add(name, 0, "has no images", allowed);
     Bytes& pixels = std::get<Bytes>(set.inputs);
     for (std::size_t i = 0; i < count; ++i) {
       const std::uint8_t* record = bytes->data() + i * size;
       const std::uint8_t* image = record + version_.labels;
       const int label = image[-1];
       if (label >= config_.classes)
-        return add(name, i * size + version_.labels - 1, fmt::format("label {}", label),
+        return add(name, i * size + version_.labels - 1, fmt::format("found label {}", label),
                    fmt::format("expected 0 to {}", config_.classes - 1));
       std::get<Classes>(set.targets).push_back(label);
       pixels.insert(pixels.end(), image, image + kPixels);

@@ -114,7 +114,7 @@ class ImagenetReader {
                   fmt::format("expected {} integers", data.shape()[0]));
     for (const std::int64_t label : labels.integers()) {
       if (label < 1 || label > kImagenetClasses)
-        labels.fail(fmt::format("label {}", label),
+        labels.fail(fmt::format("found label {}", label),
                     fmt::format("expected 1 to {}", kImagenetClasses));
       std::get<Classes>(samples.targets).push_back(static_cast<std::int32_t>(label - 1));
     }

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/errors.h"
+#include "base/file_kinds.h"
 #include "models/dataset_files.h"
 #include "models/files/data_file_keys.h"
 #include "models/files/packed_file.h"
@@ -32,11 +33,13 @@ void check_magic(const std::string& file, const std::vector<std::uint8_t>& bytes
   const std::uint8_t expected[] = {0, 0, 8, static_cast<std::uint8_t>(rank)};
   if (bytes.size() < 4) fail(file, bytes.size(), "ends within the header of an IDX file");
   for (std::size_t i = 0; i < 4; ++i)
-    if (bytes[i] != expected[i])
+    if (bytes[i] != expected[i]) {
+      base::refuse_known_file(file, "an IDX file", ~base::FileKinds::kGzip);
       fail(file, i,
-           fmt::format("not an IDX file of this kind: it begins with {:02x}",
+           fmt::format("isn't an IDX file of this kind: it begins with {:02x}",
                        fmt::join(bytes.begin(), bytes.begin() + 4, " ")),
-           fmt::format("{:02x}", fmt::join(expected, " ")));
+           fmt::format("expected {:02x}", fmt::join(expected, " ")));
+    }
 }
 
 std::int64_t big_endian(const std::vector<std::uint8_t>& bytes, std::size_t at) {
@@ -58,15 +61,17 @@ IdxArray read_idx(const std::string& file, int rank) {
   for (std::size_t at = 4; at < header; at += 4) {
     const std::int64_t size = big_endian(bytes, at);
     if (size == 0 || size > kMaxValues / count)
-      fail(file, at, fmt::format("impossible size {}", size),
-           fmt::format("sizes of at least 1 with a product of at most {}", kMaxValues));
+      fail(file, at, fmt::format("the header declares the size {}", size),
+           fmt::format("expected sizes of at least 1 with a product of at most {}", kMaxValues));
     count *= size;
     array.sizes.push_back(size);
   }
   const std::size_t expected = header + static_cast<std::size_t>(count);
   if (bytes.size() < expected)
-    fail(file, bytes.size(), fmt::format("truncated: the header declares {} bytes", expected));
-  if (bytes.size() > expected) fail(file, expected, "data follows the end of the array");
+    fail(file, bytes.size(), fmt::format("is truncated: the header declares {} bytes", expected),
+         "download it again");
+  if (bytes.size() > expected)
+    fail(file, expected, "has extra data after the array", "download it again");
   bytes.erase(bytes.begin(), bytes.begin() + static_cast<std::ptrdiff_t>(header));
   array.values = std::move(bytes);
   return array;
@@ -106,9 +111,10 @@ class IdxReader {
       : searched_(files.describe_search(places, name)), place_{place_of(places, kFiles.front())} {
     const auto exists = [&](const char* file) { return find_file(place_, file).has_value(); };
     if (std::ranges::none_of(kFiles, exists))
-      base::refuse_file(
-          place_.front().string(),
-          fmt::format("no {} … {}, with or without .gz", kFiles.front(), kFiles.back()), searched_);
+      base::refuse_file(place_.front().string(),
+                        fmt::format("found none of the files {} … {}, with or without .gz",
+                                    kFiles.front(), kFiles.back()),
+                        searched_);
   }
 
   Dataset read() {
@@ -131,15 +137,15 @@ class IdxReader {
       set.targets = Classes(labels->data.values.begin(), labels->data.values.end());
     if (images && labels && images->data.sizes[0] != labels->data.sizes[0])
       add(labels->file, 4,
-          fmt::format("{} labels for {} images", labels->data.sizes[0], images->data.sizes[0]));
+          fmt::format("has {} labels for {} images", labels->data.sizes[0], images->data.sizes[0]));
     return set;
   }
 
   void compare(const Shape& train, const Shape& test) {
     if (problems_.all().empty() && train != test)
       add(*find_file(place_, "t10k-images-idx3-ubyte"), 8,
-          fmt::format("images of {} × {}, but the training images are {} × {}", test[1], test[2],
-                      train[1], train[2]));
+          fmt::format("has images of {} × {}, but the training images are {} × {}", test[1],
+                      test[2], train[1], train[2]));
   }
 
   struct File {
@@ -164,7 +170,7 @@ class IdxReader {
     for (std::size_t side : {std::size_t{1}, std::size_t{2}}) {
       if (images.data.sizes[side] <= kLongestSide) continue;
       add(images.file, 4 + 4 * static_cast<std::int64_t>(side),
-          fmt::format("impossible size {}", images.data.sizes[side]),
+          fmt::format("the header declares the size {}", images.data.sizes[side]),
           fmt::format("expected at most {}", kLongestSide));
       return false;
     }
@@ -175,7 +181,7 @@ class IdxReader {
     for (std::size_t i = 0; i < labels.data.values.size(); ++i) {
       if (labels.data.values[i] < kMnistClasses) continue;
       add(labels.file, kLabelHeader + static_cast<std::int64_t>(i),
-          fmt::format("label {}", labels.data.values[i]),
+          fmt::format("found label {}", labels.data.values[i]),
           fmt::format("expected 0 to {}", kMnistClasses - 1));
       return false;
     }

@@ -59,8 +59,10 @@ class Sentences {
     }
     problems.throw_if_any();
     if (lines_[0].size() != lines_[1].size())
-      base::refuse_file(files_[1], fmt::format("{} lines for {} in {}", lines_[1].size(),
-                                               lines_[0].size(), files_[0]));
+      base::refuse_file(
+          files_[1],
+          fmt::format("has {} lines, but {} has {}", lines_[1].size(), files_[0], lines_[0].size()),
+          "expected one translation per sentence");
     if (lines_[0].empty()) base::refuse_file(files_[0], "has no lines");
   }
 
@@ -79,10 +81,11 @@ class Sentences {
       for (const std::size_t language : {0, 1}) {
         const Tokens& line = lines[language * size() + i];
         if (line.size() > kMaxSubwords)
-          throw base::InputError({.file = files_[language],
-                                  .line = static_cast<int>(i) + 1,
-                                  .what = fmt::format("a sentence of {} subwords", line.size()),
-                                  .allowed = fmt::format("expected at most {}", kMaxSubwords)});
+          throw base::InputError(
+              {.file = files_[language],
+               .line = static_cast<int>(i) + 1,
+               .what = fmt::format("found a sentence of {} subwords", line.size()),
+               .allowed = fmt::format("expected at most {}", kMaxSubwords)});
         const std::size_t end = all.size() + length;
         all.push_back(kBegin);
         std::ranges::copy(line, std::back_inserter(all));

@@ -154,7 +154,7 @@ std::vector<base::Problem> check(const SyntheticImages& config) {
   if (problems.empty() && images > kMaxSyntheticBytes / pixels)
     problems.push_back(
         {.key = "train_samples",
-         .what = fmt::format("{} images of {} bytes", images, pixels),
+         .what = fmt::format("{} images of {} bytes are too large", images, pixels),
          .allowed = fmt::format("expected at most {} bytes in total", kMaxSyntheticBytes)});
   return problems;
 }

@@ -67,7 +67,7 @@ std::string DataFiles::describe_search(const std::vector<fs::path>& places,
   for (const fs::path& place : places) names.push_back(place.string());
   std::string searched = fmt::format("looked in {}", fmt::join(names, ", "));
   if (data_dir || chosen_data_place()) return searched;
-  const std::string elsewhere = "$CONSIM_DATA names another folder";
+  const std::string elsewhere = "$CONSIM_DATA selects another folder";
   if (name.empty()) return fmt::format("{}; {}", searched, elsewhere);
   return fmt::format("{}; `consim data fetch {}` downloads it, and {}", searched, name, elsewhere);
 }

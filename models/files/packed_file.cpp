@@ -17,6 +17,7 @@
 #include <ranges>
 
 #include "base/errors.h"
+#include "base/file_kinds.h"
 #include "base/text_table.h"
 #include "models/files/data_files.h"
 
@@ -34,7 +35,7 @@ Bytes read_file(const std::string& file) {
   std::error_code error;
   const auto status = std::filesystem::status(file, error);
   if (!std::filesystem::exists(status)) fail(file, "no such file");
-  if (!std::filesystem::is_regular_file(status)) fail(file, "not a regular file");
+  if (!std::filesystem::is_regular_file(status)) fail(file, "isn't a regular file");
   std::ifstream stream(file, std::ios::binary);
   if (!stream) fail(file, fmt::format("cannot be opened: {}", std::strerror(errno)));
   const auto size = std::filesystem::file_size(file, error);
@@ -71,12 +72,13 @@ class Unpacker {
       const int result = inflate_some(output, max_bytes);
       if (result == Z_STREAM_END) {
         if (offset() == packed_.size()) break;
-        if (!is_gzip(packed_, offset())) fail_here("data follows the end of the gzip stream");
+        if (!is_gzip(packed_, offset())) fail_here("has extra data after the gzip stream");
         inflateReset(stream_.get());
       } else if (result == Z_BUF_ERROR && offset() == packed_.size()) {
         fail_here("the gzip stream is truncated");
       } else if (result != Z_OK) {
-        fail_here(fmt::format("malformed gzip: {}", stream_->msg ? stream_->msg : zError(result)));
+        fail_here(fmt::format("the gzip stream is damaged: {}",
+                              stream_->msg ? stream_->msg : zError(result)));
       }
     }
     return output;
@@ -118,7 +120,7 @@ std::vector<std::uint8_t> read_file_unpacked(const std::string& file, std::size_
 
 std::vector<std::uint8_t> unpacked(const std::string& file, Bytes bytes, std::size_t limit) {
   if (is_gzip(bytes)) bytes = Unpacker(file, std::move(bytes)).unpack(limit + 1);
-  if (bytes.size() > limit) fail(file, fmt::format("has more than {} bytes", limit));
+  if (bytes.size() > limit) fail(file, fmt::format("is larger than the limit of {} bytes", limit));
   return bytes;
 }
 
@@ -159,6 +161,10 @@ std::string name_in(const ZipArchive& zip, const std::string& member) {
   return like == names.end() ? member : *like;
 }
 
+void refuse_other_than_zip(const ZipArchive& zip) {
+  base::refuse_known_file(zip.name, "an .npz or zip archive", ~base::FileKinds::kZip);
+}
+
 constexpr int kMaxNamed = 10;  // members listed in a message
 
 }  // namespace
@@ -173,10 +179,11 @@ ZipMember::ZipMember(const ZipArchive& zip, const std::string& member)
   std::vector<std::string> found = {""};
   for (int result = opened; found.back() != name;) {
     if (result == ARCHIVE_OK) result = archive_read_next_header(archive_.get(), &entry);
+    if (result == ARCHIVE_EOF || result < ARCHIVE_WARN) refuse_other_than_zip(zip);
     if (result == ARCHIVE_EOF)
       fail(fmt::format("isn't in the archive, which has{}",
                        fmt::join(found | std::views::take(kMaxNamed + 1), " ")));
-    if (result < ARCHIVE_WARN) fail("not a readable zip archive");
+    if (result < ARCHIVE_WARN) fail("isn't a readable zip archive");
     found.push_back(name_of(entry));
     result = ARCHIVE_OK;
   }
@@ -190,8 +197,9 @@ std::vector<std::string> ZipMember::names(const ZipArchive& zip) {
   while (result == ARCHIVE_OK &&
          (result = archive_read_next_header(reader.get(), &entry)) == ARCHIVE_OK)
     names.push_back(name_of(entry));
-  if (result != ARCHIVE_EOF) base::refuse_file(zip.name, "not a readable zip archive");
-  return names;
+  if (result == ARCHIVE_EOF) return names;
+  refuse_other_than_zip(zip);
+  base::refuse_file(zip.name, "isn't a readable zip archive");
 }
 
 ZipMember::ZipMember(const std::string& file) : file_(file), archive_(archive_read_new()) {
@@ -200,14 +208,14 @@ ZipMember::ZipMember(const std::string& file) : file_(file), archive_(archive_re
   archive_entry* entry = nullptr;
   if (archive_read_open_filename(archive_.get(), file_.c_str(), kPieceRead) != ARCHIVE_OK ||
       archive_read_next_header(archive_.get(), &entry) != ARCHIVE_OK)
-    fail("empty, or can't be read");
+    fail("is empty or can't be read");
 }
 
 std::size_t ZipMember::read_some(std::span<std::byte> bytes) {
   const la_ssize_t read = archive_read_data(archive_.get(), bytes.data(), bytes.size());
   if (read < 0) {
     const char* reason = archive_error_string(archive_.get());
-    fail(fmt::format("damaged: {}", reason == nullptr ? "no reason" : reason));
+    fail(fmt::format("is damaged: {}", reason == nullptr ? "no reason" : reason));
   }
   return static_cast<std::size_t>(read);
 }
@@ -215,7 +223,7 @@ std::size_t ZipMember::read_some(std::span<std::byte> bytes) {
 void ZipMember::read(std::span<std::byte> bytes) {
   while (!bytes.empty()) {
     const std::size_t read = read_some(bytes);
-    if (read == 0) fail("truncated");
+    if (read == 0) fail("is truncated", "copy or save it again");
     bytes = bytes.subspan(read);
   }
 }
@@ -228,13 +236,13 @@ Bytes ZipMember::rest(std::size_t limit) {
     const std::size_t read = read_some(std::as_writable_bytes(std::span(bytes).subspan(before)));
     bytes.resize(before + read);
     if (read == 0) return bytes;
-    if (bytes.size() > limit) fail(fmt::format("more than {} bytes", limit));
+    if (bytes.size() > limit) fail(fmt::format("is larger than the limit of {} bytes", limit));
   }
 }
 
 void ZipMember::end() {
   std::byte one[1];
-  if (read_some(one) != 0) fail("data follows the end");
+  if (read_some(one) != 0) fail("has extra data after the array", "expected one array per file");
 }
 
 void ZipMember::fail(const std::string& what, const std::string& allowed) const {
@@ -294,8 +302,9 @@ class TarReader {
 
  private:
   [[noreturn]] void fail() const {
+    base::refuse_known_file(file_, "a tar archive", ~base::FileKinds::kGzip);
     const char* reason = archive_error_string(archive_.get());
-    fail(fmt::format("not a readable tar archive: {}", reason == nullptr ? "no reason" : reason));
+    fail(fmt::format("isn't a readable tar archive: {}", reason == nullptr ? "no reason" : reason));
   }
 
   const std::string& file_;
@@ -312,12 +321,22 @@ std::vector<ArchiveMember> read_archive(const std::string& file,
   for (std::string name = reader.next(); !name.empty(); name = reader.next()) {
     if (std::ranges::find(names, name) == names.end()) continue;
     if (std::ranges::find(found, name, &ArchiveMember::name) != found.end())
-      reader.fail(fmt::format("a second {}", name));
+      reader.fail(fmt::format("contains {} twice", name));
     std::vector<std::uint8_t> bytes = reader.bytes(name, limit);
     found.push_back({std::move(name), std::move(bytes)});
   }
   return found;
 }
+
+namespace {
+
+void refuse_binary_file(const std::string& file) {
+  using Kinds = base::FileKinds;
+  base::refuse_known_file(file, "a text file in UTF-8",
+                          Kinds::kNumpy | Kinds::kZip | Kinds::kDocument | Kinds::kBinary);
+}
+
+}  // namespace
 
 std::string read_utf8_file(const std::string& file) {
   constexpr std::size_t kMaxBytes = std::size_t{1} << 36;
@@ -326,9 +345,13 @@ std::string read_utf8_file(const std::string& file) {
   for (auto next = text.cbegin(); next != text.cend();) {
     const auto begin = next;
     if (!boost::locale::utf::is_valid_codepoint(
-            boost::locale::utf::utf_traits<char>::decode(next, text.cend())))
-      throw base::InputError(
-          {.file = file, .offset = begin - text.cbegin(), .what = "isn't UTF-8"});
+            boost::locale::utf::utf_traits<char>::decode(next, text.cend()))) {
+      refuse_binary_file(file);
+      throw base::InputError({.file = file,
+                              .offset = begin - text.cbegin(),
+                              .what = "isn't UTF-8",
+                              .allowed = "convert it, for example with iconv"});
+    }
   }
   text.erase(0, text.size() - base::without_bom(text).size());
   return text;

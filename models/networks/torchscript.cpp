@@ -127,7 +127,7 @@ void check(const TorchScript& config, const Model& model, const DataShape& data)
         throw problem(
             config,
             fmt::format("has values of type {} in {}", c10::toString(tensor.scalar_type()), name),
-            "float32: call .float() before saving");
+            "expected float32: call .float() before saving");
   model.set_training(false);
   Shape two = {2};
   two.insert(two.end(), data.input.begin(), data.input.end());

@@ -71,7 +71,7 @@ struct TorchScript {
     }
     return network.content->starts_with("PK\x03\x04") ||
            given.refuse("file", network.file + " isn't TorchScript",
-                        "a module saved by torch.jit.save");
+                        "expected a module saved by torch.jit.save");
   }
 };
 

@@ -48,8 +48,10 @@ struct TransformerSize {
              {.name = "dropout", .doc = "dropout probability"})
         .check([](TransformerSize& size, const Given& given) {
           return size.width % size.heads == 0 ||
-                 given.refuse("heads", std::to_string(size.heads) + " doesn't divide width " +
-                                           std::to_string(size.width));
+                 given.refuse("heads",
+                              std::to_string(size.heads) + " doesn't divide width " +
+                                  std::to_string(size.width),
+                              "expected a divisor of the width");
         });
     return fields.inside<Network>([](auto& network) -> auto& { return network.size; });
   }

@@ -167,9 +167,10 @@ description::Part<ByLabel> ByLabel::part() {
 
 std::vector<base::Problem> check(const ByLabel& kind, const PartitionInput& input) {
   if (kind.classes_per_node >= 1 && kind.classes_per_node <= input.classes) return {};
-  return {partition_problem("classes_per_node",
-                            fmt::format("{} of {} classes", kind.classes_per_node, input.classes),
-                            fmt::format("expected 1 to {}", input.classes))};
+  return {partition_problem(
+      "classes_per_node",
+      fmt::format("found {}, but the data have {} classes", kind.classes_per_node, input.classes),
+      fmt::format("expected 1 to {}", input.classes))};
 }
 
 SampleAssignment assign_samples(const ByLabel& kind, const PartitionInput& input) {

@@ -82,8 +82,9 @@ std::vector<at::Device> compute_devices(const std::string& name) {
         "expected auto or cpu; docs/gpu.md explains how to use a GPU");
   if (!device.has_index()) device.set_index(0);
   if (device.index() >= *count)
-    throw device_error(name, *count == 0 ? "LibTorch finds none"
-                                         : fmt::format("this machine has only {}", *count));
+    throw device_error(
+        name, *count == 0 ? "LibTorch finds no such device"
+                          : fmt::format("this machine has only {} of these devices", *count));
   return {device};
 }
 

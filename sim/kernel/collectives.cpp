@@ -103,7 +103,7 @@ CollectiveCost Collectives::cost_of(const Open& collective) {
     throw base::InputError(
         {.key = "cluster.network.server_bandwidth",
          .what = "the algorithm averages in groups, but a server averages all nodes",
-         .allowed = "expected no server"});
+         .allowed = "remove this key, or average over all nodes"});
   if (!collective.group.empty()) return among(collective.group);
   const std::int64_t since = members_.last_change(what.tag.step);
   const auto [known, is_new] = costs_.try_emplace({kind, is_early, size, since});

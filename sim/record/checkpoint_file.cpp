@@ -104,7 +104,7 @@ class NewCheckpoint::Output {
     while (!bytes.empty()) {
       const ::ssize_t written = ::write(part_.descriptor(), bytes.data(), bytes.size());
       if (written < 0 && errno == EINTR) continue;
-      if (written < 0) base::refuse_file(path_, system_error("cannot write"));
+      if (written < 0) base::refuse_file(path_, system_error("can't be written"));
       bytes.remove_prefix(static_cast<std::size_t>(written));
     }
   }

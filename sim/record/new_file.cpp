@@ -79,7 +79,7 @@ void require_rows(const results::ResultFile& old, const ResumePoint& point) {
     throw base::InputError(
         {.file = old.summary.path.string(),
          .key = table,
-         .what = fmt::format("has {} rows, the checkpoint {}", rows.size(), wanted)});
+         .what = fmt::format("has {} rows, but the checkpoint needs {}", rows.size(), wanted)});
   };
   require(old.steps, point.steps, "steps");
   require(old.evaluations, point.evaluations, "evaluations");

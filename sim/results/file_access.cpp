@@ -17,6 +17,7 @@
 #include <utility>
 
 #include "base/errors.h"
+#include "base/file_kinds.h"
 #include "base/files.h"
 #include "base/locks.h"
 #include "sim/results/schema.h"
@@ -223,7 +224,11 @@ void require_hdf5(const std::filesystem::path& path) {
   if (!std::filesystem::is_regular_file(status)) base::refuse_file(path, "is not a regular file");
   std::ifstream stream(path, std::ios::binary);
   if (!stream) base::refuse_file(path, fmt::format("can't be read: {}", std::strerror(errno)));
-  if (!has_signature(stream)) base::refuse_file(path, "isn't an HDF5 file");
+  if (has_signature(stream)) return;
+  base::refuse_known_file(
+      path, "a consim result file (HDF5)",
+      base::FileKinds::kStandIn | base::FileKinds::kGzip | base::FileKinds::kZip);
+  base::refuse_file(path, "isn't an HDF5 file");
 }
 
 // HDF5 itself recognizes a file system without locks only by ENOSYS.
@@ -262,8 +267,7 @@ OpenFile open_for_reading(const std::filesystem::path& path) {
   }
   // Another program's lock (EAGAIN) says nothing about the file.
   if (reason.find("unable to lock file, errno = 11,") != std::string::npos)
-    base::refuse_file(path, "another program has it open for writing",
-                      "expected a file that is closed");
+    base::refuse_file(path, "another program has it open for writing", "close it there first");
   unsigned long long found = 0, whole = 0;
   constexpr const char* kCut =
       "truncated file: eof = %llu, sblock->base_addr = %*u, stored_eof = %llu";

@@ -434,7 +434,7 @@ StoredModel read_model(const std::filesystem::path& path, const std::optional<st
     if (!exists(open.file.id(), "model"))
       refuse("has no trained model", "run it with --set output.models=averaged");
     if (node && !exists(open.file.id(), "node_models"))
-      refuse("has no models of single nodes", "run it with --set output.models=all");
+      refuse("has no models of individual nodes", "run it with --set output.models=all");
     read(open.file.id(), node, model);
   } catch (const Hdf5Error& error) {
     throw base::InputError({.file = path.string(), .key = "model", .what = error.what()});

@@ -86,7 +86,7 @@ class Damage(program.ProgramTest):
         self.refused("info", cut, says=[f"cut.h5: a part is missing: the file has 20000 of its {output.stat().st_size} bytes; copy it again"])
         # What another program has open isn't damaged.
         with program.h5py.File(output, "r+"):
-            self.refused("info", output, says=["a.h5: another program has it open for writing; expected a file that is closed\n"])
+            self.refused("info", output, says=["a.h5: another program has it open for writing; close it there first\n"])
         # As a reference it is told in one line.
         control = f"algorithm.control={{kind='fraction_of_max',reference='{bare}'}}"
         self.refused("validate", self.folder / "scenario.toml", "--set", control, says=["the column /evaluations/epoch is missing"])

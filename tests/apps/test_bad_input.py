@@ -90,7 +90,7 @@ class BadInput(program.ProgramTest):
         words = ["validate", path, "--set", f"topology.mixing={weights}"]
         self.refused(*words, says=[f"--set[1]:1:17: topology.mixing: {weights}: can't be read"])
         weights.write_text("1 0\n0 1\n")
-        self.refused(*words, says=[f"--set[1]:1:17: topology.mixing: {weights}:1:3: 2 numbers, not 8"])
+        self.refused(*words, says=[f"--set[1]:1:17: topology.mixing: {weights}:1:3: found 2 numbers; expected 8 lines of 8 numbers"])
         rows = [["0.9" if i == j else "0" for j in range(8)] for i in range(8)]
         weights.write_text("\n".join(" ".join(row) for row in rows))
         done = self.run_ok(*words)
@@ -101,7 +101,7 @@ class BadInput(program.ProgramTest):
     def test_a_matrix_of_a_phase_is_told_where_the_phase_names_it(self):
         phase = '[[phase]]\nuntil = 0.5\ntopology = { family = "ring", nodes = 8, mixing = { file = "w.csv" } }\n'
         path = self.scenario(program.QUADRATIC + phase + phase.replace("0.5", "0.75") + "[[phase]]\n")
-        for content, what in ((None, ": can't be read"), ("1 0\n0 1\n", ":1:3: 2 numbers, not 8")):
+        for content, what in ((None, ": can't be read"), ("1 0\n0 1\n", ":1:3: found 2 numbers; expected 8 lines of 8 numbers")):
             if content:
                 (self.folder / "w.csv").write_text(content)
             for command in (["validate", path], ["run", path, "-o", self.folder / "a.h5"]):

@@ -125,7 +125,7 @@ class Calibrate(program.ProgramTest):
         table.write_text("topology.nodes\tstep_seconds\r\n2\t0,5\r\n4\t1,5\r\n", encoding="utf-16")  # Excel's Unicode text
         self.assertEqual(self.run_ok("calibrate", self.scenario(SCENARIO), "--measured", table).stdout, same.stdout)
         table.write_bytes(b"PK\3\4")
-        self.refused("calibrate", self.scenario(SCENARIO), "--measured", table, says=["steps.csv: is a spreadsheet"])
+        self.refused("calibrate", self.scenario(SCENARIO), "--measured", table, says=["steps.csv: is a zip archive"])
 
     def test_columns_that_are_no_keys_are_told(self):
         measured = self.measured("nodes,comment,step_seconds\n2,cold start,0.5\n")

@@ -294,7 +294,7 @@ class OwnData(program.ProgramTest):
                               ('workload.partition={ kind = "dirichlet", alpha = 1.0 }', "workload.partition.kind: needs classes"),
                               ("workload.augment=true", "workload.augment: needs images"),
                               ('workload.model="resnet8"', "workload.model: this model needs images"),
-                              ("workload.train_samples=41", "workload.train_samples: 41 samples of 40")):
+                              ("workload.train_samples=41", "workload.train_samples: found 41, but the dataset has only 40 training samples")):
             with self.subTest(says):
                 self.refused_data(*data, setting, says=says)
 

@@ -259,14 +259,14 @@ class Files(unittest.TestCase):
             self.assertEqual(run(f"{spec}{array}").stdout, run(f"{spec}{table}").stdout.replace("w.csv", "w.npy"))
         infinite = weights.copy()
         infinite[1, 2] = numpy.inf
-        for w, says in ((weights[:, :5], "w.npy: has the shape (6 × 5); 6 × 6 numbers"), (weights.ravel(), "has the shape (36)"),
+        for w, says in ((weights[:, :5], "w.npy: has the shape (6 × 5); expected 6 × 6 numbers"), (weights.ravel(), "has the shape (36)"),
                         (infinite, "row 1, column 2: inf isn't a finite number"), (weights.astype(str), "has strings"),
-                        (weights + numpy.eye(n, k=3), "row 0, column 3: weight 1 between nodes that aren't neighbors")):
+                        (weights + numpy.eye(n, k=3), "row 0, column 3: found the weight 1 between nodes that aren't neighbors")):
             with self.subTest(says):
                 numpy.save(array, w)
                 self.assertIn(says, run(f"{spec}{array}", code=2).stderr)
         content = array.read_bytes()
-        for wrong, says in ((content[:-1], "w.npy: truncated"), (content + b"0", "w.npy: data follows the end")):
+        for wrong, says in ((content[:-1], "w.npy: is truncated"), (content + b"0", "w.npy: has extra data after the array")):
             array.write_bytes(wrong)
             self.assertIn(says, run(f"{spec}{array}", code=2).stderr)
 
@@ -288,7 +288,7 @@ class Files(unittest.TestCase):
         self.assertIn("METIS", run("exponential:n=8,directed=true", "--export", self.folder / "e.metis",
                                    code=2).stderr)
         (self.folder / "bad.csv").write_text("a,b\na,b,c,d\n")
-        self.assertIn("bad.csv:1:1: lines of different lengths",
+        self.assertIn("bad.csv:1:1: found lines of different lengths",
                       run(f"file:path={self.folder / 'bad.csv'}", code=2).stderr)
 
 

@@ -109,17 +109,16 @@ BOOST_AUTO_TEST_CASE(a_folder_and_an_archive_give_the_same) {
 
 BOOST_AUTO_TEST_CASE(all_that_is_wrong_with_the_files_is_told) {
   const base::TemporaryFolder folder;
-  BOOST_TEST(errors(folder.path()).ends_with(":-1: no data_batch_1.bin … test_batch.bin\n"));
+  BOOST_TEST(errors(folder.path())
+                 .ends_with(":-1: found none of the files data_batch_1.bin … test_batch.bin\n"));
   std::vector<File> files = small_set();
   files[0].bytes.clear();
   files[1].bytes.resize(kRecord + 5);
   files[2].bytes[2 * kRecord] = 10;
   files.erase(files.begin() + 3);
   BOOST_TEST(errors(write(folder, files)) ==
-             "data_batch_1.bin:0: no images\n"
-             "data_batch_2.bin:3078: ends within image 1\n"
-             "data_batch_3.bin:6146: label 10\n"
-             "data_batch_4.bin:-1: no such file\n");
+             "data_batch_1.bin:0: has no images\ndata_batch_2.bin:3078: ends within image "
+             "1\ndata_batch_3.bin:6146: found label 10\ndata_batch_4.bin:-1: no such file\n");
 }
 
 BOOST_AUTO_TEST_CASE(a_broken_archive_is_told_with_its_offset) {
@@ -130,14 +129,14 @@ BOOST_AUTO_TEST_CASE(a_broken_archive_is_told_with_its_offset) {
   BOOST_TEST(errors(folder.file("a.tar")) == "test_batch.bin:0: is missing in the archive\n");
   files.push_back(files.front());
   write_archive(folder.file("b.tar"), files, false);
-  BOOST_TEST(errors(folder.file("b.tar")).ends_with("a second data_batch_1.bin\n"));
+  BOOST_TEST(errors(folder.file("b.tar")).ends_with("contains data_batch_1.bin twice\n"));
   write_archive(folder.file("c.tar.gz"), small_set(), true);
   const auto size = std::filesystem::file_size(folder.file("c.tar.gz"));
   std::filesystem::resize_file(folder.file("c.tar.gz"), size / 2);
   BOOST_TEST(errors(folder.file("c.tar.gz")).find("truncated") != std::string::npos);
   folder.write("d.tar", Bytes(5000, 77));
   BOOST_TEST(errors(folder.file("d.tar")) ==
-             "d.tar:0: not a readable tar archive: Unrecognized archive format\n");
+             "d.tar:0: isn't a readable tar archive: Unrecognized archive format\n");
   BOOST_CHECK_THROW(models::read_archive(folder.file("a.tar"), {"data_batch_5.bin"}, 100),
                     base::InputError);
 }

@@ -97,7 +97,7 @@ BOOST_AUTO_TEST_CASE(fewer_samples_are_the_first_ones_with_the_statistics_of_all
   BOOST_TEST(first.statistics[0].deviation == all.statistics[0].deviation);
   BOOST_TEST(first.test.size() == 2);
   BOOST_TEST(tests::loading_problems([&] { load(FashionMnist{.files = {folder.path(), 4}}); }) ==
-             ":-1: 4 samples of 3\n");
+             ":-1: found 4, but the dataset has only 3 training samples\n");
 }
 
 BOOST_AUTO_TEST_CASE(a_folder_named_fashion_mnist_inside_the_data_folder_will_do) {
@@ -141,21 +141,20 @@ BOOST_AUTO_TEST_CASE(all_problems_of_all_files_come_in_one_report) {
   folder.write("train-labels-idx1-ubyte", labels({1, 10, 0}));
   folder.write("t10k-images-idx3-ubyte", {0, 0, 8, 3, 0});
   folder.write("t10k-labels-idx1-ubyte", {1, 2, 3, 4});
-  BOOST_TEST(
-      errors() ==
-      "train-images-idx3-ubyte:-1: no such file, with or without .gz\n"
-      "train-labels-idx1-ubyte:9: label 10\n"
-      "t10k-images-idx3-ubyte:5: ends within the header of an IDX file\n"
-      "t10k-labels-idx1-ubyte:0: not an IDX file of this kind: it begins with 01 02 03 04\n");
+  BOOST_TEST(errors() ==
+             "train-images-idx3-ubyte:-1: no such file, with or without "
+             ".gz\ntrain-labels-idx1-ubyte:9: found label 10\nt10k-images-idx3-ubyte:5: ends "
+             "within the header of an IDX file\nt10k-labels-idx1-ubyte:0: isn't an IDX file of "
+             "this kind: it begins with 01 02 03 04\n");
 }
 
 BOOST_AUTO_TEST_CASE(files_that_dont_fit_each_other_are_refused) {
   write_small_set();
   folder.write("t10k-images-idx3-ubyte", pictures(2, 4, 5));
   BOOST_TEST(errors() ==
-             "t10k-images-idx3-ubyte:8: images of 4 × 5, but the training images are 5 × 4\n");
+             "t10k-images-idx3-ubyte:8: has images of 4 × 5, but the training images are 5 × 4\n");
   folder.write("t10k-labels-idx1-ubyte", labels({4}));
-  BOOST_TEST(errors() == "t10k-labels-idx1-ubyte:4: 1 labels for 2 images\n");
+  BOOST_TEST(errors() == "t10k-labels-idx1-ubyte:4: has 1 labels for 2 images\n");
 }
 
 BOOST_AUTO_TEST_CASE(an_empty_folder_names_the_places_searched) {

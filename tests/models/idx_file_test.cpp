@@ -117,25 +117,26 @@ BOOST_AUTO_TEST_CASE(every_flipped_bit_of_a_gzipped_file_is_an_error_or_harmless
 BOOST_AUTO_TEST_CASE(a_wrong_magic_number_is_shown_with_its_place) {
   Bytes floats = idx({2}, 2);
   floats[2] = 0x0d;
-  BOOST_TEST(error_of(floats, 1) == "2: not an IDX file of this kind: it begins with 00 00 0d 01");
+  BOOST_TEST(error_of(floats, 1) ==
+             "2: isn't an IDX file of this kind: it begins with 00 00 0d 01");
   BOOST_TEST(error_of(idx({2}, 2), 3) ==
-             "3: not an IDX file of this kind: it begins with 00 00 08 01");
+             "3: isn't an IDX file of this kind: it begins with 00 00 08 01");
 }
 
 BOOST_AUTO_TEST_CASE(impossible_sizes_are_refused_before_anything_is_allocated) {
-  BOOST_TEST(error_of(idx({0}, 0), 1) == "4: impossible size 0");
-  BOOST_TEST(error_of(idx({4294967295u}, 3), 1) == "4: impossible size 4294967295");
-  BOOST_TEST(error_of(idx({65536, 65536, 4}, 3), 3) == "8: impossible size 65536");
+  BOOST_TEST(error_of(idx({0}, 0), 1) == "4: the header declares the size 0");
+  BOOST_TEST(error_of(idx({4294967295u}, 3), 1) == "4: the header declares the size 4294967295");
+  BOOST_TEST(error_of(idx({65536, 65536, 4}, 3), 3) == "8: the header declares the size 65536");
   BOOST_TEST(error_of(idx({1u << 30}, 3), 1) ==
-             "11: truncated: the header declares 1073741832 bytes");
+             "11: is truncated: the header declares 1073741832 bytes");
 }
 
 BOOST_AUTO_TEST_CASE(what_is_left_over_is_refused) {
-  BOOST_TEST(error_of(idx({3}, 4), 1) == "11: data follows the end of the array");
-  BOOST_TEST(error_of(gzip(idx({3}, 4)), 1) == "11: data follows the end of the array");
+  BOOST_TEST(error_of(idx({3}, 4), 1) == "11: has extra data after the array");
+  BOOST_TEST(error_of(gzip(idx({3}, 4)), 1) == "11: has extra data after the array");
   const Bytes packed = gzip(idx({3}, 3));
   BOOST_TEST(error_of(joined(packed, {'x'}), 1) ==
-             std::to_string(packed.size()) + ": data follows the end of the gzip stream");
+             std::to_string(packed.size()) + ": has extra data after the gzip stream");
 }
 
 BOOST_AUTO_TEST_CASE(random_bytes_never_do_more_than_throw) {

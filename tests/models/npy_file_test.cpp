@@ -95,7 +95,7 @@ BOOST_AUTO_TEST_CASE(every_shorter_file_is_refused) {
   BOOST_TEST(problem_of(folder, right) == "");
   for (std::size_t size = 0; size < right.size(); ++size)
     BOOST_TEST(problem_of(folder, right.substr(0, size)) != "", size << " bytes");
-  BOOST_TEST(problem_of(folder, right + "a") == "data follows the end");
+  BOOST_TEST(problem_of(folder, right + "a") == "has extra data after the array");
 }
 
 // The largest and the smallest float of 16 bits, the smallest normal one, 1/3 rounded; IEEE 754.
@@ -120,7 +120,7 @@ BOOST_AUTO_TEST_CASE(impossible_headers_are_refused) {
   BOOST_TEST(problem(header("<i8", "-8,")).ends_with("has an invalid shape"));
   BOOST_TEST(problem(header("<i8", "99999999999999999999,")).ends_with("has an invalid shape"));
   BOOST_TEST(problem(header("<i8", "8000000000, 8000000000")).ends_with("this machine's memory"));
-  BOOST_TEST(problem(header("<i8", "100000, 1000")) == "truncated");  // no memory is taken
+  BOOST_TEST(problem(header("<i8", "100000, 1000")) == "is truncated");  // no memory is taken
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -152,7 +152,8 @@ BOOST_AUTO_TEST_CASE(very_long_words_are_split_too) {
 
 BOOST_AUTO_TEST_CASE(what_is_wrong_with_the_files_is_told) {
   write("train.lc.norm.tok.de", {"nur ein satz"});
-  BOOST_TEST(errors().find("train.lc.norm.tok.de:-1: 1 lines for 3 in ") == 0);
+  BOOST_TEST(errors().find("train.lc.norm.tok.de:-1: has 1 lines, but ") == 0);
+  BOOST_TEST(errors().find("train.lc.norm.tok.en has 3\n") != std::string::npos);
   folder.write("train.lc.norm.tok.de", "ein mann\nein \xc3( kind\nzwei\n");
   folder.write("train.lc.norm.tok.en", "a man\xff\na child\ntwo\n");
   BOOST_TEST(errors() ==

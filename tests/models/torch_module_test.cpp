@@ -59,7 +59,7 @@ BOOST_AUTO_TEST_CASE(a_file_that_is_no_module_is_refused) {
 BOOST_AUTO_TEST_CASE(a_library_without_the_table_is_refused) {
   const std::string zlib = "/usr/lib/x86_64-linux-gnu/libz.so.1";
   if (!std::filesystem::exists(zlib)) return;
-  BOOST_TEST(error_of_opening(zlib).find("not a consim module") != std::string::npos);
+  BOOST_TEST(error_of_opening(zlib).find("isn't a consim module") != std::string::npos);
 }
 
 BOOST_AUTO_TEST_CASE(the_module_is_found_in_the_build_tree_and_tells_its_version) {

@@ -139,7 +139,7 @@ class Files(Tables):
     def test_errors_name_the_cause(self):
         for table, cause in (
             (PLAIN.replace("140", "-1"), 'between "a" and "b" is missing'),
-            (PLAIN.replace("210", "2l0"), '/latency: "2l0" from "b" to "c"'),
+            (PLAIN.replace("210", "2l0"), '/latency: found "2l0" from "b" to "c"'),
             (PLAIN.replace("210", '"1,210"'), "thousands"),
             (PLAIN.replace(",210\n", "\n"), 'row of "b" has 2 values'),
             (PLAIN + "A,1,2,3\n", 'two rows are named "a"'),

@@ -209,7 +209,7 @@ class Runs(unittest.TestCase):
             self.assertIn(text, str(caught.exception))
 
         refused('set: topology.famly: unknown key with family = "ring"', set={"topology.famly": "star"})
-        refused("workload.batch_size: 40 samples are more than a node's shard", set={"workload.batch_size": 40})
+        refused("workload.batch_size: a batch of 40 is larger than a node's shard", set={"workload.batch_size": 40})
         refused('workload.precision: "tf32" needs a GPU', set={"workload.precision": "tf32"})
         refused("loss: missing", loss=None)
         refused("expected float32", model=network().double())

@@ -233,7 +233,8 @@ BOOST_AUTO_TEST_CASE(the_data_tell_whether_classes_can_be_shared_out) {
   BOOST_TEST(found(3, 10) == "");
   BOOST_TEST(found(3, 4) == "");
   BOOST_TEST(found(3, 11) ==
-             "workload.partition.classes_per_node: 11 of 10 classes; expected 1 to 10");
+             "workload.partition.classes_per_node: found 11, but the data have 10 classes; "
+             "expected 1 to 10");
   BOOST_TEST(
       found(3, 2) ==
       "workload.partition.classes_per_node: 3 nodes with 2 of 10 classes each can't have 134 "
@@ -405,10 +406,11 @@ BOOST_AUTO_TEST_CASE(a_wrong_network_is_reported_at_its_place) {
     return text.replace(text.find(what), what.size(), by);
   };
   BOOST_TEST(problems_of_network(kNetwork) == "");
-  BOOST_TEST(problems_of_network(replaced("100 MB/s", "-3 MB/s")) ==
-             "network.dot:6:5: bandwidth \"-3 MB/s\"; expected a bandwidth, such as 10 Gbit/s");
+  BOOST_TEST(
+      problems_of_network(replaced("100 MB/s", "-3 MB/s")) ==
+      "network.dot:6:5: found the bandwidth \"-3 MB/s\"; expected a bandwidth, such as 10 Gbit/s");
   BOOST_TEST(problems_of_network(replaced("5 ms", "5 mz")) ==
-             "network.dot:6:5: latency \"5 mz\"; expected a duration, such as 5 us");
+             "network.dot:6:5: found the latency \"5 mz\"; expected a duration, such as 5 us");
   BOOST_TEST(problems_of_network(replaced("a -- b", "a -- c")).find("not connected") !=
              std::string::npos);
   BOOST_TEST(

@@ -235,9 +235,9 @@ const WrongKeys kUnknown[] = {
 
 const WrongKeys kContradictions[] = {
     {"[topology]\nfamily = 'torus'\nnodes = 32\nrows = 4\ncols = 9\n" QUADRATIC,
-     "f.toml:3:9: topology.nodes: rows × cols = 4 × 9 = 36, not 32; rows × cols must be nodes"},
+     "f.toml:3:9: topology.nodes: rows × cols = 4 × 9 = 36, not 32; rows × cols must equal nodes"},
     {"[topology]\nfamily = 'hypercube'\nn = 6\n" QUADRATIC,
-     "f.toml:3:5: topology.nodes: 6 isn't a power of two; the nearest are 4 and 8"},
+     "f.toml:3:5: topology.nodes: 6 isn't a power of two; use a nearby one, 4 or 8"},
     {"[topology]\nfamily = 'exponential'\nn = 6\ndirected = true\nmixing = "
      "'metropolis'\n" QUADRATIC,
      "f.toml:5:10: topology.mixing: metropolis weights need an undirected graph; expected uniform, "
@@ -309,7 +309,7 @@ const WrongKeys kContradictions[] = {
      "\"v100-sxm2-16gb\"; expected "
      "\"float32\", or a device whose profile has a peak throughput for this precision"},
     {RING QUADRATIC "[cluster]\nstragglers = { kind = 'nodes', slow = { 4 = 2, x = 3 } }",
-     "f.toml:7:48: cluster.stragglers.slow.x: not a node index; expected 0, 1, …"},
+     "f.toml:7:48: cluster.stragglers.slow.x: the key isn't a node index; expected 0, 1, …"},
     {RING QUADRATIC
      "[cluster]\noutages = { kind = 'given', list = [{ node = 4, from = '1 s', to = '2 s' }] }",
      "f.toml:7:46: cluster.outages.list.0.node: there is no node 4; expected 0 to 3"},

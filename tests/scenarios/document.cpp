@@ -31,7 +31,8 @@ std::ostream& operator<<(std::ostream& out, const Text& text) {
   return out << text.text.substr(0, 60);
 }
 
-const std::string kDeep = "nested too deeply; at most 100 levels of keys, tables and lists";
+const std::string kDeep =
+    "the document is nested too deeply; expected at most 100 levels of keys, tables and lists";
 
 const Text kDeepTexts[] = {
     {"a" + repeat(".a", 101) + " = 1", "f.toml:1:202: " + kDeep},
@@ -163,20 +164,31 @@ std::string dots(int count) {
 }
 
 const Wrong kWrong[] = {
-    {"", "--set[1]:1:1: no \"=\"; expected key=value, such as topology.nodes=8"},
-    {"seed", "--set[1]:1:1: no \"=\"; expected key=value, such as topology.nodes=8"},
-    {"=3", "--set[1]:1:1: a part of the key is empty"},
-    {"run..steps=3", "--set[1]:1:1: run..steps: a part of the key is empty"},
-    {"run.steps.=3", "--set[1]:1:1: run.steps.: a part of the key is empty"},
-    {dots(100) + "=1", "--set[1]:1:1: the key has too many parts; at most 100"},
+    {"", "--set[1]:1:1: found no \"=\"; expected key=value, such as topology.nodes=8"},
+    {"seed", "--set[1]:1:1: found no \"=\"; expected key=value, such as topology.nodes=8"},
+    {"=3",
+     "--set[1]:1:1: a part of the key is empty; expected names joined by dots, such as "
+     "topology.nodes"},
+    {"run..steps=3",
+     "--set[1]:1:1: run..steps: a part of the key is empty; expected names joined by dots, such as "
+     "topology.nodes"},
+    {"run.steps.=3",
+     "--set[1]:1:1: run.steps.: a part of the key is empty; expected names joined by dots, such as "
+     "topology.nodes"},
+    {dots(100) + "=1", "--set[1]:1:1: the key has too many parts; expected at most 100"},
     {"seed=", "--set[1]:1:6: seed: found \"\"; expected an integer >= 0"},
     {"seed=ten", "--set[1]:1:6: seed: found \"ten\"; expected an integer >= 0"},
     {"seed=1\nschema=2", "--set[1]:1:6: seed: found \"1\\x0aschema=2\"; expected an integer >= 0"},
     {"seed=1 # one", "--set[1]:1:6: seed: found \"1 # one\"; expected an integer >= 0"},
-    {"name=\"x", "--set[1]:1:6: name: not a TOML value"},
-    {"cluster.jitter={kind=", "--set[1]:1:16: cluster.jitter: not a TOML value"},
+    {"name=\"x",
+     "--set[1]:1:6: name: the value isn't valid TOML; check its quotes, brackets and braces, which "
+     "the shell may have removed"},
+    {"cluster.jitter={kind=",
+     "--set[1]:1:16: cluster.jitter: the value isn't valid TOML; check its quotes, brackets and "
+     "braces, which the shell may have removed"},
     {"workload.curvature=" + std::string(200, '['),
-     "--set[1]:1:20: workload.curvature: not a TOML value"},
+     "--set[1]:1:20: workload.curvature: the value isn't valid TOML; check its quotes, brackets "
+     "and braces, which the shell may have removed"},
     {"workload.noise=nan",
      "--set[1]:1:16: workload.noise: found nan; expected a number in [0, 1000000]"},
     {"seed.x=1",

@@ -225,7 +225,7 @@ BOOST_AUTO_TEST_CASE(a_file_that_cant_be_read_is_named) {
   BOOST_TEST(problem(folder.path()) == folder.path().string() + ": is a directory, not a file");
   const auto large =
       folder.write("large.toml", std::string(description::kMaxDocumentBytes + 1, '#'));
-  BOOST_TEST(problem(large) == large.string() + ": is larger than 1 MiB");
+  BOOST_TEST(problem(large) == large.string() + ": is larger than the limit of 1 MiB");
   BOOST_TEST(problem(folder.write(
                  "largest.toml",
                  kMinimal + std::string(description::kMaxDocumentBytes - kMinimal.size(), '#'))) ==

@@ -375,11 +375,13 @@ BOOST_AUTO_TEST_CASE(what_may_be_meant_otherwise_is_told) {
        "the first line is read as an edge; it could also be a header with counts"},
       {"0 1 2\n1 2 0\n2 0 1\n",
        "the third fields are read as weights, but they also name nodes, as in an adjacency list"},
-      {"1 2 0.5\n2 3\n", "the weights are ignored: line 2 has none"},
-      {"1,2,\n2,3,0.5\n", "the weights are ignored: line 1 has none"},
-      {"1 2 0.5\n2 1 1\n", "the weights are ignored: weight 1, and 0.5 of the same edge in line 1"},
+      {"1 2 0.5\n2 3\n", "the weights are ignored, because line 2 has none"},
+      {"1,2,\n2,3,0.5\n", "the weights are ignored, because line 1 has none"},
+      {"1 2 0.5\n2 1 1\n",
+       "the weights are ignored, because an edge has the weight 1, but 0.5 in line 1"},
       {"1-2\n2-3\n",
-       "no line has two names separated by spaces, tabs, commas or semicolons: no edges"},
+       "no line has two names separated by spaces, tabs, commas or semicolons, so there are no "
+       "edges"},
   };
   for (const auto& [text, remark] : files)
     BOOST_TEST(parse(text, GraphFormat::kEdgeList).remark == remark);
@@ -401,7 +403,7 @@ BOOST_AUTO_TEST_CASE(weights_that_some_edges_lack_are_left_out_in_each_format) {
     const FileGraph read = parse(text, format);
     BOOST_TEST((read.graph == Graph::undirected(3, {{0, 1}, {1, 2}})), text);
     BOOST_TEST(read.weights.empty(), text);
-    BOOST_TEST(read.remark == "the weights are ignored: line 3 has none", text);
+    BOOST_TEST(read.remark == "the weights are ignored, because line 3 has none", text);
   }
 }
 
@@ -439,11 +441,13 @@ BOOST_AUTO_TEST_CASE(a_topology_is_made_from_a_file) {
   const std::string parent = std::filesystem::path(path).parent_path().string();
   BOOST_TEST((read_table(description::keywords({{"file", "tail.GraphML"}}), parent) == spec));
   BOOST_TEST((parse_topology_spec(to_string(spec)) == spec));
-  BOOST_CHECK_EXCEPTION(parse_topology_spec("file:n=5,path=" + path), base::InputError,
-                        [&](const base::InputError& error) {
-                          return error.what() ==
-                                 "file:n=5,path=" + path + ": nodes: the file has 4, not 5";
-                        });
+  BOOST_CHECK_EXCEPTION(
+      parse_topology_spec("file:n=5,path=" + path), base::InputError,
+      [&](const base::InputError& error) {
+        return error.what() ==
+               "file:n=5,path=" + path +
+                   ": nodes: the file has 4 nodes, not 5; remove this key to use the file's number";
+      });
   // The file isn't looked at again; another content is another topology.
   folder.write("tail.GraphML",
                "<graphml><graph edgedefault=\"directed\"><node id=\"0\"/></graph></graphml>");
@@ -483,10 +487,16 @@ BOOST_AUTO_TEST_CASE(a_text_may_be_utf_16) {
 BOOST_AUTO_TEST_CASE(what_is_no_graph_in_a_known_format_is_named) {
   const base::TemporaryFolder folder;
   const std::pair<std::string, const char*> files[] = {
-      {"\x93NUMPY\x01", "is a NumPy array; expected numpy.savetxt("},
-      {"PK\x03\x04", "is a spreadsheet or an archive; expected a table saved as CSV"},
-      {"{\"nodes\": []}", "is JSON; expected GraphML, as networkx.write_graphml"},
-      {"DL n=3 format=edgelist1\n", "is a UCINET graph; expected Pajek"}};
+      {"\x93NUMPY\x01",
+       "is a NumPy array; expected a graph file, such as GraphML or a CSV edge list; load it with "
+       "numpy.load"},
+      {"PK\x03\x04", "is a zip archive; expected a graph file"},
+      {"{\"nodes\": []}",
+       "is a node-link graph in JSON; expected a graph file, such as GraphML or a CSV edge list; "
+       "convert it with networkx.node_link_graph"},
+      {"DL n=3 format=edgelist1\n",
+       "is a UCINET graph; expected a graph file, such as GraphML or a CSV edge list; export it "
+       "from UCINET as Pajek"}};
   for (const auto& [text, says] : files)
     for (const char* name : {"g.txt", "g.old"})
       BOOST_CHECK_EXCEPTION(read_graph_file(folder.write(name, text).string()), base::InputError,

@@ -218,29 +218,32 @@ struct Wrong {
 };
 std::ostream& operator<<(std::ostream& out, const Wrong& wrong) { return out << wrong.message; }
 
-#define ALLOWED "2 lines of 2 numbers, or lines row,column,weight under this header"
+#define ALLOWED "expected 2 lines of 2 numbers, or a table with the header row,column,weight"
 
 const Wrong kWrong[] = {
-    {"", "w.csv:1:1: no weights; " ALLOWED},
-    {" \n\t\n", "w.csv:3:1: no weights; " ALLOWED},
-    {"1,0\n0,x\n", "w.csv:2:3: \"x\" isn't a finite number"},
-    {"1,0\n0,nan\n", "w.csv:2:3: \"nan\" isn't a finite number"},
-    {"1,0\n0,inf\n", "w.csv:2:3: \"inf\" isn't a finite number"},
-    {"1,0\n0,1e999\n", "w.csv:2:3: \"1e999\" isn't a finite number"},
-    {"1,\n0,1\n", "w.csv:1:3: \"\" isn't a finite number"},
-    {"1,0\n1,0,0\n", "w.csv:2:5: 3 numbers, not 2; " ALLOWED},
-    {"1\n0,1\n", "w.csv:1:1: 1 numbers, not 2; " ALLOWED},
-    {"1,0\n", "w.csv:2:1: ends after 1 lines, not 2; " ALLOWED},
-    {"1,0\n0,1\n0,0\n", "w.csv:3:1: more than 2 lines; " ALLOWED},
-    {"row,column,weight\n0,2,1\n", "w.csv:2:3: node 2 of a graph of 2; 0 to 1"},
-    {"row,column,weight\n-1,0,1\n", "w.csv:2:1: node -1 of a graph of 2; 0 to 1"},
+    {"", "w.csv:1:1: found no weights; " ALLOWED},
+    {" \n\t\n", "w.csv:3:1: found no weights; " ALLOWED},
+    {"1,0\n0,x\n", "w.csv:2:3: found \"x\"; expected a finite number"},
+    {"1,0\n0,nan\n", "w.csv:2:3: found \"nan\"; expected a finite number"},
+    {"1,0\n0,inf\n", "w.csv:2:3: found \"inf\"; expected a finite number"},
+    {"1,0\n0,1e999\n", "w.csv:2:3: found \"1e999\"; expected a finite number"},
+    {"1,\n0,1\n", "w.csv:1:3: found \"\"; expected a finite number"},
+    {"1,0\n1,0,0\n", "w.csv:2:5: found 3 numbers; " ALLOWED},
+    {"1\n0,1\n", "w.csv:1:1: found 1 numbers; " ALLOWED},
+    {"1,0\n", "w.csv:2:1: the file ends after 1 of 2 lines; " ALLOWED},
+    {"1,0\n0,1\n0,0\n", "w.csv:3:1: found more than 2 lines; " ALLOWED},
+    {"row,column,weight\n0,2,1\n",
+     "w.csv:2:3: found node 2 in a graph of 2 nodes; expected 0 to 1"},
+    {"row,column,weight\n-1,0,1\n",
+     "w.csv:2:1: found node -1 in a graph of 2 nodes; expected 0 to 1"},
     {"row,column,weight\n99999999999999999999,0,1\n",
-     "w.csv:2:1: \"99999999999999999999\" isn't a node index"},
-    {"row,column,weight\n0.5,0,1\n", "w.csv:2:1: \"0.5\" isn't a node index"},
-    {"row,column,weight\n0\n", "w.csv:2:1: 1 fields; row,column,weight"},
-    {"row,column,weight\n0,0\n", "w.csv:2:1: 2 fields; row,column,weight"},
-    {"row,column,weight\n0,0,1,2\n", "w.csv:2:1: 4 fields; row,column,weight"},
-    {"row,column,weight\n0,0,1\n0,0,1\n", "w.csv: row 0, column 0 is given twice"},
+     "w.csv:2:1: found \"99999999999999999999\"; expected a node index"},
+    {"row,column,weight\n0.5,0,1\n", "w.csv:2:1: found \"0.5\"; expected a node index"},
+    {"row,column,weight\n0\n", "w.csv:2:1: found 1 fields; expected 3, as in the header"},
+    {"row,column,weight\n0,0\n", "w.csv:2:1: found 2 fields; expected 3, as in the header"},
+    {"row,column,weight\n0,0,1,2\n", "w.csv:2:1: found 4 fields; expected 3, as in the header"},
+    {"row,column,weight\n0,0,1\n0,0,1\n",
+     "w.csv: row 0, column 0 is given twice; expected each entry once"},
 };
 
 std::string problem(const auto& f) {
@@ -351,12 +354,12 @@ BOOST_AUTO_TEST_CASE(a_file_that_does_not_fit_is_wrong_input) {
   };
   BOOST_TEST(refusal("path:n=3,mixing=" + path) ==
              path +
-                 ": row 0, column 2: weight 1 between nodes that aren't neighbors; expected "
-                 "nonzero weights only on the diagonal and on edges");
+                 ": row 0, column 2: found the weight 1 between nodes that aren't neighbors; "
+                 "expected nonzero weights only on the diagonal and on edges");
   BOOST_TEST(refusal("path:n=4,mixing=" + path) ==
              path +
-                 ":1:5: 3 numbers, not 4; 4 lines of 4 numbers, or lines row,column,weight under "
-                 "this header");
+                 ":1:5: found 3 numbers; expected 4 lines of 4 numbers, or a table with the header "
+                 "row,column,weight");
   BOOST_TEST(refusal("path:n=2,mixing=/nowhere/w.csv") ==
              "/nowhere/w.csv: can't be read: No such file or directory");
   BOOST_TEST(refusal("one_peer_exponential:n=8,mixing=" + path) ==
@@ -462,12 +465,13 @@ BOOST_AUTO_TEST_CASE(no_other_constant_weight_is_better) {
 }
 
 BOOST_AUTO_TEST_CASE(a_graph_that_is_too_large_is_refused) {
-  BOOST_CHECK_EXCEPTION(
-      fastest_mixing(make_graph(Ring{501})), base::InputError, [](const base::InputError& error) {
-        return std::string(error.what()) ==
-               "mixing: fastest: 501 nodes and 501 edges would take too long; up to 500 "
-               "nodes and 4000 edges; best_constant for any size";
-      });
+  BOOST_CHECK_EXCEPTION(fastest_mixing(make_graph(Ring{501})), base::InputError,
+                        [](const base::InputError& error) {
+                          return std::string(error.what()) ==
+                                 "mixing: the fastest weights would take too long to compute for "
+                                 "501 nodes and 501 edges; expected at most 500 nodes and 4000 "
+                                 "edges; use best_constant for larger graphs";
+                        });
 }
 
 }  // namespace

@@ -171,7 +171,7 @@ BOOST_AUTO_TEST_CASE(a_large_graph_can_be_left_without_a_spectrum) {
   const TopologyReport report = report_of("path:n=100,mixing=uniform", {.spectrum_up_to = 99});
   BOOST_TEST(!report.beta.has_value());
   BOOST_TEST(!report.effective_neighbours[0].value.has_value());
-  BOOST_TEST(report.note->ends_with("no spectrum: more than 99 nodes"));
+  BOOST_TEST(report.note->ends_with("the spectrum isn't computed for more than 99 nodes"));
 }
 
 BOOST_AUTO_TEST_CASE(fastest_weights_come_with_the_bound_that_proves_them) {
@@ -197,9 +197,9 @@ BOOST_AUTO_TEST_CASE(gammas_outside_zero_to_one_are_wrong_input) {
     report_of("ring:n=4", {.gammas = {1, -1}});
     BOOST_ERROR("accepted");
   } catch (const base::InputError& error) {
-    BOOST_TEST(
-        std::string(error.what()) ==
-        "gamma: 1 is out of range; 0 <= gamma < 1\ngamma: -1 is out of range; 0 <= gamma < 1");
+    BOOST_TEST(std::string(error.what()) ==
+               "gamma: 1 is out of range; expected 0 <= gamma < 1\ngamma: -1 is out of range; "
+               "expected 0 <= gamma < 1");
   }
 }
 

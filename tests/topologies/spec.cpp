@@ -145,12 +145,12 @@ std::ostream& operator<<(std::ostream& out, const Wrong& wrong) {
 // Stands for the names of all families.
 #define FAMILIES "expected {families}"
 #define SIDES "integers separated by x, such as 4x4x4; product up to 16777216"
-#define SYNTAX "family:key=value,…, such as torus:rows=4,cols=8"
+#define SYNTAX "expected family:key=value,…, such as torus:rows=4,cols=8"
 
 const Wrong kWrong[] = {
-    {":", "no family; " SYNTAX},
+    {":", "the spec names no family; " SYNTAX},
     {"g.csv", "family: found \"g.csv\"; " FAMILIES "; did you mean \"file:path=g.csv\"?"},
-    {":n=3", "no family; " SYNTAX},
+    {":n=3", "the spec names no family; " SYNTAX},
     {"ring", "nodes: missing; expected an integer from 1 to 16777216"},
     {"ring:", "\"\" has no value; " SYNTAX},
     {"ring:n", "\"n\" has no value; " SYNTAX},
@@ -171,69 +171,78 @@ const Wrong kWrong[] = {
     {"rng:n=4", "family: found \"rng\"; " FAMILIES "; did you mean \"ring\"?"},
     {"RING : n = 4", "family: found \"RING\"; " FAMILIES "; did you mean \"ring\"?"},
     {"torus:n=31",
-     "nodes: 31 is prime, so these nodes can't form a torus; a product such as 4 × 8; for a ring "
-     "set rows = 1"},
+     "nodes: 31 is prime, so these nodes can't form a torus; expected a product such as 4 × 8; for "
+     "a ring, set rows = 1"},
     {"torus:n=2",
-     "nodes: 2 is prime, so these nodes can't form a torus; a product such as 4 × 8; for a ring "
-     "set rows = 1"},
+     "nodes: 2 is prime, so these nodes can't form a torus; expected a product such as 4 × 8; for "
+     "a ring, set rows = 1"},
     {"torus:rows=4,cols=9,n=32",
-     "nodes: rows × cols = 4 × 9 = 36, not 32; rows × cols must be nodes"},
-    {"torus:rows=5,n=32", "rows: 5 doesn't divide nodes = 32; rows × cols must be nodes"},
-    {"torus:cols=5,n=32", "cols: 5 doesn't divide nodes = 32; rows × cols must be nodes"},
-    {"torus:rows=4", "nodes: missing; the number of nodes, such as nodes = 32"},
+     "nodes: rows × cols = 4 × 9 = 36, not 32; rows × cols must equal nodes"},
+    {"torus:rows=5,n=32", "rows: 5 doesn't divide nodes = 32; rows × cols must equal nodes"},
+    {"torus:cols=5,n=32", "cols: 5 doesn't divide nodes = 32; rows × cols must equal nodes"},
+    {"torus:rows=4", "nodes: missing; expected the number of nodes, such as nodes = 32"},
     {"torus:rows=0,cols=4", "rows: found 0; expected an integer from 1 to 16777216"},
     {"torus:rows=16000000,cols=16000000",
-     "rows: 16000000 × 16000000 = 256000000000000 nodes are too many; up to 16777216"},
-    {"torus:sides=4x4,rows=4", "rows: given together with sides"},
-    {"torus:sides=2x3,n=7", "nodes: the sides' product is 6, not 7"},
+     "rows: 16000000 × 16000000 = 256000000000000 nodes are too many; expected at most 16777216"},
+    {"torus:sides=4x4,rows=4",
+     "rows: given together with sides; use either sides, or rows and cols"},
+    {"torus:sides=2x3,n=7",
+     "nodes: the sides' product is 6, not 7; remove this key, or change the sides"},
     {"torus:sides=4x0", "sides: found \"4x0\"; expected " SIDES},
     {"torus:sides=x4", "sides: found \"x4\"; expected " SIDES},
     {"torus:sides=4x", "sides: found \"4x\"; expected " SIDES},
     {"torus:sides=5000x5000", "sides: found \"5000x5000\"; expected " SIDES},
     {"torus:sides=3x3x3x3x3x3x3x3x3x3x3x3x3x3x3",
-     "sides: 14348907 nodes with 30 neighbors each are too many to store; nodes × neighbors up to "
-     "134217728"},
+     "sides: 14348907 nodes with 30 neighbors each are too many to store; nodes × neighbors must "
+     "be at most 134217728"},
     {"torus:n=4,periodic=no", "periodic: found \"no\"; expected true or false"},
-    {"hypercube:n=3", "nodes: 3 isn't a power of two; the nearest are 2 and 4"},
+    {"hypercube:n=3", "nodes: 3 isn't a power of two; use a nearby one, 2 or 4"},
     {"hypercube:n=8388608",
-     "nodes: 8388608 nodes with 23 neighbors each are too many to store; nodes × neighbors up to "
-     "134217728"},
+     "nodes: 8388608 nodes with 23 neighbors each are too many to store; nodes × neighbors must be "
+     "at most 134217728"},
     {"complete:n=11587",
-     "nodes: 11587 nodes with 11586 neighbors each are too many to store; nodes × neighbors up to "
-     "134217728"},
+     "nodes: 11587 nodes with 11586 neighbors each are too many to store; nodes × neighbors must "
+     "be at most 134217728"},
     {"exponential:n=4,directed=yes", "directed: found \"yes\"; expected true or false"},
     {"exponential:n=4,directed=true,mixing=metropolis",
      "mixing: metropolis weights need an undirected graph; expected uniform, column_stochastic, "
      "with or without the prefix lazy_, or a CSV or .npy file"},
-    {"ring:n=9,neighbours=3", "neighbours: 3 is odd; an even number, half on each side"},
+    {"ring:n=9,neighbours=3", "neighbours: 3 is odd; expected an even number, half on each side"},
     {"ring:n=9,neighbours=0", "neighbours: found 0; expected an integer from 2 to 16777216"},
     {"balanced_tree:height=2", "branching: missing; expected an integer from 1 to 16777216"},
-    {"balanced_tree:branching=2,height=24", "height: more than 16777216 nodes"},
-    {"random_regular:n=4,degree=4", "degree: 4 of 4 nodes; fewer than nodes"},
-    {"random_regular:n=1,degree=1", "degree: 1 of 1 nodes; fewer than nodes"},
-    {"random_regular:n=5,degree=3", "degree: 5 nodes of degree 3; nodes · degree must be even"},
+    {"balanced_tree:branching=2,height=24",
+     "height: the graph would have too many nodes; expected at most 16777216"},
+    {"random_regular:n=4,degree=4",
+     "degree: found 4 with nodes = 4; expected a degree below the number of nodes"},
+    {"random_regular:n=1,degree=1",
+     "degree: found 1 with nodes = 1; expected a degree below the number of nodes"},
+    {"random_regular:n=5,degree=3",
+     "degree: found 5 nodes of degree 3; nodes · degree must be even"},
     {"random_regular:n=4,degree=2,seed=-1", "seed: found -1; expected an integer >= 0"},
     {"erdos_renyi:n=4", "probability: missing; expected a number in [0, 1]"},
     {"erdos_renyi:n=4,probability=1.5", "probability: found 1.5; expected a number in [0, 1]"},
     {"erdos_renyi:n=4,probability=nan", "probability: found nan; expected a number in [0, 1]"},
     {"watts_strogatz:n=4,neighbours=3,rewire=0",
-     "neighbours: 3 of 4 nodes; an even number below nodes"},
+     "neighbours: found 3 with nodes = 4; expected an even number below the number of nodes"},
     {"watts_strogatz:n=2,neighbours=2,rewire=0",
-     "neighbours: 2 of 2 nodes; an even number below nodes"},
+     "neighbours: found 2 with nodes = 2; expected an even number below the number of nodes"},
     {"watts_strogatz:n=9000,neighbours=1002,rewire=0",
      "neighbours: found 1002; expected an integer from 2 to 1000"},
-    {"barabasi_albert:n=1,attachments=1", "attachments: 1 of 1 nodes; fewer than nodes"},
+    {"barabasi_albert:n=1,attachments=1",
+     "attachments: found 1 with nodes = 1; expected fewer attachments than nodes"},
     {"barabasi_albert:n=9,attachments=0",
      "attachments: found 0; expected an integer from 1 to 1000"},
     {"random_geometric:n=4,radius=2", "radius: found 2; expected a number in [0, 1]"},
-    {"stochastic_block:n=4,blocks=5,within=1,between=0", "blocks: 5 of 4 nodes; at most nodes"},
+    {"stochastic_block:n=4,blocks=5,within=1,between=0",
+     "blocks: found 5 with nodes = 4; expected at most as many blocks as nodes"},
     {"ring_of_cliques:cliques=5000,size=5000",
-     "cliques: 5000 × 5000 nodes are too many; up to 16777216"},
+     "cliques: 5000 × 5000 nodes are too many; expected at most 16777216"},
     {"ring_of_cliques:cliques=1,size=16000",
-     "size: 16000 nodes with 16001 neighbors each are too many to store; nodes × neighbors up to "
-     "134217728"},
+     "size: 16000 nodes with 16001 neighbors each are too many to store; nodes × neighbors must be "
+     "at most 134217728"},
     {"barbell:size=0", "size: found 0; expected an integer from 1 to 8388608"},
-    {"barbell:size=8388608,path=1", "size: more than 16777216 nodes"},
+    {"barbell:size=8388608,path=1",
+     "size: the graph would have too many nodes; expected at most 16777216"},
     {"ring:n=4,mixing=metroplis",
      "mixing: unknown mixing rule \"metroplis\"; expected uniform, metropolis, max_degree, "
      "best_constant, fastest, column_stochastic, native, with or without the prefix lazy_, or a "
@@ -246,26 +255,28 @@ const Wrong kWrong[] = {
     {"alternating:n=4,graphs=ring:n=4",
      "n: unknown key with family = \"alternating\"; expected one of family, graphs, mixing"},
     {"alternating:graphs=ring:n=4+star:n=5",
-     "graphs: 4 nodes and 5 nodes; the same number of nodes in all graphs"},
+     "graphs: found graphs of 4 and 5 nodes; expected the same number of nodes in all graphs"},
     {"alternating:graphs=", "\"graphs=\" has no value; " SYNTAX},
     {"matcha:graph=ring:n=8", "budget: missing; expected a number in (0, 1]"},
     {"matcha:graph=ring:n=8,budget=0", "budget: found 0; expected a number in (0, 1]"},
     {"matcha:graph=ring:n=0,budget=1",
      "graph: ring:n=0: nodes: found 0; expected an integer from 1 to 16777216"},
     {"matcha:graph=exponential:n=8,directed=true,budget=1",
-     "graph: \"exponential:nodes=8,directed=true\" is directed; an undirected graph"},
+     "graph: \"exponential:nodes=8,directed=true\" is directed; expected an undirected graph"},
     {"matcha:graph=random_matching:n=8,budget=1",
-     "graph: \"random_matching:nodes=8\" is a sequence of graphs; one graph"},
+     "graph: \"random_matching:nodes=8\" is a sequence of graphs; expected one graph"},
     {"matcha:graph=ring:n=8,mixing=uniform,budget=1",
-     "graph: \"ring:nodes=8,mixing=uniform\" has a mixing rule; a graph without one, because "
-     "MATCHA sets the weights"},
+     "graph: \"ring:nodes=8,mixing=uniform\" has a mixing rule; expected a graph without one, "
+     "because MATCHA sets the weights"},
     {"matcha:graph=ring:n=257,budget=1",
-     "graph: \"ring:nodes=257\" has 257 nodes: eigenvalues take too long; up to 256 nodes"},
+     "graph: \"ring:nodes=257\" has 257 nodes, so its eigenvalues would take too long; expected at "
+     "most 256 nodes"},
     {"matcha:graph=complete:n=100,budget=1",
-     "graph: \"complete:nodes=100\" has 4950 edges: matchings take too long; up to 4000 edges"},
+     "graph: \"complete:nodes=100\" has 4950 edges, so its matchings would take too long; expected "
+     "at most 4000 edges"},
     {"matcha:graph=random_regular:n=8,degree=1,budget=1",
-     "graph: \"random_regular:nodes=8,degree=1\" isn't connected: its nodes would never agree; a "
-     "connected graph"},
+     "graph: \"random_regular:nodes=8,degree=1\" isn't connected: its nodes would never agree; "
+     "expected a connected graph"},
     {"ring:n=4,n=4", "n: given twice"},
     {"ring:n=4,nodes=4", "nodes: given twice; \"n\" is another name for \"nodes\""},
     {"ring:n=4,family=star", "family: given twice"},
@@ -305,7 +316,7 @@ BOOST_DATA_TEST_CASE(a_wrong_spec_is_told_with_what_is_allowed, data::make(kWron
 BOOST_AUTO_TEST_CASE(an_empty_spec_is_told) {
   BOOST_CHECK_EXCEPTION(parse_topology_spec(""), base::InputError,
                         [](const base::InputError& error) {
-                          return std::string(error.what()) == "no family; " SYNTAX;
+                          return std::string(error.what()) == "the spec names no family; " SYNTAX;
                         });
   BOOST_CHECK_THROW(parse_topology_spec(std::string(5000, 'x')), base::InputError);
 }

@@ -304,7 +304,7 @@ BOOST_AUTO_TEST_CASE(too_few_iterations_are_an_outcome) {
   const Spectrum found = spectrum(w, {.method = SpectrumMethod::kLanczos, .most_iterations = 3});
   BOOST_TEST(!found.converged);
   BOOST_TEST(found.iterations.value() == 3);
-  BOOST_TEST(found.note.starts_with("not converged in 3 iterations"));
+  BOOST_TEST(found.note.starts_with("the eigenvalues have not converged in 3 iterations"));
   BOOST_TEST(found.spectral_gap.has_value());
 }
 
@@ -328,12 +328,12 @@ BOOST_AUTO_TEST_CASE(a_method_that_does_not_apply_is_wrong_input) {
     return std::string();
   };
   BOOST_TEST(refusal("karate", SpectrumMethod::kClosedForm) ==
-             "method: closed_form isn't available for this graph and these weights; allowed: auto, "
-             "dense, shift_invert, lanczos");
+             "method: closed_form isn't available for this graph and these weights; use auto, "
+             "dense, shift_invert or lanczos");
   BOOST_TEST(refusal("exponential:n=8,directed=true", SpectrumMethod::kShiftInvert) ==
-             "method: shift_invert needs a symmetric W; allowed: auto, dense, lanczos");
+             "method: shift_invert needs a symmetric W; use auto, dense or lanczos");
   BOOST_TEST(refusal("ring:n=9000", SpectrumMethod::kDense) ==
-             "method: dense isn't available for 9000 nodes; allowed: up to 8192 nodes");
+             "method: dense isn't available for 9000 nodes; use auto, or at most 8192 nodes");
 }
 
 // 16 vectors of random signs: the error is the estimate's own, from their spread.

@@ -89,16 +89,20 @@ bool fit_together(Alternating& alternating, const description::Given& given) {
   const TopologySpec& first = alternating.graphs.front();
   for (const TopologySpec& graph : alternating.graphs) {
     if (std::holds_alternative<Alternating>(graph.family))
-      return given.refuse(kKey, "nested alternating graphs", "a flat list of graphs");
+      return given.refuse(kKey, "found nested alternating graphs",
+                          "expected a flat list of graphs");
     if (to_string(graph).find('+') != std::string::npos || has_comma_in_path(graph))
-      return given.refuse(kKey, fmt::format("\"{}\"", to_string(graph)),
-                          "paths without + or commas, including in directory names");
+      return given.refuse(kKey, fmt::format("found \"{}\"", to_string(graph)),
+                          "expected paths without + or commas, including in directory names");
     if (nodes(graph) != nodes(first))
-      return given.refuse(kKey, fmt::format("{} nodes and {} nodes", nodes(first), nodes(graph)),
-                          "the same number of nodes in all graphs");
+      return given.refuse(
+          kKey, fmt::format("found graphs of {} and {} nodes", nodes(first), nodes(graph)),
+          "expected the same number of nodes in all graphs");
   }
   return period(alternating.graphs) <= kMaxPeriod ||
-         given.refuse(kKey, fmt::format("repeats only after more than {} rounds", kMaxPeriod));
+         given.refuse(
+             kKey, fmt::format("the sequence repeats only after more than {} rounds", kMaxPeriod),
+             "use fewer graphs, or graphs with shorter periods");
 }
 
 // Nodes are matched by index, so this warns if graph files differ in their node names or order.

@@ -79,7 +79,8 @@ description::Part<Barbell> Barbell::part() {
                    {.name = "path", .doc = "number of nodes on the path between the cliques"})
               .check([](Barbell& barbell, const Given& given) {
                 if (2 * std::int64_t{barbell.size} + barbell.path > kMaxNodes)
-                  return given.refuse("size", fmt::format("more than {} nodes", kMaxNodes));
+                  return given.refuse("size", "the graph would have too many nodes",
+                                      fmt::format("expected at most {}", kMaxNodes));
                 return affordable(given, 2 * std::int64_t{barbell.size}, barbell.size, "size");
               }),
           "barbell:size=8,path=2"};

@@ -34,7 +34,8 @@ description::Part<DeBruijn> DeBruijn::part() {
               .check([](DeBruijn& graph, const Given& given) {
                 const std::int64_t nodes = word_count(graph.symbols, graph.length);
                 if (nodes > kMaxNodes)
-                  return given.refuse("length", fmt::format("more than {} nodes", kMaxNodes));
+                  return given.refuse("length", "the graph would have too many nodes",
+                                      fmt::format("expected at most {}", kMaxNodes));
                 return affordable(given, nodes, graph.symbols);
               }),
           "de_bruijn:symbols=2,length=5"};
@@ -103,7 +104,8 @@ description::Part<Kautz> Kautz::part() {
               .check([](Kautz& graph, const Given& given) {
                 const std::int64_t nodes = kautz_size(graph.degree, graph.length);
                 if (nodes > kMaxNodes)
-                  return given.refuse("length", fmt::format("more than {} nodes", kMaxNodes));
+                  return given.refuse("length", "the graph would have too many nodes",
+                                      fmt::format("expected at most {}", kMaxNodes));
                 return affordable(given, nodes, graph.degree);
               }),
           "kautz:degree=2,length=4"};

@@ -24,7 +24,7 @@ description::Format<int> square() {
     side = static_cast<int>(std::lround(std::sqrt(static_cast<double>(n))));
     if (side * side == n) return true;
     at.problem(value.place, {.what = fmt::format("{} isn't a square", n),
-                             .allowed = fmt::format("the nearest is {}", side * side)});
+                             .allowed = fmt::format("use the nearest square, {}", side * side)});
     return false;
   };
   format.write = [](const int& side) { return Value{std::int64_t{side} * side, {}}; };
@@ -72,7 +72,7 @@ std::string nearest(std::int64_t n) {
   std::int64_t below = n, above = n;
   while (below >= 5 && !fits(below)) --below;
   while (!fits(above)) ++above;
-  return below >= 5 ? fmt::format("{} and {}", below, above) : fmt::format("{}", above);
+  return below >= 5 ? fmt::format("{} or {}", below, above) : fmt::format("{}", above);
 }
 
 std::vector<int> squares(int n) {
@@ -92,7 +92,7 @@ description::Part<Paley> Paley::part() {
         if (!affordable(given, graph.nodes, graph.nodes / 2)) return false;
         return fits(graph.nodes) ||
                given.refuse("nodes", fmt::format("{} isn't a prime that is 1 mod 4", graph.nodes),
-                            fmt::format("the nearest: {}", nearest(graph.nodes)));
+                            fmt::format("use a nearby one, {}", nearest(graph.nodes)));
       }),
       "paley:n=29"};
 }

@@ -103,8 +103,9 @@ description::Part<InnerOuterExponential> InnerOuterExponential::part() {
                    {.name = "size", .doc = "number of nodes per server", .required = true})
               .check([](InnerOuterExponential& graph, const Given& given) {
                 if (graph.size == 2)
-                  return given.refuse("size", "the two nodes of a server never exchange anything",
-                                      "1, or at least 3");
+                  return given.refuse("size",
+                                      "with 2 nodes per server, the two would never communicate",
+                                      "expected 1, or at least 3");
                 return countable(given, "servers", graph.servers, graph.size) &&
                        affordable(given, graph.servers * graph.size, period(graph), "size");
               }),
@@ -152,7 +153,7 @@ description::Part<BipartiteExponential> BipartiteExponential::part() {
       with_nodes<BipartiteExponential>().check([](BipartiteExponential& graph, const Given& given) {
         if (graph.nodes % 2 != 0)
           return given.refuse("nodes", fmt::format("{} is odd", graph.nodes),
-                              "an even number of nodes");
+                              "expected an even number of nodes");
         return affordable(given, graph.nodes, std::ssize(distances(graph.nodes)));
       }),
       "bipartite_exponential:n=32"};

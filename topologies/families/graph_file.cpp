@@ -15,7 +15,8 @@ bool read_content(GraphFile& file, const description::Given& given) {
   if (const description::Value* arrows = given.find("directed"))
     file.directed = *arrows->get<bool>();
   if (file.directed == true && graph_format(file.path) == GraphFormat::kMetis)
-    return given.refuse("directed", "METIS graphs are undirected");
+    return given.refuse("directed", "METIS graphs are undirected",
+                        "remove this key, or use another format");
   if (!given.opens_files()) {
     file.stored_nodes = static_cast<int>(number_of(given, "nodes").value_or(0));
     return true;
@@ -30,7 +31,8 @@ bool read_content(GraphFile& file, const description::Given& given) {
   const int nodes = file.content->graph.nodes();
   const std::optional<std::int64_t> expected = number_of(given, "nodes");
   return !expected || *expected == nodes ||
-         given.refuse("nodes", fmt::format("the file has {}, not {}", nodes, *expected));
+         given.refuse("nodes", fmt::format("the file has {} nodes, not {}", nodes, *expected),
+                      "remove this key to use the file's number");
 }
 
 }  // namespace

@@ -20,7 +20,7 @@ Format<int> power_of_two() {
     dimension = std::countr_zero(n);
     if (std::has_single_bit(n)) return true;
     at.problem(value.place, {.what = fmt::format("{} isn't a power of two", n),
-                             .allowed = fmt::format("the nearest are {} and {}", std::bit_floor(n),
+                             .allowed = fmt::format("use a nearby one, {} or {}", std::bit_floor(n),
                                                     std::bit_ceil(n))});
     return false;
   };
@@ -56,20 +56,21 @@ bool affordable(const Given& given, std::int64_t nodes, std::int64_t degree,
   if (nodes * degree <= kMaxArcs) return true;
   return given.refuse(
       key, fmt::format("{} nodes with {} neighbors each are too many to store", nodes, degree),
-      fmt::format("nodes × neighbors up to {}", kMaxArcs));
+      fmt::format("nodes × neighbors must be at most {}", kMaxArcs));
 }
 
 bool countable(const description::Given& given, const std::string& key, int groups, int size) {
   return std::int64_t{groups} * size <= kMaxNodes ||
          given.refuse(key, fmt::format("{} × {} nodes are too many", groups, size),
-                      fmt::format("up to {}", kMaxNodes));
+                      fmt::format("expected at most {}", kMaxNodes));
 }
 
 bool can_be_regular(const Given& given, int nodes, int degree) {
   if (degree >= nodes)
-    return given.refuse("degree", fmt::format("{} of {} nodes", degree, nodes), "fewer than nodes");
+    return given.refuse("degree", fmt::format("found {} with nodes = {}", degree, nodes),
+                        "expected a degree below the number of nodes");
   if (std::int64_t{nodes} * degree % 2 != 0)
-    return given.refuse("degree", fmt::format("{} nodes of degree {}", nodes, degree),
+    return given.refuse("degree", fmt::format("found {} nodes of degree {}", nodes, degree),
                         "nodes · degree must be even");
   return affordable(given, nodes, degree);
 }

@@ -216,7 +216,7 @@ bool is_usable(const TopologySpec& base, const description::Given& given) {
   const FamilyFacts known = facts(base);
   const std::string text = to_string(base);
   const auto refuse = [&](const std::string& what, const std::string& allowed) {
-    return given.refuse(kBaseGraph, fmt::format("\"{}\" {}", text, what), allowed);
+    return given.refuse(kBaseGraph, fmt::format("\"{}\" {}", text, what), "expected " + allowed);
   };
   if (known.directed) return refuse("is directed", "an undirected graph");
   if (known.period != 1 || text.find(",budget=") != std::string::npos)
@@ -225,12 +225,12 @@ bool is_usable(const TopologySpec& base, const description::Given& given) {
     return refuse("has a mixing rule", "a graph without one, because MATCHA sets the weights");
   if (has_comma_in_path(base)) return refuse("has a comma in its path", "a path without commas");
   if (known.nodes > kMaxMatchaNodes)
-    return refuse(fmt::format("has {} nodes: eigenvalues take too long", known.nodes),
-                  fmt::format("up to {} nodes", kMaxMatchaNodes));
+    return refuse(fmt::format("has {} nodes, so its eigenvalues would take too long", known.nodes),
+                  fmt::format("at most {} nodes", kMaxMatchaNodes));
   const Graph graph = make_graph(base);
   if (graph.edges() > kMaxMatchaEdges)
-    return refuse(fmt::format("has {} edges: matchings take too long", graph.edges()),
-                  fmt::format("up to {} edges", kMaxMatchaEdges));
+    return refuse(fmt::format("has {} edges, so its matchings would take too long", graph.edges()),
+                  fmt::format("at most {} edges", kMaxMatchaEdges));
   return component_count(graph) == 1 ||
          refuse("isn't connected: its nodes would never agree", "a connected graph");
 }

@@ -157,8 +157,9 @@ std::int64_t first_of(const StochasticBlock& graph, std::int64_t block) {
 
 bool has_room(StochasticBlock& graph, const description::Given& given) {
   if (graph.blocks > graph.nodes)
-    return given.refuse("blocks", fmt::format("{} of {} nodes", graph.blocks, graph.nodes),
-                        "at most nodes");
+    return given.refuse("blocks",
+                        fmt::format("found {} with nodes = {}", graph.blocks, graph.nodes),
+                        "expected at most as many blocks as nodes");
   const double n = graph.nodes;
   const double degree =
       graph.within * n / graph.blocks + graph.between * n * (1 - 1.0 / graph.blocks);
@@ -253,9 +254,10 @@ description::Part<WattsStrogatz> WattsStrogatz::part() {
               .add(&WattsStrogatz::seed, topologies::seed(), seed_key())
               .check([](WattsStrogatz& graph, const Given& given) {
                 if (graph.neighbours % 2 != 0 || graph.neighbours >= graph.nodes)
-                  return given.refuse("neighbours",
-                                      fmt::format("{} of {} nodes", graph.neighbours, graph.nodes),
-                                      "an even number below nodes");
+                  return given.refuse(
+                      "neighbours",
+                      fmt::format("found {} with nodes = {}", graph.neighbours, graph.nodes),
+                      "expected an even number below the number of nodes");
                 return affordable(given, graph.nodes, graph.neighbours);
               }),
           "watts_strogatz:n=100,neighbours=6,rewire=0.1,seed=7"};
@@ -307,9 +309,10 @@ description::Part<BarabasiAlbert> BarabasiAlbert::part() {
               .add(&BarabasiAlbert::seed, topologies::seed(), seed_key())
               .check([](BarabasiAlbert& graph, const Given& given) {
                 if (graph.attachments >= graph.nodes)
-                  return given.refuse("attachments",
-                                      fmt::format("{} of {} nodes", graph.attachments, graph.nodes),
-                                      "fewer than nodes");
+                  return given.refuse(
+                      "attachments",
+                      fmt::format("found {} with nodes = {}", graph.attachments, graph.nodes),
+                      "expected fewer attachments than nodes");
                 return affordable(given, graph.nodes, 2 * graph.attachments);
               }),
           "barabasi_albert:n=100,attachments=3,seed=7"};

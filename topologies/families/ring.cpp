@@ -36,7 +36,7 @@ description::Part<Ring> Ring::part() {
               .check([](Ring& ring, const Given& given) {
                 if (ring.neighbours % 2 != 0)
                   return given.refuse("neighbours", fmt::format("{} is odd", ring.neighbours),
-                                      "an even number, half on each side");
+                                      "expected an even number, half on each side");
                 return affordable(given, ring.nodes, std::min(ring.neighbours, ring.nodes - 1));
               }),
           "ring:n=32"};

@@ -69,7 +69,8 @@ description::Format<std::string> side_list() {
 
 bool from_list(Torus& torus, const description::Given& given) {
   for (const char* other : {"rows", "cols"})
-    if (given.has(other)) return given.refuse(other, "given together with sides");
+    if (given.has(other))
+      return given.refuse(other, "given together with sides", "use either sides, or rows and cols");
   const description::Value& list = *given.find("sides");
   const auto* side = list.get<std::int64_t>();
   torus.sides = *parse_sides(side ? std::to_string(*side) : *list.get<std::string>());
@@ -77,7 +78,8 @@ bool from_list(Torus& torus, const description::Given& given) {
   if (!affordable(given, nodes, degree(torus.sides), "sides")) return false;
   const std::int64_t expected = number_of(given, "nodes").value_or(nodes);
   return expected == nodes ||
-         given.refuse("nodes", fmt::format("the sides' product is {}, not {}", nodes, expected));
+         given.refuse("nodes", fmt::format("the sides' product is {}, not {}", nodes, expected),
+                      "remove this key, or change the sides");
 }
 
 bool from_both_sides(Torus& torus, const description::Given& given) {
@@ -85,12 +87,12 @@ bool from_both_sides(Torus& torus, const description::Given& given) {
   if (rows * cols > kMaxNodes)
     return given.refuse("rows",
                         fmt::format("{} × {} = {} nodes are too many", rows, cols, rows * cols),
-                        fmt::format("up to {}", kMaxNodes));
+                        fmt::format("expected at most {}", kMaxNodes));
   const std::int64_t nodes = number_of(given, "nodes").value_or(rows * cols);
   return nodes == rows * cols || given.refuse("nodes",
                                               fmt::format("rows × cols = {} × {} = {}, not {}",
                                                           rows, cols, rows * cols, nodes),
-                                              "rows × cols must be nodes");
+                                              "rows × cols must equal nodes");
 }
 
 // Infers the side lengths that aren't given.
@@ -103,16 +105,17 @@ bool find_sides(Torus& torus, const description::Given& given) {
     return from_both_sides(torus, given);
   }
   const std::optional<std::int64_t> nodes = number_of(given, "nodes");
-  if (!nodes) return given.refuse("nodes", "missing", "the number of nodes, such as nodes = 32");
+  if (!nodes)
+    return given.refuse("nodes", "missing", "expected the number of nodes, such as nodes = 32");
   const std::int64_t side = rows ? *rows : cols ? *cols : smaller_side(*nodes);
   if (*nodes % side != 0)
     return given.refuse(rows ? "rows" : "cols",
                         fmt::format("{} doesn't divide nodes = {}", side, *nodes),
-                        "rows × cols must be nodes");
+                        "rows × cols must equal nodes");
   if (side == 1 && *nodes > 1 && !rows && !cols)
     return given.refuse("nodes",
                         fmt::format("{} is prime, so these nodes can't form a torus", *nodes),
-                        "a product such as 4 × 8; for a ring set rows = 1");
+                        "expected a product such as 4 × 8; for a ring, set rows = 1");
   const auto one = static_cast<int>(side), other = static_cast<int>(*nodes / side);
   torus.sides = cols ? std::vector{other, one} : std::vector{one, other};
   return true;

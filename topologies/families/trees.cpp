@@ -75,7 +75,8 @@ description::Part<BalancedTree> BalancedTree::part() {
                     .required = true})
               .check([](BalancedTree& tree, const Given& given) {
                 return tree_size(tree.branching, tree.height) <= kMaxNodes ||
-                       given.refuse("height", fmt::format("more than {} nodes", kMaxNodes));
+                       given.refuse("height", "the graph would have too many nodes",
+                                    fmt::format("expected at most {}", kMaxNodes));
               }),
           "balanced_tree:branching=2,height=4"};
 }

@@ -42,7 +42,7 @@ SourceGraph read_dimacs(const GraphSource& source) {
     words.next();
     if (words.word() == "p") {
       words.next();
-      graph.nodes = words.number("number of nodes");
+      graph.nodes = words.number("the number of nodes");
     } else if (words.word() == "e" || words.word() == "a") {
       has_arcs |= words.word() == "a";
       const NodeId from = words.node(graph.nodes), to = words.node(graph.nodes);

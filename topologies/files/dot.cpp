@@ -59,7 +59,7 @@ class Tokens {
     if (in_word(c) || c == '-') return {TokenKind::kWord, word(), begin};
     if (std::string_view("{}[]=;,:").find(c) == std::string_view::npos)
       source_.refuse(begin, fmt::format("a {} within a line", c),
-                     c == '#' ? "comments that begin with //" : "names in quotation marks");
+                     c == '#' ? "begin such comments with //" : "quote names that contain it");
     ++at_;
     return {TokenKind::kSign, std::string(1, c), begin};
   }
@@ -80,7 +80,8 @@ class Tokens {
         at_ = std::min(text_.find('\n', at_), text_.size());
       } else if (rest.starts_with("/*")) {
         const std::size_t end = text_.find("*/", at_ + 2);
-        if (end == std::string_view::npos) source_.refuse(at_, "unterminated comment");
+        if (end == std::string_view::npos)
+          source_.refuse(at_, "an unterminated comment", "expected a closing */");
         at_ = end + 2;
       } else {
         return;
@@ -94,7 +95,7 @@ class Tokens {
     while (at_ < text_.size() && in_word(text_[at_])) ++at_;
     const std::string_view word = text_.substr(begin, at_ - begin);
     if (is_letter(word.front()) ? word.find('.') != std::string_view::npos : !is_numeral(word))
-      source_.refuse(begin, fmt::format("\"{}\" isn't a valid unquoted name", word.substr(0, 60)),
+      source_.refuse(begin, fmt::format("the invalid unquoted name \"{}\"", word.substr(0, 60)),
                      "quote names that contain characters other than letters, digits and _");
     return std::string(word);
   }
@@ -115,13 +116,15 @@ class Tokens {
         text += text_[at_];
         if (two == "\\\\") text += text_[++at_];
       }
-      if (at_ == text_.size()) source_.refuse(begin, "unterminated string", "\"");
+      if (at_ == text_.size())
+        source_.refuse(begin, "an unterminated string", "expected a closing quote");
       ++at_;
       skip();
       if (at_ == text_.size() || text_[at_] != '+') return text;
       ++at_;
       skip();
-      if (at_ == text_.size() || text_[at_] != '"') source_.refuse(at_, "no string after +", "\"");
+      if (at_ == text_.size() || text_[at_] != '"')
+        source_.refuse(at_, "no string after +", "expected a quoted string");
     }
   }
 
@@ -136,7 +139,7 @@ class Tokens {
         return std::string(text_.substr(begin, at_ - begin));
       }
     }
-    source_.refuse(begin, "unterminated HTML label", ">");
+    source_.refuse(begin, "an unterminated HTML label", "expected a closing >");
   }
 
   const GraphSource& source_;
@@ -164,7 +167,7 @@ class DotReader {
     if (!token_.is('{')) refuse("{");
     Subgraph graph;
     read_group(graph);
-    if (token_.kind != TokenKind::kEnd) refuse("the end of the file: one graph in a file");
+    if (token_.kind != TokenKind::kEnd) refuse("the end of the file after the first graph");
     return finish();
   }
 
@@ -183,7 +186,8 @@ class DotReader {
 
   void read_group(Subgraph& group) {
     if (group.depth > kMaxGroupDepth)
-      source_.refuse(token_.offset, fmt::format("groups within {} groups", kMaxGroupDepth));
+      source_.refuse(token_.offset, "subgraphs that are nested too deeply",
+                     fmt::format("expected at most {} levels", kMaxGroupDepth));
     next();
     while (!token_.is('}')) {
       if (token_.kind == TokenKind::kEnd) refuse("}");
@@ -281,8 +285,8 @@ class DotReader {
   void count(std::size_t made) {
     made_ += made;
     if (made_ > static_cast<std::size_t>(kMaxArcs))
-      source_.refuse(token_.offset,
-                     fmt::format("more than {} edges and nodes in groups", kMaxArcs));
+      source_.refuse(token_.offset, "too many edges and nodes in subgraphs",
+                     fmt::format("expected at most {}", kMaxArcs));
   }
 
   // Reads attribute lists like [a=1, b=2][c=3], and returns the weight attribute if there is one.

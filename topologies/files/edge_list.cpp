@@ -178,7 +178,8 @@ class EdgeListReader {
       const std::string_view name = header[i].text;
       if (name.empty()) source_.skip("a column without a name");
       if (source_.number.parse && !name.empty() && place_of(header, name) < i)
-        source_.refuse(header[i].offset, fmt::format("a second column \"{}\"", name.substr(0, 60)));
+        source_.refuse(header[i].offset, fmt::format("a second column \"{}\"", name.substr(0, 60)),
+                       "expected distinct column names");
       source_.saw(name);
     }
   }
@@ -233,7 +234,8 @@ class EdgeListReader {
 
   // Rejects names that contain another separator or look like printed Python: (1, 2), [[0 1], {}.
   void check_name(const Field& field) const {
-    if (field.text.empty()) source_.refuse(field.offset, "an empty field", "a node's name");
+    if (field.text.empty())
+      source_.refuse(field.offset, "an empty field", "expected a node's name");
     if (field.is_quoted) return;
     if (field.text.starts_with('{'))
       source_.refuse(field.offset, "attributes instead of a node",
@@ -246,7 +248,8 @@ class EdgeListReader {
                        c == '\t' ? "a tab in a field" : fmt::format("a {} in a field", c),
                        allowed());
       if (static_cast<unsigned char>(c) < ' ')
-        source_.refuse(field.offset + i, "a control character", "lines that end in LF or CR LF");
+        source_.refuse(field.offset + i, "a control character",
+                       "expected lines that end in LF or CR LF");
       open += c == '(' || c == '[' ? 1 : c == ')' || c == ']' ? -1 : 0;
     }
     if (open != 0)
@@ -304,10 +307,10 @@ class EdgeListReader {
       return;
     }
     if (std::max(columns_.from, columns_.to) >= row.size())
-      source_.refuse(from.offset, "fields missing", "expected one per column of the header");
+      source_.refuse(from.offset, "too few fields", "expected one per column of the header");
     edges_.push_back(edge_of(row));
     if (std::ssize(edges_) > kMaxArcs)
-      source_.refuse(from.offset, fmt::format("more than {} edges", kMaxArcs));
+      source_.refuse(from.offset, "too many edges", fmt::format("expected at most {}", kMaxArcs));
   }
 
   SourceEdge edge_of(std::span<const Field> row) {
@@ -336,7 +339,7 @@ class EdgeListReader {
       if (has_numbers && weight == first.size()) refuse_numbers(first[0]);
       if (weight < 2)
         source_.refuse(first[weight].offset, "numbers instead of nodes",
-                       "columns of two nodes and a " + std::string(source_.number.name));
+                       "expected columns of two nodes and a " + std::string(source_.number.name));
       return;
     }
     if (first.size() > 1 && strange && !edges_.empty() && first[0].text != first[1].text &&
@@ -452,7 +455,7 @@ class EdgeListReader {
       if (row == 0) nodes = table_.row().size() - names;
       if (table_.row().size() != nodes + names || row == nodes)
         source_.refuse(table_.row()[0].offset, "a row that doesn't match the first",
-                       fmt::format("{0} rows of {0} numbers", nodes));
+                       fmt::format("expected {0} rows of {0} numbers", nodes));
       for (std::size_t column = 0; column < nodes; ++column) {
         const Field& field = table_.row()[column + names];
         const double weight = source_.weight(table_.with_point(field.text), field.offset);
@@ -465,7 +468,7 @@ class EdgeListReader {
     }
     if (row != nodes)
       source_.refuse(source_.text.size(), fmt::format("{} rows of {} numbers", row, nodes),
-                     "as many rows as numbers");
+                     "expected a square matrix");
     if (!has_weights)
       for (SourceEdge& edge : edges_) edge.weight = kNoWeight;
     return {static_cast<std::int64_t>(nodes), is_directed(), std::move(edges_),
@@ -474,7 +477,9 @@ class EdgeListReader {
 
   SourceGraph finish() {
     if (edges_.empty() && nodes_.names().size() > 1 && remark_.empty())
-      remark_ = "no line has two names separated by spaces, tabs, commas or semicolons: no edges";
+      remark_ =
+          "no line has two names separated by spaces, tabs, commas or semicolons, so there are no "
+          "edges";
     if (const std::string& note = table_.ambiguity().text; !note.empty())
       remark_ += (remark_.empty() ? "" : ", ") + note;
     SourceGraph graph{.directed = is_directed(), .edges = std::move(edges_), .remark = remark_};

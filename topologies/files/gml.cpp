@@ -28,15 +28,15 @@ class GmlReader {
     bool found = false;
     for (Pair pair; next(pair);) {
       if (is_word(pair.key, "graph") && pair.is_list()) {
-        if (found) source_.refuse(pair.offset, "a second graph", "one in a file");
+        if (found) source_.refuse(pair.offset, "a second graph", "expected one graph per file");
         found = true;
         read_graph();
       } else {
         skip(pair);
       }
     }
-    if (at_ < text_.size()) source_.refuse(at_, "a ] without its [");
-    if (!found) source_.refuse(text_.size(), "no graph", "graph [ … ]");
+    if (at_ < text_.size()) source_.refuse(at_, "a ] without its [", "expected balanced brackets");
+    if (!found) source_.refuse(text_.size(), "no graph", "expected graph [ … ]");
     return finish();
   }
 
@@ -51,7 +51,8 @@ class GmlReader {
     if (at_ == text_.size()) return {};
     if (text_[at_] == '"') {
       at_ = text_.find('"', at_ + 1);
-      if (at_ == std::string_view::npos) source_.refuse(begin_, "unterminated string", "\"");
+      if (at_ == std::string_view::npos)
+        source_.refuse(begin_, "an unterminated string", "expected a closing quote");
       ++at_;
     } else if (text_[at_] == '[' || text_[at_] == ']') {
       ++at_;
@@ -71,22 +72,24 @@ class GmlReader {
       return false;
     }
     if (pair.key == "[" || pair.key.front() == '"')
-      source_.refuse(begin_, fmt::format("{} instead of a key", pair.key.substr(0, 60)));
+      source_.refuse(begin_, std::string(pair.key.substr(0, 60)), "expected a key");
     pair.value = word();
     if (pair.value.empty() || pair.value == "]")
-      source_.refuse(begin_, fmt::format("{} without a value", pair.key.substr(0, 60)));
+      source_.refuse(begin_, fmt::format("the key {:.60} without a value", pair.key),
+                     "expected a number, a string or a list after it");
     return true;
   }
 
   void end_list() {
-    if (word() != "]") source_.refuse(text_.size(), "unterminated list", "]");
+    if (word() != "]") source_.refuse(text_.size(), "an unterminated list", "expected a closing ]");
   }
 
   void skip(const Pair& pair) {
     if (!pair.is_list()) return;
     for (int depth = 1; depth > 0;) {
       const std::string_view found = word();
-      if (found.empty()) source_.refuse(pair.offset, "unterminated list", "]");
+      if (found.empty())
+        source_.refuse(pair.offset, "an unterminated list", "expected a closing ]");
       depth += found == "[" ? 1 : found == "]" ? -1 : 0;
     }
   }
@@ -110,9 +113,9 @@ class GmlReader {
     for (Pair pair; next(pair); skip(pair))
       if (is_word(pair.key, "id")) id = pair.value;
     end_list();
-    if (id.empty()) source_.refuse(offset, "a node without an id");
+    if (id.empty()) source_.refuse(offset, "a node without an id", "expected node [ id … ]");
     if (nodes_.contains(id))
-      source_.refuse(offset, fmt::format("a second node {}", id.substr(0, 60)));
+      source_.refuse(offset, fmt::format("a second node {:.60}", id), "expected distinct ids");
     nodes_.add(id);
   }
 
@@ -127,7 +130,8 @@ class GmlReader {
     }
     end_list();
     if (ends.source.empty() || ends.target.empty())
-      source_.refuse(offset, "an edge without source and target");
+      source_.refuse(offset, "an edge without both of its ends",
+                     "expected edge [ source … target … ]");
     ends_.push_back(ends);
     graph_.edges.push_back({.edge = {}, .weight = weight, .offset = offset});
   }
@@ -142,7 +146,8 @@ class GmlReader {
       const std::optional<NodeId> found = nodes_.find(id);
       if (!found)
         source_.refuse(offset,
-                       fmt::format("an edge of node {}, which isn't declared", id.substr(0, 60)));
+                       fmt::format("an edge of node {}, which isn't declared", id.substr(0, 60)),
+                       "add a node with this id");
       return *found;
     };
     for (std::size_t k = 0; k < ends_.size(); ++k) {

@@ -13,6 +13,7 @@
 #include <map>
 #include "base/check.h"
 #include "base/errors.h"
+#include "base/file_kinds.h"
 #include "base/files.h"
 #include "topologies/files/graph_source.h"
 #include "topologies/files/mixing_file.h"
@@ -20,6 +21,8 @@
 
 namespace consim::topologies {
 namespace {
+
+constexpr std::string_view kGraphFile = "a graph file, such as GraphML or a CSV edge list";
 
 struct Extension {
   std::string_view text;
@@ -76,27 +79,6 @@ std::optional<GraphFormat> format_by_beginning(std::string_view text) {
   return is_dimacs(text) ? std::optional(GraphFormat::kEdgeList) : std::nullopt;
 }
 
-// Unsupported formats, with advice on converting them.
-constexpr struct {
-  std::string_view beginning, what, instead;
-} kOthers[] = {
-    {"\x93NUMPY", "a NumPy array", "numpy.savetxt(\"graph.csv\", array, delimiter=\",\")"},
-    {"{", "JSON", "GraphML, as networkx.write_graphml writes it"},
-    {">>graph6<<", "graph6", "GraphML, as networkx.write_graphml writes it"},
-    {"LEDA.GRAPH", "a LEDA graph", "GraphML, as igraph writes it"},
-    {"dl n=", "a UCINET graph", "Pajek, which UCINET exports"},
-    {"dl nr=", "a UCINET graph", "Pajek, which UCINET exports"},
-    {"dl nm=", "a UCINET graph", "Pajek, which UCINET exports"},
-};
-
-void refuse_others(const std::string& text, const std::string& path) {
-  for (const auto& [beginning, what, instead] : kOthers)
-    if (begins_with(text, beginning))
-      throw base::InputError(base::Problem{.file = path,
-                                           .what = fmt::format("is {}", what),
-                                           .allowed = fmt::format("expected {}", instead)});
-}
-
 SourceGraph read(const GraphSource& source, GraphFormat format) {
   switch (format) {
     case GraphFormat::kGraphMl:
@@ -121,15 +103,16 @@ void check_size(const GraphSource& source, const SourceGraph& graph) {
   if (graph.nodes == 0) source.refuse(source.text.size(), "no nodes", "expected at least one node");
   if (graph.nodes > kMaxNodes)
     source.refuse(source.text.size(), fmt::format("{} nodes", graph.nodes),
-                  fmt::format("up to {}", kMaxNodes));
+                  fmt::format("expected at most {}", kMaxNodes));
   const auto arcs = static_cast<std::int64_t>(graph.edges.size()) * (graph.directed ? 1 : 2);
   if (arcs > kMaxArcs)
     source.refuse(source.text.size(), fmt::format("{} edges", graph.edges.size()),
-                  fmt::format("up to {}", graph.directed ? kMaxArcs : kMaxArcs / 2));
+                  fmt::format("expected at most {}", graph.directed ? kMaxArcs : kMaxArcs / 2));
 }
 
 void leave_out(std::string& remark, const std::string& reason) {
-  remark += fmt::format("{}the weights are ignored: {}", remark.empty() ? "" : ", ", reason);
+  remark +=
+      fmt::format("{}the weights are ignored, because {}", remark.empty() ? "" : ", ", reason);
 }
 
 // Returns whether the edges are weighted. If only some are, the weights are ignored and `remark`
@@ -184,11 +167,11 @@ FileGraph assemble(const GraphSource& source, SourceGraph read) {
       if (weighted && !both_lack && edges[k].weight != edges[k - 1].weight) {
         if (source.number.parse)
           source.refuse(edges[k].offset,
-                        fmt::format("the {} differs from that of the same edge in {}",
+                        fmt::format("a {} that differs from that of the same edge in {}",
                                     source.number.name, source.line_text(edges[k - 1].offset)),
                         "expected the same value in both directions");
         const std::string what =
-            fmt::format("{} {}, and {} of the same edge in {}", source.number.name, edges[k].weight,
+            fmt::format("an edge has the {} {}, but {} in {}", source.number.name, edges[k].weight,
                         edges[k - 1].weight, source.line_text(edges[k - 1].offset));
         leave_out(result.remark, what);
         result.weights.clear();
@@ -208,7 +191,7 @@ FileGraph assemble(const GraphSource& source, SourceGraph read) {
 FileGraph parse(GraphSource source, GraphFormat format) {
   source.text = base::without_bom(source.text);
   if (const std::size_t zero = source.text.find('\0'); zero != std::string_view::npos)
-    source.refuse(zero, "a null byte", "text in UTF-8");
+    source.refuse(zero, "a null byte", "expected text in UTF-8");
   SeenContent seen;
   source.seen = &seen;
   FileGraph graph = assemble(source, read(source, format));
@@ -244,7 +227,7 @@ void GraphSource::refuse(std::size_t offset, std::string what, std::string allow
   throw base::InputError(base::Problem{.file = name,
                                        .line = line,
                                        .column = column,
-                                       .what = std::move(what),
+                                       .what = "found " + std::move(what),
                                        .allowed = std::move(allowed)});
 }
 
@@ -306,16 +289,17 @@ double GraphSource::weight(std::string_view part, std::size_t offset) const {
   digits = digits.substr(0, digits.find_last_not_of(kSpaces) + 1);
   if (number.parse) {
     if (const std::optional<double> found = number.parse(digits)) return *found;
-    refuse(offset, fmt::format("{} \"{}\"", number.name, part.substr(0, 60)), number.allowed);
+    refuse(offset, fmt::format("the {} \"{}\"", number.name, part.substr(0, 60)), number.allowed);
   }
   if (digits.starts_with('+') && !digits.starts_with("+-")) digits.remove_prefix(1);
   double value = 0;
   const char* last = digits.data() + digits.size();
   const auto [end, error] = std::from_chars(digits.data(), last, value);
   if (error == std::errc::result_out_of_range && end == last)
-    refuse(offset, fmt::format("weight \"{}\" is out of range", part.substr(0, 60)));
+    refuse(offset, fmt::format("the weight \"{:.60}\"", part),
+           "expected a number in the range of float64");
   if (error != std::errc() || end != last || !std::isfinite(value))
-    refuse(offset, fmt::format("weight \"{}\" isn't a finite number", part.substr(0, 60)));
+    refuse(offset, fmt::format("the weight \"{:.60}\"", part), "expected a finite number");
   return value;
 }
 
@@ -379,16 +363,22 @@ std::size_t most_bytes(GraphFormat) { return std::size_t{256} << 20; }
 FileGraph read_graph_file(const std::string& path, const GraphReading& reading) {
   std::optional<GraphFormat> format = graph_format(path);
   if (is_adjacency_list(path)) format = GraphFormat::kEdgeList;
-  const std::string text = base::read_table_file(path, most_bytes(GraphFormat::kEdgeList));
-  if (!format || *format == GraphFormat::kEdgeList)
-    if (const auto found = format_by_beginning(text)) format = found;
-  if (!format || *format == GraphFormat::kEdgeList) refuse_others(text, path);
-  if (!format)
-    throw base::InputError(
-        base::Problem{.file = path,
-                      .what = "unknown file extension for a graph",
-                      .allowed = "allowed: " + graph_extensions() + ", .adjlist"});
-  return parse({text, path, reading.directed, reading.number}, *format);
+  try {
+    const std::string text = base::read_table_file(path, most_bytes(GraphFormat::kEdgeList));
+    if (!format || *format == GraphFormat::kEdgeList)
+      if (const auto found = format_by_beginning(text)) format = found;
+    // These formats could pass for edge lists.
+    if (!format || *format == GraphFormat::kEdgeList)
+      base::refuse_signature(text, path, kGraphFile,
+                             base::FileKinds::kNumpy | base::FileKinds::kGraph);
+    if (!format)
+      base::refuse_file(path, "has an unknown file extension for a graph",
+                        "expected one of " + graph_extensions() + ", .adjlist");
+    return parse({text, path, reading.directed, reading.number}, *format);
+  } catch (const base::InputError&) {
+    base::refuse_known_file(path, kGraphFile);
+    throw;
+  }
 }
 
 FileGraph read_graph_file(const std::string& path, bool directed, const EdgeNumber& number) {

@@ -2,7 +2,8 @@
 // Internal: only .cpp files of this folder include it.
 //
 //   const GraphSource source{text, "g.csv"};
-//   if (weight is invalid) source.refuse(offset, "…", "a finite number");   // g.csv:3:7: …
+//   if (weight is invalid) source.refuse(offset, "a word", "expected a number");
+//   // g.csv:3:7: found a word; expected a number
 #pragma once
 
 #include <fmt/format.h>
@@ -42,7 +43,8 @@ struct GraphSource {
   void skip(std::string_view what) const;
   /// Returns whether the requested attribute is the weight, which unnamed numbers stand for.
   bool wants_weights() const { return number.name == "weight"; }
-  /// Throws an InputError with the line and column of text[offset]. O(offset).
+  /// Throws an InputError with the line and column of text[offset], which reads "found
+  /// `what`; `allowed`". `what` is a noun phrase, and `allowed` a clause. O(offset).
   [[noreturn]] void refuse(std::size_t offset, std::string what, std::string allowed = "") const;
   /// Parses `part` as an edge weight, ignoring surrounding whitespace. Throws InputError if
   /// invalid.
@@ -118,7 +120,7 @@ using base::Lines;
 // Market.
 //
 //   Words words(source, lines);
-//   const std::int64_t nodes = words.number("number of nodes");
+//   const std::int64_t nodes = words.number("the number of nodes");
 //   while (words.next()) use(words.word());
 
 class Words {
@@ -145,19 +147,19 @@ class Words {
     const char* last = word().data() + word().size();
     const auto [end, error] = std::from_chars(word().data(), last, value);
     if (error != std::errc() || end != last || value < 0)
-      refuse(fmt::format("\"{}\" isn't an integer >= 0", word().substr(0, 60)));
+      refuse(fmt::format("\"{:.60}\"", word()), "expected an integer >= 0");
     return value;
   }
   std::int64_t number(const char* what) {
     const std::optional<std::int64_t> value = next_number();
-    if (!value) refuse(fmt::format("{} missing", what));
+    if (!value) refuse("the end of the line", fmt::format("expected {}", what));
     return *value;
   }
   /// Parses the next word as a 1-based node index, and returns it 0-based.
   NodeId node(std::int64_t nodes) {
     const std::int64_t node = number("a node");
     if (node < 1 || node > nodes)
-      refuse(fmt::format("node {}", node), fmt::format("1 to {}", nodes));
+      refuse(fmt::format("node {}", node), fmt::format("expected 1 to {}", nodes));
     return static_cast<NodeId>(node - 1);
   }
 

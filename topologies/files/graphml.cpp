@@ -23,20 +23,21 @@ class GraphmlReader {
         source_.text.data(), source_.text.size(), pugi::parse_default, pugi::encoding_utf8);
     if (!result)
       source_.refuse(static_cast<std::size_t>(result.offset),
-                     fmt::format("not XML: {}", result.description()));
+                     fmt::format("invalid XML: {}", result.description()));
     const pugi::xml_node root = document_.document_element();
     if (name_of(root) != "graphml" && name_of(root) != "gexf")
       source_.refuse(place_of(root), fmt::format("<{}>", name_of(root).substr(0, 60)),
-                     "GraphML, which begins with <graphml>");
+                     "expected GraphML, which begins with <graphml>");
     pugi::xml_node graph;
     for (const pugi::xml_node element : root) {
       if (name_of(element) == "key") read_key(element);
       if (name_of(element) != "graph") continue;
-      if (graph) source_.refuse(place_of(element), "a second graph", "one in a file");
+      if (graph) source_.refuse(place_of(element), "a second graph", "expected one graph per file");
       graph = element;
     }
     if (!graph)
-      source_.refuse(place_of(root), fmt::format("no <graph> within <{}>", name_of(root)));
+      source_.refuse(place_of(root), fmt::format("no <graph> within <{}>", name_of(root)),
+                     "expected one graph per file");
     read_graph(graph);
     return std::move(graph_);
   }
@@ -55,7 +56,8 @@ class GraphmlReader {
   std::string_view required(pugi::xml_node element, const char* name) const {
     const pugi::xml_attribute attribute = element.attribute(name);
     if (!attribute)
-      source_.refuse(place_of(element), fmt::format("<{}> without {}", name_of(element), name));
+      source_.refuse(place_of(element), fmt::format("<{}> without {}", name_of(element), name),
+                     "add this attribute");
     return attribute.value();
   }
 
@@ -81,7 +83,7 @@ class GraphmlReader {
     graph_.names.assign(nodes_.names().begin(), nodes_.names().end());
     each(graph, "edge", [&](pugi::xml_node edge) { read_edge(edge); });
     each(graph, "hyperedge", [&](pugi::xml_node edge) {
-      source_.refuse(place_of(edge), "a hyperedge", "edges of two nodes");
+      source_.refuse(place_of(edge), "a hyperedge", "expected edges between two nodes");
     });
   }
 
@@ -110,18 +112,19 @@ class GraphmlReader {
     const std::string_view arrows = required(graph, "edgedefault");
     if (arrows != "directed" && arrows != "undirected")
       source_.refuse(place_of(graph), fmt::format("edgedefault=\"{}\"", arrows.substr(0, 60)),
-                     "directed or undirected");
+                     "expected directed or undirected");
     return arrows == "directed";
   }
 
   void read_node(pugi::xml_node element) {
     const std::string_view id = required(element, "id");
     if (nodes_.contains(id))
-      source_.refuse(place_of(element), fmt::format("a second node \"{}\"", id.substr(0, 60)));
+      source_.refuse(place_of(element), fmt::format("a second node \"{:.60}\"", id),
+                     "expected distinct ids");
     nodes_.add(id);
     for (const pugi::xml_node child : element)
       if (name_of(child) == "graph")
-        source_.refuse(place_of(child), "a graph within a node", "one graph in a file");
+        source_.refuse(place_of(child), "a graph within a node", "expected one graph per file");
   }
 
   void read_edge(pugi::xml_node element) {
@@ -140,7 +143,8 @@ class GraphmlReader {
       const std::string_view key = required(data, "key");
       if (!keys_.contains(key))
         source_.refuse(place_of(data),
-                       fmt::format("data of key \"{}\", which isn't declared", key.substr(0, 60)));
+                       fmt::format("data of key \"{}\", which isn't declared", key.substr(0, 60)),
+                       "add a <key> with this id");
       if (key == number_key_) number = data.text().get();
     }
     if (number != nullptr) edge.weight = source_.weight(number, edge.offset);
@@ -155,7 +159,8 @@ class GraphmlReader {
     const std::optional<NodeId> node = nodes_.find(id);
     if (!node)
       source_.refuse(place_of(edge),
-                     fmt::format("an edge of node \"{}\", which isn't declared", id.substr(0, 60)));
+                     fmt::format("an edge of node \"{}\", which isn't declared", id.substr(0, 60)),
+                     "add a <node> with this id");
     return *node;
   }
 
@@ -165,13 +170,15 @@ class GraphmlReader {
     const std::string_view value = own.value();
     if (own && value != "true" && value != "false")
       source_.refuse(place_of(edge), fmt::format("directed=\"{}\"", value.substr(0, 60)),
-                     "true or false");
+                     "expected true or false");
     const std::string_view type = edge.attribute("type").value();  // GEXF
     const bool is_other = graph_.directed ? value == "false" || type == "undirected"
                                           : value == "true" || type == "directed";
     if (is_other && !source_.directed)
-      source_.refuse(place_of(edge), graph_.directed ? "an undirected edge in a directed graph"
-                                                     : "a directed edge in an undirected graph");
+      source_.refuse(place_of(edge),
+                     graph_.directed ? "an undirected edge in a directed graph"
+                                     : "a directed edge in an undirected graph",
+                     "expected edges of one kind");
   }
 
   const GraphSource& source_;

@@ -26,31 +26,37 @@ MatrixHeader read_matrix_header(const GraphSource& source, Lines& lines) {
   lines.next();
   Words words(source, lines);
   const auto next = [&](std::string_view what) {
-    if (!words.next()) words.refuse(fmt::format("{} missing", what));
+    if (!words.next()) words.refuse("the end of the line", fmt::format("expected {}", what));
     return words.word();
   };
   next("%%MatrixMarket");
-  if (!is_word(next("object"), "matrix")) words.refuse("not a matrix");
-  if (!is_word(next("format"), "coordinate"))
-    words.refuse("dense array format",
+  if (!is_word(next("the word matrix"), "matrix"))
+    words.refuse(fmt::format("the object \"{:.60}\"", words.word()), "expected a matrix");
+  if (!is_word(next("the word coordinate"), "coordinate"))
+    words.refuse("the dense array format",
                  "expected the coordinate format, which scipy.io.mmwrite uses for sparse matrices");
   MatrixHeader header;
-  const std::string_view type = next("type of the entries");
+  const std::string_view type = next("real, integer or pattern");
   header.has_weights = !is_word(type, "pattern");
   if (header.has_weights && !is_word(type, "real") && !is_word(type, "integer"))
-    words.refuse(fmt::format("entries of type {}", type.substr(0, 60)), "real, integer or pattern");
-  header.is_symmetric = !is_word(next("symmetry"), "general");
+    words.refuse(fmt::format("entries of type {}", type.substr(0, 60)),
+                 "expected real, integer or pattern");
+  header.is_symmetric = !is_word(next("symmetric or general"), "general");
   if (header.is_symmetric && !is_word(words.word(), "symmetric"))
-    words.refuse(fmt::format("a {} matrix", words.word().substr(0, 60)), "symmetric or general");
+    words.refuse(fmt::format("a {} matrix", words.word().substr(0, 60)),
+                 "expected symmetric or general");
   do {
-    if (!next_line(lines)) source.refuse(source.text.size(), "no numbers of rows and columns");
+    if (!next_line(lines))
+      source.refuse(source.text.size(), "the end of the file",
+                    "expected the numbers of rows, columns and entries");
   } while (Words(source, lines).at_end());
   Words size(source, lines);
-  header.nodes = size.number("number of rows");
+  header.nodes = size.number("the number of rows");
   if (header.nodes < 1 || header.nodes > kMaxNodes)
-    size.refuse(fmt::format("{} rows", header.nodes), fmt::format("1 to {}", kMaxNodes));
-  if (size.number("number of columns") != header.nodes) size.refuse("the matrix must be square");
-  header.entries = size.number("number of entries");
+    size.refuse(fmt::format("{} rows", header.nodes), fmt::format("expected 1 to {}", kMaxNodes));
+  if (size.number("the number of columns") != header.nodes)
+    size.refuse("different numbers of rows and columns", "expected a square matrix");
+  header.entries = size.number("the number of entries");
   return header;
 }
 
@@ -78,15 +84,16 @@ SourceGraph read_matrix_market(const GraphSource& source) {
     const NodeId row = words.node(header.nodes), column = words.node(header.nodes);
     SourceEdge edge{.edge = {row, column}, .offset = words.offset()};
     if (header.has_weights && source.wants_weights()) {
-      if (!words.next()) words.refuse("an entry without its value");
+      if (!words.next())
+        words.refuse("an entry without its value", "expected a row, a column and a value");
       edge.weight = source.weight(words.word(), words.offset());
     }
     if (edge.weight != 0) graph.edges.push_back(edge);
     ++entries;
   }
   if (entries != header.entries)
-    source.refuse(source.text.size(),
-                  fmt::format("{} entries, {} announced", entries, header.entries));
+    source.refuse(source.text.size(), fmt::format("{} entries", entries),
+                  fmt::format("expected {}, as the header declares", header.entries));
   graph.is_matrix = !header.is_symmetric;
   graph.directed = source.directed.value_or(!header.is_symmetric && !go_both_ways(graph.edges));
   if (graph.directed && header.is_symmetric) add_other_triangle(graph.edges);

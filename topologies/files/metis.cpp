@@ -22,23 +22,27 @@ struct Header {
 };
 
 Header read_header(const GraphSource& source, Lines& lines) {
-  if (!next_line(lines)) source.refuse(source.text.size(), "no first line", "nodes and edges");
+  if (!next_line(lines))
+    source.refuse(source.text.size(), "no header",
+                  "expected a line with the numbers of nodes and edges");
   Words words(source, lines);
   Header header{.offset = lines.offset()};
-  header.nodes = words.number("number of nodes");
+  header.nodes = words.number("the number of nodes");
   if (header.nodes < 1 || header.nodes > kMaxNodes)
-    words.refuse(fmt::format("{} nodes", header.nodes), fmt::format("1 to {}", kMaxNodes));
-  header.edges = words.number("number of edges");
+    words.refuse(fmt::format("{} nodes", header.nodes), fmt::format("expected 1 to {}", kMaxNodes));
+  header.edges = words.number("the number of edges");
   if (header.edges > kMaxArcs / 2)
-    words.refuse(fmt::format("{} edges", header.edges), fmt::format("up to {}", kMaxArcs / 2));
+    words.refuse(fmt::format("{} edges", header.edges),
+                 fmt::format("expected at most {}", kMaxArcs / 2));
   const std::int64_t format = words.next_number().value_or(0);
   if (format / 100 > 1 || format / 10 % 10 > 1 || format % 10 > 1)
-    words.refuse(fmt::format("format {}", format), "digits 0 and 1, up to three");
+    words.refuse(fmt::format("the format code {}", format),
+                 "expected up to three digits, each 0 or 1");
   const std::int64_t constraints = words.next_number().value_or(1);
   if (constraints < 1 || constraints > kMaxConstraints)
     words.refuse(fmt::format("{} weights per node", constraints),
-                 fmt::format("1 to {}", kMaxConstraints));
-  if (words.next_number()) words.refuse("more than four numbers");
+                 fmt::format("expected 1 to {}", kMaxConstraints));
+  if (words.next_number()) words.refuse("a fifth number in the header", "expected at most four");
   header.edge_weights = format % 10 == 1;
   header.before = format / 100 + (format / 10 % 10) * constraints;
   return header;
@@ -55,10 +59,13 @@ void refuse_unpaired(const GraphSource& source, std::span<const SourceEdge> sort
     const auto there = count(sorted, {from, to}), back = count(sorted, {to, from});
     if (back == 0)
       source.refuse(offset,
-                    fmt::format("node {} names {}, which doesn't name it", from + 1, to + 1));
+                    fmt::format("an edge from node {} to node {}, but none back", from + 1, to + 1),
+                    "expected each edge in the lines of both nodes");
     if (back != there)
-      source.refuse(offset, fmt::format("node {} names {} {} times and is named by it {} times",
-                                        from + 1, to + 1, there, back));
+      source.refuse(offset,
+                    fmt::format("{} edges from node {} to node {}, but {} back", there, from + 1,
+                                to + 1, back),
+                    "expected each edge in the lines of both nodes");
   }
 }
 
@@ -72,8 +79,8 @@ SourceGraph check_pairs(const GraphSource& source, const Header& header,
   }
   std::erase_if(arcs, [](const SourceEdge& arc) { return arc.edge.from > arc.edge.to; });
   if (std::ssize(arcs) != header.edges)
-    source.refuse(header.offset,
-                  fmt::format("{} edges announced, {} given", header.edges, arcs.size()));
+    source.refuse(header.offset, fmt::format("{} edges", arcs.size()),
+                  fmt::format("expected {}, as the header declares", header.edges));
   return {.nodes = header.nodes, .directed = false, .edges = std::move(arcs)};
 }
 
@@ -88,27 +95,30 @@ SourceGraph read_metis(const GraphSource& source) {
   for (std::int64_t node = 0; node < header.nodes; ++node) {
     if (!next_line(lines))
       source.refuse(source.text.size(),
-                    fmt::format("ends after {} nodes of {}", node, header.nodes));
+                    fmt::format("the end of the file after {} of {} nodes", node, header.nodes),
+                    "expected one line per node");
     Words words(source, lines);
     for (std::int64_t k = 0; k < header.before; ++k) words.number("a weight of the node");
     while (!words.at_end()) {
       arcs.push_back({.edge = {static_cast<NodeId>(node), words.node(header.nodes)},
                       .offset = words.offset()});
       if (std::ssize(arcs) > 2 * header.edges)
-        words.refuse(fmt::format("more than the {} edges announced", header.edges));
+        words.refuse("too many edges",
+                     fmt::format("expected {}, as the header declares", header.edges));
       if (header.edge_weights) words.number("the edge's weight");
     }
   }
   while (next_line(lines))
     if (lines.line().find_first_not_of(" \t") != std::string_view::npos)
-      source.refuse(lines.offset(), fmt::format("more lines than {} nodes", header.nodes));
+      source.refuse(lines.offset(), "too many lines",
+                    fmt::format("expected one for each of the {} nodes", header.nodes));
   return check_pairs(source, header, std::move(arcs));
 }
 
 std::string metis_text(const Graph& graph) {
   if (graph.directed())
     throw base::InputError(base::Problem{.what = "a METIS file can't hold a directed graph",
-                                         .allowed = "GraphML, DOT or an edge list"});
+                                         .allowed = "use GraphML, DOT or an edge list"});
   std::string text = fmt::format("{} {}\n", graph.nodes(), graph.edges());
   for (NodeId i = 0; i < graph.nodes(); ++i) {
     const char* blank = "";

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/errors.h"
+#include "base/file_kinds.h"
 #include "base/files.h"
 #include "base/npy_reader.h"
 #include "base/text_table.h"
@@ -40,7 +41,7 @@ class Parser {
     if (const auto& ambiguity = table_.ambiguity(); ambiguity.is_error)
       refuse(ambiguity.offset, ambiguity.text, ambiguity.kAllowed);
     do {
-      if (!table_.next()) refuse(text_.size(), "no weights", allowed());
+      if (!table_.next()) refuse(text_.size(), "found no weights", allowed());
     } while (is_title());
     if (names_triplets(table_.row())) {
       const std::size_t fields = table_.row().size();
@@ -53,7 +54,8 @@ class Parser {
 
  private:
   std::string allowed() const {
-    return fmt::format("{0} lines of {0} numbers, or lines {1} under this header", nodes_, kHeader);
+    return fmt::format("expected {0} lines of {0} numbers, or a table with the header {1}", nodes_,
+                       kHeader);
   }
 
   [[noreturn]] void refuse(std::size_t offset, std::string what, std::string allowed = "") const {
@@ -73,22 +75,23 @@ class Parser {
 
   double number(const Field& field) const {
     if (const std::optional<double> value = table_.number(field.text)) return *value;
-    refuse(field.offset, fmt::format("\"{}\" isn't a finite number", field.text.substr(0, 60)));
+    refuse(field.offset, fmt::format("found \"{:.60}\"", field.text), "expected a finite number");
   }
 
   int node(const Field& field) const {
     const double value = number(field);
     if (value != static_cast<double>(static_cast<std::int64_t>(std::clamp(value, -1e15, 1e15))))
-      refuse(field.offset, fmt::format("\"{}\" isn't a node index", field.text.substr(0, 60)));
+      refuse(field.offset, fmt::format("found \"{:.60}\"", field.text), "expected a node index");
     if (value < 0 || value >= nodes_)
-      refuse(field.offset, fmt::format("node {} of a graph of {}", field.text, nodes_),
-             fmt::format("0 to {}", nodes_ - 1));
+      refuse(field.offset, fmt::format("found node {} in a graph of {} nodes", field.text, nodes_),
+             fmt::format("expected 0 to {}", nodes_ - 1));
     return static_cast<int>(value);
   }
 
   void add_triplet(Fields row, std::size_t fields) {
     if (row.size() != fields)
-      refuse(row[0].offset, fmt::format("{} fields", row.size()), std::string(kHeader));
+      refuse(row[0].offset, fmt::format("found {} fields", row.size()),
+             fmt::format("expected {}, as in the header", fields));
     weights_.push_back({node(row[triplet_[0]]), node(row[triplet_[1]]), number(row[triplet_[2]])});
   }
 
@@ -133,16 +136,17 @@ class Parser {
     for (; more; more = table_.next(), ++row) {
       const Fields fields = table_.row();
       if (row == nodes_)
-        refuse(fields[0].offset, fmt::format("more than {} lines", nodes_), allowed());
+        refuse(fields[0].offset, fmt::format("found more than {} lines", nodes_), allowed());
       if (fields.size() != width + extra)
-        refuse(fields.back().offset,
-               fmt::format("{} numbers, not {}", fields.size() - extra, nodes_), allowed());
+        refuse(fields.back().offset, fmt::format("found {} numbers", fields.size() - extra),
+               allowed());
       for (std::size_t column = 0; column < width; ++column)
         if (const double weight = number(fields[column + extra]); weight != 0)
           weights_.push_back({row, static_cast<int>(is_matched ? order[column] : column), weight});
     }
     if (row < nodes_)
-      refuse(text_.size(), fmt::format("ends after {} lines, not {}", row, nodes_), allowed());
+      refuse(text_.size(), fmt::format("the file ends after {} of {} lines", row, nodes_),
+             allowed());
   }
 
   std::string_view text_;
@@ -157,10 +161,14 @@ class Parser {
 std::vector<Weight> parse_matrix_market(std::string_view text, const std::string& name, int nodes) {
   const GraphSource source{.text = text, .name = name, .directed = true};
   const SourceGraph matrix = read_matrix_market(source);
-  if (matrix.nodes != nodes) source.refuse(0, fmt::format("{} rows, not {}", matrix.nodes, nodes));
+  if (matrix.nodes != nodes)
+    source.refuse(0, fmt::format("{} rows", matrix.nodes),
+                  fmt::format("expected {}, one per node", nodes));
   std::vector<Weight> weights;
   for (const SourceEdge& entry : matrix.edges) {
-    if (std::isnan(entry.weight)) source.refuse(entry.offset, "an entry without its value");
+    if (std::isnan(entry.weight))
+      source.refuse(entry.offset, "an entry without its value",
+                    "expected a row, a column and a value");
     weights.push_back({entry.edge.from, entry.edge.to, entry.weight});
   }
   return weights;
@@ -168,14 +176,15 @@ std::vector<Weight> parse_matrix_market(std::string_view text, const std::string
 
 std::vector<Weight> parse_npy(std::string_view bytes, const std::string& name, int nodes) {
   const auto read = [&](std::span<std::byte> next) {
-    if (next.size() > bytes.size()) base::refuse_file(name, "truncated");
+    if (next.size() > bytes.size())
+      base::refuse_file(name, "is truncated", "copy or save it again");
     std::memcpy(next.data(), bytes.data(), next.size());
     bytes.remove_prefix(next.size());
   };
   base::NpyReader array(read, {.file = name});
   if (array.shape() != std::vector<std::int64_t>{nodes, nodes})
     array.fail(fmt::format("has the shape ({})", base::NpyReader::text(array.shape())),
-               fmt::format("{0} × {0} numbers", nodes));
+               fmt::format("expected {0} × {0} numbers", nodes));
   std::vector<Weight> weights;
   int row = 0, column = 0;
   for (const double weight : array.values<double>()) {
@@ -184,7 +193,7 @@ std::vector<Weight> parse_npy(std::string_view bytes, const std::string& name, i
     if (weight != 0) weights.push_back({row, column, weight});
     if (++column == nodes) column = 0, ++row;
   }
-  if (!bytes.empty()) array.fail("data follows the end");
+  if (!bytes.empty()) array.fail("has extra data after the array", "expected one array per file");
   return weights;
 }
 
@@ -209,7 +218,8 @@ MixingMatrix parse_mixing_matrix(std::string_view text, const std::string& name,
     if (k > 0 && weights[k - 1].row == entry.row && weights[k - 1].column == entry.column)
       throw base::InputError(base::Problem{
           .file = name,
-          .what = fmt::format("row {}, column {} is given twice", entry.row, entry.column)});
+          .what = fmt::format("row {}, column {} is given twice", entry.row, entry.column),
+          .allowed = "expected each entry once"});
     entries.push_back({entry.column, entry.weight});
     row_start[static_cast<std::size_t>(entry.row) + 1] = static_cast<std::int64_t>(entries.size());
   }
@@ -293,7 +303,13 @@ std::optional<MixingMatrix> with_exact_sums(const MixingMatrix& w) {
 }
 
 MixingMatrix read_mixing_matrix(const std::string& path, int nodes) {
-  return parse_mixing_matrix(base::read_table_file(path, kMaxMixingBytes), path, nodes);
+  try {
+    return parse_mixing_matrix(base::read_table_file(path, kMaxMixingBytes), path, nodes);
+  } catch (const base::InputError&) {
+    base::refuse_known_file(path, "a mixing matrix in a CSV, .npy or Matrix Market file",
+                            ~base::FileKinds::kNumpy);
+    throw;
+  }
 }
 
 }  // namespace consim::topologies

@@ -36,8 +36,10 @@ class PajekReader {
       }
     }
     if (section_ == Section::kMatrix && row_ != graph_.nodes)
-      source_.refuse(source_.text.size(), fmt::format("{} rows of {}", row_, graph_.nodes));
-    if (graph_.nodes == 0) source_.refuse(source_.text.size(), "no *Vertices");
+      source_.refuse(source_.text.size(), fmt::format("{} of {} matrix rows", row_, graph_.nodes),
+                     "expected one row per vertex");
+    if (graph_.nodes == 0)
+      source_.refuse(source_.text.size(), "no *Vertices", "expected a line such as *Vertices 8");
     return finish();
   }
 
@@ -52,15 +54,17 @@ class PajekReader {
                                                                            : Section::kOther;
     is_arcs_ = section_ == Section::kMatrix || is_word(name.substr(0, 5), "*arcs");
     if (section_ != Section::kOther) {
-      if (graph_.nodes == 0) words.refuse(fmt::format("{} before *Vertices", name));
+      if (graph_.nodes == 0)
+        words.refuse(fmt::format("{} before *Vertices", name), "expected *Vertices first");
       graph_.directed |= is_arcs_;
       return true;
     }
     if (graph_.nodes > 0) return false;
     if (!is_word(name, "*vertices")) return true;
-    graph_.nodes = words.number("number of vertices");
+    graph_.nodes = words.number("the number of vertices");
     if (graph_.nodes < 1 || graph_.nodes > kMaxNodes)
-      words.refuse(fmt::format("{} vertices", graph_.nodes), fmt::format("1 to {}", kMaxNodes));
+      words.refuse(fmt::format("{} vertices", graph_.nodes),
+                   fmt::format("expected 1 to {}", kMaxNodes));
     return true;
   }
 
@@ -87,10 +91,12 @@ class PajekReader {
   }
 
   void read_row(Words& words) {
-    if (row_ == graph_.nodes) words.refuse("more rows than vertices");
+    if (row_ == graph_.nodes)
+      words.refuse("more rows than vertices", "expected one row per vertex");
     for (NodeId to = 0; to < graph_.nodes; ++to) {
       if (!words.next())
-        words.refuse(fmt::format("a row of {} numbers", to), fmt::format("{}", graph_.nodes));
+        words.refuse(fmt::format("a row of {} numbers", to),
+                     fmt::format("expected {}", graph_.nodes));
       const double weight = source_.weight(words.word(), words.offset());
       if (weight != 0) add({static_cast<NodeId>(row_), to}, words.offset(), weight);
     }

@@ -17,7 +17,7 @@ description::Format<int> period_format() {
 bool has_one_length(FedAvg::Config& config, const description::Given& given) {
   if (!config.local_epochs)
     return !config.drop_last ||
-           given.refuse("drop_last", "true without local_epochs",
+           given.refuse("drop_last", "found true without local_epochs",
                         "expected false; with a period, the last partial batch is always dropped");
   config.period = 0;
   return !given.has("period") ||

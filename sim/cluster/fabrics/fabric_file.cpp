@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/errors.h"
+#include "base/file_kinds.h"
 #include "sim/cluster/fabrics/fabric_kinds.h"
 #include "sim/cluster/fabrics/link_units.h"
 #include "topologies/files/graph_file.h"
@@ -29,6 +30,7 @@ std::optional<double> parse_link_bandwidth(std::string_view text) {
 }
 
 [[noreturn]] void reject_links(const std::string& path, std::string what, std::string allowed) {
+  base::refuse_known_file(path, "a graph file with the bandwidth or latency of each link");
   throw base::InputError(
       base::Problem{.file = path, .what = std::move(what), .allowed = std::move(allowed)});
 }

@@ -208,7 +208,7 @@ Part<Dgx1> Dgx1::part() {
               .add(&Dgx1::ports, integer<int>(1, 4),
                    {.name = "ports", .doc = "number of network ports per server: 1, 2 or 4"})
               .check([](Dgx1& server, const Given& given) {
-                return server.ports != 3 || given.refuse("ports", "3", "expected 1, 2 or 4");
+                return server.ports != 3 || given.refuse("ports", "found 3", "expected 1, 2 or 4");
               })};
 }
 
@@ -253,7 +253,8 @@ Fields<Servers> Servers::keys() {
       .check([](Servers& servers, const Given& given) {
         const std::vector<std::string> names = link_names();
         return std::ranges::count(names, servers.link) > 0 ||
-               given.refuse("link", '"' + servers.link + '"', "expected " + one_of_text(names));
+               given.refuse("link", "found \"" + servers.link + '"',
+                            "expected " + one_of_text(names));
       });
   return fields;
 }

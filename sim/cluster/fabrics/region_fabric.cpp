@@ -7,6 +7,7 @@
 
 #include "base/description/tagged.h"
 #include "base/errors.h"
+#include "base/file_kinds.h"
 #include "base/quantity.h"
 #include "base/text_table.h"
 #include "sim/cluster/fabrics/fabric_file.h"
@@ -31,7 +32,7 @@ class RegionReader {
   RegionReader(const LinkColumn& column, RegionFabric& fabric, RegionNames& names)
       : column_(column), fabric_(fabric), names_(names) {}
 
-  RegionValues read(const RegionMatrix& matrix, const std::optional<std::string>& unit) {
+  RegionValues read(const RegionMatrix& matrix, const std::optional<std::string>& unit) try {
     table_ = read_region_table(matrix, column_);
     match_regions();
     place_by_name();
@@ -48,6 +49,9 @@ class RegionReader {
     if (unit && !has_plain_numbers_)
       note(fmt::format("{}_unit has no effect, since all values have a unit", column_.name));
     return std::move(values_);
+  } catch (const base::InputError&) {
+    base::refuse_known_file(matrix.path, fmt::format("a {} matrix in a CSV file", column_.name));
+    throw;
   }
 
  private:
@@ -88,7 +92,7 @@ class RegionReader {
       return;
     }
     if (fabric_.regions > 0 && fabric_.regions != static_cast<int>(size))
-      reject_matrix(fmt::format("{} regions", size),
+      reject_matrix(fmt::format("found {} regions", size),
                     fmt::format("expected {}, as in the latency matrix", fabric_.regions));
     fabric_.regions = static_cast<int>(size);
     if (names_.empty()) names_ = table_.names;
@@ -141,7 +145,7 @@ class RegionReader {
       allowed = fmt::format("expected a unit after each number, or the key {}_unit", column_.name);
     if (number && number->unit.find_first_of(".,") == 0)
       allowed = base::TextTable::Ambiguity::kAllowed;
-    reject_matrix(fmt::format("\"{:.60}\" from {} to {}", text, table_.names.shown(from),
+    reject_matrix(fmt::format("found \"{:.60}\" from {} to {}", text, table_.names.shown(from),
                               table_.names.shown(to)),
                   allowed);
   }
@@ -218,7 +222,7 @@ bool check_placement(const RegionFabric& fabric, const RegionNames& names,
                                         : "expected " + description::one_of_text(fabric.names));
   for (const int region : fabric.placement)
     if (region >= fabric.regions)
-      return given.refuse("placement", fmt::format("region {}", region),
+      return given.refuse("placement", fmt::format("found region {}", region),
                           fmt::format("expected 0 to {}", fabric.regions - 1));
   return true;
 }

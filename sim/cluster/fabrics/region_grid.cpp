@@ -132,7 +132,7 @@ void check_unlabeled_diagonal(const std::vector<TextRow>& rows, bool was_padded,
   const TextRow& first = rows[0];
   if (rows.size() < 2 || is_missing_entry(first[0]) || plain_entry(first[0]) == 0.0) return;
   if (was_padded)
-    reject_matrix("a triangle that may or may not include the diagonal",
+    reject_matrix("found a triangle that may or may not include the diagonal",
                   "expected a header with the regions' names");
   if (!std::ranges::all_of(std::span(first).subspan(1), is_missing_entry)) return;
   const auto has_unit = [](const std::string& title) {

@@ -140,7 +140,7 @@ bool read_region_pairs(const std::vector<TextRow>& rows, const LinkColumn& colum
   const auto pairs = std::span(rows).subspan(has_header ? 1 : 0);
   for (const TextRow& pair : pairs)
     if (pair.size() != first.size())
-      reject_matrix(fmt::format("{} fields in \"{:.60}\"", pair.size(),
+      reject_matrix(fmt::format("found {} fields in \"{:.60}\"", pair.size(),
                                 fmt::format("{}", fmt::join(pair, ","))),
                     fmt::format("expected {}; quote values with a decimal comma", first.size()));
   table.names = names_of_pairs(pairs, *ends);
@@ -151,8 +151,8 @@ bool read_region_pairs(const std::vector<TextRow>& rows, const LinkColumn& colum
                       to = table.names.add(pair[ends->to]);
     std::string& entry = table.entries[from][to];
     if (!entry.empty() && entry != pair[value])
-      reject_matrix(fmt::format(R"(both "{:.60}" and "{:.60}" from {} to {})", entry, pair[value],
-                                table.names.shown(from), table.names.shown(to)),
+      reject_matrix(fmt::format(R"(found both "{:.60}" and "{:.60}" from {} to {})", entry,
+                                pair[value], table.names.shown(from), table.names.shown(to)),
                     "expected one value per direction, such as the median of the measurements");
     entry = pair[value];
   }

@@ -91,7 +91,8 @@ std::vector<TextRow> read_region_rows(base::TextTable& lines, RegionTable& table
   for (std::size_t fields = 0; lines.next();) {
     fields += lines.row().size();
     if (fields > kMaxTableFields || rows.size() > kMaxRegions * kMaxRegions)
-      reject_matrix("too many values", fmt::format("expected at most {} regions", kMaxRegions));
+      reject_matrix("found too many values",
+                    fmt::format("expected at most {} regions", kMaxRegions));
     TextRow& row = rows.emplace_back();
     for (const auto& field : lines.row()) row.emplace_back(field.text);
   }
@@ -112,11 +113,11 @@ std::vector<TextRow> read_region_rows(base::TextTable& lines, RegionTable& table
 
 std::size_t RegionNames::add(const std::string& name) {
   if (name.empty())
-    reject_matrix("a region without a name", "expected names for all regions or for none");
+    reject_matrix("found a region without a name", "expected names for all regions or for none");
   const auto [place, is_new] = indices_.try_emplace(region_key(name), names_.size());
   if (is_new) names_.push_back(name);
   if (names_.size() > kMaxRegions)
-    reject_matrix("too many regions", fmt::format("expected 1 to {}", kMaxRegions));
+    reject_matrix("found too many regions", fmt::format("expected 1 to {}", kMaxRegions));
   return place->second;
 }
 
@@ -155,12 +156,13 @@ bool is_region_name(const std::string& text) {
 
 void require_square(const std::vector<TextRow>& rows) {
   if (rows.empty() || rows.size() > kMaxRegions)
-    reject_matrix(fmt::format("{} rows of values", rows.size()),
+    reject_matrix(fmt::format("found {} rows of values", rows.size()),
                   fmt::format("expected 1 to {}", kMaxRegions));
   for (std::size_t i = 0; i < rows.size(); ++i)
     if (rows[i].size() != rows.size())
       reject_matrix(
-          fmt::format("{} rows, but row {} has {} values", rows.size(), i + 1, rows[i].size()),
+          fmt::format("found {} rows, but row {} has {} values", rows.size(), i + 1,
+                      rows[i].size()),
           "expected a square matrix, names above the columns and left of the rows, or pairs below "
           "a header with source and target");
 }

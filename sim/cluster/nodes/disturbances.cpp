@@ -305,8 +305,8 @@ Format<std::map<int, double>> factors_by_node() {
     for (const Entry& entry : table->entries) {
       const std::optional<int> node = node_of(entry.key);
       if (!node)
-        at.child(entry.key).problem(entry.place,
-                                    {.what = "not a node index", .allowed = "expected 0, 1, …"});
+        at.child(entry.key).problem(
+            entry.place, {.what = "the key isn't a node index", .allowed = "expected 0, 1, …"});
       good = node && factor.read(entry.value, at.child(entry.key), out[*node]) && good;
     }
     return good;

@@ -171,7 +171,7 @@ std::string text_of(const std::string& name, std::span<const base::EmbeddedText>
   if (found != profiles.end()) return std::string(found->text);
   const std::vector<std::string> names = names_of(profiles);
   throw base::InputError(
-      {.what = "no profile \"" + name + '"',
+      {.what = "there is no profile \"" + name + '"',
        .allowed = "expected " + one_of_text(names) + " or the path of a .toml file",
        .suggestion = base::nearest(name, names)});
 }

@@ -178,11 +178,11 @@ BOOST_AUTO_TEST_CASE(the_old_file_stays_until_the_new_one_has_its_rows) {
     BOOST_TEST((bytes_of(folder.file("a.h5")) == before));
     BOOST_TEST(std::distance(std::filesystem::directory_iterator(folder.path()), {}) == 1);
   };
-  refused({.steps = 121}, "steps: has 120 rows, the checkpoint 121");
-  refused({.evaluations = 2}, "evaluations: has 1 rows, the checkpoint 2");
+  refused({.steps = 121}, "steps: has 120 rows, but the checkpoint needs 121");
+  refused({.evaluations = 2}, "evaluations: has 1 rows, but the checkpoint needs 2");
   refused({.events = 1000}, "events: has 240 rows");
-  refused({.layers = 2}, "layers: has 1 rows, the checkpoint 2");
-  refused({.node_evaluations = 2}, "node_evaluations: has 1 rows, the checkpoint 2");
+  refused({.layers = 2}, "layers: has 1 rows, but the checkpoint needs 2");
+  refused({.node_evaluations = 2}, "node_evaluations: has 1 rows, but the checkpoint needs 2");
 }
 
 BOOST_AUTO_TEST_CASE(what_is_no_result_cannot_be_resumed) {
