@@ -126,4 +126,14 @@ void refuse_known_file(const std::string& file, std::string_view expected, unsig
   refuse_signature(without_preamble(start), file, expected, kinds);
 }
 
+void refuse_known_data_file(const std::string& file, std::string_view expected, unsigned kinds) {
+  try {
+    refuse_known_file(file, expected, kinds);
+  } catch (const InputError& error) {
+    Problem problem = error.problems().front();
+    problem.offset = 0;
+    throw InputError(problem);
+  }
+}
+
 }  // namespace consim::base

@@ -37,4 +37,9 @@ void refuse_signature(std::string_view content, const std::string& file, std::st
 void refuse_known_file(const std::string& file, std::string_view expected,
                        unsigned kinds = FileKinds::kAll);
 
+/// Calls refuse_known_file and locates the problem at byte 0. Without a location, `consim validate`
+/// would take it for a dataset that isn't installed, which is no error.
+void refuse_known_data_file(const std::string& file, std::string_view expected,
+                            unsigned kinds = FileKinds::kAll);
+
 }  // namespace consim::base

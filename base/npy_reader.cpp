@@ -101,7 +101,8 @@ NpyReader::NpyReader(Read read, Problem place) : read_(std::move(read)), place_(
   read_(std::as_writable_bytes(std::span(magic)));
   if (std::memcmp(magic, "\x93NUMPY", 6) != 0 || magic[6] < 1 || magic[6] > 3) {
     // An archive is the right kind of file, even if this member isn't.
-    refuse_known_file(place_.file, "a NumPy array (.npy)", ~(FileKinds::kNumpy | FileKinds::kZip));
+    refuse_known_data_file(place_.file, "a NumPy array (.npy)",
+                           ~(FileKinds::kNumpy | FileKinds::kZip));
     fail("isn't a NumPy array", "expected a file written by numpy.save");
   }
   unsigned char size[4] = {};

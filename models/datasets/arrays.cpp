@@ -51,7 +51,7 @@ void reject_other_formats(const std::string& file) {
       reader = format.reader;
     }
   if (reader == "Python")
-    base::refuse_known_file(file, "an .npz archive with x_train, y_train, x_test and y_test");
+    base::refuse_known_data_file(file, "an .npz archive with x_train, y_train, x_test and y_test");
   throw base::InputError(
       {.key = "file",
        .what = fmt::format("{} is {}", file, what),

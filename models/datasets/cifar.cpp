@@ -94,8 +94,8 @@ class CifarReader {
     const std::string allowed = fmt::format("expected images of {} bytes", size);
     if (bytes->size() % size != 0) {
       // Raw pixels could resemble the shorter signatures.
-      base::refuse_known_file((place_ / name).string(), "a binary CIFAR file",
-                              base::FileKinds::kStandIn);
+      base::refuse_known_data_file((place_ / name).string(), "a binary CIFAR file",
+                                   base::FileKinds::kStandIn);
       add(name, bytes->size(), fmt::format("ends within image {}", count), allowed);
     }
     if (bytes->empty()) add(name, 0, "has no images", allowed);

@@ -34,7 +34,7 @@ void check_magic(const std::string& file, const std::vector<std::uint8_t>& bytes
   if (bytes.size() < 4) fail(file, bytes.size(), "ends within the header of an IDX file");
   for (std::size_t i = 0; i < 4; ++i)
     if (bytes[i] != expected[i]) {
-      base::refuse_known_file(file, "an IDX file", ~base::FileKinds::kGzip);
+      base::refuse_known_data_file(file, "an IDX file", ~base::FileKinds::kGzip);
       fail(file, i,
            fmt::format("isn't an IDX file of this kind: it begins with {:02x}",
                        fmt::join(bytes.begin(), bytes.begin() + 4, " ")),

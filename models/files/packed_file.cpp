@@ -162,7 +162,7 @@ std::string name_in(const ZipArchive& zip, const std::string& member) {
 }
 
 void refuse_other_than_zip(const ZipArchive& zip) {
-  base::refuse_known_file(zip.name, "an .npz or zip archive", ~base::FileKinds::kZip);
+  base::refuse_known_data_file(zip.name, "an .npz or zip archive", ~base::FileKinds::kZip);
 }
 
 constexpr int kMaxNamed = 10;  // members listed in a message
@@ -302,7 +302,7 @@ class TarReader {
 
  private:
   [[noreturn]] void fail() const {
-    base::refuse_known_file(file_, "a tar archive", ~base::FileKinds::kGzip);
+    base::refuse_known_data_file(file_, "a tar archive", ~base::FileKinds::kGzip);
     const char* reason = archive_error_string(archive_.get());
     fail(fmt::format("isn't a readable tar archive: {}", reason == nullptr ? "no reason" : reason));
   }
@@ -332,8 +332,8 @@ namespace {
 
 void refuse_binary_file(const std::string& file) {
   using Kinds = base::FileKinds;
-  base::refuse_known_file(file, "a text file in UTF-8",
-                          Kinds::kNumpy | Kinds::kZip | Kinds::kDocument | Kinds::kBinary);
+  base::refuse_known_data_file(file, "a text file in UTF-8",
+                               Kinds::kNumpy | Kinds::kZip | Kinds::kDocument | Kinds::kBinary);
 }
 
 }  // namespace

@@ -51,6 +51,7 @@ class OtherFileKinds(program.ProgramTest):
             ("g.npz", None, "a NumPy archive (.npz)"),
             ("g.h5", None, "an HDF5 file"),
             ("g.xlsx", zipped("docProps/app.xml", "xl/workbook.xml"), "an Excel workbook"),
+            ("g.npy", b"\x93NUMPY\x01\x00", "a NumPy array"),
             ("g.pt", zipped("g/data.pkl"), "a PyTorch file"),
             ("g.zip", zipped("g.csv"), "a zip archive"),
             ("g.csv.gz", gzip.compress(b"1,2\n"), "a gzip file"),
@@ -93,7 +94,7 @@ class OtherFileKinds(program.ProgramTest):
             with self.subTest(name):
                 text = f'{TRAINING}dataset = "{dataset}"\nfile = "{self.write(name, content)}"\n'
                 scenario = self.scenario(text.replace('"mlp"', '"gpt"') if dataset == "text" else text)
-                self.refused("validate", scenario, says=[f"{name}: is {says}"])
+                self.refused("validate", scenario, says=[f"{name} (byte 0): is {says}"])
 
     def test_scenarios_and_results(self) -> None:
         self.refused("validate", self.write("a.toml", LFS), says=["a.toml: is a Git LFS pointer; expected a TOML file"])

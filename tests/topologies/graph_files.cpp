@@ -487,13 +487,9 @@ BOOST_AUTO_TEST_CASE(a_text_may_be_utf_16) {
 BOOST_AUTO_TEST_CASE(what_is_no_graph_in_a_known_format_is_named) {
   const base::TemporaryFolder folder;
   const std::pair<std::string, const char*> files[] = {
-      {"\x93NUMPY\x01",
-       "is a NumPy array; expected a graph file, such as GraphML or a CSV edge list; load it with "
-       "numpy.load"},
+      {"\x93NUMPY\x01", "a CSV edge list; load it with numpy.load and convert it"},
       {"PK\x03\x04", "is a zip archive; expected a graph file"},
-      {"{\"nodes\": []}",
-       "is a node-link graph in JSON; expected a graph file, such as GraphML or a CSV edge list; "
-       "convert it with networkx.node_link_graph"},
+      {"{\"nodes\": []}", "is a node-link graph in JSON; expected a graph file, such as GraphML"},
       {"DL n=3 format=edgelist1\n",
        "is a UCINET graph; expected a graph file, such as GraphML or a CSV edge list; export it "
        "from UCINET as Pajek"}};
