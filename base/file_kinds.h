@@ -33,7 +33,7 @@ void refuse_signature(std::string_view content, const std::string& file, std::st
                       unsigned kinds);
 
 /// Does the same for a regular file, also after leading whitespace, comments and XML declarations.
-/// Call it only after reading has failed, since a valid file may resemble a signature.
+/// A valid file may resemble a signature, so call it after reading has failed, or with few `kinds`.
 void refuse_known_file(const std::string& file, std::string_view expected,
                        unsigned kinds = FileKinds::kAll);
 

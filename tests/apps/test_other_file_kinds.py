@@ -63,6 +63,8 @@ class OtherFileKinds(program.ProgramTest):
             ("g.json", b'{"directed": false, "nodes": [], "links": []}', "a node-link graph in JSON"),
             ("page.graphml", b"\n\n<!doctype html>\n<html><meta charset=utf-8></html>", "an HTML page"),
             ("pointer.graphml", LFS, "a Git LFS pointer"),
+            ("pointer.txt", LFS, "a Git LFS pointer"),
+            ("page.csv", b"<!doctype html>\n<html lang=en>\n", "an HTML page"),
             ("p.xml", XML + b'<!DOCTYPE platform SYSTEM "a.dtd">\n<!-- a > b -->\n<platform/>', "a SimGrid platform"),
             ("nccl.xml", b'<system version="1"><cpu numaid="0"/></system>', "an NCCL topology"),
             ("hwloc.xml", XML + b'<topology version="2.0"><object type="Machine"/></topology>', "an hwloc topology"),

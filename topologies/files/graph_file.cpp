@@ -368,9 +368,11 @@ FileGraph read_graph_file(const std::string& path, const GraphReading& reading) 
     if (!format || *format == GraphFormat::kEdgeList)
       if (const auto found = format_by_beginning(text)) format = found;
     // These formats could pass for edge lists.
-    if (!format || *format == GraphFormat::kEdgeList)
-      base::refuse_signature(text, path, kGraphFile,
-                             base::FileKinds::kNumpy | base::FileKinds::kGraph);
+    if (!format || *format == GraphFormat::kEdgeList) {
+      using Kinds = base::FileKinds;
+      base::refuse_signature(text, path, kGraphFile, Kinds::kNumpy | Kinds::kGraph);
+      base::refuse_known_file(path, kGraphFile, Kinds::kStandIn | Kinds::kMarkup);
+    }
     if (!format)
       base::refuse_file(path, "has an unknown file extension for a graph",
                         "expected one of " + graph_extensions() + ", .adjlist");

@@ -10,7 +10,7 @@ namespace {
 class WithoutCode final : public Rule {
  public:
   std::optional<Refusal> refused_topology(const topologies::Topology&) const override {
-    return Refusal{"no code, since it is defined in a Python program",
+    return Refusal{"a scenario file alone, since its code is in a Python program",
                    "a run from that program: consim.run(…, rule=…)"};
   }
   void adapt(const RuleStep& step, Outbox&) const override { CONSIM_ASSERT(false, step.done); }
