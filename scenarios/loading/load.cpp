@@ -41,6 +41,17 @@ void throw_if_any(const Report& report) {
   if (!problems.empty()) throw base::InputError(std::move(problems));
 }
 
+// Notes a link profile whose values are both overridden in the same file or override.
+void note_replaced_link(const Value& root, Report& report) {
+  const std::string table = "cluster.network.";
+  const Value* link = find_value(root, table + "link");
+  for (const char* key : {"latency", "bandwidth"})
+    if (const Value* own = find_value(root, table + key);
+        link == nullptr || own == nullptr || own->place.source != link->place.source)
+      return;
+  report.add_notes({base::no_effect({table + "link"}, "latency and bandwidth are both given")});
+}
+
 Value read_root(std::string_view text, const std::vector<std::string>& overrides,
                 const std::string& file, Report& report) {
   Value root = parse_document(text, file);
@@ -62,6 +73,7 @@ Scenario read_scenario(const Value& root, const Origin& origin, Report& report) 
   find_contradictions(scenario, root, report);
   throw_if_any(report);
   resolve_profiles(scenario.cluster, report);
+  note_replaced_link(root, report);
   scenario.former_values = FormerValues::in(root);
   scenario.overridden = OverriddenKeys::in(root);
   return scenario;

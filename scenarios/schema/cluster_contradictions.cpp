@@ -188,13 +188,6 @@ class ClusterContradictions : private Inspection {
   void check_network() const {
     const NetworkConfig& network = scenario_.cluster.network;
     if (!sound({"cluster.network"})) return;
-    if (network.link && (network.latency || network.bandwidth))
-      add("cluster.network.link", "given together with latency or bandwidth",
-          "expected either a link or latency and bandwidth");
-    else if (network.latency.has_value() != network.bandwidth.has_value())
-      add(network.latency ? "cluster.network.latency" : "cluster.network.bandwidth",
-          network.latency ? "is set, but bandwidth is missing" : "is set, but latency is missing",
-          "expected either a link or latency and bandwidth");
     if (network.collective == sim::AllReduce::kHierarchical && sound({"topology"}) && nodes() > 1 &&
         server_size(network, static_cast<int>(nodes())) == 1 &&
         (network.servers || !std::holds_alternative<sim::RegionFabric>(network.fabric)))

@@ -146,25 +146,29 @@ void keep_later(const Value& root, const std::string& key, sim::LearningRate& ra
   keep_later(root, key + ".warmup", rate.warmup_epochs, rate.warmup_steps);
 }
 
-// If only one of latency and bandwidth is given, takes the other from the link profile.
-void complete(NetworkConfig& network) {
-  if (!network.link || network.latency.has_value() == network.bandwidth.has_value()) return;
-  const std::vector<std::string> names = sim::link_names();
-  if (std::ranges::find(names, *network.link) == names.end()) return;
-  const sim::LinkProfile link = sim::load_link(*network.link);
-  network.latency = network.latency.value_or(link.latency);
-  network.bandwidth = network.bandwidth.value_or(link.bandwidth);
+// Replaces the link profile with its latency and bandwidth, unless these are given.
+void override_link(NetworkConfig& network) {
+  if (network.latency && network.bandwidth) network.link.reset();
+  if (!network.link) return;
+  try {
+    const sim::LinkProfile link = sim::load_link(*network.link);
+    network.latency = network.latency.value_or(link.latency);
+    network.bandwidth = network.bandwidth.value_or(link.bandwidth);
+    network.link.reset();
+  } catch (const base::InputError&) {  // find_contradictions() reports it
+  }
 }
 
-// Keeps either the link profile or the explicit latency and bandwidth, whichever has priority.
+// Latency and bandwidth override the link profile, unless a later source has set the link.
 void keep_later(NetworkConfig& network, const Value& root) {
-  const int link = source_of(root, "cluster.network.link");
   const int explicit_source = std::max(source_of(root, "cluster.network.latency"),
                                        source_of(root, "cluster.network.bandwidth"));
-  if (link < explicit_source) complete(network);
-  if (link < explicit_source) network.link.reset();
-  if (link > explicit_source) network.latency.reset();
-  if (link > explicit_source) network.bandwidth.reset();
+  if (source_of(root, "cluster.network.link") > explicit_source) {
+    network.latency.reset();
+    network.bandwidth.reset();
+  } else if (explicit_source >= 0) {
+    override_link(network);
+  }
 }
 
 }  // namespace
@@ -307,15 +311,10 @@ Format<NetworkConfig> network() {
       .add(&NetworkConfig::link,
            optional(profile(sim::link_names(), "link"), "latency and bandwidth are given instead"),
            {.name = "link", .doc = "profile with the latency and bandwidth between two nodes"})
-      .add(
-          &NetworkConfig::latency, optional(duration(Zero::kAllowed), with_link),
-          {.name = "latency",
-           .doc =
-               "latency α; a file can't also have `link`, but `--set` overrides that link's value"})
+      .add(&NetworkConfig::latency, optional(duration(Zero::kAllowed), with_link),
+           {.name = "latency", .doc = "latency α; overrides the link profile"})
       .add(&NetworkConfig::bandwidth, optional(bandwidth(), with_link),
-           {.name = "bandwidth",
-            .doc = "bandwidth B; a file can't also have `link`, but `--set` overrides that link's "
-                   "value"})
+           {.name = "bandwidth", .doc = "bandwidth B; overrides the link profile"})
       .add(&NetworkConfig::sharing,
            choice<sim::Sharing>({{"none", sim::Sharing::kNone},
                                  {"nic", sim::Sharing::kNic},

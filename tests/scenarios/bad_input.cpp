@@ -329,10 +329,6 @@ const WrongKeys kContradictions[] = {
     {RING QUADRATIC "[cluster]\njitter = { kind = 'exponential' }\nstep_time = { kind = "
                     "'exponential', mean = '1 ms' }",
      "f.toml:7:10: cluster.jitter: step_time is a distribution already; expected one of the two"},
-    {RING QUADRATIC "[cluster.network]\nlink = 'wan'\nlatency = '1 us'\nbandwidth = '1 GB/s'",
-     "f.toml:7:8: cluster.network.link: given together with latency or bandwidth; expected either "
-     "a link or latency and "
-     "bandwidth"},
 };
 
 void replace(std::string& text, const std::string& placeholder, const std::string& by) {
