@@ -364,6 +364,8 @@ int run(const TopologyOptions& options) {
   std::vector<topologies::TopologyReport> reports;
   for (const topologies::TopologySpec& spec : specs) {
     const topologies::Topology topology = topologies::make_topology(spec);
+    if (const std::string note = facts(spec).note; note.find("in the file:") != note.npos)
+      print_note(note);
     if (!options.plot.empty() && topology.mixing.fixed()) analyze.eigenvalues = true;
     reports.push_back(topologies::analyze(topology, analyze));
     if (!options.plot.empty()) plot(topology, reports.back(), options);

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/description/tagged.h"
+#include "base/names.h"
 #include "topologies/spec.h"
 
 namespace consim::topologies {
@@ -110,10 +111,12 @@ std::string note_of_names(const std::vector<TopologySpec>& graphs) {
     if (first == nullptr) first = file;
     const std::vector<std::string>&names = file->content->names, &before = first->content->names;
     if (names == before) continue;
-    std::vector<std::string> sorted = before;
+    std::vector<std::u32string> sorted;
+    for (const std::string& name : before) sorted.push_back(base::loose_name(name));
     std::ranges::sort(sorted);
-    if (std::ranges::any_of(
-            names, [&](const auto& name) { return std::ranges::binary_search(sorted, name); }))
+    if (std::ranges::any_of(names, [&](const auto& name) {
+          return std::ranges::binary_search(sorted, base::loose_name(name));
+        }))
       return fmt::format(
           "{} has different nodes than {}, or a different order; nodes are matched by position, "
           "not by name; in an edge list, a line with a single name adds an isolated node",

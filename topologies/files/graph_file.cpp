@@ -9,11 +9,10 @@
 #include <filesystem>
 #include <utility>
 
-#include <cctype>
-#include <map>
 #include "base/check.h"
 #include "base/errors.h"
 #include "base/files.h"
+#include "base/names.h"
 #include "topologies/files/graph_source.h"
 #include "topologies/files/mixing_file.h"
 #include "topologies/mixing.h"
@@ -256,22 +255,6 @@ void GraphSource::skip(std::string_view what) const {
   if (seen != nullptr) record_once(seen->skipped, what);
 }
 
-namespace {
-
-// Names that differ only in letter case are different nodes, which may be a typo.
-std::string letter_case_note(const std::vector<std::string>& names) {
-  std::map<std::string, const std::string*> first;
-  for (const std::string& name : names) {
-    std::string key = name;
-    std::ranges::transform(key, key.begin(), [](unsigned char c) { return std::tolower(c); });
-    if (const std::string& other = *first.try_emplace(key, &name).first->second; other != name)
-      return fmt::format(R"("{:.60}" and "{:.60}" are different nodes)", other, name);
-  }
-  return "";
-}
-
-}  // namespace
-
 std::string reading_note(const FileGraph& file) {
   const auto counted = [](std::int64_t count, const char* one, const char* more) {
     return fmt::format("{} {}", count, count == 1 ? one : more);
@@ -282,7 +265,8 @@ std::string reading_note(const FileGraph& file) {
   if (file.duplicates > 0)
     parts.push_back(counted(file.duplicates, "duplicate edge merged", "duplicate edges merged"));
   if (!file.remark.empty()) parts.push_back(file.remark);
-  if (const std::string note = letter_case_note(file.names); !note.empty()) parts.push_back(note);
+  if (const std::string note = base::similar_names_note(file.names, "nodes"); !note.empty())
+    parts.push_back(note);
   constexpr std::size_t kMaxListed = 20;
   for (std::size_t i = 0; i < std::min(file.unread.size(), kMaxListed); ++i)
     ignored.push_back(fmt::format("\"{}\"", file.unread[i].substr(0, 60)));

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "base/names.h"
 #include "topologies/files/graph_source.h"
 
 namespace consim::topologies {
@@ -168,6 +169,23 @@ bool is_series(const std::vector<std::string>& names, std::string_view words) {
          }) > most;
 }
 
+std::vector<std::size_t> rows_by_key(TextTable table, std::u32string (*key)(std::string_view)) {
+  const std::vector<Field> header(table.row().begin(), table.row().end());
+  std::map<std::u32string, std::size_t> rows;
+  while (table.next())
+    if (rows.size() == header.size() ||
+        !rows.try_emplace(key(table.row()[0].text), rows.size()).second)
+      return {};
+  if (header.size() > rows.size() + 1) return {};
+  std::vector<std::size_t> order;
+  for (const Field& field : std::span(header).last(rows.size())) {
+    const auto row = rows.extract(key(field.text));
+    if (row.empty()) return {};
+    order.push_back(row.mapped());
+  }
+  return order;
+}
+
 }  // namespace
 
 std::size_t place_of(std::span<const Field> row, std::string_view name) {
@@ -178,24 +196,10 @@ std::size_t place_of(std::span<const Field> row, std::string_view name) {
 }
 
 std::vector<std::size_t> rows_of_columns(TextTable table) {
-  const std::vector<Field> header(table.row().begin(), table.row().end());
-  const auto key = [](const Field& field) {
-    std::string text(field.text);
-    std::ranges::transform(text, text.begin(), lower);
-    return text;
-  };
-  std::map<std::string, std::size_t> rows;
-  while (table.next())
-    if (rows.size() == header.size() || !rows.try_emplace(key(table.row()[0]), rows.size()).second)
-      return {};
-  if (header.size() > rows.size() + 1) return {};
-  std::vector<std::size_t> order;
-  for (const Field& field : std::span(header).last(rows.size())) {
-    const auto row = rows.extract(key(field));
-    if (row.empty()) return {};
-    order.push_back(row.mapped());
-  }
-  return order;
+  const auto exact = [](std::string_view name) { return std::u32string(name.begin(), name.end()); };
+  std::vector<std::size_t> order = rows_by_key(table, exact);
+  if (order.empty()) order = rows_by_key(table, base::folded_name);
+  return order.empty() ? rows_by_key(std::move(table), base::loose_name) : order;
 }
 
 std::optional<Columns> named_columns(std::span<const Field> row, std::string_view number) {

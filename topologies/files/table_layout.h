@@ -49,9 +49,9 @@ struct Layout {
 /// Detects the layout of the remaining rows, for tables without a header. Reads up to 1000 rows.
 Layout layout_of(const base::TextTable& table);
 
-/// Matches the columns of a matrix with its rows by their labels, ignoring case. The table's
-/// current row is the header. Returns the row of each column, or nothing if the labels differ.
-/// O(text).
+/// Matches the columns of a matrix with its rows by their labels: exactly, or else loosely
+/// (base/names.h). The table's current row is the header. Returns the row of each column, or
+/// nothing if the labels differ. O(text).
 std::vector<std::size_t> rows_of_columns(base::TextTable table);
 
 /// Returns the index of the first column with this name, ignoring case, or row.size() if none.

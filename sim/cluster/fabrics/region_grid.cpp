@@ -5,6 +5,7 @@
 #include <set>
 #include <span>
 
+#include "base/names.h"
 #include "sim/cluster/fabrics/link_units.h"
 #include "sim/cluster/fabrics/region_table.h"
 
@@ -177,9 +178,9 @@ void read_without_header(std::vector<TextRow> rows, RegionTable& table) {
 
 // Removes the top-left cell from the header. R and aligned text leave that cell out.
 void take_corner(TextRow& header, const TextRow& left, std::size_t width, RegionTable& table) {
-  const std::string corner = lowercase_name(header[0]);
-  const bool names_row = std::ranges::count(left, corner, lowercase_name) > 0 &&
-                         std::ranges::count(header, corner, lowercase_name) == 1;
+  const std::u32string corner = base::folded_name(header[0]);
+  const bool names_row = std::ranges::count(left, corner, base::folded_name) > 0 &&
+                         std::ranges::count(header, corner, base::folded_name) == 1;
   if (names_row || (width == header.size() && are_positions(left) && is_region_name(header.back())))
     return;
   table.titles.insert(table.titles.begin(), header[0]);
@@ -192,7 +193,7 @@ void drop_footnotes(std::vector<TextRow>& rows, const TextRow& header, RegionTab
     const TextRow& last = rows.back();
     if (last[0].find_first_of("0123456789+-.") == 0 ||
         !std::ranges::all_of(std::span(last).subspan(1), &std::string::empty) ||
-        std::ranges::count(header, lowercase_name(last[0]), lowercase_name) > 0)
+        std::ranges::count(header, base::folded_name(last[0]), base::folded_name) > 0)
       return;
     table.notes.push_back(fmt::format("the line \"{:.60}\" isn't read", last[0]));
     rows.pop_back();

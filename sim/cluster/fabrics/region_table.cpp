@@ -7,6 +7,7 @@
 #include <span>
 
 #include "base/errors.h"
+#include "base/names.h"
 #include "base/text_table.h"
 #include "sim/cluster/fabrics/link_units.h"
 #include "topologies/files/table_layout.h"
@@ -17,9 +18,9 @@ namespace {
 constexpr std::size_t kMaxMatrixBytes = std::size_t{64} << 20;
 constexpr std::size_t kMaxTableFields = 8 * kMaxRegions * kMaxRegions;
 
-std::string region_key(const std::string& name) {
-  return lowercase_name(name.ends_with(".0") && plain_entry(name) ? name.substr(0, name.size() - 2)
-                                                                  : name);
+std::u32string region_key(const std::string& name) {
+  return base::folded_name(
+      name.ends_with(".0") && plain_entry(name) ? name.substr(0, name.size() - 2) : name);
 }
 
 // Converts the lines of a Markdown table to tab-separated ones.
@@ -115,6 +116,9 @@ std::size_t RegionNames::add(const std::string& name) {
     reject_matrix("a region without a name", "expected names for all regions or for none");
   const auto [place, is_new] = indices_.try_emplace(region_key(name), names_.size());
   if (is_new) names_.push_back(name);
+  if (const std::string& first = names_[place->second];
+      name != first && lowercase_name(name) != lowercase_name(first) && !plain_entry(name))
+    respelled_ = fmt::format(R"("{:.60}" and "{:.60}" are read as the same region)", first, name);
   if (names_.size() > kMaxRegions)
     reject_matrix("too many regions", fmt::format("expected 1 to {}", kMaxRegions));
   return place->second;
@@ -127,6 +131,12 @@ std::optional<std::size_t> RegionNames::find(const std::string& name) const {
 
 std::string RegionNames::shown(std::size_t region) const {
   return empty() ? fmt::format("region {}", region) : fmt::format("\"{:.60}\"", names_[region]);
+}
+
+TextRow RegionNames::notes() const {
+  TextRow found = {respelled_, base::similar_names_note(names_, "regions")};
+  std::erase(found, "");
+  return found;
 }
 
 void reject_matrix(std::string what, std::string allowed) {
@@ -189,6 +199,7 @@ RegionTable read_region_table(const RegionMatrix& matrix, const LinkColumn& colu
   if (ambiguity.is_error) reject_matrix(ambiguity.text, ambiguity.kAllowed);
   std::vector<TextRow> rows = read_region_rows(lines, table);
   if (!read_region_pairs(rows, column, table)) read_region_grid(std::move(rows), table);
+  for (const std::string& note : table.names.notes()) table.notes.push_back(note);
   for (TextRow& row : table.entries)
     for (std::string& entry : row) entry = lines.with_point(entry);
   if (!ambiguity.text.empty()) table.notes.push_back(ambiguity.text);

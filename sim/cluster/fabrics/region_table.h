@@ -29,7 +29,8 @@ inline constexpr std::size_t kMaxRegions = 1024;
 
 using TextRow = std::vector<std::string>;
 
-/// Numbers regions by their names. Letter case is ignored, and "1.0" is the same name as "1".
+/// Numbers regions by their names. Letter case and Unicode normalization are ignored, and "1.0" is
+/// the same name as "1".
 class RegionNames {
  public:
   /// Returns the index of a region, which is appended if it is new.
@@ -40,10 +41,14 @@ class RegionNames {
   const std::string& operator[](std::size_t region) const { return names_[region]; }
   /// Returns the quoted name for a message, or "region 3" if there are no names.
   std::string shown(std::size_t region) const;
+  /// Returns notes on similar names of different regions, and on a region with several spellings
+  /// that differ in more than the case of ASCII letters.
+  TextRow notes() const;
 
  private:
   TextRow names_;
-  std::unordered_map<std::string, std::size_t> indices_;
+  std::unordered_map<std::u32string, std::size_t> indices_;
+  std::string respelled_;
 };
 
 struct RegionTable {

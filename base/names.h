@@ -1,0 +1,27 @@
+// Comparison of the names that input files give to nodes and regions.
+//
+//   folded_name("ZÜRICH") == folded_name("Zu\u0308rich")
+//   loose_name("St. Louis") == loose_name("st louis")
+//   similar_names_note(names, "nodes")      // "Bern" and "bern" are different nodes, although …
+//
+// Case folding and canonical decomposition cover the Latin, Greek, Cyrillic and Armenian alphabets,
+// kana and Hangul. They don't depend on the locale. Bytes that aren't UTF-8 are read as Latin-1.
+#pragma once
+
+#include <span>
+#include <string>
+#include <string_view>
+
+namespace consim::base {
+
+/// Returns a key that ignores letter case and Unicode normalization.
+std::u32string folded_name(std::string_view name);
+
+/// Returns a key that also ignores periods, except before a digit.
+std::u32string loose_name(std::string_view name);
+
+/// Returns a sentence that quotes the different names with the same loose_name(), or "" if there
+/// are none. `things` is what they name, in the plural. O(total length).
+std::string similar_names_note(std::span<const std::string> names, std::string_view things);
+
+}  // namespace consim::base
