@@ -2,19 +2,41 @@
 
 #include <dlfcn.h>
 #include <fmt/format.h>
+#include <sys/resource.h>
 
 #include <cinttypes>
 #include <cstdio>
 #include <fstream>
+#include <utility>
 
 #include "base/errors.h"
 
 namespace consim::base {
+namespace {
+
+// Names the process's memory limits, if the loader has failed to map or allocate something.
+std::string advice_on_limits(const std::string& reason) {
+  const auto says = [&](const char* words) { return reason.find(words) != std::string::npos; };
+  if (!says("failed to map") && !says("cannot map") && !says("allocate")) return "";
+  std::string limits;
+  for (const auto& [resource, option] : {std::pair{RLIMIT_AS, 'v'}, {RLIMIT_DATA, 'd'}})
+    if (rlimit limit{}; getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY)
+      limits += fmt::format("{}`ulimit -{}` limits this process to {:.2f} GB",
+                            limits.empty() ? "" : " and ", option,
+                            static_cast<double>(limit.rlim_cur) / 1e9);
+  return limits.empty() ? ""
+                        : limits + "; raise the limit, or limit the memory with a cgroup instead";
+}
+
+}  // namespace
 
 const void* exported_table(const std::string& file, const ExportedTable& wanted) {
   void* handle = dlopen(file.c_str(), RTLD_NOW | RTLD_LOCAL);
-  if (handle == nullptr)
-    throw InputError({.file = file, .what = fmt::format("cannot be opened: {}", dlerror())});
+  if (handle == nullptr) {
+    const std::string reason = dlerror();
+    throw InputError(
+        {.file = file, .what = "cannot be opened: " + reason, .allowed = advice_on_limits(reason)});
+  }
   const void* table = dlsym(handle, wanted.symbol);
   if (table == nullptr)
     throw InputError(

@@ -19,7 +19,7 @@ from consim._data import region_tables
 from consim._output import _notes
 from consim._output import progress as progress_bar
 from consim._resume import identity, rule_state
-from consim._torch import torch_state
+from consim._torch import loading, torch_state
 from consim.callbacks import Callback, Dispatcher, check_callbacks
 from consim.context import Context, Params, keyword
 from consim.launcher import LaunchError, NeedsNewInterpreter
@@ -317,6 +317,7 @@ def execute(
             return runner
 
         def make_task(data: _engine.Data, model: Mapping[str, Any], **settings: Any) -> Any:
+            loading.require_torch()
             from consim import built_in
 
             settings["device"] = prepare_pytorch()

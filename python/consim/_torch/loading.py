@@ -2,8 +2,11 @@
 
 import gc
 import importlib
+import resource
 import sys
 from typing import Any
+
+from consim import _engine
 
 
 def import_torch() -> Any:
@@ -11,8 +14,26 @@ def import_torch() -> Any:
     if "torch" not in sys.modules:
         gc.disable()
         try:
-            importlib.import_module("torch")
+            require_torch()
         finally:
             gc.freeze()
             gc.enable()
     return sys.modules["torch"]
+
+
+def require_torch() -> None:
+    """Imports PyTorch. If that fails under a limit on the process's memory, raises an InputError that names it."""
+    limits = " and ".join(
+        f"`ulimit -{option}` limits this process to {limit / 1e9:.2f} GB"
+        for option, kind in (("v", resource.RLIMIT_AS), ("d", resource.RLIMIT_DATA))
+        if (limit := resource.getrlimit(kind)[0]) != resource.RLIM_INFINITY
+    )
+    try:
+        importlib.import_module("torch")
+    except Exception as error:  # a failed allocation surfaces as almost any type
+        if not limits or isinstance(error, ModuleNotFoundError):
+            raise
+        raise _engine.InputError(
+            f"PyTorch can't be loaded: {str(error) or type(error).__name__}; {limits}; "
+            "raise the limit, or limit the memory with a cgroup instead"
+        ) from error
