@@ -22,4 +22,8 @@ std::int64_t memory_budget(const scenarios::Scenario& scenario);
 /// generating them, since check_memory() needs the finished workload.
 void check_workload_memory(const scenarios::Scenario& scenario, std::int64_t bytes);
 
+/// Throws InputError if the nodes and their graphs can't fit in the budget, whatever the size of
+/// the model is. It uses a lower bound, and builds nothing.
+void check_node_memory(const scenarios::Scenario& scenario);
+
 }  // namespace consim::run

@@ -9,6 +9,7 @@
 
 #include "base/errors.h"
 #include "run/assembly/membership.h"
+#include "run/assembly/memory_budget.h"
 #include "run/inputs/reference_run.h"
 #include "scenarios/config/scenario.h"
 #include "sim/cluster/network_cost.h"
@@ -321,6 +322,7 @@ bool mixes_by_weights(const AlgorithmConfig& algorithm) {
 }  // namespace
 
 std::vector<SharedTopology> make_topologies(const Scenario& scenario) {
+  check_node_memory(scenario);
   std::vector<SharedTopology> all;
   base::AllProblems problems;
   SharedTopology shared;

@@ -28,7 +28,8 @@ namespace consim::run {
 using SharedTopology = std::shared_ptr<const topologies::Topology>;
 
 /// Returns the topology of each phase; phases without their own share the scenario's. Throws
-/// InputError with the key if a mixing matrix is unreadable or invalid.
+/// InputError with the key if a mixing matrix is unreadable or invalid, or if the nodes can't fit
+/// in the memory budget.
 std::vector<SharedTopology> make_topologies(const scenarios::Scenario& scenario);
 
 /// A resolved phase, which covers the logical steps from `start` to the start of the next phase.

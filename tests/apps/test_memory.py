@@ -31,6 +31,13 @@ height = 8
 width = 8
 model = { name = "mlp", hidden = [1400, 1400] }
 """
+MANY = """
+topology = { family = "ring", nodes = 4 }
+cluster = { step_time = "10 ms", message_size = "1 MB" }
+workload = { dataset = "quadratic", dimension = 1 }
+algorithm.kind = "local_sgd"
+run = { steps = 1, timing_only = true }
+"""
 
 
 def limit_addresses(size=10**10):
@@ -66,6 +73,42 @@ class Memory(program.ProgramTest):
                 need = 1e9 * float(message.split("needs about ")[1].split()[0])
                 self.assertAlmostEqual(need / self.peak(*words), 1, delta=0.2)
                 self.assertFalse((self.folder / "no.h5").exists())
+
+    def nodes_need(self, command, *words, **options):
+        done = program.consim(command, *words, cwd=self.folder, **options)
+        self.assertEqual(done.returncode, 2, done.stderr)
+        self.assertEqual(done.stderr.count("the run needs at least"), 1, done.stderr)
+        return 1e9 * float(done.stderr.split("needs at least ")[1].split()[0])
+
+    def test_too_many_nodes_or_edges_are_rejected_before_they_are_allocated(self):
+        scenario = self.scenario(MANY)
+        for topology in ("{family='ring', nodes=16000000}", "{family='complete', nodes=11000}"):
+            for command, timing_only in [("run", "true"), ("run", "false"), ("validate", "true"), ("estimate", "true")]:
+                with self.subTest(topology=topology, command=command, timing_only=timing_only):
+                    keys = ["--set", f"topology={topology}", "--set", f"run.timing_only={timing_only}"]
+                    self.nodes_need(command, scenario, *keys, preexec_fn=lambda: limit_addresses(2 * 10**9))
+
+    def test_the_stated_need_of_the_nodes_is_a_close_lower_bound(self):
+        scenario = self.scenario(MANY)
+        process = self.peak(scenario)
+        for keys in (
+            ["topology={family='erdos_renyi', nodes=300000, probability=0}"],
+            ["topology={family='complete', nodes=1300}"],
+            ["topology={family='one_peer_hypercube', nodes=65536}"],
+            ["topology.nodes=80000", "run.timing_only=false"],
+        ):
+            with self.subTest(keys):
+                words = [scenario, *(word for key in keys for word in ("--set", key))]
+                need, used = self.nodes_need("run", *words, "--set", "run.memory=1 MB"), self.peak(*words) - process
+                self.assertTrue(0.4 * used < need < used, (need, used))
+
+    @unittest.skipUnless("CONSIM_WITH_TORCH" in os.environ, "built without LibTorch")
+    def test_a_library_that_does_not_fit_names_the_limit(self):
+        words = ["run", "quickstart", "--set", "run.steps=1", "--threads", 1]
+        environment = os.environ | {"OPENBLAS_NUM_THREADS": "1"}
+        done = program.consim(*words, cwd=self.folder, env=environment, preexec_fn=lambda: limit_addresses(3 * 10**8))
+        self.assertEqual(done.returncode, 2, done.stderr)
+        self.assertIn("`ulimit -v` limits this process to 0.30 GB", done.stderr)
 
     def test_a_scratch_file_beyond_the_address_limit_is_rejected(self):
         words = [self.scenario(LARGE), "--set", "topology.nodes=128", "--set", f"run.scratch={self.folder}"]

@@ -38,6 +38,12 @@ class Budget(unittest.TestCase):
                 self.assertEqual(done.returncode, 2, done.stderr)
                 self.assertIn("for the data and libraries alone", done.stderr)
 
+    def test_too_many_nodes_are_rejected_in_python(self):
+        keys = {"topology.nodes": 16_000_000, "run.memory": "1 GB"}
+        for function in (consim.run, consim.estimate):
+            with self.subTest(function), self.assertRaisesRegex(consim.InputError, "its 16000000 nodes .* is 1.0 GB"):
+                function("timing-ring", set=keys)
+
 
 if __name__ == "__main__":
     unittest.main()
