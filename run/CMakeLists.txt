@@ -17,7 +17,7 @@ consim_add_module(run
     inputs/stored_run.h
     assembly/client_rounds.h assembly/ordered_tests.h assembly/private_state.h assembly/tied_names.h
     resume/numerics_text.h
-    notes/run_notes.h
+    notes/idle_values.h notes/run_notes.h
     host_clock.h row_outputs.h stored_model.h
   SOURCES
     inputs/build_version.cpp inputs/input_files.cpp inputs/phase_summary.cpp inputs/reference_run.cpp
@@ -27,7 +27,7 @@ consim_add_module(run
     assembly/ordered_tests.cpp assembly/phases.cpp assembly/private_state.cpp assembly/tied_names.cpp
     resume/branches.cpp resume/checkpoints.cpp resume/extension.cpp resume/numerics.cpp
     notes/fabric_notes.cpp notes/method_notes.cpp notes/notes.cpp notes/ring_note.cpp notes/run_notes.cpp
-    notes/unused_keys.cpp
+    notes/idle_values.cpp notes/unused_keys.cpp
     ending.cpp execute.cpp forecast.cpp memory.cpp plan.cpp problems.cpp result_header.cpp row_outputs.cpp script.cpp
     stored_model.cpp with_pilots.cpp
     timing/gossip_time.cpp timing/retiming.cpp

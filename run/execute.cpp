@@ -14,6 +14,7 @@
 #include "run/inputs/reference_run.h"
 #include "run/inputs/stored_run.h"
 #include "run/memory.h"
+#include "run/notes/idle_values.h"
 #include "run/notes/run_notes.h"
 #include "run/result_header.h"
 #include "run/resume/checkpoints.h"
@@ -400,6 +401,7 @@ class Run::Session final {
 
   RunSummary finish(Status status) {
     note(missing_accuracy_note(run_.scenario_, recorder_.last_evaluation()));
+    if (status == Status::kComplete) note(missed_outages_note(run_.scenario_, engine_.now()));
     record::Closing end = closing(status);
     if (swarm_ && !has_ended(status)) swarm_->discard_backlog();
     if (swarm_) swarm_->stop_measuring();

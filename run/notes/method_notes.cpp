@@ -52,11 +52,12 @@ void add_shatter_notes(const std::string& table, const PhaseParts& phase,
     return;
   const std::string key = table + ".virtual_nodes";
   if (config->virtual_nodes == true)
-    notes.push_back(config->pieces == 1
-                        ? base::no_effect({key}, "there is one fragment")
-                        : key +
-                              ": the result's mixing matrix and spectral gap describe the topology "
-                              "without virtual nodes, which mixes faster");
+    notes.push_back(
+        config->pieces == 1
+            ? base::no_effect({key}, "there is one fragment")
+            : key +
+                  " is true, but the result's mixing matrix and spectral gap describe the "
+                  "topology without virtual nodes, which mixes faster");
   else if (!config->virtual_nodes.has_value() && config->pieces > 1)
     notes.push_back(
         key +
@@ -75,11 +76,14 @@ void add_divshare_notes(const std::string& table, const PhaseParts& phase,
                     "all count as traffic (false); the authors' code drops them (true)");
   if (config->drop_stale != true) return;
   if (cluster.link.sharing == sim::Sharing::kNone)
-    notes.push_back(key + ": a node sends one fragment at a time, despite sharing = \"none\"");
-  if (cluster.link.sharing == sim::Sharing::kFlows)
     notes.push_back(key +
-                    ": a node sends what its routes carry when idle, so fragments can still queue "
-                    "up on links that several senders share");
+                    " makes each node send one fragment at a time, although "
+                    "cluster.network.sharing is \"none\"");
+  if (cluster.link.sharing == sim::Sharing::kFlows)
+    notes.push_back(
+        key +
+        " lets a node send as much as its routes carry when they are idle, so fragments "
+        "can still queue up on links that several senders share");
 }
 
 void add_fragment_notes(const std::string& table, const PhaseParts& phase, const Scenario& scenario,
@@ -134,7 +138,7 @@ void add_attack_notes(const Scenario& scenario, std::vector<std::string>& notes)
   if (!has_auto_z(scenario) || auto_z(scenario) > 0) return;
   notes.push_back(
       fmt::format("cluster.attackers.z: \"auto\" gives z = {:.2g} for {} of {}, so the attack is "
-                  "{}; give a number for a stronger one",
+                  "{}; set z to a larger number for a stronger attack",
                   auto_z(scenario), byzantine_count(scenario), clients(scenario),
                   auto_z(scenario) == 0 ? "just the honest mean" : "close to the honest mean"));
 }

@@ -9,6 +9,7 @@
 #include "run/assembly/private_state.h"
 #include "run/assembly/tied_names.h"
 #include "run/notes/fabric_notes.h"
+#include "run/notes/idle_values.h"
 #include "run/notes/method_notes.h"
 #include "run/notes/ring_note.h"
 #include "run/notes/unused_keys.h"
@@ -30,8 +31,9 @@ std::vector<std::string> silent_edges(const Scenario& scenario, const Assembly& 
   for (std::size_t i = 0; i < scenario.output.messages.size(); ++i) {
     const topologies::Edge& edge = scenario.output.messages[i];
     if (std::ranges::none_of(parts.phases, [&](const PhaseParts& one) { return sends(one, edge); }))
-      notes.push_back(fmt::format("output.messages.{}: node {} sends node {} no messages", i,
-                                  edge.from, edge.to));
+      notes.push_back(
+          no_effect({fmt::format("output.messages.{}", i)},
+                    fmt::format("node {} sends node {} no messages", edge.from, edge.to)));
   }
   return notes;
 }
@@ -42,10 +44,10 @@ std::string short_phase_note(const Scenario& scenario, const Assembly& parts, st
   const std::int64_t steps = parts.end_of(i) - parts.phases[i].start;
   if (period <= steps) return "";
   const bool has_epochs = passes(scenario) != models::Passes::kContinuous;
-  return fmt::format("{}.{} exceeds the number of steps, {}", algorithm_key(scenario, i),
-                     has_epochs ? fmt::format("local_epochs: a round of {} steps", period)
-                                : fmt::format("period: {}", period),
-                     steps);
+  return fmt::format(
+      "{}.{} gives rounds of {} steps, but the {} has only {}, so no round is completed",
+      algorithm_key(scenario, i), has_epochs ? "local_epochs" : "period", period,
+      scenario.phase.empty() ? "run" : "phase", steps);
 }
 
 }  // namespace
@@ -62,13 +64,14 @@ std::vector<std::string> notes_on(const Scenario& scenario, const Assembly& part
   for (const std::string& note : round_notes(parts)) add(note);
   for (const sim::MembershipSpan& stay : parts.machine.cluster.stays)
     if (stay.from >= parts.plan.steps)
-      add(fmt::format("cluster.members: node {} never joins: the run has {} steps", stay.node,
-                      parts.plan.steps));
+      add(fmt::format("cluster.members: node {} never joins, since the run has only {} steps",
+                      stay.node, parts.plan.steps));
     else if (stay.until && *stay.until > parts.plan.steps)
-      add(fmt::format("cluster.members: node {} never leaves: the run has {} steps", stay.node,
-                      parts.plan.steps));
+      add(fmt::format("cluster.members: node {} never leaves, since the run has only {} steps",
+                      stay.node, parts.plan.steps));
   for (const std::string& note : silent_edges(scenario, parts)) add(note);
   for (const std::string& note : unused_keys(scenario, parts)) add(note);
+  for (const std::string& note : idle_values(scenario, parts)) add(note);
   for (const std::string& note : method_notes(scenario, parts)) add(note);
   for (const std::string& note : federated_notes(scenario, parts)) add(note);
   for (const std::string& note : private_state_notes(scenario, parts)) add(note);
@@ -78,7 +81,12 @@ std::vector<std::string> notes_on(const Scenario& scenario, const Assembly& part
   for (const std::string& note :
        fabric_notes(scenario.cluster.network, parts.machine.cluster.link.bandwidth))
     add(note);
-  for (const SharedTopology& topology : graphs) add(topologies::facts(topology->spec).note);
+  for (const SharedTopology& topology : graphs) {
+    add(topologies::facts(topology->spec).note);
+    if (const auto* matcha = std::get_if<topologies::Matcha>(&topology->spec.family);
+        matcha != nullptr && !topologies::files_of(topology->spec).empty())
+      add(topologies::facts(topologies::parse_topology_spec(matcha->graph)).note);
+  }
   return notes;
 }
 

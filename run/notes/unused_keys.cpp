@@ -146,7 +146,6 @@ class UnusedKeys {
          {"run.evaluate_local_models", run.evaluate_local_models == sim::LocalModels::kAlways},
          {"run.sharpness", run.sharpness},
          {"run.measure", !run.measures_all_steps},
-         {"run.memory", run.memory.has_value()},
          {"run.scratch", run.scratch.has_value()},
          {"run.estimates", run.estimates == Estimates::kAlways},
          {"optimizer.learning_rate",
@@ -204,7 +203,8 @@ class UnusedKeys {
         add("workload.", {{"threads_per_gradient", true}},
             "it applies only to the Python package on CPUs");
     } else if (cluster.step_time && cluster.network.bucket.count == 0) {
-      add("workload.", micro_batch, "a timing-only run has cluster.step_time");
+      add("workload.", micro_batch,
+          "cluster.step_time sets the compute time of this timing-only run");
     }
   }
 

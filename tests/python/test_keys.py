@@ -1,7 +1,8 @@
 """Every key of a scenario and every argument of consim.run changes the result, or a warning says that it can't.
 
 The keys come from `consim schema`. If a new key fails here, add a value to VALUES or the settings that it needs to
-NEEDS or CONTEXTS. If it can't act in some runs, add a note to run/notes/unused_keys.cpp."""
+NEEDS or CONTEXTS. If it can't act in some runs, add a note to run/notes/unused_keys.cpp, or to
+idle_values.cpp if its value is the cause."""
 
 from __future__ import annotations
 
@@ -131,6 +132,7 @@ VALUES: dict[str, list[Any]] = {
     "phase.0.algorithm": [{"kind": "allreduce"}],
     "phase.0.topology": [{"family": "star", "nodes": 4}],
     "optimizer.learning_rate.decay_fraction": [0.75],
+    "optimizer.learning_rate.schedule": ["linear"],  # wsd wouldn't decay in four steps
     "params": [{"mu": 0.1}],
     "run.end_after_phase": [0],
     "output.messages": [[{"from": 0, "to": 1}]],
