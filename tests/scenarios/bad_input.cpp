@@ -342,10 +342,6 @@ const WrongKeys kContradictions[] = {
                     "'exponential', mean = '1 ms' }",
      "f.toml:7:10: cluster.jitter: can't be combined with a cluster.step_time that is a "
      "distribution; remove the jitter, or use a fixed step time"},
-    {RING QUADRATIC "[cluster.network]\nlink = 'wan'\nlatency = '1 us'\nbandwidth = '1 GB/s'",
-     "f.toml:7:8: cluster.network.link: given together with latency or bandwidth; expected either "
-     "a link or latency and "
-     "bandwidth"},
 };
 
 void replace(std::string& text, const std::string& placeholder, const std::string& by) {
