@@ -47,11 +47,12 @@ consim_add_module(experiments
     batch/halving.h batch/plan.h batch/tuned_batch.h batch/tuning.h
   INTERNAL
     timing/what_if.h
+    batch/schedule.h batch/shared_folder.h
     compare/compared_runs.h compare/continued_runs.h compare/time_to_target.h
     study/answer.h study/design.h study/presentation.h study/study.h
   SOURCES
     timing/what_if.cpp
-    batch/halving.cpp batch/plan.cpp batch/tuned_batch.cpp batch/tuning.cpp
+    batch/halving.cpp batch/plan.cpp batch/schedule.cpp batch/shared_folder.cpp batch/tuned_batch.cpp batch/tuning.cpp
     compare/compared_runs.cpp compare/continued_runs.cpp compare/time_to_target.cpp
     study/answer.cpp study/design.cpp study/presentation.cpp study/sentences.cpp study/study.cpp
   PUBLIC consim::analysis consim::run consim::scenarios

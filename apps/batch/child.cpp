@@ -97,7 +97,8 @@ constexpr std::size_t kMaxErrorTextBytes = 4096;
 
 [[noreturn]] void refuse(const char* what, int error) {
   throw base::InputError(
-      base::Problem{.what = fmt::format("cannot {}: {}", what, std::strerror(error))});
+      base::Problem{.what = fmt::format("cannot {}: {}", what, std::strerror(error)),
+                    .allowed = "use fewer --jobs, or check the limits that ulimit -a shows"});
 }
 
 struct Pipe {

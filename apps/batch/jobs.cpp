@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <filesystem>
 
 #include "apps/own_share.h"
 #include "apps/terminal/print.h"
@@ -17,10 +16,10 @@
 namespace consim::apps {
 namespace {
 
-namespace fs = std::filesystem;
 using run::Batch;
 using run::PointReport;
 using run::RunStatus;
+using run::SharedFolder;
 using Points = std::vector<PointReport>;
 
 Json to_json(const PointReport& point) {
@@ -55,15 +54,6 @@ std::string open_choice(const scenarios::SweepPoint& point) {
   return keys.empty() ? "" : fmt::format("  (its trials choose {})", fmt::join(keys, " and "));
 }
 
-// Marks runs as failed if their result was deleted while the batch was running.
-void fail_lost(Batch& batch) {
-  for (run::PlannedRun& run : batch.runs)
-    if (!run.is_pilot() && run.state.status == RunStatus::kComplete && !fs::exists(run.output))
-      run.state = {
-          .status = RunStatus::kFailed,
-          .reason = "its result has been removed; run the same command again to recreate it"};
-}
-
 }  // namespace
 
 void add_job_options(CLI::App& app, JobOptions& options) {
@@ -93,7 +83,8 @@ void note_idle_machines(const std::string& command) {
   const char* machines = std::getenv("SLURM_JOB_NUM_NODES");
   if (machines != nullptr && std::atoi(machines) > 1 && own_rank().count == 1)
     print_note(
-        fmt::format("consim: only one of the job's {} machines is used; srun consim {} uses all",
+        fmt::format("consim: only one of the job's {} machines is used; to use all, start it with "
+                    "srun consim {}",
                     machines, command));
 }
 
@@ -103,10 +94,7 @@ void check_locks(const SharedFolder& folder, const std::string& name) {
   if (own_rank().count > 1)
     base::refuse_file(name, "its file system doesn't support locks, so batches can't share it",
                       "start a single consim batch, or choose another --output-dir");
-  print_note(fmt::format(
-      "consim: the file system of {} doesn't support locks: don't start a second batch there while "
-      "this one is running",
-      name));
+  print_note("consim: " + run::note_on_missing_locks(name));
 }
 
 void print_plan(const Batch& batch, const std::set<std::string>& open) {
@@ -151,10 +139,8 @@ BatchReport run_jobs(Batch& batch, const JobOptions& options, const SharedFolder
   how.cores = cores;
   if (own_rank().number > 0) how.note = BatchOptions().note;
   how.device = options.device;
-  how.retry_failed = options.retry_failed;
-  const BatchReport report = run_batch(batch, folder, how);
-  fail_lost(batch);
-  return report;
+  how.schedule.retry_failed = options.retry_failed;
+  return run_batch(batch, folder, how);
 }
 
 int exit_code(const Points& points, const BatchReport& report) {

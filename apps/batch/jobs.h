@@ -1,7 +1,7 @@
 // The steps that `consim batch` and `consim study` share: they check the output folder, print a
 // plan, and execute it with the user's number of jobs.
 //
-//   const SharedFolder folder("results");
+//   const run::SharedFolder folder("results");
 //   check_locks(folder, "results");
 //   const BatchReport report = run_jobs(batch, {.jobs = 2}, folder, {});
 //   return exit_code(reports(batch), report);
@@ -40,7 +40,7 @@ class NotePrinter {
 /// Keeps the modules available to later runs, in case the installation is replaced meanwhile.
 void keep_modules();
 /// Warns if the folder's file system has no locks, and throws InputError if other ranks need them.
-void check_locks(const SharedFolder& folder, const std::string& name);
+void check_locks(const run::SharedFolder& folder, const std::string& name);
 /// Warns if a Slurm job has machines that this command doesn't run on.
 void note_idle_machines(const std::string& command);
 
@@ -51,7 +51,7 @@ std::ptrdiff_t count_points(const std::vector<run::PointReport>& points, run::Ru
 
 /// Completes `how` from the options and this machine, and executes the batch. Only rank 0 passes on
 /// the runs' notes.
-BatchReport run_jobs(run::Batch& batch, const JobOptions& options, const SharedFolder& folder,
+BatchReport run_jobs(run::Batch& batch, const JobOptions& options, const run::SharedFolder& folder,
                      BatchOptions how);
 /// Points that another batch is still running don't count as failures.
 int exit_code(const std::vector<run::PointReport>& points, const BatchReport& report);

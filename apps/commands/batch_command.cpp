@@ -3,35 +3,28 @@
 
 #include <algorithm>
 #include <chrono>
-#include <filesystem>
+#include <functional>
 #include <memory>
 #include <set>
 
-#include <functional>
 #include "apps/batch/jobs.h"
 #include "apps/batch/run_batch.h"
-#include "apps/batch/shared_folder.h"
 #include "apps/command.h"
 #include "apps/own_share.h"
-#include "apps/run_summary.h"
 #include "apps/terminal/json.h"
 #include "apps/terminal/print.h"
 #include "apps/terminal/progress.h"
-#include "base/errors.h"
 #include "run/batch/halving.h"
 #include "run/batch/tuned_batch.h"
-#include "run/resume/numerics.h"
-#include "scenarios/loading/load.h"
-#include "sim/results/reader.h"
 
 namespace consim::apps {
 namespace {
 
-namespace fs = std::filesystem;
 using Clock = std::chrono::steady_clock;
 using run::Batch;
 using run::PointReport;
 using run::RunStatus;
+using run::SharedFolder;
 using run::TunedBatch;
 using Points = std::vector<PointReport>;
 
@@ -100,29 +93,9 @@ void print_summary(const Points& points, const BatchReport& report) {
                              point.state.reason));
 }
 
-// Detects a scenario file, which would otherwise be reported as a sweep with only invalid keys.
-std::vector<scenarios::SweepPoint> load(const BatchCommandOptions& options,
-                                        std::vector<std::string>* notes = nullptr) {
-  if (is_result_file(options.sweep))
-    throw base::InputError(
-        {.file = options.sweep,
-         .what = "is a result, not a sweep",
-         .allowed = fmt::format("consim run {} runs its scenario again", options.sweep)});
-  try {
-    return scenarios::load_sweep(options.request(), notes);
-  } catch (const base::InputError&) {
-    if (scenarios::file_kind(options.sweep) != scenarios::FileKind::kScenario) throw;
-    throw base::InputError(
-        {.file = options.sweep,
-         .what = "is a scenario, not a sweep",
-         .allowed =
-             fmt::format("expected a file with a base key; consim run {} runs it", options.sweep)});
-  }
-}
-
 TunedBatch make_plan(const BatchCommandOptions& options) {
   std::vector<std::string> notes;
-  std::vector<scenarios::SweepPoint> sweep = load(options, &notes);
+  std::vector<scenarios::SweepPoint> sweep = run::load_points(options.request(), &notes);
   if (own_rank().number == 0) print_notes(notes);
   run::BatchRequest request{.sweep = options.request()};
   request.existing.retry_failed = options.work.retry_failed;
@@ -181,9 +154,9 @@ void add(BatchReport& sum, const BatchReport& more) {
 // choosing values.
 bool make_trials(TunedBatch& plan, BatchReport& report, const BatchCommandOptions& options,
                  const SharedFolder& folder) {
-  const CreatedFolder trials(plan.trials.directory);
+  const run::CreatedFolder trials(plan.trials.directory);
   while (plan.is_tuning()) {
-    add(report, execute(plan.tried, options, folder, {.awaits_others = true}));
+    add(report, execute(plan.tried, options, folder, {.schedule = {.awaits_others = true}}));
     if (report.signal != 0 || !advance(plan)) return false;
   }
   return true;
@@ -201,29 +174,17 @@ const Batch& execute(TunedBatch& plan, BatchReport& report, const BatchCommandOp
   // Under mpirun or srun, rank 0 reports the final state. mpirun may then kill the other ranks, so
   // they must not be retrying runs that failed here.
   const bool leads = rank.count > 1 && rank.number == 0;
-  add(report,
-      execute(plan.batch, options, folder, {.awaits_others = leads, .keeps_failed = leads}));
+  add(report, execute(plan.batch, options, folder,
+                      {.schedule = {.awaits_others = leads, .keeps_failed = leads}}));
   return plan.batch;
-}
-
-// Notes mixed numerics: results from another version are kept, and its unfinished runs are resumed.
-void note_numerics(const Points& points) {
-  std::vector<results::ResultSummary> summaries;
-  base::AllProblems ignored;  // a file may have been modified after its run ended
-  for (const PointReport& point : points)
-    if (point.state.status == RunStatus::kComplete)
-      ignored.of([&] { summaries.push_back(results::read_summary(point.file)); });
-  std::vector<const results::ResultSummary*> all;
-  for (const results::ResultSummary& one : summaries) all.push_back(&one);
-  if (const std::string note = run::mixed_numerics(all); !note.empty())
-    print_note("consim: " + note);
 }
 
 int run(const BatchCommandOptions& options) {
   keep_modules();
   if (options.dry_run) return dry_run(options);
   const Clock::time_point begin = Clock::now();
-  load(options);  // validate first, so that an invalid sweep creates no folder
+  run::load_points(
+      options.request());  // validate first, so that an invalid sweep creates no folder
   const SharedFolder folder(options.folder);
   check_locks(folder, options.folder);
   TunedBatch plan = make_plan(options);
@@ -241,12 +202,8 @@ int run(const BatchCommandOptions& options) {
   if (own_rank().number > 0 && report.signal == 0) return kDone;
   if (own_rank().number == 0) {
     print_end(plan, last, report, options.json);
-    note_numerics(last);
+    print_notes(final_notes(plan, "--retry-failed"));
   }
-  if (&made == &plan.tried && report.signal == 0)
-    print_note(
-        "consim: some trial runs have failed, so no values are chosen yet; "
-        "--retry-failed runs them again");
   if (report.signal != 0) print_note("consim: to continue, run the same command again");
   return exit_code(last, report);
 }

@@ -15,6 +15,7 @@
 #include "apps/terminal/print.h"
 #include "apps/terminal/progress.h"
 #include "base/cores.h"
+#include "run/batch/tuned_batch.h"
 #include "run/forecast.h"
 #include "run/study/study.h"
 #include "scenarios/loading/load.h"
@@ -54,19 +55,21 @@ run::StudyOptions question_of(const StudyCommandOptions& options) {
 
 run::StudySubject subject_of(const StudyCommandOptions& options) {
   if (is_result_file(options.scenario))
-    base::refuse_file(options.scenario, "is a result, not a scenario", "expected a TOML file");
-  if (scenarios::file_kind(options.scenario) == scenarios::FileKind::kSweep)
-    base::refuse_file(options.scenario, "is a sweep, not a scenario",
-                      "a study derives its own sweep, so give it the base of this one");
+    base::refuse_file(options.scenario, "is a result, not a scenario",
+                      "pass the scenario's TOML file");
   return run::load_study_subject(scenarios::named_text(options.scenario), options.overrides);
 }
 
-run::Batch plan_stage(const run::Study& study, const JobOptions& work, NotePrinter& notes) try {
-  run::Batch batch =
-      run::plan_batch(scenarios::load_sweep(study.sweep()), {.retry_failed = work.retry_failed});
-  for (const std::string& note : check_points(batch))
-    if (own_rank().number == 0) notes.of_plan(note);
-  return batch;
+void show_note(const run::Study& study, const std::string& note, NotePrinter& notes) {
+  if (own_rank().number == 0 && !study.has_caused(note)) notes.of_plan(note);
+}
+
+run::TunedBatch plan_stage(const run::Study& study, const JobOptions& work,
+                           NotePrinter& notes) try {
+  run::BatchRequest request{.sweep = study.sweep()};
+  request.existing.retry_failed = work.retry_failed;
+  request.note = [&](const std::string& note) { show_note(study, note, notes); };
+  return plan_tuned(run::load_points(study.sweep()), std::move(request));
 } catch (const base::InputError& error) {
   throw study.located(error);
 }
@@ -79,7 +82,7 @@ int print_dry_run(const run::Study& study, const run::Batch& batch,
   for (const run::PlannedRun& one : batch.runs)
     if (one.will_run()) runs += trained_part(one).length();
   const std::int64_t confirming = 2 * design.options.seeds;
-  run::Schedule gossip;
+  run::PhaseSchedule gossip;
   for (std::size_t i = 0; i < design.baseline.phase.size(); ++i) gossip.push_back({i, true});
   std::atomic<bool> stop = false;
   const int cores = base::usable_cores();
@@ -112,18 +115,20 @@ int print_dry_run(const run::Study& study, const run::Batch& batch,
 // Every process waits for all runs of a stage, since the next one follows from their results.
 int execute_stage(const run::Study& study, const JobOptions& work, NotePrinter& notes) {
   const std::string name = study.sweep().directory.string();
-  const SharedFolder folder(name);
+  const run::SharedFolder folder(name);
   check_locks(folder, name);
-  run::Batch batch = plan_stage(study, work, notes);
+  run::TunedBatch plan = plan_stage(study, work, notes);
   folder.mark();
   study.write_sweep();
   const Rank rank = own_rank();
-  BatchOptions how{.awaits_others = true, .keeps_failed = rank.count > 1 && rank.number == 0};
+  BatchOptions how{
+      .schedule = {.awaits_others = true, .keeps_failed = rank.count > 1 && rank.number == 0}};
   how.note = [&](const std::string& run, const std::string& note) {
     if (!study.has_caused(note)) notes.of_run(run, note);
   };
-  const BatchReport report = run_jobs(batch, work, folder, std::move(how));
-  return exit_code(reports(batch), report);
+  const BatchReport report = run_jobs(plan.batch, work, folder, std::move(how));
+  for (const std::string& note : final_notes(plan, "--retry-failed")) show_note(study, note, notes);
+  return exit_code(reports(plan.batch), report);
 }
 
 void print_answer(const run::Study& study, const StudyCommandOptions& options) {
@@ -142,7 +147,8 @@ int run_study(const StudyCommandOptions& options) {
   const bool leads = own_rank().number == 0;
   if (leads) print_notes(study.design().notes);
   NotePrinter notes;
-  if (options.dry_run) return print_dry_run(study, plan_stage(study, options.work, notes), options);
+  if (options.dry_run)
+    return print_dry_run(study, plan_stage(study, options.work, notes).batch, options);
   note_idle_machines("study");
   int code = kDone;
   do {

@@ -13,7 +13,6 @@
 
 #include "analysis/aligned_text.h"
 #include "analysis/quantity.h"
-#include "apps/batch/shared_folder.h"
 #include "apps/command.h"
 #include "apps/run_summary.h"
 #include "apps/terminal/print.h"
@@ -23,6 +22,7 @@
 #include "base/errors.h"
 #include "base/locks.h"
 #include "base/stop_request.h"
+#include "run/batch/schedule.h"
 #include "sim/results/file_access.h"
 
 namespace consim::apps {
@@ -157,7 +157,9 @@ std::string line_of_run(const std::string& name, const RunSnapshot& snapshot, st
 class Watch {
  public:
   explicit Watch(fs::path place) : place_(std::move(place)) {
-    if (!fs::exists(place_)) base::refuse_file(place_.string(), "no such file or folder");
+    if (!fs::exists(place_))
+      base::refuse_file(place_.string(), "there is no such file or folder",
+                        "pass a result file, or the output folder of a sweep");
     if (!is_folder_) look_at(place_, false);  // throws if it isn't a result file
     look();
   }
@@ -220,11 +222,8 @@ class Watch {
     fs::recursive_directory_iterator entry(place_, fs::directory_options::skip_permission_denied,
                                            gone);
     for (; !gone && entry != fs::recursive_directory_iterator(); entry.increment(gone)) {
-      fs::path result = entry->path();
-      if (result.extension() == ".h5") found.insert(result);
-      if (result.extension() == ".toml" && !fs::exists(result.replace_extension(".h5"), gone) &&
-          is_batch_running(result.parent_path()))
-        ++waiting_;
+      if (entry->path().extension() == ".h5") found.insert(entry->path());
+      if (run::is_waiting_run(entry->path())) ++waiting_;
     }
     return found;
   }

@@ -11,7 +11,6 @@ import json
 import math
 import os
 import pathlib
-import re
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
@@ -134,7 +133,7 @@ def study(
     options.has_local_tests = given["local_test"] is not None
     options.has_own_optimizer = given["optimizer"] is not None
     if phases is not None and not (phases := _listed(phases)):
-        raise _engine.InputError("phases: is empty; expected at least one phase, or None for all")
+        raise _engine.InputError("phases: the list is empty; expected at least one phase, or None for all")
     for name, value, expected in (
         ("boundaries", _listed(boundaries), "a list of numbers, such as [0.5]"),
         ("phases", phases or [], "a list of integers"),
@@ -157,11 +156,7 @@ def study(
     while not stages or planned.advance():
         source = {"file": planned.sweep_file, "text": planned.sweep_text, "base_text": planned.base_text}
         stage = {**given, "output_dir": planned.folder, "set": None, "params": None}  # the base has these keys
-        try:
-            stages.append(sweeps.execute(stage, source, warn, planned.write_sweep))
-        except _engine.InputError as error:
-            generated = r"(?m)^.*?(study-sweep|study-base|recommended)\.toml(:\d+){2}: "
-            raise _engine.InputError(re.sub(generated, "", str(error))) from None
+        stages.append(sweeps.execute(stage, source, warn, planned))
     return Study(planned, folder, stages[0])
 
 

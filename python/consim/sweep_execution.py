@@ -24,8 +24,21 @@ POLLING_INTERVAL = 0.05  # seconds
 Outcome = tuple[str, list[str]]  # a run's status and notes
 
 
+_open: set[_engine.Sweep] = set()  # the sweeps that may hold locks on their folders
+
+
+def _leave_folders() -> None:
+    """Keeps a pool's forked workers from holding a sweep's claims, since they may outlive it."""
+    for planned in _open:
+        planned.leave_in_fork()
+    _open.clear()
+
+
+os.register_at_fork(after_in_child=_leave_folders)
+
+
 class Execution:
-    """Executes the planned runs, each after those that it depends on.
+    """Executes the runs that the engine's schedule claims (run/batch/schedule.h).
 
     Tasks on an executor run only while a marker file exists in the output folder. Leaving the `with` block, by Ctrl-C
     or any other exception, removes it: running tasks then save a checkpoint and stop, and the others never start. This
@@ -38,40 +51,41 @@ class Execution:
         self.planned, self.executor, self.work, self.progress = planned, executor, work, progress
         self.bar = Bar(progress, unit="run", desc="trials" if planned.is_tuning else "sweep", miniters=0, smoothing=0)
         self.marker = folder / f".sweep-{uuid.uuid4().hex}"
-        self.all = planned.begin_stage()
-        self.waiting = {i for i, run in enumerate(self.all) if run["will_run"]}
-        self.total = len(self.waiting)
+        self.all = planned.runs()
+        self.total = sum(run["will_run"] for run in self.all)
         reused = [run["output"] for run in self.all if not run["will_run"] and not run["is_pilot"]]
         self.reused = [] if planned.is_tuning else reused
         self.running: dict[int, Any] = {}
-        self.failed: set[int] = set()
-        self.failures: dict[str, str] = {
-            run["name"]: run["status"]
-            for run in self.all
-            if not run["will_run"] and not run["is_pilot"] and run["status"] not in ("complete", "paused")
-        }
+        self.errors: dict[str, str] = {}  # the exceptions of runs, by name
+        self.failures: dict[str, str] = {}
 
     def __enter__(self) -> Execution:
-        for folder in {pathlib.Path(run["output"]).parent for run in self.all}:
-            folder.mkdir(exist_ok=True)
-        if self.executor is not None and self.waiting:
-            self.marker.touch()
+        _open.add(self.planned)
+        try:
+            self.planned.begin_stage()
+            if self.executor is not None and self.total:
+                self.marker.touch()
+        except BaseException:
+            self._release()
+            raise
         return self
 
     def __exit__(self, *error: object) -> None:
-        self.marker.unlink(missing_ok=True)
-        self.bar.close()
         try:
+            self.marker.unlink(missing_ok=True)
+            self.bar.close()
             # Cancelling a Slurm job kills it, so the checkpoints come first. Another Ctrl-C ends the wait.
             while any(_may_be_writing(self.all[i]["output"]) and not f.done() for i, f in self.running.items()):
                 time.sleep(POLLING_INTERVAL)
         finally:
+            self._release()
             for future in self.running.values():
                 with contextlib.suppress(Exception):  # the task won't start anyway
                     future.cancel()
 
     def run(self) -> Iterator[str]:
-        """Yields the notes of the runs as they end, after those of the reused results."""
+        """Yields the notes of the runs as they end, and then those of the results that were reused."""
+        yield from self.planned.notes()
         if not self.work.callbacks and (stopped := sum(map(_was_stopped_by_callback, self.reused))):
             yield f"{stopped} of the reused results were stopped by a callback; for full runs, use another output_dir"
         if self.work.callbacks and self.reused:
@@ -79,62 +93,65 @@ class Execution:
                 "callbacks aren't called for the results that are reused, and aren't compared with theirs; if they "
                 "would stop a run at another step, choose another output_dir"
             )
-        for output in self.reused:
-            with contextlib.suppress(OSError):  # a blocked run has no result
-                yield from Result(output).notes
-        while self.waiting or self.running:
-            ready = [i for i in sorted(self.waiting) if not self._before(i) & (self.waiting | self.running.keys())]
-            for i in ready:
-                self._show_progress()
-                self.waiting.remove(i)
-                yield from self._begin(i)
+        while not self.planned.is_over():
+            self._show_progress()
+            # An executor has its own queue, so it gets all runs that are ready.
+            claimed = self.planned.claim_ready(1 if self.executor is None else self.total)
+            for i, (run, begin_from) in claimed.items():
+                yield from self._begin(i, run, begin_from)
             ended = [i for i, future in self.running.items() if future.done()]
             for i in ended:
                 yield from self._end(i, self.running.pop(i).result)
-            self._show_progress()
-            if not ready and not ended:
+            if claimed or ended:
+                continue
+            if self.running:
                 time.sleep(POLLING_INTERVAL)
-        self.planned.tidy_up()
+            elif self.planned.elsewhere():
+                yield f"another process is executing runs of this sweep in {self.marker.parent}; waiting for them"
+                time.sleep(10 * POLLING_INTERVAL)
+        self._show_progress()
+        yield from self.planned.finish()
+        self.all = self.planned.runs()
+        self.failures = {
+            run["name"]: self.errors.get(run["name"]) or _cause(run)
+            for run in self.all
+            if not run["has_reached_goal"] and (run["will_run"] or not run["is_pilot"])
+        }
+
+    def _release(self) -> None:
+        self.planned.close_stage()
+        _open.discard(self.planned)
 
     def _show_progress(self) -> None:
         if self.bar.show:
-            self.bar.show(self.total - len(self.waiting) - len(self.running), self.total)
+            self.bar.show(self.total - self.planned.left(), self.total)
 
-    def _before(self, i: int) -> set[int]:
-        run = self.all[i]
-        others = {*run["needs"], run["copy_of"], run["begins_after"]}
-        return {other for other in others if other is not None}
-
-    def _begin(self, i: int) -> list[str]:
-        run = self.all[i]
-        lost = self.failed & set(run["needs"])
-        if lost:
-            self._fail(i, f"needs {self.all[min(lost)]['name']}, which has no complete result")
-        elif run["copy_of"] is None or not self.planned.copy(i):
-            begins_after = run["begins_after"]
-            begin_from = [] if begins_after is None else [self.all[begins_after]["output"]]
-            work = dataclasses.replace(self.work, callbacks=None) if run["is_pilot"] else self.work
-            if self.executor is None:
-                with Bar(self.progress, desc=run["name"], leave=False) as bar:
-                    return self._end(i, lambda: _make(run, begin_from, work, progress=bar.show))
-            self.running[i] = self.executor.submit(_make, run, begin_from, _Portable(**vars(work)), str(self.marker))
+    def _begin(self, i: int, run: dict[str, Any], begin_from: list[str]) -> list[str]:
+        work = dataclasses.replace(self.work, callbacks=None) if self.all[i]["is_pilot"] else self.work
+        if self.executor is None:
+            with Bar(self.progress, desc=self.all[i]["name"], leave=False) as bar:
+                return self._end(i, lambda: _make(run, begin_from, work, progress=bar.show))
+        self.running[i] = self.executor.submit(_make, run, begin_from, _Portable(**vars(work)), str(self.marker))
         return []
 
     def _end(self, i: int, result: Callable[[], Outcome]) -> list[str]:
+        name = self.all[i]["name"]
         try:
             status, notes = result()
         except Exception as error:
             status, notes = f"{type(error).__name__}: {error}", []
-            if not isinstance(error, _engine.InputError) and status not in self.failures.values():
+            if not isinstance(error, _engine.InputError) and status not in self.errors.values():
                 lines = traceback.format_exception(type(error), error, error.__traceback__)
-                notes = [f"the run {self.all[i]['name']} failed:\n{''.join(lines).rstrip()}"]
-        if status not in ("complete", "paused"):
-            self._fail(i, status)
+                notes = [f"the run {name} failed:\n{''.join(lines).rstrip()}"]
+            self.errors[name] = status
+        self.planned.end(i, status)
         return notes
 
-    def _fail(self, i: int, reason: str) -> None:
-        self.failed.add(i)
-        self.failures[self.all[i]["name"]] = reason
+
+def _cause(run: dict[str, Any]) -> str:
+    """Returns the status of an incomplete result, or else why the run has none."""
+    has_result = run["status"] != "blocked" and os.path.exists(run["output"])
+    return str(run["status"] if has_result else run["reason"] or run["status"])
 
 
 class _Portable(runs.Work):

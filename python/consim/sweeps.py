@@ -175,9 +175,9 @@ def execute(
     arguments: Mapping[str, Any],
     source: Mapping[str, Any],
     warn_once: Warner | None = None,
-    begin: Callable[[], None] | None = None,
+    study: _engine.Study | None = None,
 ) -> Sweep:
-    """Runs the sweep in `source` with the arguments of `sweep`. Calls `begin` once its plan fits the folder."""
+    """Runs the sweep in `source` with the arguments of `sweep`. It may be a stage of a `study`."""
     work = runs.Work.of(arguments)
     folder = pathlib.Path(arguments["output_dir"]).absolute()
     set, tune, overwrite = arguments["set"], arguments["tune"], arguments["overwrite"]
@@ -215,10 +215,10 @@ def execute(
             parts_of({})  # reports the arguments that need custom code
         how.update(parts_of=parts_of if is_custom else None, has_model=model is not None)
         params = runs.settings(None, arguments["params"])
-        planned = _engine.Sweep(**source, **how, params=params, folder=str(folder))
+        planned = _engine.Sweep(**source, **how, params=params, folder=str(folder), study=study)
     folder.mkdir(parents=True, exist_ok=True)
-    if begin is not None:
-        begin()
+    if study is not None:
+        study.write_sweep()
     while True:
         warn([*notes, *planned.notes(), *reuse_notes])
         with Execution(planned, folder, arguments["executor"], work, arguments["progress"]) as stage:
@@ -234,7 +234,7 @@ def execute(
     starts = [initializations[seed] for seed in seeds & initializations.keys()]
     if len(starts) > 1 and all(one == starts[0] for one in starts):
         warn([_ONE_INITIALIZATION])
-    warn(_final_notes(planned, done))
+    warn([*planned.final_notes(), _note_on_failures(done, planned.is_tuning)])
     return done
 
 
@@ -295,7 +295,7 @@ def _program_name(work: runs.Work) -> str:
     from consim._fingerprint import description, source
 
     if not callable(work.program) or work.model is not None:
-        raise _engine.InputError("program: expected a function, without model=; for a script, set script.path")
+        raise _engine.InputError("program: expected a function, and no model= with it; for a script, set script.path")
     label = work.version
     if label is None:
         found = description.describe(work.program)
@@ -387,16 +387,10 @@ def _outcome(planned: _engine.Sweep, last: Execution, by_path: Mapping[str, Resu
     return done
 
 
-def _final_notes(planned: _engine.Sweep, done: Sweep) -> Iterator[str]:
+def _note_on_failures(done: Sweep, is_tuning: bool) -> str:
+    if not done.failures:
+        return ""
     some = "; ".join(f"{name} ({reason})" for name, reason in list(done.failures.items())[:3])
-    if planned.is_tuning:
-        yield f"no values are chosen yet, since trial runs have failed; retry_failed=True runs them again: {some}"
-    elif done.failures:
-        have = "has" if len(done.failures) == 1 else "have"
-        count = len(done.results.keys() | done.failures.keys())
-        yield f"{len(done.failures)} of {count} run{'' if count == 1 else 's'} {have} no complete result: {some}"
-    for group in planned.tuned():
-        for key in group["at_border"]:
-            chosen = f"{key} = {group['values'][key]}" + (f" of {group['name']}" if group["name"] else "")
-            yield f"the tuned value {chosen} is at the edge of the search grid; a value beyond it may be better"
-    yield _engine.mixed_numerics([str(result.path) for result in done.results.values()])
+    have = "has" if len(done.failures) == 1 else "have"
+    count = len({*([f"trials/{name}" for name in done.trials] if is_tuning else done.results), *done.failures})
+    return f"{len(done.failures)} of {count} run{'' if count == 1 else 's'} {have} no complete result: {some}"

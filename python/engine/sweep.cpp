@@ -6,6 +6,7 @@
 #include <nanobind/stl/vector.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <optional>
 #include <set>
 #include <string>
@@ -16,7 +17,9 @@
 #include "python/engine/caught_signals.h"
 #include "python/engine/given.h"
 #include "python/engine/values.h"
+#include "run/batch/schedule.h"
 #include "run/batch/tuned_batch.h"
+#include "run/study/study.h"
 #include "scenarios/loading/load.h"
 #include "scenarios/loading/sweep.h"
 
@@ -27,28 +30,12 @@ using namespace nb::literals;
 using scenarios::Scenario;
 using scenarios::SweepPoint;
 
-void require_fit(const run::Batch& batch) {
-  base::AllProblems problems;
-  std::set<std::string> reported;  // each key is reported for the first result that differs
-  for (const run::PlannedRun& one : batch.runs) {
-    for (const base::Problem& problem : one.problems) problems.add(problem);
-    for (const scenarios::Difference& other : one.state.differences)
-      if (reported.insert(other.key).second)
-        problems.add({.file = one.output.string(),
-                      .key = other.key,
-                      .what = "is " + other.first + " there, but " + other.second + " here",
-                      .allowed = "overwrite=True reruns them; or choose another "
-                                 "output_dir"});
-  }
-  problems.throw_if_any();
-}
-
 // The sweep may replace the whole workload of its base.
 void require_model_workload(const SweepPoint& point) {
   if (std::holds_alternative<scenarios::NetworkWorkload>(point.scenario.workload)) return;
   throw base::InputError(locate({.key = "workload",
                                  .what = "is a quadratic objective, but model= is given",
-                                 .allowed = "remove one of them"},
+                                 .allowed = "remove model=, or the workload's dataset"},
                                 point));
 }
 
@@ -66,58 +53,113 @@ std::set<std::string> varied_keys(const std::vector<SweepPoint>& points) {
   return keys;
 }
 
-// Replaces check_points(), which would load data and build learners. Each run validates itself.
-std::vector<std::string> notes_on_points(const run::Batch& batch) {
-  std::vector<std::string> notes = {note_on_unused_graphs(batch), note_on_one_graph(batch)};
-  std::erase(notes, "");
-  return notes;
+// Returns how a run has ended, from the status that its task has returned or the text of its error.
+// A worker's word that a run has reached its goal counts, since a shared file system may lag.
+run::RunEnding ending_of_task(const std::string& text) {
+  using enum run::RunStatus;
+  for (const run::RunStatus status : {kComplete, kPaused})
+    if (text == to_string(status)) return {status};
+  for (const run::RunStatus status : {kDiverged, kFailed, kInterrupted})
+    if (text == to_string(status)) return {.status = status, .has_closed_file = true};
+  return {.reason = text};
+}
+
+std::string name_of_run(const run::Batch& batch, const run::PlannedRun& one) {
+  return one.is_pilot() ? one.output.stem().string() : batch.point_of(one).name;
 }
 
 /// A sweep in stages: the trial runs, if it tunes hyperparameters, and then its points.
 class Sweep {
  public:
   /// `parts_of` returns the task, the rule and the labels for a dict of params and a number of
-  /// clients. It is None if the sweep has no custom code.
-  Sweep(scenarios::SweepRequest sweep, nb::object parts_of, const run::Existing& existing) try
+  /// clients. It is None if the sweep has no custom code. `study` is null unless it is a study's.
+  Sweep(scenarios::SweepRequest sweep, nb::object parts_of, const run::Existing& existing,
+        const run::Study* study) try
       : parts_of_(std::move(parts_of)) {
-    std::vector<SweepPoint> points = scenarios::load_sweep(sweep, &notes_);
+    std::vector<SweepPoint> points = run::load_points(sweep, &notes_);
+    run::require_known_version(sweep.directory);
     run::BatchRequest request{.sweep = std::move(sweep)};
     request.existing = existing;
     request.plan = [this](auto some, const auto& how) { return plan(std::move(some), how); };
-    request.check = notes_on_points;
+    // check_points() would load data and build learners. Each run validates itself.
+    request.check = run::notes_on_graphs;
     request.note = [this](const std::string& note) { notes_.push_back(note); };
     plan_ = plan_tuned(std::move(points), std::move(request));
   } catch (const base::InputError& error) {
-    throw for_python(error);
+    throw for_python(study != nullptr ? study->located(error) : error);
   }
   Sweep(const Sweep&) = delete;
   Sweep& operator=(const Sweep&) = delete;
 
   bool is_tuning() const { return plan_.is_tuning(); }
   const std::vector<std::string>& notes() const { return notes_; }
+  std::vector<std::string> final_notes() const {
+    return run::final_notes(plan_, "retry_failed=True");
+  }
 
-  /// Prepares the folder for the current stage, and returns its runs.
-  nb::list begin_stage() {
-    if (!plan_.tuned.empty()) write_tuning(plan_.tuned, plan_.request.sweep.directory);
-    remove_unfit_branches(stage().runs);
-    return runs_of(stage());
-  }
-  /// Copies the result of an identical pilot run. Returns false if the run must be executed after
-  /// all.
-  bool copy(std::size_t i) {
-    std::vector<run::PlannedRun>& runs = stage().runs;
-    copy_equal_pilot(runs.at(i), runs);
-    return !runs[i].will_run();
-  }
-  void tidy_up() { remove_branches(stage().runs); }
-  /// Moves on after a stage of trials. Returns false if one of them has failed.
-  bool advance() try {
-    reload_trials(plan_);
-    return run::advance(plan_);
+  /// Prepares the folder and the schedule of the current stage.
+  void begin_stage() try {
+    const std::filesystem::path& path = plan_.request.sweep.directory;
+    std::vector<run::PlannedRun>& runs = plan_.stage().runs;
+    if (std::ranges::any_of(runs, &run::PlannedRun::will_run)) {
+      folder_.emplace(path, run::Claims::kOfThisProcess);
+      folder_->mark();
+      if (!folder_->has_locks()) notes_.push_back(run::note_on_missing_locks(path.string()));
+      if (is_tuning()) trials_folder_.emplace(plan_.trials.directory);
+    }
+    if (!plan_.tuned.empty()) write_tuning(plan_.tuned, path);
+    schedule_.emplace(runs, folder_ ? &*folder_ : nullptr,
+                      run::ScheduleOptions{.retry_failed = plan_.request.existing.retry_failed,
+                                           .awaits_others = true,
+                                           .reads_scenario_files = false});
   } catch (const base::InputError& error) {
     throw for_python(error);
   }
+  /// Returns the runs to execute now by number, each with the results that it may branch from.
+  nb::dict claim_ready(std::size_t slots) {
+    nb::dict claimed;
+    for (const std::size_t i : schedule_.value().claim_ready(slots).claimed) {
+      nb::list trunks;
+      if (const auto trunk = schedule_->trunk_of(i); !trunk.empty()) trunks.append(trunk.string());
+      claimed[nb::int_(i)] = nb::make_tuple(task_of_run(plan_.stage().runs[i]), trunks);
+    }
+    return claimed;
+  }
+  void end(std::size_t i, const std::string& text) {
+    schedule_.value().end(i, ending_of_task(text));
+  }
+  bool is_over() const { return schedule_.value().is_over(); }
+  std::size_t elsewhere() const { return schedule_.value().elsewhere(); }
+  /// Returns the number of runs that have yet to end.
+  std::size_t left() {
+    std::size_t count = 0;
+    for (std::size_t i = 0; i < plan_.stage().runs.size(); ++i)
+      if (!schedule_.value().has_ended(i)) ++count;
+    return count;
+  }
+  /// Ends a stage that is over. Returns the notes of the results that it hasn't produced itself.
+  std::vector<std::string> finish() {
+    schedule_.value().finish();
+    std::vector<std::string> all;
+    for (const std::size_t i : schedule_->not_executed())
+      for (std::string& note : stored_notes(plan_.stage().runs[i])) all.push_back(std::move(note));
+    return all;
+  }
+  /// Releases the claims and the folder. A traceback may keep this object alive much longer.
+  void close_stage() {
+    schedule_.reset();
+    trials_folder_.reset();
+    folder_.reset();
+  }
+  void leave_in_fork() {
+    if (folder_) folder_->leave_in_fork();
+  }
+  /// Moves on after a stage of trials. Returns false if one of them has failed.
+  bool advance() try { return run::advance(plan_); } catch (const base::InputError& error) {
+    throw for_python(error);
+  }
 
+  nb::list runs() { return runs_of(plan_.stage()); }
   nb::list trials() const { return runs_of(plan_.tried); }
   nb::list tuned() const {
     nb::list all;
@@ -127,19 +169,16 @@ class Sweep {
         values[change.key.c_str()] = to_python(change.value);
       entry["name"] = one.name;
       entry["values"] = values;
-      entry["at_border"] = one.at_border();
       all.append(entry);
     }
     return all;
   }
 
  private:
-  run::Batch& stage() { return is_tuning() ? plan_.tried : plan_.batch; }
-
   run::Batch plan(std::vector<SweepPoint> points, const run::Existing& existing) {
     if (!parts_of_.is_none()) put_given(points);
     run::Batch batch = run::unchecked_batch(std::move(points), existing);
-    require_fit(batch);
+    require_fit(batch, "overwrite=True reruns them; or choose another output_dir");
     return batch;
   }
 
@@ -163,24 +202,29 @@ class Sweep {
                                                                   : "model="));
   }
 
+  // Returns the first argument of sweep_execution._make, whose keys queued jobs rely on.
+  static nb::dict task_of_run(const run::PlannedRun& one) {
+    nb::dict entry;
+    entry["scenario"] = scenarios::to_toml_as_spelled(one.scenario);
+    entry["output"] = one.output.string();
+    entry["starts_over"] = one.action == run::Action::kAgain;
+    entry["until"] = one.until;
+    entry["keep_phases"] = one.keep_phases;
+    return entry;
+  }
+
   static nb::list runs_of(const run::Batch& batch) {
     nb::list all;
     for (const run::PlannedRun& one : batch.runs) {
-      nb::dict entry;
-      entry["name"] = one.is_pilot() ? one.output.stem().string() : batch.point_of(one).name;
-      entry["scenario"] = scenarios::to_toml_as_spelled(one.scenario);
+      nb::dict entry = task_of_run(one);
+      entry["name"] = name_of_run(batch, one);
       entry["seed"] = one.scenario.seed;
       entry["uses_initialization"] = uses_initialization(one.scenario);
-      entry["output"] = one.output.string();
       entry["status"] = std::string(to_string(one.state.status));
+      entry["reason"] = one.state.reason;
       entry["is_pilot"] = one.is_pilot();
       entry["will_run"] = one.will_run();
-      entry["starts_over"] = one.action == run::Action::kAgain;
-      entry["until"] = one.until;
-      entry["needs"] = one.needs;
-      entry["copy_of"] = one.copy_of;
-      entry["keep_phases"] = one.keep_phases;
-      entry["begins_after"] = one.begins_at ? std::optional(one.begins_at->run) : std::nullopt;
+      entry["has_reached_goal"] = has_reached_goal(one);
       all.append(entry);
     }
     return all;
@@ -189,6 +233,9 @@ class Sweep {
   nb::object parts_of_;
   std::vector<std::string> notes_;
   run::TunedBatch plan_;
+  std::optional<run::SharedFolder> folder_;
+  std::optional<run::CreatedFolder> trials_folder_;
+  std::optional<run::Schedule> schedule_;
 };
 
 }  // namespace
@@ -200,7 +247,7 @@ void bind_sweep(nb::module_& module) {
           [](Sweep* place, const std::string& file, std::optional<std::string> text,
              std::optional<std::string> base_text, const std::string& folder, const nb::dict& set,
              const nb::dict& params, nb::object parts_of, bool has_model, bool retry_failed,
-             bool overwrite) {
+             bool overwrite, const run::Study* study) {
             scenarios::SweepRequest sweep{.file = file, .directory = folder};
             sweep.overrides = settings_of(set);
             sweep.complete_base = [has_model, own = settings_of(params)](const auto& base) {
@@ -212,15 +259,23 @@ void bind_sweep(nb::module_& module) {
             sweep.text = std::move(text);
             sweep.base_text = std::move(base_text);
             new (place) Sweep(std::move(sweep), std::move(parts_of),
-                              {.retry_failed = retry_failed, .replace_others = overwrite});
+                              {.retry_failed = retry_failed, .replace_others = overwrite}, study);
           },
           "file"_a, "text"_a.none(), "base_text"_a.none(), "folder"_a, "set"_a, "params"_a,
-          "parts_of"_a.none(), "has_model"_a, "retry_failed"_a, "overwrite"_a)
+          "parts_of"_a.none(), "has_model"_a, "retry_failed"_a, "overwrite"_a, "study"_a.none())
       .def_prop_ro("is_tuning", &Sweep::is_tuning)
       .def("notes", &Sweep::notes)
       .def("begin_stage", &Sweep::begin_stage)
-      .def("copy", &Sweep::copy, "number"_a)
-      .def("tidy_up", &Sweep::tidy_up)
+      .def("claim_ready", &Sweep::claim_ready, "slots"_a)
+      .def("end", &Sweep::end, "number"_a, "status"_a)
+      .def("is_over", &Sweep::is_over)
+      .def("elsewhere", &Sweep::elsewhere)
+      .def("left", &Sweep::left)
+      .def("finish", &Sweep::finish)
+      .def("close_stage", &Sweep::close_stage)
+      .def("leave_in_fork", &Sweep::leave_in_fork)
+      .def("final_notes", &Sweep::final_notes)
+      .def("runs", &Sweep::runs)
       .def("advance", &Sweep::advance)
       .def("trials", &Sweep::trials)
       .def("tuned", &Sweep::tuned);

@@ -68,7 +68,8 @@ double number_in(const results::ResultFile& file, const Quantity& quantity) {
     throw base::InputError(
         {.file = file.summary.path.string(),
          .key = "tune",
-         .what = "has no " + (quantity.group == "metrics" ? quantity.which : quantity.column),
+         .what = "this trial run has no " +
+                 (quantity.group == "metrics" ? quantity.which : quantity.column),
          .allowed = "choose another metric with highest or lowest in [tune]"});
   return *found;
 }

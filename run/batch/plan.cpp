@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/errors.h"
+#include "base/option_names.h"
 #include "run/assembly/machine.h"
 #include "run/assembly/phases.h"
 #include "run/problems.h"
@@ -21,7 +22,7 @@ namespace {
 
 // Rejects existing results of other scenarios. Reports one problem per key and pair of values,
 // however many results have it, or a single problem for a key with many pairs.
-void reject_foreign_results(const std::vector<PlannedRun>& runs) {
+void reject_foreign_results(const std::vector<PlannedRun>& runs, const std::string& remedy) {
   constexpr std::size_t kMaxPairs = 3;
   std::map<std::string, std::map<scenarios::Difference, std::vector<const PlannedRun*>>> by_key;
   for (const PlannedRun& run : runs)
@@ -36,15 +37,14 @@ void reject_foreign_results(const std::vector<PlannedRun>& runs) {
     for (const auto& [difference, differing] : pairs) {
       const std::filesystem::path& first = differing.front()->output;
       const std::size_t results = several ? all.size() : differing.size();
-      const std::string where = results == 1 ? first.filename().string()
-                                             : fmt::format("{} results{} {}", results,
-                                                           several ? ", such as" : ", the first",
-                                                           first.filename().string());
+      const std::string where =
+          results == 1 ? first.filename().string()
+                       : fmt::format("{} results, such as {}", results, first.filename().string());
       problems.push_back({.file = first.parent_path().string(),
                           .key = key,
                           .what = fmt::format("is {} in {}, but {} in the sweep", difference.first,
                                               where, difference.second),
-                          .allowed = "move the results away, or choose another --output-dir"});
+                          .allowed = remedy});
       if (several) break;
     }
   }
@@ -123,13 +123,18 @@ Batch unchecked_batch(std::vector<scenarios::SweepPoint> points, const Existing&
 
 Batch plan_batch(std::vector<scenarios::SweepPoint> points, const Existing& existing) {
   Batch batch = unchecked_batch(std::move(points), existing);
+  require_fit(batch,
+              "move the results away, or choose another " + base::spelled(base::kOutputDirOption));
+  return batch;
+}
+
+void require_fit(const Batch& batch, const std::string& remedy) {
   scenarios::PointProblems problems("");
   for (const PlannedRun& run : batch.runs) add_located(problems, batch.point_of(run), run.problems);
   base::AllProblems all;
-  all.of([&] { reject_foreign_results(batch.runs); });
+  all.of([&] { reject_foreign_results(batch.runs, remedy); });
   all.of([&] { problems.throw_if_any(batch.points.size()); });
   all.throw_if_any();
-  return batch;
 }
 
 std::string note_on_unused_graphs(const Batch& batch) {
@@ -169,6 +174,12 @@ std::string note_on_one_graph(const Batch& batch) {
          "graphs; to include it, vary topology.seed too";
 }
 
+std::vector<std::string> notes_on_graphs(const Batch& batch) {
+  std::vector<std::string> notes = {note_on_unused_graphs(batch), note_on_one_graph(batch)};
+  std::erase(notes, "");
+  return notes;
+}
+
 std::vector<std::string> check_points(const Batch& batch) {
   std::vector<std::string> notes, missing;
   scenarios::PointProblems problems("");
@@ -197,8 +208,7 @@ std::vector<std::string> check_points(const Batch& batch) {
       add_located(problems, batch.point_of(*run), data.misfits(run->scenario));
   }
   problems.throw_if_any(batch.points.size());
-  for (std::string note : {note_on_unused_graphs(batch), note_on_one_graph(batch)})
-    if (!note.empty()) notes.push_back(std::move(note));
+  for (std::string& note : notes_on_graphs(batch)) notes.push_back(std::move(note));
   notes.insert(notes.end(), missing.begin(), missing.end());
   return notes;
 }

@@ -41,6 +41,9 @@ Batch unchecked_batch(std::vector<scenarios::SweepPoint> points, const Existing&
 /// differing keys), files that aren't results, and incompatible references and pilots.
 Batch plan_batch(std::vector<scenarios::SweepPoint> points, const Existing& existing);
 
+/// Runs the checks of plan_batch(). `remedy` says what to do about results of other scenarios.
+void require_fit(const Batch& batch, const std::string& remedy);
+
 /// Returns, for each point, the fraction of its steps and those of its pilots that it doesn't have
 /// to train because other points do. Assumes that no run has started.
 std::vector<double> saved_fractions(const Batch& batch);
@@ -56,6 +59,8 @@ std::vector<std::string> check_points(const Batch& batch);
 std::string note_on_unused_graphs(const Batch& batch);
 /// Returns a warning if the points have several seeds but the same topology.seed, or "".
 std::string note_on_one_graph(const Batch& batch);
+/// Returns those of these two warnings that apply.
+std::vector<std::string> notes_on_graphs(const Batch& batch);
 
 struct PilotReport {
   std::size_t phase;

@@ -7,8 +7,13 @@
 #include <span>
 #include <utility>
 
+#include "base/errors.h"
 #include "run/batch/halving.h"
+#include "run/resume/numerics.h"
 #include "scenarios/loading/control_references.h"
+#include "scenarios/loading/load.h"
+#include "sim/results/file_access.h"
+#include "sim/results/reader.h"
 
 namespace consim::run {
 namespace {
@@ -96,7 +101,55 @@ void choose_early(TunedBatch& plan) {
   plan.request.check(plan.batch);  // its notes are reported once the values are chosen
 }
 
+std::string note_on_open_choice(const Batch& tried, const std::string& retry_option) {
+  const auto has_failed = [](const PointReport& trial) {
+    return trial.state.status == RunStatus::kFailed || trial.state.status == RunStatus::kBlocked;
+  };
+  if (std::ranges::none_of(reports(tried), has_failed))
+    return "some trial runs are incomplete, so no values are chosen yet";
+  return fmt::format("some trial runs have failed, so no values are chosen yet; {} runs them again",
+                     retry_option);
+}
+
+void note_grid_edges(const Tuned& tuned, std::vector<std::string>& notes) {
+  const std::vector<std::string> keys = tuned.at_border();
+  for (const description::Change& chosen : tuned.tried[tuned.best].values)
+    if (std::ranges::find(keys, chosen.key) != keys.end())
+      notes.push_back(fmt::format(
+          "the tuned value {}{} is at the edge of the search grid; a value beyond it may be better",
+          text_of({chosen}), tuned.name.empty() ? "" : " of " + tuned.name));
+}
+
+// Results of another numerics version are kept, and its unfinished runs are resumed.
+std::string note_on_kept_numerics(const Batch& batch) {
+  std::vector<results::ResultSummary> summaries;
+  base::AllProblems ignored;  // a file may have been modified after its run ended
+  for (const PlannedRun& run : batch.runs)
+    if (!run.is_pilot() && run.state.status == RunStatus::kComplete)
+      ignored.of([&] { summaries.push_back(results::read_summary(run.output)); });
+  std::vector<const results::ResultSummary*> all;
+  for (const results::ResultSummary& one : summaries) all.push_back(&one);
+  return mixed_numerics(all);
+}
+
 }  // namespace
+
+std::vector<scenarios::SweepPoint> load_points(const scenarios::SweepRequest& sweep,
+                                               std::vector<std::string>* notes) {
+  if (sweep.text) return scenarios::load_sweep(sweep, notes);
+  const std::string file = sweep.file.string();
+  if (file.ends_with(".h5") || results::is_hdf5(file))
+    base::refuse_file(file, "is a result, not a sweep",
+                      fmt::format("consim run {} runs its scenario again", file));
+  try {
+    return scenarios::load_sweep(sweep, notes);
+  } catch (const base::InputError&) {
+    // A scenario would otherwise be reported as a sweep with only invalid keys.
+    if (scenarios::file_kind(file) != scenarios::FileKind::kScenario) throw;
+    base::refuse_file(file, "is a scenario, not a sweep",
+                      fmt::format("expected a file with a base key; consim run {} runs it", file));
+  }
+}
 
 TunedBatch plan_tuned(std::vector<scenarios::SweepPoint> points, BatchRequest request) {
   TunedBatch plan{.request = std::move(request)};
@@ -125,6 +178,15 @@ bool advance(TunedBatch& plan) {
   if (!can_choose(plan.tried)) return false;
   if (!has_next_stage(plan, without_retries(plan.request.existing))) choose_values(plan);
   return true;
+}
+
+std::vector<std::string> final_notes(const TunedBatch& plan, const std::string& retry_option) {
+  std::vector<std::string> notes;
+  if (plan.is_tuning()) notes.push_back(note_on_open_choice(plan.tried, retry_option));
+  for (const Tuned& one : plan.tuned) note_grid_edges(one, notes);
+  notes.push_back(note_on_kept_numerics(plan.is_tuning() ? plan.tried : plan.batch));
+  std::erase(notes, "");
+  return notes;
 }
 
 }  // namespace consim::run

@@ -1,6 +1,6 @@
 // Drives a sweep from its first tuning trial to its last point. `consim batch` and Python's
 // consim.sweep share this code, so they plan the same runs and select the same hyperparameters;
-// they differ only in how they execute a Batch.
+// they differ only in how they execute the runs that a Schedule claims (schedule.h).
 //
 //   TunedBatch plan = plan_tuned(scenarios::load_sweep(sweep), {.sweep = sweep});
 //   while (plan.is_tuning()) {
@@ -46,7 +46,13 @@ struct TunedBatch {
   Batch batch = {};                 ///< the points; open ones use their first candidate
 
   bool is_tuning() const { return !trials.points.empty() && tuned.empty(); }
+  /// Returns the runs to execute now: the trials, or else the points.
+  Batch& stage() { return is_tuning() ? tried : batch; }
 };
+
+/// Returns load_sweep(sweep, notes). If the file is a result or a scenario, the error says so.
+std::vector<scenarios::SweepPoint> load_points(const scenarios::SweepRequest& sweep,
+                                               std::vector<std::string>* notes = nullptr);
 
 /// Plans the trials and the points. `points` is load_sweep(request.sweep).
 TunedBatch plan_tuned(std::vector<scenarios::SweepPoint> points, BatchRequest request);
@@ -57,5 +63,10 @@ void reload_trials(TunedBatch& plan);
 /// After a stage of trials: plans the next stage, or chooses the values and plans the points.
 /// Returns false if a trial has failed or was interrupted. Requires is_tuning().
 bool advance(TunedBatch& plan);
+
+/// Returns the notes on a sweep that has ended: that no values are chosen, that a chosen value is
+/// at the edge of its grid, and that results have different numerics versions. `retry_option` is
+/// the caller's spelling of Existing::retry_failed.
+std::vector<std::string> final_notes(const TunedBatch& plan, const std::string& retry_option);
 
 }  // namespace consim::run

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
-#include <fstream>
 #include <nlohmann/json.hpp>
 
 #include "analysis/quantity.h"
@@ -13,6 +12,7 @@
 #include "base/errors.h"
 #include "base/files.h"
 #include "run/batch/halving.h"
+#include "run/batch/shared_folder.h"
 
 namespace consim::run {
 namespace {
@@ -44,8 +44,9 @@ void choose(Tuned& tuned, bool highest) {
   if (!counts(tuned.tried[tuned.best]))
     throw base::InputError(
         {.key = "tune",
-         .what = fmt::format("no trial run of {} finished successfully", tuned.name),
-         .allowed = "try other values"});
+         .what = fmt::format("no trial run{} finished successfully",
+                             tuned.name.empty() ? "" : " of " + tuned.name),
+         .allowed = "add other values to tune.axes, such as smaller learning rates"});
 }
 
 // Returns the fraction of the steps at which the trial's metric is compared.
@@ -90,7 +91,9 @@ Json read_tuning(const fs::path& file) {
       throw base::InputError(
           {.file = file.string(),
            .what = fmt::format("has version {}", one["version"].dump()),
-           .allowed = fmt::format("this build reads version {}", kTuningVersion)});
+           .allowed =
+               fmt::format("this consim reads version {}, so use the newer consim that wrote it",
+                           kTuningVersion)});
   if (!list.is_array() || !std::ranges::all_of(list, is_entry))
     throw base::InputError({.file = file.string(), .what = "isn't from consim batch"});
   return list;
@@ -148,9 +151,10 @@ void require_number(const scenarios::Trials& trials, const std::string& sweep) {
   try {
     const analysis::Quantity quantity = analysis::parse_quantity(trials.value);
     if (trials.halving.has_stages() && !is_known_during_run(quantity))
-      throw base::InputError(base::Problem{
-          .what = "isn't known before the end of a run",
-          .allowed = "with halving, expected a column of evaluations or steps, without a goal"});
+      throw base::InputError(
+          base::Problem{.what = "isn't known before the end of a run",
+                        .allowed = "halving compares unfinished runs, so use a column of "
+                                   "evaluations or steps, without a goal"});
   } catch (const base::InputError& error) {
     std::vector<base::Problem> problems = error.problems();
     for (base::Problem& problem : problems) {
@@ -208,12 +212,7 @@ void write_tuning(const std::vector<Tuned>& tuned, const fs::path& folder, bool 
     for (const Json& other : read_tuning(folder / kFile))
       if (std::ranges::find(tuned, other["name"].get<std::string>(), &Tuned::name) == tuned.end())
         list.push_back(other);
-  base::PartFile part(folder / kFile);
-  if (!(std::ofstream(part.path()) << list.dump(2) << '\n' << std::flush))
-    throw base::InputError({.file = (folder / kFile).string(),
-                            .what = "can't be written",
-                            .allowed = "a folder that exists, with space left"});
-  part.commit();
+  replace_file(folder / kFile, list.dump(2) + '\n');
 }
 
 std::vector<std::string> tuned_at_border(const fs::path& folder) {

@@ -202,8 +202,8 @@ bool check_baseline(const StudyDesign& design, Paths paths, const std::vector<st
 }
 
 // The target is the fraction of the mean Ξ_max, to three digits, so that it needs no reference run.
-Schedule schedule_of(const StudyDesign& design, const std::vector<PhaseAnswer>& phases) {
-  Schedule schedule;
+PhaseSchedule schedule_of(const StudyDesign& design, const std::vector<PhaseAnswer>& phases) {
+  PhaseSchedule schedule;
   for (std::size_t i = 0; i < design.baseline.phase.size(); ++i) schedule.push_back({i});
   for (const PhaseAnswer& phase : phases) {
     const StudyArm* arm = phase.chosen();

@@ -71,7 +71,7 @@ struct StudyAnswer {
   StudyArm baseline = {};
   std::vector<std::string> baseline_problems = {};  ///< sentences
   std::vector<PhaseAnswer> phases = {};
-  Schedule schedule = {};  ///< has all phases of the run; empty if the baseline is unusable
+  PhaseSchedule schedule = {};  ///< has all phases of the run; empty if the baseline is unusable
   std::optional<Confirmation> confirmation = {};
   std::string samples = {};  ///< the metric's: "test", "validation", "local_test" or ""
   std::optional<StudyArm> gradients = {};  ///< the arm all-reduce-gradients, if the study has it

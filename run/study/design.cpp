@@ -63,7 +63,7 @@ void check_metric(const StudyOptions& options, const Tolerance& tolerance,
   const std::string& name = options.metric.empty() ? usual : options.metric;
   const analysis::Quantity metric = analysis::parse_quantity(name);
   if (!has_samples && (is_fraction(metric) || metric.column.find("test") != std::string::npos))
-    reject(options, "metric", "a quadratic objective has no " + name, "expected train_loss");
+    reject(options, "metric", "a quadratic objective has no " + name, "use train_loss instead");
   if (!options.goal.empty() && options.goal != "highest" && options.goal != "lowest")
     reject(options, "goal", fmt::format("found \"{}\"", options.goal),
            "expected \"highest\" or \"lowest\"");
@@ -90,7 +90,7 @@ void require_whole_training(const Scenario& scenario) {
   if (scenario.run.timing_only)
     reject_scenario("run.timing_only",
                     "a run that doesn't train has no consensus distance to study",
-                    "expected false");
+                    "set it to false");
   if (scenario.run.stop_when != sim::StopWhen{} || scenario.run.end_after_phase)
     reject_scenario(scenario.run.end_after_phase ? "run.end_after_phase" : "run.stop_when",
                     "a study compares runs of the same, full length", "remove this key");
@@ -145,7 +145,7 @@ std::optional<base::Problem> obstacle_in(const Scenario& scenario, std::size_t p
 std::vector<scenarios::Phase> phases_of(const Scenario& scenario, const StudyOptions& options) {
   if (!scenario.phase.empty() && !options.boundaries.empty())
     reject(options, "boundaries", "the scenario has its own [[phase]] tables",
-           "remove one of the two");
+           "remove these tables, or omit the boundaries");
   if (!scenario.phase.empty()) return scenario.phase;
   std::vector<double> ends =
       options.boundaries.empty() ? scenario.optimizer.learning_rate.decay_at : options.boundaries;
@@ -185,8 +185,11 @@ void select_phases(const Scenario& scenario, StudyDesign& design) {
   for (const std::int64_t phase : wanted)
     if (phase < 0 || std::cmp_greater_equal(phase, count))
       reject(design.options, "phases", fmt::format("there is no phase {}", phase),
-             count == 1 ? "expected 0, the only one; boundaries give more"
-                        : fmt::format("expected 0 to {}", count - 1));
+             count == 1
+                 ? fmt::format(
+                       "expected 0, since the run has one phase; to divide it, pass {}boundaries",
+                       design.options.prefix)
+                 : fmt::format("expected 0 to {}", count - 1));
   const std::vector<SharedTopology> topologies = make_topologies(scenario);
   base::AllProblems obstacles;
   for (std::size_t i = 0; i < count; ++i) {
@@ -244,7 +247,7 @@ void add_notes(const StudySubject& subject, StudyDesign& design) {
   if (design.baseline.phase.size() == 1 && subject.scenario.phase.empty())
     design.notes.push_back(
         fmt::format("the study has one phase, since it finds decays only in "
-                    "optimizer.learning_rate.decay_at; to divide it, give {}boundaries",
+                    "optimizer.learning_rate.decay_at; to divide it, pass {}boundaries",
                     design.options.prefix));
 }
 
@@ -269,6 +272,9 @@ std::string sweep_head(const std::string& base, const std::vector<std::uint64_t>
 StudySubject load_study_subject(const scenarios::NamedText& source,
                                 const std::vector<std::string>& overrides) {
   const std::string file = source.file.string();
+  if (scenarios::file_kind(source.file) == scenarios::FileKind::kSweep)
+    base::refuse_file(file, "is a sweep, not a scenario",
+                      "a study derives its own sweep, so pass the base scenario of this one");
   StudySubject subject{
       file, scenarios::parse_scenario(source.text, {file, source.file.parent_path()}, overrides)};
   description::Value written = description::parse_document(source.text, file);
@@ -342,7 +348,7 @@ std::string sweep_text(const StudyDesign& design, const std::string& base) {
   return text;
 }
 
-Scenario scheduled(const StudyDesign& design, const Schedule& schedule) {
+Scenario scheduled(const StudyDesign& design, const PhaseSchedule& schedule) {
   Scenario scenario = without_restarts(design.baseline);
   scenario.name = "recommended";
   for (const StudiedPhase& phase : design.phases)
@@ -353,7 +359,7 @@ Scenario scheduled(const StudyDesign& design, const Schedule& schedule) {
   return scenario;
 }
 
-std::string confirmation_text(const StudyDesign& design, const Schedule& schedule,
+std::string confirmation_text(const StudyDesign& design, const PhaseSchedule& schedule,
                               const std::string& base) {
   std::string text = sweep_head(base, design.seeds(kFreshSeedOffset));
   std::uint32_t hash = 2166136261U;  // FNV-1a

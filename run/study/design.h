@@ -99,14 +99,14 @@ struct ScheduledPhase {
   bool gossips = false;
   std::optional<double> fraction = {}, distance = {};  ///< the target, if gossip is controlled
 };
-using Schedule = std::vector<ScheduledPhase>;
+using PhaseSchedule = std::vector<ScheduledPhase>;
 
 /// Returns the baseline with gossip in the phases that the schedule gives it.
-scenarios::Scenario scheduled(const StudyDesign& design, const Schedule& schedule);
+scenarios::Scenario scheduled(const StudyDesign& design, const PhaseSchedule& schedule);
 
 /// Returns a sweep with fresh seeds, whose points are those of all-reduce and then those of the
 /// schedule. `base` names the file of scheduled(). Each schedule has its own result files.
-std::string confirmation_text(const StudyDesign& design, const Schedule& schedule,
+std::string confirmation_text(const StudyDesign& design, const PhaseSchedule& schedule,
                               const std::string& base);
 
 }  // namespace consim::run

@@ -87,7 +87,7 @@ Json arm_json(const StudyArm& arm, const Json& phase, bool is_baseline) {
           {"simulated_seconds", arm.simulated_seconds}};
 }
 
-Json schedule_json(const Schedule& schedule) {
+Json schedule_json(const PhaseSchedule& schedule) {
   Json all = Json::array();
   for (const ScheduledPhase& phase : schedule)
     all.push_back({{"phase", phase.index},

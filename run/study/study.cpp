@@ -11,6 +11,7 @@
 #include "base/description/document.h"
 #include "base/files.h"
 #include "base/printable.h"
+#include "run/batch/shared_folder.h"
 #include "run/study/presentation.h"
 #include "scenarios/loading/load.h"
 
@@ -37,17 +38,12 @@ void require_own(const fs::path& path, std::string_view mark) {
                     "move it away, or choose another folder");
 }
 
-void replace_file(const fs::path& path, const std::string& text) {
-  base::PartFile part(path);
-  if (std::ofstream file(part.path(), std::ios::binary); !(file << text << std::flush))
-    base::refuse_file(path.string(), "can't be written", "check the free space");
-  part.commit();
-}
-
 void remove_file(const fs::path& path) {
   std::error_code error;
   fs::remove(path, error);
-  if (error) base::refuse_file(path.string(), "can't be removed: " + error.message());
+  if (error)
+    base::refuse_file(path.string(), "can't be removed: " + error.message(),
+                      "remove it yourself, or choose another folder");
 }
 
 void drop_defaults(description::Table& table, const description::Table& usual) {

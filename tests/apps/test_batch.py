@@ -221,7 +221,7 @@ class Failures(BatchTest):
         self.assertEqual(
             errors.splitlines(),
             [
-                f"{self.folder / 'out'}: optimizer.momentum: is 0.5 in 8 results, the first noise=0.5,gossip_rounds=1,"
+                f"{self.folder / 'out'}: optimizer.momentum: is 0.5 in 8 results, such as noise=0.5,gossip_rounds=1,"
                 "seed=1.h5, but 0.25 in the sweep; move the results away, or choose another --output-dir"
             ],
         )

@@ -159,7 +159,7 @@ class Options(StudyTest):
         constant = QUADRATIC.replace(", decay_at = [0.5]", "")
         own = constant + 'phase = [{ until = 0.25, algorithm.kind = "allreduce" }, {}]'
         for name, text, words, steps, note in (
-            ("one", constant, (), [(0, 60)], "to divide it, give --boundaries"),
+            ("one", constant, (), [(0, 60)], "to divide it, pass --boundaries"),
             ("given", QUADRATIC, ("--boundaries", "0.1,1/3", "--phases", "0,2"), [(0, 6), (20, 60)], ""),
             ("own", own, (), [(15, 60)], "phase 0 uses all-reduce in all runs"),
         ):

@@ -30,7 +30,7 @@ class Clusters(unittest.TestCase):
             command = [sys.executable, "-B", "-c", PROGRAM]
             done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True)
         self.assertEqual(done.stdout, "complete 10 10 complete complete\n", done.stderr)
-        self.assertEqual(done.stderr.count("doesn't support locks"), 2, done.stderr)  # the run's and the sweep's
+        self.assertEqual(done.stderr.count("doesn't support locks"), 3, done.stderr)  # the run, the sweep and its runs
 
     def test_a_job_of_one_core_gets_one_thread(self):
         with mock.patch.dict(os.environ, SLURM_CPUS_PER_TASK="1"):
