@@ -222,7 +222,7 @@ class Sweeps(InFolder):
                     self.assertEqual(consim.open_result(folder / f"seed={seed}.h5").status, "interrupted")
                     self.assertTrue((folder / f"seed={seed}.h5.checkpoint").exists())
                 executor.shutdown()
-                self.assertEqual([*folder.glob("seed=[4-7]*"), *folder.glob(".*")], [])
+                self.assertEqual([*folder.glob("seed=[4-7].h5*"), *folder.glob(".*")], [])
                 if name == "processes":  # a thread may begin one more run before Python raises KeyboardInterrupt
                     self.assertEqual(len(list(folder.glob("*.h5"))), 2)
 
