@@ -4,7 +4,7 @@
 //   Schedule schedule(batch.runs, &folder, {});
 //   while (!schedule.is_over()) {
 //     for (const std::size_t i : schedule.claim_ready(free_slots).claimed) start(i);
-//     for (const std::size_t i : runs_that_have_ended()) schedule.end(i, {.has_closed_file = true});
+//     for (const std::size_t i : ended_runs()) schedule.end(i, {.has_closed_file = true});
 //   }
 //   schedule.finish();
 //

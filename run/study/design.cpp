@@ -272,12 +272,12 @@ std::string sweep_head(const std::string& base, const std::vector<std::uint64_t>
 StudySubject load_study_subject(const scenarios::NamedText& source,
                                 const std::vector<std::string>& overrides) {
   const std::string file = source.file.string();
-  if (scenarios::file_kind(source.file) == scenarios::FileKind::kSweep)
+  description::Value written = description::parse_document(source.text, file);
+  if (find_value(written, "base") != nullptr && find_value(written, "topology") == nullptr)
     base::refuse_file(file, "is a sweep, not a scenario",
                       "a study derives its own sweep, so pass the base scenario of this one");
   StudySubject subject{
       file, scenarios::parse_scenario(source.text, {file, source.file.parent_path()}, overrides)};
-  description::Value written = description::parse_document(source.text, file);
   description::Report ignored(std::vector<std::string>(overrides.size() + 1));
   description::apply_overrides(written, overrides, ignored);
   description::move_keys(written, scenarios::moved_scenario_keys(), ignored);

@@ -119,6 +119,8 @@ class Studies(InFolder):
         ):
             with self.subTest(says), self.assertRaisesRegex(consim.InputError, says):
                 consim.study(QUADRATIC, output_dir="out", **arguments)
+        with self.assertRaisesRegex(consim.InputError, "is a sweep, not a scenario"):
+            consim.study("topology-study", output_dir="out")
         self.assertFalse(os.path.exists("out"))
 
 

@@ -43,7 +43,8 @@ class Watch(InFolder):
         self.assertEqual(seen.shown, trials + points)
 
     def test_it_shows_the_waiting_runs_of_a_study_but_not_its_other_files(self) -> None:
-        consim.study(SCENARIO, fractions=[0.5], seeds=2, output_dir="out", executor=(seen := Watcher()))
+        with warned():
+            consim.study(SCENARIO, fractions=[0.5], seeds=2, output_dir="out", executor=(seen := Watcher()))
         self.assertEqual(seen.shown[0], "6 runs: 6 not started")  # all-reduce, uncontrolled and 1/2, with two seeds
 
 
@@ -84,9 +85,8 @@ class Schedules(InFolder):
     def test_the_workers_of_a_pool_hold_no_locks(self) -> None:
         with pool() as executor:  # it forks while the sweep has its claims
             consim.sweep(SCENARIO, axes={"seed": [1]}, output_dir="out", executor=executor, threads=1)
-            files = [
-                os.path.realpath(one) for pid in executor._processes for one in pathlib.Path(f"/proc/{pid}/fd").iterdir()
-            ]
+            folders = [pathlib.Path(f"/proc/{pid}/fd") for pid in executor._processes]
+            files = [os.path.realpath(one) for folder in folders for one in folder.iterdir()]
         self.assertEqual([file for file in files if "batch.lock" in file], [])
 
     def test_a_file_with_the_name_of_a_run_is_kept(self) -> None:
