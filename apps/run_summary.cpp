@@ -11,10 +11,8 @@
 #include "apps/terminal/progress.h"
 #include "base/errors.h"
 #include "base/printable.h"
-#include "run/inputs/input_files.h"
-#include "run/inputs/stored_run.h"
 #include "scenarios/loading/load.h"
-#include "sim/results/file_access.h"
+#include "scenarios/loading/stored.h"
 #include "sim/results/reader.h"
 #include "sim/results/schema.h"
 
@@ -140,45 +138,10 @@ std::string in_minutes(double seconds) {
   return seconds < 60 ? "" : fmt::format(" ({})", clock_text(seconds));
 }
 
-// Detects a sweep file, which would otherwise be reported as a scenario with only invalid keys.
-scenarios::Scenario load_text(const std::string& file, const std::vector<std::string>& overrides,
-                              std::vector<std::string>& notes) {
-  try {
-    return scenarios::load_scenario(file, overrides, &notes);
-  } catch (const base::InputError&) {
-    if (scenarios::file_kind(file) != scenarios::FileKind::kSweep) throw;
-    throw base::InputError(
-        {.file = file,
-         .what = "is a sweep, not a scenario",
-         .allowed = fmt::format("expected a scenario; consim batch {} --output-dir DIR runs its "
-                                "points, or checks them with --dry-run",
-                                file)});
-  }
-}
-
-// The notice comes first and ignores --quiet, since parsing already loads a library.
-scenarios::Scenario load_stored(const std::string& file, const std::vector<std::string>& overrides,
-                                std::vector<std::string>& notes) {
-  const results::ResultFile result = results::read_result(file, results::Contents::kWithoutEvents);
-  const std::string text = run::runnable_text(result);
-  for (const std::string& code : code_in(scenarios::stored_scenario(text, file)))
-    print_note(fmt::format("consim: the scenario in {} runs code: {}", file, code));
-  scenarios::Scenario scenario = scenarios::parse_scenario(text, {.file = file}, overrides, &notes);
-  if (text != result.scenario) notes.push_back("using the files that have moved with " + file);
-  if (overrides.empty())
-    for (const auto& one : run::changed_inputs(result.summary.attributes.input_files, scenario))
-      notes.push_back(fmt::format("{}: {} has read {}", one.key, file, one.first));
-  return scenario;
-}
-
 }  // namespace
 
 scenarios::Scenario described_in(const std::string& result) {
   return scenarios::stored_scenario(results::read_description(result).scenario, result);
-}
-
-bool is_result_file(const std::string& file) {
-  return file.ends_with(".h5") || results::is_hdf5(file);
 }
 
 std::optional<scenarios::Scenario> scenario_of(const results::ResultFile& file) {
@@ -314,8 +277,9 @@ Json to_json(const run::Outcome& outcome) {
 scenarios::Scenario load_any(const std::string& file, const std::vector<std::string>& overrides,
                              bool quiet) {
   std::vector<std::string> notes;
-  scenarios::Scenario scenario = is_result_file(file) ? load_stored(file, overrides, notes)
-                                                      : load_text(file, overrides, notes);
+  // The notice on code ignores --quiet.
+  scenarios::Scenario scenario = run::load_any(
+      file, overrides, notes, [](const std::string& notice) { print_notes({notice}); });
   if (!quiet) print_notes(notes);
   return scenario;
 }

@@ -11,6 +11,7 @@
 #include "base/errors.h"
 #include "run/execute.h"
 #include "run/inputs/phase_summary.h"
+#include "run/inputs/scenario_source.h"
 #include "run/with_pilots.h"
 #include "scenarios/config/scenario.h"
 #include "sim/results/reader.h"
@@ -53,12 +54,9 @@ std::string describe(const run::RunSummary& summary);
 Json to_json(const run::RunSummary& summary);
 Json to_json(const run::Outcome& outcome);
 
-/// Returns whether the file starts with the HDF5 signature or is named `*.h5` (even if it is
-/// missing).
-bool is_result_file(const std::string& file);
+using run::is_result_file;
 
-/// Loads the scenario from a TOML file or a result file. Prints notes on renamed keys unless
-/// `quiet`. For a sweep file, throws InputError that names the right command.
+/// Calls run::load_any(), and prints its notes unless `quiet`.
 scenarios::Scenario load_any(const std::string& file, const std::vector<std::string>& overrides,
                              bool quiet = false);
 

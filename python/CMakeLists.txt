@@ -6,6 +6,7 @@ find_package(nanobind REQUIRED CONFIG HINTS "${PROJECT_SOURCE_DIR}/build/nanobin
 # From Python 3.12 on, one binary serves all later versions. That needs Development.SABIModule, from CMake 3.26.
 nanobind_add_module(consim_python STABLE_ABI NB_STATIC engine/caught_signals.cpp engine/data.cpp engine/results.cpp engine/given.cpp engine/module.cpp engine/program.cpp
                    engine/counted_work.cpp engine/cpu_kernels.cpp engine/python_backend.cpp engine/python_learner.cpp engine/python_optimizer.cpp engine/rule_bindings.cpp engine/watcher.cpp
+                   engine/model_info.cpp engine/runs.cpp
                    engine/python_rule.cpp engine/script.cpp engine/stop_request.cpp engine/study.cpp engine/sweep.cpp engine/topology.cpp engine/values.cpp)
 set_target_properties(consim_python PROPERTIES OUTPUT_NAME _engine
   LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/python/consim")
@@ -13,6 +14,12 @@ target_include_directories(consim_python PRIVATE "${PROJECT_SOURCE_DIR}")
 target_include_directories(consim_python SYSTEM BEFORE PRIVATE "${NB_DIR}/include")  # not for our warnings
 target_link_libraries(consim_python PRIVATE consim_program consim::experiments consim::run consim::models consim::scenarios consim::topologies consim::analysis)
 consim_compile_settings(consim_python)
+
+# The target `stub` rewrites consim/_engine.pyi from the built module, and the test python_stub compares the two.
+set(consim_stub_command "${CMAKE_COMMAND}" -E env "PYTHONPATH=${PROJECT_BINARY_DIR}/python:${NB_DIR}/.."
+  "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/generate_stub.py")
+set(consim_stub_command "${consim_stub_command}" PARENT_SCOPE)
+add_custom_target(stub COMMAND ${consim_stub_command} DEPENDS consim_python VERBATIM)
 
 # In the build tree the package is complete: PYTHONPATH=build/release/python.
 # The component `python` is for packages of Python alone.

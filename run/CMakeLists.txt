@@ -14,20 +14,20 @@ consim_add_module(run
     ending.h execute.h forecast.h memory.h options.h plan.h problems.h result_header.h script.h with_pilots.h
     timing/gossip_time.h timing/retiming.h
   INTERNAL
-    inputs/stored_run.h
+    inputs/scenario_source.h inputs/stored_run.h
     assembly/client_rounds.h assembly/ordered_tests.h assembly/private_state.h assembly/tied_names.h
     resume/numerics_text.h
-    notes/run_notes.h
+    notes/note_sink.h notes/run_notes.h
     host_clock.h row_outputs.h stored_model.h
   SOURCES
     inputs/build_version.cpp inputs/input_files.cpp inputs/phase_summary.cpp inputs/reference_run.cpp
-    inputs/stored_run.cpp
+    inputs/scenario_source.cpp inputs/stored_run.cpp
     assembly/assemble.cpp assembly/client_rounds.cpp assembly/federated.cpp assembly/limits.cpp assembly/machine.cpp
     assembly/membership.cpp assembly/memory_budget.cpp assembly/methods.cpp assembly/network.cpp
     assembly/ordered_tests.cpp assembly/phases.cpp assembly/private_state.cpp assembly/tied_names.cpp
     resume/branches.cpp resume/checkpoints.cpp resume/extension.cpp resume/numerics.cpp
     notes/fabric_notes.cpp notes/method_notes.cpp notes/notes.cpp notes/ring_note.cpp notes/run_notes.cpp
-    notes/unused_keys.cpp
+    notes/note_sink.cpp notes/unused_keys.cpp
     ending.cpp execute.cpp forecast.cpp memory.cpp plan.cpp problems.cpp result_header.cpp row_outputs.cpp script.cpp
     stored_model.cpp with_pilots.cpp
     timing/gossip_time.cpp timing/retiming.cpp

@@ -9,11 +9,13 @@
 #include "base/check.h"
 #include "base/errors.h"
 #include "base/hash.h"
+#include "base/option_names.h"
 #include "run/assembly/client_rounds.h"
 #include "run/ending.h"
 #include "run/inputs/reference_run.h"
 #include "run/inputs/stored_run.h"
 #include "run/memory.h"
+#include "run/notes/note_sink.h"
 #include "run/notes/run_notes.h"
 #include "run/result_header.h"
 #include "run/resume/checkpoints.h"
@@ -75,8 +77,9 @@ struct Progress {
 /// One execution of a run. Owns the stateful components, and saves and loads them.
 class Run::Session final {
  public:
-  Session(Run& run, record::RowSink* watcher)
+  Session(Run& run, record::RowSink* watcher, NoteSink& notes)
       : run_(run),
+        notes_(notes),
         parts_(run.parts_),
         algorithm_(make_algorithm(parts_, variables_)),
         swarm_(make_swarm(
@@ -118,7 +121,8 @@ class Run::Session final {
 
   void resume(const record::Checkpoint& checkpoint, results::LockFile lock) {
     const fs::path file = record::checkpoint_path(run_.options_.output);
-    const Progress progress = load_state(checkpoint.state(), file, "start over with --overwrite");
+    const Progress progress = load_state(
+        checkpoint.state(), file, "start over with " + base::spelled(base::kOverwriteOption));
     record_program(file, checkpoint.texts());
     const BranchRows rows = stored_rows(run_.options_.output, progress.position);
     if (branches_.is_waiting()) branches_.begin_with(rows, programs_);
@@ -127,7 +131,9 @@ class Run::Session final {
   }
 
   void branch(const BranchStart& start, results::LockFile lock) {
-    const Progress progress = load_state(start.state, start.file, "run without --branch-from");
+    const Progress progress = load_state(
+        start.state, start.file,
+        base::spelled({"run without --branch-from", "delete it, and run the sweep again"}));
     record_program(start.file, start.texts);
     open(std::move(lock));
     outputs_.copy(start.rows, progress.position);
@@ -142,10 +148,8 @@ class Run::Session final {
     save_checkpoint();
   }
 
-  /// Stores `notes`, which the caller has reported, and executes the run.
-  RunSummary run(const std::vector<std::string>& notes) {
+  RunSummary run() {
     try {
-      writer().add_notes(notes);
       store_notes();
       if (!run_.options_.is_trial) recorder_.begin();
       const Status status = simulate();
@@ -252,23 +256,18 @@ class Run::Session final {
     programs_ = programs_of(texts);
     const std::string other_build = other_build_note(file, texts, run_.scenario_, parts_);
     if (other_build.empty()) return;
-    note(other_build);
+    notes_.add(other_build);
     std::string& others = programs_.continued_by;
     others +=
         fmt::format("{}{} from step {}, with {}", others.empty() ? "" : "; ", program(),
                     recorder_.steps_done(), as_used(numerics(parts_), run_.scenario_, parts_));
   }
 
-  void note(const std::string& text) {
-    if (text.empty()) return;
-    if (run_.options_.note) run_.options_.note(text);
-    notes_.push_back(text);
-  }
-
-  // A learner reports its own notes, which may arise in any step.
+  // The learner's notes and a failure of the log may arise in any step.
   void store_notes() {
-    writer().add_notes(notes_);
-    if (parts_.machine.learner) writer().add_notes(parts_.machine.learner->notes());
+    if (parts_.machine.learner) notes_.add_all(parts_.machine.learner->notes());
+    if (outputs_.has_lost_curves()) notes_.add(kLostCurves);
+    writer().add_notes(notes_.for_writer());
   }
 
   // Result rows must reach the disk before the checkpoint that refers to them.
@@ -316,7 +315,7 @@ class Run::Session final {
     fs::remove(extension_path(header.output), absent);
   }
 
-  Progress load_state(base::Loader loader, const fs::path& file, const char* allowed) {
+  Progress load_state(base::Loader loader, const fs::path& file, const std::string& allowed) {
     try {
       Progress progress;
       loader(progress, engine_, recorder_);
@@ -324,7 +323,8 @@ class Run::Session final {
       if (swarm_) swarm_->load(loader);
       if (tracer_) loader(*tracer_);
       if (path_) loader(*path_);
-      if (!loader.at_end()) throw base::ArchiveError("the saved state is longer than it should be");
+      if (!loader.at_end())
+        throw base::ArchiveError("the saved state has more data than this scenario needs");
       clock_.resume_at(progress.host_seconds);
       steps_before_ = recorder_.steps_done();
       return progress;
@@ -399,14 +399,13 @@ class Run::Session final {
   }
 
   RunSummary finish(Status status) {
-    note(missing_accuracy_note(run_.scenario_, recorder_.last_evaluation()));
+    notes_.add(missing_accuracy_note(run_.scenario_, recorder_.last_evaluation()));
     record::Closing end = closing(status);
     if (swarm_ && !has_ended(status)) swarm_->discard_backlog();
     if (swarm_) swarm_->stop_measuring();
     end.totals.trajectory_hash = trajectory_hash();
     writer().set_totals(end.totals);
     if (status == Status::kComplete && swarm_) store_trained(run_.scenario_.output.models);
-    if (outputs_.has_lost_curves()) notes_.emplace_back(kLostCurves);
     store_notes();
     const bool closed = writer().close(end);
     if (failure() && status != Status::kDiverged) status = Status::kFailed;
@@ -416,6 +415,7 @@ class Run::Session final {
     if (writer().path() != run_.options_.output)
       fs::rename(record::checkpoint_path(run_.options_.output),
                  record::checkpoint_path(writer().path()), absent);
+    notes_.use_result(writer().path());
     return summarize(status, end);
   }
 
@@ -468,6 +468,7 @@ class Run::Session final {
   }
 
   Run& run_;
+  NoteSink& notes_;
   const Assembly& parts_;
   sim::Variables variables_;
   std::unique_ptr<sim::Algorithm> algorithm_;
@@ -486,7 +487,6 @@ class Run::Session final {
   std::optional<double> branched_seconds_;
   std::int64_t steps_before_ = 0;
   Programs programs_;
-  std::vector<std::string> notes_;
 };
 
 Run::Run(Scenario scenario, RunOptions options)
@@ -513,13 +513,14 @@ RunSummary Run::execute(record::RowSink* watcher) {
   const auto ended = [&] {
     return options_.resume ? final_result(output, scenario_) : std::nullopt;
   };
+  const std::shared_ptr<NoteSink> notes = sink_of(options_);
+  notes->add_all(first_notes(scenario_, parts_));
   // Read a cleanly finished result without locking it, since its directory may be read-only.
   if (const auto file = ended(); file && is_tidy(file->summary))
     return summary_of(*file, scenario_, parts_.plan.steps);
   require_other_output(options_);
   require_other_start(scenario_, options_.output);
-  const std::string shortage = check_memory(scenario_, parts_, options_.threads);
-  if (!shortage.empty() && options_.note) options_.note(shortage);
+  notes->add(check_memory(scenario_, parts_, options_.threads));
   // Check this before locking, which creates directories, so that a rejected run leaves none
   // behind.
   std::optional<BranchStart> start;
@@ -531,8 +532,8 @@ RunSummary Run::execute(record::RowSink* watcher) {
     tidy_up(output, lock);
     return summary_of(*file, scenario_, parts_.plan.steps);
   }
-  if (!lock.is_enforced() && options_.note)
-    options_.note(
+  if (!lock.is_enforced())
+    notes->mention(
         "the output's file system doesn't support locks: don't start a second run with the same "
         "output while this one is running");
   std::optional<record::Checkpoint> stored;
@@ -544,9 +545,7 @@ RunSummary Run::execute(record::RowSink* watcher) {
   }
   if (stored) require_same_files(output, *stored, scenario_, parts_);
   if (stored || start) use_layout_of(stored ? stored->texts() : start->texts, parts_);
-  std::vector<std::string> notes = notes_on(scenario_, parts_);
-  notes.insert(notes.end(), {data_place_note(parts_), shortage});
-  Session session(*this, watcher);
+  Session session(*this, watcher, *notes);
   if (stored) {
     session.resume(*stored, std::move(lock));
   } else if (start) {
@@ -554,7 +553,7 @@ RunSummary Run::execute(record::RowSink* watcher) {
   } else {
     session.begin(std::move(lock));
   }
-  return session.run(notes);
+  return session.run();
 }
 
 }  // namespace consim::run

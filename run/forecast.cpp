@@ -13,6 +13,7 @@
 #include "run/assembly/client_rounds.h"
 #include "run/execute.h"
 #include "run/memory.h"
+#include "run/notes/run_notes.h"
 #include "scenarios/loading/control_references.h"
 #include "sim/learning/tasks/row_memory.h"
 #include "sim/record/checkpoint_file.h"
@@ -223,7 +224,7 @@ Forecast forecast(scenarios::Scenario scenario, int threads, const std::string& 
   Forecast result{.steps = parts.plan.steps,
                   .memory = need.in_ram(),
                   .budget = memory_budget(scenario),
-                  .notes = notes_on(scenario, parts)};
+                  .notes = first_notes(scenario, parts)};
   if (learner != nullptr && is_too_large_to_try(need, result.budget)) {
     const EvaluationTimes times = time_evaluations(*learner, true);
     const double turns = std::ceil(static_cast<double>(learner->nodes()) / workers);
@@ -238,8 +239,10 @@ Forecast forecast(scenarios::Scenario scenario, int threads, const std::string& 
   Stopwatch stopwatch(stop);
   const RunSummary summary = run.execute(&stopwatch);
   if (summary.status == results::Status::kFailed)
-    throw base::InputError({.file = scenario.name, .what = "the trial failed: " + summary.reason});
+    throw base::InputError({.file = scenario.name,
+                            .what = "the trial run for the estimate failed: " + summary.reason});
   result.seconds = seconds_since(begin);
+  result.notes = first_notes(scenario, parts);  // the learner may have found more
   double disk = size_of_file(output) + size_of_file(record::checkpoint_path(output));
   if (stopwatch.has_pace()) {
     const EvaluationTimes times =

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -14,6 +15,7 @@
 
 namespace consim::run {
 
+class NoteSink;
 class OtherProcesses;
 
 struct RunOptions {
@@ -40,10 +42,12 @@ struct RunOptions {
   /// If true, the first run in `begin_from` must have a compatible branch checkpoint. Otherwise an
   /// InputError explains why it has none.
   bool needs_branch = false;
-  /// Optional callback that receives one-sentence notes for the user.
+  /// Optional callback that receives each of the run's notes once, including those of notes_on().
   std::function<void(const std::string&)> note = {};
   /// Skips the evaluation of the initial model; used by forecast.h.
   bool is_trial = false;
+  /// A front end that has notes of its own passes their sink (notes/note_sink.h) instead of `note`.
+  std::shared_ptr<NoteSink> notes = {};
 };
 
 struct RunSummary {

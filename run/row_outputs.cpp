@@ -48,6 +48,11 @@ bool RowOutputs::store() {
   return writer_->store();
 }
 
+bool RowOutputs::has_lost_curves() {
+  if (board_) board_->flush();
+  return board_ && board_->failed();
+}
+
 void RowOutputs::on_start(std::span<const results::EvaluationRow> evaluations,
                           std::span<const results::MetricRow> metrics) {
   if (hooks_.watcher != nullptr) hooks_.watcher->on_start(evaluations, metrics);

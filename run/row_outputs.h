@@ -50,7 +50,8 @@ class RowOutputs final : public record::RowSink {
   const record::ResultWriter& writer() const { return *writer_; }
   /// Syncs the rows to disk. Returns whether the result file has them.
   bool store();
-  bool has_lost_curves() const { return board_ && board_->failed(); }
+  /// Flushes the TensorBoard log. Returns whether a write to it has failed.
+  bool has_lost_curves();
 
   void on_start(std::span<const results::EvaluationRow> evaluations,
                 std::span<const results::MetricRow> metrics) override;

@@ -10,6 +10,7 @@
 #include "run/ending.h"
 #include "run/inputs/stored_run.h"
 #include "run/notes/fabric_notes.h"
+#include "run/notes/note_sink.h"
 #include "run/notes/run_notes.h"
 #include "run/result_header.h"
 #include "run/resume/checkpoints.h"
@@ -43,6 +44,7 @@ ScriptRun::ScriptRun(const scenarios::Scenario& scenario, const RunOptions& opti
                      std::string log)
     : scenario_(scenario),
       options_(options),
+      notes_(sink_of(options)),
       log_(std::move(log)),
       cluster_(cluster_for_script(scenario)),
       path_(record::path_to_record(cluster_, scenario.output.trace)),
@@ -54,6 +56,7 @@ ScriptRun::ScriptRun(const scenarios::Scenario& scenario, const RunOptions& opti
   header_.overwrite = options.overwrite || options.resume;
   for (std::size_t i = 0; i < scenario.cluster.device.size(); ++i)
     devices_.push_back(device_of(scenario.cluster, i).profile);
+  notes_->add_all(script_findings(scenario).notes);
 }
 
 const sim::Device& ScriptRun::device(sim::NodeId node) const {
@@ -74,7 +77,7 @@ void ScriptRun::open(const std::string& torch_version) {
   header_.attributes.libtorch_version = torch_version;
   board_ = tensorboard_log(scenario_, options_.output, 0);
   writer_.emplace(header_, std::move(lock_));
-  writer().add_notes(script_findings(scenario_).notes);
+  writer().add_notes(notes_->for_writer());
 }
 
 results::Totals ScriptRun::totals() const {
@@ -124,10 +127,10 @@ void ScriptRun::append(std::int64_t step, const Logged& logged) {
 }
 
 void ScriptRun::note(const std::string& text) {
-  if (options_.note) options_.note(text);
+  notes_->add(text);
   std::string& notes = header_.attributes.script_notes;
   notes += (notes.empty() ? "" : "\n") + text;
-  writer().add_notes({text});
+  writer().add_notes(notes_->for_writer());
   rewrite();
 }
 
@@ -176,10 +179,12 @@ void ScriptRun::close(results::Status status, const std::string& reason,
   for (const auto& [node, peak] : peaks_)
     end.nodes.at(static_cast<std::size_t>(node)).peak_memory = static_cast<double>(peak.count);
   if (board_) board_->flush();
-  if (board_ && board_->failed()) writer().add_notes({kLostCurves});
+  if (board_ && board_->failed()) notes_->add(kLostCurves);
+  writer().add_notes(notes_->for_writer());
   const bool is_closed = writer().close(end);
   reason_ = writer().failure().value_or(reason);
   if (!is_closed) throw base::InputError({.file = options_.output.string(), .what = reason_});
+  notes_->use_result(writer().path());
 }
 
 RunSummary ScriptRun::summary() {
@@ -247,10 +252,9 @@ RunSummary execute_script(const scenarios::Scenario& scenario, const RunOptions&
   if (options.resume && std::filesystem::exists(options.output)) {
     if (const auto file = ended_result(options.output, scenario))
       return summary_of(*file, scenario, 0);
-    found.notes.emplace_back("a script has no checkpoint to resume from: the run starts over");
+    sink_of(options)->mention("a script has no checkpoint to resume from: the run starts over");
   }
   ScriptRun run(scenario, options, log);
-  if (options.note) std::ranges::for_each(found.notes, options.note);
   script_launcher()(run);
   return run.summary();
 }

@@ -83,6 +83,7 @@ class ScriptRun final : public record::RowSink {
 
   const scenarios::Scenario& scenario_;
   const RunOptions& options_;
+  std::shared_ptr<NoteSink> notes_;
   std::string log_;
   sim::Cluster cluster_;
   std::vector<sim::Device> devices_;

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/errors.h"
+#include "base/option_names.h"
 #include "run/assembly/machine.h"
 #include "run/inputs/input_files.h"
 #include "run/inputs/stored_run.h"
@@ -59,7 +60,7 @@ Scenario evaluation_scenario(const std::string& result, const EvaluationOptions&
   scenario.run = evaluated_samples(stored.run, options);
   if (options.recompute_batch_norm && scenario.run.train_samples_evaluated < 2)
     base::refuse_file(result, "can't get batch-norm statistics from fewer than 2 training samples",
-                      "raise --train-samples");
+                      "raise " + base::spelled({"--train-samples", "train_samples"}));
   for (const std::string& code : code_in(scenario))
     options.note("this evaluation runs code: " + code);
   scenario = scenarios::parse_scenario(to_toml(scenario), {.file = result});

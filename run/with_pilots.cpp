@@ -8,6 +8,7 @@
 #include "base/errors.h"
 #include "run/ending.h"
 #include "run/inputs/reference_run.h"
+#include "run/notes/note_sink.h"
 #include "run/resume/checkpoints.h"
 #include "run/resume/extension.h"
 #include "scenarios/loading/control_references.h"
@@ -45,12 +46,11 @@ Outcome ended_before(RunSummary summary, const std::vector<Pilot>& pilots) {
   return outcome;
 }
 
-void note_pilot(const PlannedRun& pilot, const RunOptions& options) {
-  if (!options.note) return;
-  options.note(fmt::format("the pilot of phase {} {}: {}", pilot.measures->phase,
-                           pilot.action == Action::kSkip ? "already exists" : "runs first",
-                           pilot.output.string()));
-  if (!pilot.state.starts_over.empty()) options.note("it starts over: " + pilot.state.starts_over);
+void note_pilot(const PlannedRun& pilot, NoteSink& notes) {
+  notes.mention(fmt::format("the pilot of phase {} {}: {}", pilot.measures->phase,
+                            pilot.action == Action::kSkip ? "already exists" : "runs first",
+                            pilot.output.string()));
+  if (!pilot.state.starts_over.empty()) notes.mention("it starts over: " + pilot.state.starts_over);
 }
 
 // Returns the options for a planned run. Pilots resume even if `resume` isn't set.
@@ -62,6 +62,7 @@ RunOptions options_of(const PlannedRun& run, RunOptions options) {
     options.keep_phases.clear();
     options.needs_branch = false;
     options.until = 1;
+    options.notes.reset();  // a pilot's result stores its own notes
   }
   options.keep_phases.insert(options.keep_phases.end(), run.keep_phases.begin(),
                              run.keep_phases.end());
@@ -121,10 +122,12 @@ Outcome execute_with_pilots(const Scenario& scenario, RunOptions options,
     return ended_before(*ended, pilots);
   const std::vector<PlannedRun> runs =
       plan({{scenario, options.output}}, {.retry_failed = true, .replace = !options.resume});
+  const std::shared_ptr<NoteSink> notes = sink_of(options);  // the runs have notes in common
+  options.note = [notes](const std::string& note) { notes->mention(note); };
   Outcome outcome;
   outcome.pilots = pilots_of(runs);
   for (const PlannedRun& run : runs) {
-    if (run.is_pilot()) note_pilot(run, options);
+    if (run.is_pilot()) note_pilot(run, *notes);
     if (!run.is_pilot() || run.action != Action::kSkip) {
       outcome.summary = executor.execute(run.scenario, options_of(run, options));
       if (run.is_pilot() && outcome.summary.status != results::Status::kComplete) {

@@ -73,7 +73,8 @@ void add_torchrun_flags(CLI::App& app, Servers& servers) {
 std::vector<std::string> torchrun_keys(const CLI::App& app, const Servers& servers) {
   for (const ReplacedFlag& flag : kReplacedFlags)
     if (const std::string name = "--" + std::string(flag.name); app.count(name) > 0)
-      reject_option(name, "is a flag of torchrun without a meaning here", std::string(flag.advice));
+      reject_option(name, "is a flag of torchrun that consim doesn't use",
+                    std::string(flag.advice));
   if (!servers.count && !servers.ranks) return {};
   const int ranks = servers.ranks.value_or(1);
   return {"topology.nodes=" + std::to_string(servers.count.value_or(1) * ranks),
@@ -85,7 +86,9 @@ std::vector<std::string> script_keys(std::span<const std::string> words) {
   const bool is_module = !words.empty() && words.front() == "-m";
   if (is_module) words = words.subspan(1);
   if (words.empty() || words.front().empty())
-    reject_option("script", "missing", "expected: consim launch cluster.toml train.py ARGUMENTS");
+    reject_option(
+        "script", "is missing",
+        "pass it after the scenario, as in consim launch cluster.toml train.py ARGUMENTS");
   const std::string name =
       is_module ? words.front() : std::filesystem::absolute(words.front()).string();
   std::vector<std::string> keys = {(is_module ? "script.module=" : "script.path=") +

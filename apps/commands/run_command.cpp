@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <memory>
+#include <optional>
 
 #include "apps/batch/child.h"
 #include "apps/command.h"
@@ -22,6 +23,7 @@
 #include "models/module_file.h"
 #include "run/ending.h"
 #include "run/execute.h"
+#include "run/notes/note_sink.h"
 #include "run/notes/run_notes.h"
 #include "run/script.h"
 #include "run/with_pilots.h"
@@ -127,17 +129,15 @@ run::RunSummary launch(const scenarios::Scenario& scenario, const run::RunOption
     return execute_script(scenario, run_options,
                           std::filesystem::path(run_options.output).replace_extension("log"));
   if (options.threads != base::usable_cores() || options.device != "auto")
-    note(options, "--threads and --device have no effect, since the script chooses them");
+    run_options.notes->add("--threads and --device have no effect, since the script chooses them");
   note_folder(options, run_options.output);
   return execute_script(scenario, run_options);
 }
 
 run::RunSummary execute_one(const scenarios::Scenario& scenario, const run::RunOptions& run_options,
-                            const RunCommandOptions& options) {
+                            const RunCommandOptions& options, std::optional<Progress>& progress) {
   if (scenario.script) return launch(scenario, run_options, options);
   run::Run run(scenario, run_options);
-  for (const std::string& one : notes_on(scenario, run.parts())) note(options, one);
-  note(options, run::data_place_note(run.parts()));
   note_gpu(options, run.parts());
   const std::int64_t steps = run.parts().plan.steps;
   if (options.batch_parent != 0) {
@@ -150,15 +150,22 @@ run::RunSummary execute_one(const scenarios::Scenario& scenario, const run::RunO
     note(options, fmt::format("no checkpoint of {} to resume from: the run starts over",
                               run_options.output.string()));
   note_folder(options, run_options.output);
-  Progress progress(steps, !options.quiet);
-  return run.execute(&progress);
+  run::RunSummary summary = run.execute(&progress.emplace(steps, !options.quiet));
+  progress.reset();
+  return summary;
 }
 
 // Executes the scenario's pilot runs, then the run itself. A batch schedules pilots separately.
-run::Outcome execute(const scenarios::Scenario& scenario, const run::RunOptions& run_options,
+run::Outcome execute(const scenarios::Scenario& scenario, run::RunOptions run_options,
                      const RunCommandOptions& options) {
-  const auto one = [&options](const scenarios::Scenario& its, const run::RunOptions& its_options) {
-    return execute_one(its, its_options, options);
+  std::optional<Progress> progress;
+  run_options.note = [&](const std::string& text) {
+    if (progress) progress->clear();
+    note(options, text);
+  };
+  run_options.notes = run::sink_of(run_options);
+  const auto one = [&](const scenarios::Scenario& its, const run::RunOptions& its_options) {
+    return execute_one(its, its_options, options, progress);
   };
   if (options.batch_parent != 0) return {.summary = one(scenario, run_options)};
   return execute_with_pilots(scenario, run_options, {.execute = one});
@@ -223,8 +230,7 @@ int run_scenario(RunCommandOptions options) {
                               .others = ranks.get(),
                               .stop = &g_stop,
                               .until = options.until,
-                              .keep_phases = options.keep_phases,
-                              .note = [&options](const std::string& text) { note(options, text); }};
+                              .keep_phases = options.keep_phases};
   if (!options.branch_from.empty()) run_options.begin_from = {options.branch_from};
   // In a batch, a run without the checkpoint may start from step 0 instead.
   run_options.needs_branch =
@@ -245,7 +251,7 @@ int run_scenario(RunCommandOptions options) {
     print_text(describe(summary) + logged_lines(scenario, summary));
   else if (!outcome.pilot && !summary.reason.empty())
     print_note(fmt::format("consim: {}: {}", results::to_string(summary.status), summary.reason));
-  if (summary.lost_curves) print_notes({run::kLostCurves});
+  if (summary.lost_curves && options.quiet) print_notes({run::kLostCurves});
   if (outcome.pilot && summary.status != results::Status::kInterrupted) report_pilot_end(outcome);
   if (std::filesystem::exists(record::checkpoint_path(summary.output)))
     note(options, resume_advice(outcome, options));

@@ -36,6 +36,8 @@ class Progress final : public record::RowSink {
 
   void append(const results::StepRow& row) override;
   void append(const results::EvaluationRow& row) override;
+  /// Removes the line from the terminal until the next update, so that a note can be printed.
+  void clear() { live_.clear(); }
 
  private:
   using Clock = std::chrono::steady_clock;

@@ -147,7 +147,6 @@ class BuiltInRunner(Runner):
 
     Attributes:
         translates: Whether evaluations measure BLEU.
-        counting_fingerprint: The fingerprint of release 5e45d5a9, whose rows held the counters.
     """
 
     is_built_in = True
@@ -157,7 +156,7 @@ class BuiltInRunner(Runner):
         super().__init__(task, options)
         model, inputs = task.model, task.train.model_inputs()
         self.translates = inputs.text and len(inputs.shape) == 2 and hasattr(model, "translate")
-        self.counting_fingerprint = self.fingerprint
+        _ = task.legacy_fingerprint  # that of release 5e45d5a9, whose rows held the counters; a step would change it
         for name, module in model.named_modules():
             if hasattr(module, "num_batches_tracked") and getattr(module, "momentum", None) is not None:
                 self.findings.ignored.add(f"{name}.num_batches_tracked")
@@ -178,7 +177,7 @@ def task(
     device: str,
     options: Options,
     is_timing_only: bool = False,
-) -> Runner:
+) -> BuiltInRunner:
     """Creates the task for a scenario's built-in model, with initial parameters drawn from `initial_seed`."""
     train, test = Split(data, True, augment), Split(data, False, False)
     try:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import dataclasses
-import warnings
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from consim import _engine, runs
+from consim import runs
+from consim._output import _notes
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -72,7 +72,7 @@ def estimate(
     system reports for this process.
 
     Args:
-        scenario: A scenario file, the name of an example, or a dict of scenario keys.
+        scenario: A scenario file, the name of an example, a dict of scenario keys, or a result.
         model: A custom model, or a function that returns one; requires `loss` or `step`, `train` and `test`.
         loss: A function of (outputs, targets) that returns the mean loss of a batch.
         step: Instead of `loss`, a function of (model, batch) that returns the mean loss.
@@ -105,9 +105,10 @@ def estimate(
         True
     """
     work = runs.Work.of(locals())
-    given, file = runs.read(scenario)
-    what = {"scenario": given, "file": file, "set": runs.settings(set, params), "output": "unused.h5", "resume": False}
-    found = runs.execute(work.for_scenario(what), what, True, _engine.estimate)
-    for note in found["notes"]:
-        warnings.warn(note, stacklevel=2)
-    return Estimate(**{field.name: found[field.name] for field in dataclasses.fields(Estimate)})
+    with _notes.opened() as notes:
+        given, file = runs.read(scenario)
+        what = {"scenario": given, "file": file, "set": runs.settings(set, params), "output": "unused.h5"}
+        with runs.prepared(work.for_scenario(what), what, is_temporary=True) as call:
+            needs = call.resolve().estimate(call.options)
+            notes.add_all(needs.notes)
+    return Estimate(needs.seconds, needs.steps, needs.memory, needs.budget, needs.disk)

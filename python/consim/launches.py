@@ -58,7 +58,10 @@ def launch(
         keys["script.path"] = os.path.abspath(program)
         keys.update({"script.arguments": [str(one) for one in args]} if args else {})
     else:
-        raise _engine.InputError("program: expected a function or a script, followed by the scenario")
+        raise _engine.InputError(
+            f"program: found {type(program).__name__}, and {type(scenario).__name__} as the scenario; expected a "
+            "function or a script, followed by the scenario"
+        )
     token = launched_function.set(function)
     try:
         result = runs.run(scenario, set=keys, output=output, overwrite=overwrite, progress=False)

@@ -24,6 +24,8 @@ from consim._torch.loading import import_torch
 if TYPE_CHECKING:
     import numpy
 
+    from consim._state.findings import Findings
+
 _until_exit = contextlib.ExitStack()  # closed when the command ends
 
 # The code with which a batch starts each run. It keeps the working directory out of the module search path.
@@ -75,15 +77,15 @@ def make_task(data: _engine.Data, model: Mapping[str, Any], *, device: str, **se
     options = built_in.Options(in_processes, backend=os.environ.get("CONSIM_BACKEND") or "auto")
     torch_state.check_backend("CONSIM_BACKEND", options.backend)
     task = built_in.task(data, model, **settings, device=chosen, options=options)
-    task.findings.on_note = functools.partial(_print_note, os.getpid())
+    _until_exit.callback(_print_other_notes, task.findings, os.getpid())
     return task
 
 
-def _print_note(run_process: int, text: str) -> None:
-    if os.getpid() == run_process:  # worker processes send their notes to it
+def _print_other_notes(findings: Findings, process: int) -> None:
+    """Prints the notes on a model that no run has reported, since the command only evaluates or times it."""
+    for text in findings.notes[findings.reported :] if os.getpid() == process else ():
         with contextlib.suppress(OSError):
-            clear_progress = "\r\x1b[J" if os.isatty(2) else ""
-            os.write(2, os.fsencode(f"{clear_progress}consim: {text}\n"))
+            os.write(2, os.fsencode(f"consim: {text}\n"))
 
 
 def benchmark(device: str, nodes: int, steps: int) -> bool:

@@ -11,7 +11,7 @@ import shutil
 import sys
 import tempfile
 import warnings
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Union
 
 from consim import _engine, topologies
@@ -33,13 +33,28 @@ if TYPE_CHECKING:
     from torch.optim import Optimizer
 
     from consim._task.task import Options
-    from consim.built_in import Data
+    from consim._task.training import Runner
+    from consim.built_in import BuiltInRunner, Data
 
-Scenario = Union[str, os.PathLike[str], Mapping[str, Any]]
+Scenario = Union[str, os.PathLike[str], Mapping[str, Any], Result]
 NodeData = Union[Sequence["Data"], Callable[[int], "Data"]]
 Partition = Union[Sequence[Sequence[int]], Mapping[Any, Sequence[int]]]
 
 _MAX_WORKERS = 1024  # as for the command's --threads
+
+# The entries of `Result.summary`, besides "output" and "notes".
+_OF_SCENARIO = ("is_script", "timing_only", "evaluates_local_models", "is_quadratic", "output_path")
+_OF_SUMMARY = (
+    "status",
+    "reason",
+    "nodes",
+    "steps",
+    "simulated_seconds",
+    "host_seconds",
+    "samples_per_second",
+    "trajectory_hash",
+    "was_reused",
+)
 
 # The arguments that only a custom model can have.
 _OF_MODEL = (
@@ -92,7 +107,8 @@ def run(
 
     Args:
         scenario: A scenario file, the name of an example such as `"quickstart"`, or a dict of scenario keys such as
-            `{"topology": {"family": "ring", "nodes": 16}}`.
+            `{"topology": {"family": "ring", "nodes": 16}}`. A result, or its file, runs its scenario again; with
+            `resume` and without `output`, that result is continued.
         model: A custom model; requires `loss` or `step`, `train` and `test`. A function that returns the model is
             called with the random generators set to the run's seed. By default, the scenario selects a built-in model.
         loss: A function of (outputs, targets) that returns the mean loss of a batch. Parameters of a loss module are
@@ -139,7 +155,8 @@ def run(
         progress: Show a progress bar in a terminal or notebook if the run takes more than a few seconds.
 
     Returns:
-        The result. Notes on the run, such as a key without effect, are issued as warnings and kept in `Result.notes`.
+        The result. Notes on the run, such as a key without effect, are issued as warnings when they arise, and kept in
+        `Result.notes`.
 
     Raises:
         InputError: An argument or scenario key is invalid, or the model does something that consim can't simulate.
@@ -154,55 +171,32 @@ def run(
         'complete'
     """
     work = Work.of(locals())
-    given, file = read(scenario)
-    folder = None if output is not None else tempfile.mkdtemp(prefix="consim-")
-    output = output or os.path.join(str(folder), "result.h5")
-    what = {"scenario": given, "file": file, "set": settings(set, params), "output": os.fspath(output)}
-    try:
-        work = work.for_scenario(what)
-        with progress_bar.Bar(progress) as bar:
-            summary = execute(work, what, folder is not None, resume=resume, overwrite=overwrite, progress=bar.show)
-    except BaseException as error:
-        if folder is not None:
-            shutil.rmtree(folder, ignore_errors=True)
-        elif isinstance(error, KeyboardInterrupt):
-            raise KeyboardInterrupt(f"to continue {output}, pass resume=True") from None
-        raise
-    result = Result(output, summary=summary, folder=folder, model=work.model)
-    if summary["is_script"] and summary["status"] == "failed":
-        failure = LaunchError(summary["reason"])
-        failure.result = result
-        raise failure
-    if summary["status"] in ("diverged", "failed"):
-        warnings.warn(f"the run {summary['status']} after {summary['steps']} steps: {summary['reason']}", stacklevel=2)
-    unused = _unused_workers(work, summary)
-    _notes.store(summary, unused)
-    notes = [*summary["notes"], *unused]
-    if folder is not None:
-        flags = {"resume": resume, "overwrite": overwrite}
-        notes += [f"{name} has no effect, since output is not given" for name, flag in flags.items() if flag]
-        is_example = bool(file) and not os.path.exists(file)  # an example's output.path is for the command
-        if summary["output_path"] and (not is_example or "output.path" in (set or {})):
-            notes.append("output.path has no effect, since consim.run writes to output= or to a temporary file")
-    for note in notes:
-        warnings.warn(note, stacklevel=2)
+    with _notes.opened() as notes:
+        given, file = read(scenario)
+        if resume and output is None and file and _engine.is_result_file(file):
+            output = file
+        folder = None if output is not None else tempfile.mkdtemp(prefix="consim-")
+        output = output or os.path.join(str(folder), "result.h5")
+        try:
+            what = {"scenario": given, "file": file, "set": settings(set, params), "output": os.fspath(output)}
+            work = work.for_scenario(what)
+            with progress_bar.Bar(progress) as bar:
+                how: dict[str, Any] = {"resume": resume, "overwrite": overwrite, "progress": bar.show}
+                summary = execute(work, what, folder is not None, notes=notes, **how)
+        except BaseException as error:
+            if folder is not None:
+                shutil.rmtree(folder, ignore_errors=True)
+            elif isinstance(error, KeyboardInterrupt):
+                raise KeyboardInterrupt(f"to continue {output}, pass resume=True") from None
+            raise
+        result = Result(output, summary=summary, folder=folder, model=work.model)
+        if summary["is_script"] and summary["status"] == "failed":
+            failure = LaunchError(summary["reason"])
+            failure.result = result
+            raise failure
+        if summary["status"] in ("diverged", "failed"):
+            notes.mention(f"the run {summary['status']} after {summary['steps']} steps: {summary['reason']}")
     return result
-
-
-def _unused_workers(work: Work, summary: Mapping[str, Any]) -> list[str]:
-    """Returns notes on `threads`, `processes` and `device` if the run computes no gradients with PyTorch."""
-    given = {"threads": work.threads, "processes": work.processes, "device": str(work.device) != "cpu"}
-    given.update(kernels=not work.kernels, backend=work.backend != "auto")
-    if summary["timing_only"]:
-        cause = "a timing-only run computes no gradients"
-    elif summary["is_script"]:
-        cause = "a script chooses its own threads and devices"
-    elif summary["is_quadratic"]:
-        cause = "quadratic objectives are computed by threads on the CPU"
-        del given["threads"]
-    else:
-        return []
-    return [f"{name} has no effect, since {cause}" for name, value in given.items() if value]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -291,15 +285,48 @@ def _checked_count(name: str, given: Any) -> int | None:
     return min(count, _MAX_WORKERS)
 
 
-def execute(
-    work: Work, what: Mapping[str, Any], is_temporary: bool = False, call: Any = _engine.run, **more: Any
-) -> dict[str, Any]:
-    """Calls a function of the engine with the keyword arguments in `what` and `more`, and returns its summary."""
+@dataclasses.dataclass(frozen=True)
+class Call:
+    """The arguments for a function of the engine, as `prepared` makes them."""
+
+    work: Work
+    request: _engine.RunRequest
+    options: _engine.RunOptions
+    callbacks: Dispatcher
+    rule: rule_state.Instances | None
+    identity_notes: list[str]  # filled when the engine asks for the labels
+
+    def resolve(self) -> _engine.ResolvedRun:
+        """Validates the scenario, and completes the options with what depends on it."""
+        resolved = _engine.ResolvedRun(self.request)
+        if self.work.processes:
+            self.options.threads = self.work.workers * resolved.threads_per_gradient
+        for note in [*self.identity_notes, *(self.rule.notes() if self.rule else [])]:
+            _notes.warn(note)
+        return resolved
+
+
+@contextlib.contextmanager
+def prepared(
+    work: Work, what: Mapping[str, Any], is_temporary: bool = False, marker: str | None = None, **how: Any
+) -> Iterator[Call]:
+    """Wraps the caller's model, data and rule for the engine, and restores PyTorch's state and the model afterward.
+
+    Args:
+        work: The result of `Work.for_scenario`.
+        what: The "scenario" and its "file" from `read`, the overrides "set", and the "output".
+        is_temporary: Whether nobody will resume the output.
+        marker: Given for a run that a sweep has planned: the file whose removal stops it, or an empty string.
+        **how: The arguments of `_engine.RunOptions`.
+    """
     if work.model is None:
         task_of(work)
-    arguments = {"keep_phases": [], "begin_from": [], "progress": None, **what, **more}
-    with contextlib.ExitStack() as kept, _notes.collected() as warned:
-        runners: list[Any] = []
+    if work.threads and work.processes:
+        _notes.warn("threads has no effect, since processes is given")
+    options = _engine.RunOptions(what["output"], **how)
+    options.threads, options.device = work.workers, str(work.device)
+    with contextlib.ExitStack() as kept:
+        runners: list[Runner] = []
         evaluated: list[Any] = []
         if work.program is not None:
             kept.callback(launched_function.reset, launched_function.set(Function(functools.partial(work.program))))
@@ -311,39 +338,38 @@ def execute(
                 torch_state.state.make_deterministic(device)
             return device
 
-        def added(runner: Any) -> Any:
+        def add(runner: Runner) -> None:
             runners.append(kept.enter_context(contextlib.closing(runner)))
             runner.evaluated = evaluated if hooks.wants_model else None
-            return runner
 
-        def make_task(data: _engine.Data, model: Mapping[str, Any], **settings: Any) -> Any:
+        def make_task(data: _engine.Data, model: Mapping[str, Any], **settings: Any) -> BuiltInRunner:
             from consim import built_in
 
             settings["device"] = prepare_pytorch()
-            return added(built_in.task(data, model, **settings, options=work.options))
+            add(made := built_in.task(data, model, **settings, options=work.options))
+            return made
 
         def alone(seed: int, with_model: bool) -> contextlib.AbstractContextManager[Any]:
             if runners:
                 return runners[-1].callback(seed, with_model)
             return torch_state.seeded(seed) if torch_state.state.runs > 0 else contextlib.nullcontext()
 
-        hooks = Dispatcher(work.callbacks or [], arguments["output"], alone)
-        rule, device, task, runner = instance_of(work.rule, work.params), str(work.device), None, None
+        hooks = Dispatcher(work.callbacks or [], what["output"], alone)
+        rule, task, runner = instance_of(work.rule, work.params), None, None
         if work.model is not None:
-            from consim._task.training import Runner
+            from consim._task import training
 
             prepare_pytorch()
             task = task_of(work)
-            runner = added(Runner(task, work.options))
+            add(runner := training.Runner(task, work.options))
         elif rule is not None and "torch" in sys.modules:  # for `Outbox.call`
             kept.enter_context(torch_state.state.kept())
-        if "marker" in arguments:  # a run of a sweep
-            labeler, notes = identity.of_planned(task, rule, what["scenario"], bool(arguments["marker"]))
+        if marker is not None:
+            labeler, notes = identity.of_planned(task, rule, what["scenario"], bool(marker))
         else:
-            labeler, notes = identity.of_run(identity.Identity(task, rule, work.version), arguments, is_temporary)
-        instances = None
-        if rule is not None:
-            instances, arguments = rule_state.for_run(rule, arguments, is_trusted=work.version is not None)
+            labeler, notes = identity.of_run(identity.Identity(task, rule, work.version), what, options, is_temporary)
+        is_trusted = work.version is not None
+        instances = None if rule is None else rule_state.for_run(rule, options, marker is not None, is_trusted)
 
         def labels(output: str) -> identity.Labels:
             found = labeler(output)
@@ -351,50 +377,105 @@ def execute(
                 runner.has_identity = bool(found.model_identity)
             return found
 
-        for shapes in identity.stored_layouts(arguments) if runner else ():
-            runners[0].keep_state(shapes)
-            runners[0].findings.is_layout_stored = True
-            break
-        given: dict[str, Any] = {"task": runner, "rule": instances, "make_task": make_task, "labels": labels}
-        given.update(threads=work.workers, counts_workers=bool(work.processes))
-        with hooks:
-            try:
-                summary = call(**given, **arguments, device=device, callbacks=hooks if work.callbacks else None)
-            except NeedsNewInterpreter:
-                summary = interpreter.run({**arguments, "progress": None})
-            hooks.status = summary.get("status", "")
-    notes += _unused_arguments(work, summary)
-    if work.params and summary.get("status") == "complete" and not summary["was_reused"]:
-        notes += [
-            f"params.{name} has no effect, since no function has read it from its context"
-            for name in sorted(work.params.unread)
-        ]
-    if hooks.stop_step < summary["steps"] and summary["status"] == "complete" and not summary["reason"]:
-        notes.append(
-            f"callbacks: the request to stop in step {hooks.stop_step} had no effect, since no evaluation came before "
-            "the end; set run.evaluate_every_steps"
+        if runner is not None and (shapes := next(identity.stored_layouts(options), None)) is not None:
+            runner.keep_state(shapes)
+            runner.findings.is_layout_stored = True
+        keys = what["scenario"], what["file"], what["set"]
+        request = _engine.RunRequest(
+            *keys, task=task, runner=runner, rule=instances, make_task=make_task, labels=labels
         )
-    notes = [*notes, *summary.pop("late_notes", []), *(note for one in runners for note in one.findings.notes)]
-    notes += instances.notes() if instances else []
-    if work.threads and work.processes:
-        notes.append("threads has no effect, since processes is given")
-    _notes.store(summary, [*warned, *notes])
-    return {**summary, "notes": list(dict.fromkeys([*summary["notes"], *notes]))}
+        yield Call(work, request, options, hooks, instances, notes)
+    for note in (note for one in runners for note in one.findings.notes[one.findings.reported :]):
+        _notes.warn(note)  # no run has reported it
 
 
-def _unused_arguments(work: Work, summary: Mapping[str, Any]) -> list[str]:
+def execute(
+    work: Work,
+    what: Mapping[str, Any],
+    is_temporary: bool = False,
+    *,
+    notes: _engine.Notes | None = None,
+    marker: str | None = None,
+    progress: Callable[[int, int], None] | None = None,
+    **how: Any,
+) -> dict[str, Any]:
+    """Executes a run with the arguments of `prepared`, and returns `Result.summary`.
+
+    Without the sink `notes`, it issues no warnings, and the caller finds the notes in the summary."""
+    with contextlib.nullcontext(notes) if notes else _notes.opened(warns=False) as sink:
+        with prepared(work, what, is_temporary, marker, **how) as call:
+            resolved, hooks = call.resolve(), call.callbacks
+            sink.add_all(_unused_arguments(work, resolved))
+            sink.add_all(_unused_workers(work, resolved) if marker is None else [])
+            for remark in _unused_without_output(what, call.options, resolved) if is_temporary else ():
+                sink.mention(remark)
+            with hooks:
+                try:
+                    given = hooks if work.callbacks else None
+                    summary = resolved.execute(call.options, sink, progress=progress, callbacks=given, marker=marker)
+                except NeedsNewInterpreter:
+                    summary = interpreter.run(what, call.options, sink, marker)
+                hooks.status = summary.status
+        sink.add_all(_late_notes(call, summary))
+    facts = {name: getattr(resolved, name) for name in _OF_SCENARIO}
+    outcome = {name: getattr(summary, name) for name in _OF_SUMMARY}
+    return {**outcome, "output": str(summary.output), "notes": sink.reported, **facts}
+
+
+def _unused_arguments(work: Work, resolved: _engine.ResolvedRun) -> list[str]:
     """Returns notes on the arguments that the scenario leaves without effect."""
     causes = {}
-    if summary.get("is_script"):
+    if resolved.is_script:
         causes = dict.fromkeys(["rule", "callbacks"], "a script has its own training loop")
-    elif summary.get("timing_only"):
+    elif resolved.timing_only:
         names = ["local_test", "scheduler", "metrics", "callbacks"]
         if any(type(one).on_step is not Callback.on_step for one in work.callbacks or () if isinstance(one, Callback)):
             names.remove("callbacks")
         causes = dict.fromkeys(names, "a timing-only run doesn't train or evaluate")
-    elif not summary.get("evaluates_local_models", True):
+    elif not resolved.evaluates_local_models:
         causes["local_test"] = "the run doesn't evaluate local models" if work.test is not None else ""
     return [f"{name} has no effect, since {cause}" for name, cause in causes.items() if cause and getattr(work, name)]
+
+
+def _unused_workers(work: Work, resolved: _engine.ResolvedRun) -> list[str]:
+    """Returns notes on `threads`, `processes` and `device` if the run computes no gradients with PyTorch."""
+    given = {"threads": work.threads, "processes": work.processes, "device": str(work.device) != "cpu"}
+    given.update(kernels=not work.kernels, backend=work.backend != "auto")
+    if resolved.timing_only:
+        cause = "a timing-only run computes no gradients"
+    elif resolved.is_script:
+        cause = "a script chooses its own threads and devices"
+    elif resolved.is_quadratic:
+        cause = "quadratic objectives are computed by threads on the CPU"
+        del given["threads"]
+    else:
+        return []
+    return [f"{name} has no effect, since {cause}" for name, value in given.items() if value]
+
+
+def _unused_without_output(
+    what: Mapping[str, Any], options: _engine.RunOptions, resolved: _engine.ResolvedRun
+) -> list[str]:
+    flags = {"resume": options.resume, "overwrite": options.overwrite}
+    remarks = [f"{name} has no effect, since output is not given" for name, flag in flags.items() if flag]
+    file = what["file"]  # the output.path of an example or a result wasn't written for this call
+    is_foreign = bool(file) and (not os.path.exists(file) or _engine.is_result_file(file))
+    if resolved.output_path and (not is_foreign or "output.path" in what["set"]):
+        remarks.append("output.path has no effect, since consim.run writes to output= or to a temporary file")
+    return remarks
+
+
+def _late_notes(call: Call, summary: _engine.RunSummary) -> list[str]:
+    """Returns the notes on the caller's code that are known only when the run has ended."""
+    params, stop_step, is_complete = call.work.params, call.callbacks.stop_step, summary.status == "complete"
+    unread = sorted(params.unread) if params and is_complete and not summary.was_reused else []
+    notes = [f"params.{name} has no effect, since no function has read it from its context" for name in unread]
+    if stop_step < summary.steps and is_complete and not summary.reason:
+        notes.append(
+            f"callbacks: the request to stop in step {stop_step} had no effect, since no evaluation came before "
+            "the end; set run.evaluate_every_steps"
+        )
+    return notes + (call.rule.notes() if call.rule else [])
 
 
 def task_of(work: Work) -> Any:
@@ -419,10 +500,10 @@ def _in_processes(work: Work) -> bool | None:
 
 
 def read(scenario: Scenario) -> tuple[Any, str]:
-    """Returns a scenario's text (or its dict) and its file name."""
+    """Returns a scenario's text (or its dict) and its file name. A result stands for its scenario."""
     if isinstance(scenario, Mapping):
         return with_graphs(scenario), ""
-    return _engine.named_text(os.fspath(scenario))
+    return _engine.named_text(os.fspath(scenario.path if isinstance(scenario, Result) else scenario))
 
 
 def settings(keys: Mapping[str, Any] | None, params: Mapping[str, Any] | None) -> dict[str, Any]:

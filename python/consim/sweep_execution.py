@@ -7,7 +7,6 @@ import dataclasses
 import os
 import pathlib
 import pickle
-import re
 import time
 import traceback
 import uuid
@@ -187,5 +186,4 @@ def _make(
     how.update(begin_from=begin_from, until=run["until"], marker=marker, progress=progress)
     summary = runs.execute(work.for_scenario(what), what, **how)
     status = _engine.status(run["output"]) if summary["status"] == "interrupted" else summary["status"]
-    # The sweep itself has run the pilots first.
-    return status, [note for note in summary["notes"] if not re.match(r"the pilot of phase \d+ already exists", note)]
+    return status, summary["notes"]

@@ -333,13 +333,13 @@ def _axes(axes: Mapping[str, Sequence[Any]]) -> dict[str, list[Any]]:
 
 
 def _in_terms_of_arguments(message: str, source: Mapping[str, Any]) -> str:
-    """Rewrites a message for Python callers: without line numbers of generated TOML, and without command flags."""
+    """Rewrites a message for Python callers, without the line numbers of generated TOML."""
     place = r"(:\d+){0,2}: "
     message = re.sub(rf"{_ARGUMENTS}{place}(?=tune|base)", "", message)
     message = re.sub(rf"{_ARGUMENTS}{place}", "axes: ", message)
     if source["base_text"] is not None:
         message = re.sub(rf"(?m)^{re.escape(_DICT)}{place}", "", message)
-    return message.replace("--output-dir", "output_dir").replace("; use --only to select some of its values", "")
+    return message
 
 
 @contextlib.contextmanager

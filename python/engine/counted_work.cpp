@@ -54,13 +54,18 @@ std::vector<sim::OperatorWork> counted_work(nb::handle calls) {
 }
 
 void bind_counted_work(nb::module_& module) {
-  module.def("is_canonical", [](const std::string& name) { return models::is_canonical(name); });
-  module.def("counted_work", [](nb::handle calls) {
-    nb::list rows;
-    for (const sim::OperatorWork& one : counted_work(calls))
-      rows.append(nb::make_tuple(one.flops, one.bytes, one.kernels, one.multiplies_matrices));
-    return rows;
-  });
+  module.def(
+      "is_canonical", [](const std::string& name) { return models::is_canonical(name); },
+      nb::arg("name"));
+  module.def(
+      "counted_work",
+      [](nb::handle calls) {
+        nb::list rows;
+        for (const sim::OperatorWork& one : counted_work(calls))
+          rows.append(nb::make_tuple(one.flops, one.bytes, one.kernels, one.multiplies_matrices));
+        return rows;
+      },
+      nb::arg("calls"));
 }
 
 }  // namespace consim::python

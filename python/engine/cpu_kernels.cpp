@@ -147,21 +147,23 @@ double BuiltInMlp::operator()(sim::BatchPlace place, std::span<const std::int64_
 }
 
 void bind_kernels(nb::module_& module) {
+  using namespace nb::literals;
   module.attr("largest_factor") =
       models::cpu_kernels().product ? models::kernels::kLargestFactor : 0;
-  module.def("multiply", &multiply_matrices, WithoutGil());
+  module.def("multiply", &multiply_matrices, "addresses"_a, "left"_a, "right"_a, WithoutGil());
   nb::class_<ConvolutionKernel>(module, "ConvolutionKernel")
-      .def_static("find", &ConvolutionKernel::find)
+      .def_static("find", &ConvolutionKernel::find, "x"_a, "y"_a, "size"_a, "stride"_a, "padding"_a)
       .def_prop_ro("memory", &ConvolutionKernel::memory)
-      .def("forward", &ConvolutionKernel::forward, WithoutGil())
-      .def("backward", &ConvolutionKernel::backward, WithoutGil());
+      .def("forward", &ConvolutionKernel::forward, "addresses"_a, WithoutGil())
+      .def("backward", &ConvolutionKernel::backward, "addresses"_a, WithoutGil());
   nb::class_<NormKernel>(module, "NormKernel")
-      .def(nb::init<Sizes, int, double, bool>())
-      .def("forward", &NormKernel::forward, WithoutGil())
-      .def("backward", &NormKernel::backward, WithoutGil());
+      .def(nb::init<Sizes, int, double, bool>(), "x"_a, "groups"_a, "epsilon"_a, "has_relu"_a)
+      .def("forward", &NormKernel::forward, "addresses"_a, "momentum"_a, WithoutGil())
+      .def("backward", &NormKernel::backward, "addresses"_a, WithoutGil());
   nb::class_<MlpKernel>(module, "MlpKernel")
-      .def_static("find", &MlpKernel::find)
-      .def("__call__", &MlpKernel::operator());
+      .def_static("find", &MlpKernel::find, "widths"_a, "label_smoothing"_a)
+      .def("__call__", &MlpKernel::operator(), "inputs"_a, "labels"_a, "parameters"_a,
+           "gradient"_a);
 }
 
 }  // namespace consim::python

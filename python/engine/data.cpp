@@ -107,11 +107,11 @@ std::pair<std::vector<double>, std::vector<double>> statistics(const Data& data)
 }
 
 // Checks that a model suits the data's shape, and returns its name and all of its keys.
-nb::object network_keys(const nb::dict& given, const models::DataShape& data) {
+nb::dict network_keys(const nb::dict& given, const models::DataShape& data) {
   const auto network = read_as(models::network_format(), given, "model");
   if (auto problems = check(network, data); !problems.empty())
     throw base::InputError(std::move(problems));
-  return to_python(models::network_format().write(network));
+  return nb::cast<nb::dict>(to_python(models::network_format().write(network)));
 }
 
 using Images = nb::ndarray<float, nb::ndim<4>, nb::c_contig, nb::device::cpu>;
@@ -156,14 +156,18 @@ void bind_data(nb::module_& module) {
           "given"_a, "seed"_a)
       .def("batch", &Data::batch, "of_training"_a, "indices"_a, "place"_a.none())
       .def("fingerprint", &Data::fingerprint, "of_training"_a)
-      .def("size",
-           [](const Data& data, bool of_training) { return data.samples(of_training).size(); })
-      .def("labels",
-           [](const Data& data, bool of_training) {
-             const auto* classes = std::get_if<models::Classes>(&data.samples(of_training).targets);
-             const models::Classes all = classes == nullptr ? models::Classes() : *classes;
-             return array_of(all, {std::ssize(all)});
-           })
+      .def(
+          "size",
+          [](const Data& data, bool of_training) { return data.samples(of_training).size(); },
+          "of_training"_a)
+      .def(
+          "labels",
+          [](const Data& data, bool of_training) {
+            const auto* classes = std::get_if<models::Classes>(&data.samples(of_training).targets);
+            const models::Classes all = classes == nullptr ? models::Classes() : *classes;
+            return array_of(all, {std::ssize(all)});
+          },
+          "of_training"_a, nb::sig("def labels(self, of_training: bool) -> numpy.ndarray"))
       .def_prop_ro("shape", [](const Data& data) { return data.all().shape().input; })
       .def_prop_ro("outputs", [](const Data& data) { return data.all().outputs; })
       .def_prop_ro("text", [](const Data& data) { return data.all().shape().text; })

@@ -21,7 +21,9 @@
 #include "python/engine/python_rule.h"
 #include "python/engine/values.h"
 #include "run/assembly/ordered_tests.h"
+#include "run/inputs/scenario_source.h"
 #include "scenarios/loading/load.h"
+#include "scenarios/schema/scenario_schema.h"
 
 namespace consim::python {
 namespace {
@@ -30,6 +32,7 @@ using scenarios::NetworkWorkload;
 using scenarios::Scenario;
 
 constexpr const char* kDictFile = "scenario";  // the file name of a dict scenario in messages
+constexpr const char* kSetFile = "set";        // that of the argument `set`
 
 void warn(const std::string& text) {
   nb::module_::import_("consim._output._notes").attr("warn")(text);
@@ -58,13 +61,6 @@ void reject_other_algorithm(const description::Value& root) {
     throw base::InputError({.key = "algorithm.kind",
                             .what = "found \"" + kind + "\" although rule= is given",
                             .allowed = "remove one of them"});
-}
-
-// Rewrites command-line flags as Python arguments: "--resume" becomes "resume=True".
-void as_arguments(std::string& text) {
-  for (const std::string option : {"resume", "overwrite"})
-    for (std::size_t at = 0; (at = text.find("--" + option, at)) != std::string::npos;)
-      text.replace(at, option.size() + 2, option + "=True");
 }
 
 // Selects the first `train_samples` of the caller's samples, or all of them.
@@ -130,13 +126,52 @@ Scenario parsed(const RunRequest& request, const std::vector<std::string>& setti
       settings);
 }
 
-// `data` is a batches.Data. With `local_test`, local models aren't evaluated on its test set.
-std::string note_on_tests(scenarios::RunConfig config, const nb::object& data) {
-  if (!data.attr("local_test").is_none()) config.local_samples = 0;
-  return run::ordered_tests_note(config, numbers<std::int32_t>(data.attr("test").attr("labels")));
+// Parses the scenario, and mentions former names of keys and changed inputs, as the command does.
+Scenario parsed_with_notes(const RunRequest& request, const std::vector<std::string>& settings) {
+  const std::string file = request.file.empty() ? kDictFile : request.file;
+  std::vector<std::string> sources(settings.size() + 1, kSetFile);
+  sources.front() = file;
+  description::Report report(std::move(sources));
+  description::Value root = description::parse_document(request.text, file);
+  description::apply_overrides(root, settings, report);
+  description::move_keys(root, scenarios::moved_scenario_keys(), report);
+  Scenario scenario = scenarios::read_scenario(
+      root, {.file = file, .directory = std::filesystem::path(file).parent_path()}, report);
+  for (const std::string& note : report.notes(request.is_generated ? 1 : 0)) {
+    // Positions in generated text mean nothing to the caller.
+    const std::string source = note.substr(0, note.find(':'));
+    mention(source == kDictFile || source == kSetFile ? note.substr(note.find(": ") + 2) : note);
+  }
+  if (request.is_generated && !request.file.empty())
+    for (const auto& note : run::notes_on_stored_inputs(file, scenario, !request.settings.empty()))
+      mention(note);
+  return scenario;
+}
+
+// With `local_test`, local models aren't evaluated on the task's test set.
+std::string note_on_tests(scenarios::RunConfig config, const nb::object& task) {
+  if (nb::cast<bool>(task.attr("has_local_tests"))) config.local_samples = 0;
+  return run::ordered_tests_note(config, numbers<std::int32_t>(task.attr("test_labels")));
 }
 
 }  // namespace
+
+std::string text_of(nb::handle scenario) {
+  if (nb::isinstance<nb::str>(scenario)) return nb::cast<std::string>(scenario);
+  return description::print_document(*value_of(scenario).get<description::Table>());
+}
+
+RunRequest request_of(nb::handle scenario, const std::string& file, const nb::dict& set) {
+  RunRequest request{text_of(scenario), file, settings_of(set), {}};
+  request.given = {nb::none(), nb::none(), nb::none(), nb::none(), nb::none()};
+  request.is_generated =
+      file.empty() ? nb::isinstance<nb::str>(scenario) : run::is_result_file(file);
+  return request;
+}
+
+void mention(const std::string& text) {
+  nb::module_::import_("consim._output._notes").attr("mention")(text);
+}
 
 std::vector<std::string> given_workload(const std::string& text, const std::string& file) {
   return missing_workload(description::parse_document(text, file));
@@ -153,11 +188,9 @@ std::vector<std::string> settings_with_workload(const RunRequest& request) {
 base::InputError for_python(const base::InputError& error) {
   std::vector<base::Problem> problems = error.problems();
   for (base::Problem& problem : problems) {
-    as_arguments(problem.what);
-    as_arguments(problem.allowed);
-    const bool is_setting = problem.file.starts_with("--set[");
+    const bool is_setting = problem.file.starts_with("--set[") || problem.file == kSetFile;
     if (!is_setting && problem.file != kDictFile) continue;
-    problem.file = is_setting ? "set" : "";
+    problem.file = is_setting ? kSetFile : "";
     problem.line = problem.column = 0;
   }
   return base::InputError(std::move(problems));
@@ -176,18 +209,18 @@ int clients_of(const RunRequest& request) try {
   throw for_python(error);
 }
 
-nb::object params_of(const RunRequest& request) {
+nb::dict params_of(const RunRequest& request) {
   const description::Value root = document_of(request, request.settings);
   const description::Value* found = description::find_value(root, "params");
   const bool is_table = found != nullptr && found->get<description::Table>() != nullptr;
-  return is_table ? to_python(*found) : nb::dict();
+  return is_table ? nb::cast<nb::dict>(to_python(*found)) : nb::dict();
 }
 
 Scenario scenario_of(const RunRequest& request) {
   const bool has_model = !request.given.task.is_none();
   const std::vector<std::string> settings =
       has_model ? settings_with_workload(request) : request.settings;
-  Scenario scenario = parsed(request, settings);
+  Scenario scenario = parsed_with_notes(request, settings);
   const description::Value written = document_of(request, settings);
   if (!request.given.rule.is_none()) reject_other_algorithm(written);
   if (has_model && !scenario.run.timing_only && string_at(written, "output.models") == "none")
@@ -208,7 +241,9 @@ void put(const Given& given, Scenario& scenario, bool has_rate_key) {
   std::int64_t samples = 0;
   if (!given.task.is_none())  // first, since the labels cover the data of these nodes
     samples = nb::cast<std::int64_t>(given.task.attr("use_nodes")(clients(scenario)));
-  const auto labels = nb::cast<Labels>(given.labels(scenario.output.path.value_or("")));
+  const auto labels = given.labels.is_none()
+                          ? Labels{}
+                          : nb::cast<Labels>(given.labels(scenario.output.path.value_or("")));
   if (!given.task.is_none()) {
     auto& workload = std::get<NetworkWorkload>(scenario.workload);
     drop_replaced(workload);
@@ -243,20 +278,18 @@ run::Task task_of(const Scenario& scenario, const Given& given, const std::strin
     });
   const nb::gil_scoped_acquire lock;
   const auto& workload = std::get<NetworkWorkload>(scenario.workload);
-  given.task.attr("has_step_time") = scenario.cluster.step_time.has_value();
-  given.task.attr("learning_rate") = scenario.optimizer.learning_rate.peak;
   const sim::PrivateState& state = scenario.cluster.client_state;
   const auto is_private =
       [listed = sim::DeclaredSize{.include = state.tensors}](const std::string& name) {
         return !listed.include.empty() && listed.selects(name);
       };
-  call(given.task.attr("declare_client_state"), nb::cpp_function(is_private),
+  call(given.runner.attr("configure"), scenario.optimizer.learning_rate.peak,
+       scenario.cluster.step_time.has_value(), nb::cpp_function(is_private),
        state.attributes ? nb::cast(state.has_attributes()) : nb::none());
-  std::string note =
-      workload.validation_samples > 0 ? "" : note_on_tests(scenario.run, given.task.attr("data"));
+  std::string note = workload.validation_samples > 0 ? "" : note_on_tests(scenario.run, given.task);
   try {
     return {.learner = std::make_unique<PythonLearner>(
-                given.task, run::network_learner_config(scenario, workload)),
+                given.runner, run::network_learner_config(scenario, workload)),
             .note = std::move(note)};
   } catch (const base::InputError& error) {
     throw base::InputError(run::with_workload_keys(error.problems()));

@@ -1,8 +1,10 @@
 // Combines a scenario with the custom model, data and rule that a Python caller passes.
 //
-//   const Wanted wanted{.text = toml, .given = {task, rule}};
-//   const Scenario scenario = scenario_of(wanted);       // dataset = "given", …
-//   run::Run(scenario, options, task_of(scenario, wanted.given, "cpu"));
+//   const Scenario scenario = scenario_of(request);      // dataset = "given", …
+//   run::Run(scenario, options, task_of(scenario, request.given, "cpu"));
+//
+// python/consim/_task/protocols.py describes the Python objects. Notes go to the sink of the
+// current call (python/consim/_output/_notes.py).
 #pragma once
 
 #include <nanobind/nanobind.h>
@@ -21,11 +23,12 @@ namespace consim::python {
 namespace nb = nanobind;
 
 struct Given {
-  nb::object task;  ///< a training.Task of python/consim, or None
-  nb::object rule;  ///< an instance of consim.Rule, or None
+  nb::object task;  ///< a protocols.Task, or None
+  nb::object rule;  ///< a protocols.RuleInstances, or None
   /// Builds the task of a built-in model and dataset (python/engine/data.h).
   nb::object make_task = {};
-  nb::object labels = {};  ///< maps the path of a result to its Labels
+  nb::object labels = {};  ///< maps the path of a result to its Labels, or is None
+  nb::object runner = {};  ///< the protocols.Runner of `task`, for task_of()
 };
 
 /// The name and the identity of the model, then those of the rule; empty where there is none.
@@ -38,7 +41,15 @@ struct RunRequest {
   std::string file;                   ///< empty if the text was generated from a dict
   std::vector<std::string> settings;  ///< "key=value" overrides, as for --set
   Given given;
+  bool is_generated = false;  ///< the text comes from a result or a sweep's plan, not from the user
 };
+
+/// Converts a dict scenario to TOML, so that dicts and files share one parser. Text is unchanged.
+std::string text_of(nb::handle scenario);
+/// Returns a request without custom objects. `scenario` is a dict, or the text of `file`.
+RunRequest request_of(nb::handle scenario, const std::string& file, const nb::dict& set);
+/// Reports a remark that the result doesn't store. Requires the GIL.
+void mention(const std::string& text);
 
 /// Returns the overrides that prepare a scenario for a custom model; none if it names a dataset and
 /// a model.
@@ -51,7 +62,7 @@ std::uint64_t seed_of(const RunRequest& request);
 /// Returns the number of clients, or else nodes, of a run with a custom model. Throws InputError.
 int clients_of(const RunRequest& request);
 /// Returns the table [params] as a dict. scenario_of() validates it.
-nb::object params_of(const RunRequest& request);
+nb::dict params_of(const RunRequest& request);
 /// Parses the scenario and inserts the caller's objects. Throws InputError. Requires the GIL.
 scenarios::Scenario scenario_of(const RunRequest& request);
 /// Replaces the scenario's model, data and rule by the caller's. Requires the GIL, and for a custom
@@ -63,7 +74,7 @@ void put_rule(const sim::GivenRule::Config& rule, scenarios::Scenario& scenario)
 run::Task task_of(const scenarios::Scenario& scenario, const Given& given,
                   const std::string& device);
 
-/// Adapts an error to Python callers: removes positions in generated text, and rewrites flags.
+/// Adapts an error to Python callers: removes positions in text that they haven't written.
 base::InputError for_python(const base::InputError& error);
 
 }  // namespace consim::python

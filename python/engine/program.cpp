@@ -12,6 +12,7 @@
 #include "apps/program.h"
 #include "base/errors.h"
 #include "base/files.h"
+#include "base/option_names.h"
 #include "models/download.h"
 #include "models/module_file.h"
 #include "models/subwords.h"
@@ -133,7 +134,10 @@ int run_program(std::vector<std::string> words, std::vector<std::string> itself,
   for (std::string& word : words) arguments.push_back(word.data());
   arguments.push_back(nullptr);
   const nb::gil_scoped_release others;
-  return apps::run_program(static_cast<int>(words.size()), arguments.data());
+  base::g_front_end = base::FrontEnd::kCommand;
+  const int code = apps::run_program(static_cast<int>(words.size()), arguments.data());
+  base::g_front_end = base::FrontEnd::kPython;
+  return code;
 }
 
 }  // namespace

@@ -25,24 +25,24 @@ namespace consim::python {
 namespace {
 
 // Converts (name, shape) pairs to the layout of a flat parameter vector.
-std::vector<sim::ParameterBlock> blocks_of(nb::handle tensors) {
+std::vector<sim::ParameterBlock> blocks_of(const ModelInfo::Shapes& tensors) {
   std::vector<sim::ParameterBlock> blocks;
   std::int64_t offset = 0;
-  for (nb::handle tensor : tensors) {
-    auto shape = nb::cast<std::vector<std::int64_t>>(tensor[1]);
+  for (const auto& [name, shape] : tensors) {
     const std::int64_t size = models::count_of(shape);
-    blocks.push_back({nb::cast<std::string>(tensor[0]), std::move(shape), offset, size});
+    blocks.push_back({name, shape, offset, size});
     offset += size;
   }
   return blocks;
 }
 
-sim::ModelInputs custom_inputs(nb::handle inputs) {
-  return {.shape = nb::cast<std::vector<std::int64_t>>(inputs.attr("shape")),
-          .outputs = nb::cast<std::int64_t>(inputs.attr("outputs")),
-          .text = nb::cast<bool>(inputs.attr("text")),
-          .mean = nb::cast<std::vector<double>>(inputs.attr("mean")),
-          .deviation = nb::cast<std::vector<double>>(inputs.attr("deviation"))};
+template <class T>
+std::vector<T> copy_of(const ModelInfo::Array<T>& array) {
+  return {array.data(), array.data() + array.size()};
+}
+
+ModelInfo info_of(const nb::object& training) {
+  return nb::cast<ModelInfo>(training.attr("describe")());
 }
 
 bool is_custom(const models::NetworkLearnerConfig& config) {
@@ -81,13 +81,13 @@ nb::dict python_keys(const models::NetworkLearnerConfig& config) {
 
 // Starts training. Nodes keep all state that the `start_from` model has stored, so it can be
 // loaded.
-nb::object start_training(const nb::object& task, const models::NetworkLearnerConfig& config) {
+nb::object start_training(const nb::object& runner, const models::NetworkLearnerConfig& config) {
   nb::dict shapes;
   for (const base::NamedArray& tensor : config.start.tensors)
     if (is_custom(config) && !config.start.from.is_new(tensor.name))
       shapes[tensor.name.c_str()] = tensor.shape;
-  task.attr("keep_state")(shapes);
-  return task.attr("start")(**python_keys(config));
+  runner.attr("keep_state")(shapes);
+  return runner.attr("start")(**python_keys(config));
 }
 
 class PythonWorker final : public sim::LearnerWorker {
@@ -226,41 +226,48 @@ class PythonWorker final : public sim::LearnerWorker {
 
 }  // namespace
 
-PythonLearner::PythonLearner(nb::object task, models::NetworkLearnerConfig config,
+PythonLearner::PythonLearner(nb::object runner, models::NetworkLearnerConfig config,
                              const models::Dataset* data)
     : ModelLearner(std::move(config)),
-      task_(std::move(task)),
-      training_(start_training(task_, this->config())),
-      built_in_data_(data),
-      device_(nb::cast<std::string>(task_.attr("device"))) {
-  library_.version = nb::cast<std::string>(task_.attr("library"));
-  library_.numerics =
-      "PyTorch " + library_.version + ", kernels " + std::to_string(base::kKernelsVersion);
-  library_.numerics += nb::cast<std::string>(training_.attr("numerics"));
+      runner_(std::move(runner)),
+      training_(start_training(runner_, this->config())),
+      info_(info_of(training_)),
+      built_in_data_(data) {
+  library_.version = info_.library;
+  library_.numerics = "PyTorch " + library_.version + ", kernels " +
+                      std::to_string(base::kKernelsVersion) + info_.numerics;
   if (data != nullptr) {
-    use_dataset(*data, nb::cast<bool>(task_.attr("translates")));
-    counting_fingerprint_ = nb::cast<std::uint64_t>(task_.attr("counting_fingerprint"));
+    use_dataset(*data, info_.translates);
+    counting_fingerprint_ = info_.fingerprint;
   } else {
-    labels_ = numbers<std::int32_t>(training_.attr("labels"));
-    sizes_ = numbers<std::int64_t>(training_.attr("node_samples"));
-    metric_names_ = nb::cast<std::vector<std::string>>(task_.attr("metric_names"));
-    const CustomData custom{
-        .partition_input = {.seed = this->config().seed,
-                            .nodes = nodes(),
-                            .samples = nb::cast<std::int64_t>(training_.attr("train_samples")),
-                            .labels = labels_,
-                            .classes = nb::cast<int>(training_.attr("classes")),
-                            .least = batch_size(),
-                            .sizes = sizes_},
-        .test_samples = nb::cast<std::int64_t>(training_.attr("test_samples")),
-        .inputs = custom_inputs(training_.attr("inputs")),
-        .fingerprint = nb::cast<std::uint64_t>(task_.attr("fingerprint"))};
-    use_custom_data(custom);
-    split_local_tests(numbers<std::int64_t>(training_.attr("local_samples")));
+    use_given_data();
   }
   start_at(initial_model());
   if (!training_.attr("optimizer").is_none())
     optimizer_.emplace(training_, layout(), this->config().seed);
+}
+
+void PythonLearner::use_given_data() {
+  labels_ = copy_of<std::int32_t>(info_.labels);
+  sizes_ = copy_of<std::int64_t>(info_.node_samples);
+  const sim::ModelInputs inputs{.shape = info_.input_shape,
+                                .outputs = info_.outputs,
+                                .text = info_.is_text,
+                                .mean = info_.input_mean,
+                                .deviation = info_.input_deviation};
+  const CustomData custom{
+      .partition_input = {.seed = config().seed,
+                          .nodes = nodes(),
+                          .samples = info_.train_samples,
+                          .labels = labels_,
+                          .classes = labels_.empty() ? 0 : static_cast<int>(info_.outputs),
+                          .least = batch_size(),
+                          .sizes = sizes_},
+      .test_samples = info_.test_samples,
+      .inputs = inputs,
+      .fingerprint = info_.fingerprint};
+  use_custom_data(custom);
+  split_local_tests(copy_of<std::int64_t>(info_.local_samples));
 }
 
 // Each node's test set is split into parts of its own.
@@ -316,19 +323,17 @@ sim::StepEffects PythonLearner::effects_of(nb::handle idle, nb::handle change) c
 PythonLearner::~PythonLearner() {
   const nb::gil_scoped_acquire lock;
   training_.reset();
-  task_.reset();
+  runner_.reset();
 }
 
 PythonLearner::InitialModel PythonLearner::initial_model() const {
   InitialModel model;
-  model.buffers = numbers<float>(training_.attr("initial_buffers"));
+  model.buffers = copy_of<float>(info_.initial_buffers);
   model.layout.buffers = std::ssize(model.buffers);
-  model.layout.blocks = blocks_of(training_.attr("parameters"));
-  model.layout.buffer_blocks = blocks_of(training_.attr("buffers"));
+  model.layout.blocks = blocks_of(info_.parameters);
+  model.layout.buffer_blocks = blocks_of(info_.buffers);
   for (const sim::ParameterBlock& block : model.layout.blocks) model.layout.dimension += block.size;
-  for (nb::handle names : training_.attr("aliases"))
-    model.layout.aliases.push_back(
-        {nb::cast<std::string>(names[0]), nb::cast<std::string>(names[1])});
+  for (const auto& [first, second] : info_.aliases) model.layout.aliases.push_back({first, second});
   model.layout.has_effects = is_custom(config());
   if (config().start.tensors.empty()) return model;  // the caller's model has the parameters
   model.parameters.resize(static_cast<std::size_t>(model.layout.dimension));
@@ -339,7 +344,7 @@ PythonLearner::InitialModel PythonLearner::initial_model() const {
 void PythonLearner::write_initial(sim::Row parameters) const {
   const nb::gil_scoped_acquire lock;
   const OutputArray out(parameters);
-  call(training_.attr("replicas").attr("write_initial"), out.array());
+  call(training_.attr("write_initial"), out.array());
   out.commit();
 }
 
@@ -352,8 +357,9 @@ void PythonLearner::initial_point(sim::NodeId node, sim::Row parameters, sim::Ro
 void PythonLearner::use_layout_of(std::uint64_t fingerprint) {
   if (fingerprint != counting_fingerprint_) return;
   const nb::gil_scoped_acquire lock;
-  call(task_.attr("keep_counters"));
-  training_ = start_training(task_, config());
+  call(runner_.attr("keep_counters"));
+  training_ = start_training(runner_, config());
+  info_ = info_of(training_);
   InitialModel model = initial_model();
   model.parameters = std::move(initial_.parameters);  // may be those of `start_from`
   initial_ = std::move(model);
@@ -365,32 +371,27 @@ void PythonLearner::use_layout_of(std::uint64_t fingerprint) {
 // since a language model's logits can exceed the model: three tensors of their size for a step and
 // four for an evaluation, as fitted to the peak of one such model.
 std::int64_t PythonLearner::worker_rows(int workers) const {
-  const nb::gil_scoped_acquire lock;
-  if (device_ != "cpu") return 0;
-  const bool holds_gradients = !nb::cast<bool>(training_.attr("replicas").attr("moves_gradients"));
-  const int each = holds_gradients ? 2 : 1;
+  if (info_.device != "cpu") return 0;
+  const int each = info_.moves_gradients ? 1 : 2;
   const auto trained = std::min(config().micro_batch_size.value_or(batch_size()), batch_size());
   const auto evaluated = evaluation_parts(sim::Split::kTest) > 0
                              ? std::ssize(samples().evaluation_samples(sim::Split::kTest, 0))
                              : 0;
-  const auto output = nb::cast<std::int64_t>(task_.attr("findings").attr("output_bytes"));
   const std::int64_t outputs =
-      workers * output * (3 * trained + 4 * evaluated) / (4 * layout().dimension);
-  return outputs +
-         (nb::cast<bool>(task_.attr("in_processes")) ? (each + 2) * workers : each * workers);
+      workers * info_.output_bytes * (3 * trained + 4 * evaluated) / (4 * layout().dimension);
+  return outputs + (info_.in_processes ? (each + 2) * workers : each * workers);
 }
 
 std::shared_ptr<sim::NodeModels> PythonLearner::start_models(int nodes) const {
   if (!is_custom(config())) return {};
   const nb::gil_scoped_acquire lock;
-  call(training_.attr("nodes").attr("start"), nodes);
-  return std::make_shared<PythonModels>(training_.attr("nodes"));
+  const nb::object models = training_.attr("nodes");
+  call(models.attr("start"), nodes);
+  return std::make_shared<PythonModels>(models);
 }
 
 bool PythonLearner::changes_attributes() const {
-  const nb::gil_scoped_acquire lock;
-  return is_custom(config()) &&
-         nb::cast<std::int64_t>(task_.attr("findings").attr("attribute_bytes")) > 0;
+  return is_custom(config()) && info_.attribute_bytes > 0;
 }
 
 std::int64_t PythonLearner::model_bytes(int nodes) const {
@@ -400,7 +401,7 @@ std::int64_t PythonLearner::model_bytes(int nodes) const {
 
 std::vector<std::string> PythonLearner::notes() const {
   const nb::gil_scoped_acquire lock;
-  return nb::cast<std::vector<std::string>>(task_.attr("findings").attr("notes"));
+  return nb::cast<std::vector<std::string>>(runner_.attr("notes")());
 }
 
 sim::StepWork PythonLearner::work() const {
@@ -414,7 +415,7 @@ sim::StepWork PythonLearner::work() const {
 std::unique_ptr<sim::LearnerWorker> PythonLearner::make_worker() const {
   const nb::gil_scoped_acquire lock;
   const nb::object worker = training_.attr("make_worker")();
-  const nb::object known = nb::getattr(worker, "mlp", nb::none());
+  const nb::object known = worker.attr("mlp");
   std::unique_ptr<BuiltInMlp> mlp;
   if (!known.is_none() && built_in_data_ != nullptr && config().flipped_labels.empty())
     mlp = std::make_unique<BuiltInMlp>(known.attr("kernel"), *built_in_data_, config());

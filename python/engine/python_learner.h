@@ -1,12 +1,12 @@
-// A learner whose gradients are computed in Python. The Python side is
-// python/consim/_task/training.py.
+// A learner whose gradients are computed in Python. python/consim/_task/protocols.py describes
+// the objects that it calls.
 //
-// `Task` is a Python object that defines the model, the loss and the data. Its start() applies the
+// `Runner` is a Python object that has the model, the loss and the data. Its start() applies the
 // scenario's keys and returns a `Training`, whose make_worker() creates a worker for the calling
 // thread. The engine partitions the samples. Python receives their indices, and a node's
 // parameters, buffers and gradient as float32 NumPy arrays that are valid only during the call.
 //
-//   PythonLearner learner(task, run::network_learner_config(scenario, workload));
+//   PythonLearner learner(runner, run::network_learner_config(scenario, workload));
 //
 // The methods may be called without the GIL, and acquire it as needed. A Python exception
 // propagates through the engine, from a worker as CallbackError and otherwise as nb::python_error.
@@ -22,6 +22,7 @@
 
 #include "base/random.h"
 #include "models/model_learner.h"
+#include "python/engine/model_info.h"
 #include "python/engine/python_optimizer.h"
 
 namespace consim::python {
@@ -30,9 +31,9 @@ namespace nb = nanobind;
 
 class PythonLearner final : public models::ModelLearner {
  public:
-  /// `data` is the dataset of a built-in model, owned by the task, or null for a custom model.
+  /// `data` is the dataset of a built-in model, owned by the runner, or null for a custom model.
   /// Requires the GIL. Throws InputError if the samples can't be partitioned as requested.
-  PythonLearner(nb::object task, models::NetworkLearnerConfig config,
+  PythonLearner(nb::object runner, models::NetworkLearnerConfig config,
                 const models::Dataset* data = nullptr);
   ~PythonLearner() override;
   PythonLearner(const PythonLearner&) = delete;
@@ -40,7 +41,7 @@ class PythonLearner final : public models::ModelLearner {
 
   void initial_point(sim::NodeId node, sim::Row parameters, sim::Row buffers) const override;
   int threads_per_gradient() const override {
-    return device_ == "cpu" ? config().threads_per_gradient : 1;
+    return info_.device == "cpu" ? config().threads_per_gradient : 1;
   }
   std::int64_t worker_rows(int workers) const override;
   sim::StepWork work() const override;
@@ -49,12 +50,12 @@ class PythonLearner final : public models::ModelLearner {
   }
   void use_layout_of(std::uint64_t fingerprint) override;
   sim::Library library() const override { return library_; }
-  std::string device() const override { return device_; }
+  std::string device() const override { return info_.device; }
   std::unique_ptr<sim::LearnerWorker> make_worker() const override;
   std::shared_ptr<sim::Backend> make_backend(sim::Store& store,
                                              const sim::BackendOptions& options) const override;
   sim::PartRange local_parts(sim::BatchPlace place) const override;
-  std::vector<std::string> metric_names() const override { return metric_names_; }
+  std::vector<std::string> metric_names() const override { return info_.metric_names; }
   std::vector<std::string> notes() const override;
   std::shared_ptr<sim::NodeModels> start_models(int nodes) const override;
   bool changes_attributes() const override;
@@ -83,23 +84,23 @@ class PythonLearner final : public models::ModelLearner {
     bool is_first, is_last;
   };
 
+  void use_given_data();
   void split_local_tests(const std::vector<std::int64_t>& sizes);
   InitialModel initial_model() const;
   void write_initial(sim::Row parameters) const;
 
-  nb::object task_, training_;
+  nb::object runner_, training_;
+  ModelInfo info_;
   const models::Dataset* built_in_data_;
   std::vector<std::int32_t> labels_;
   std::vector<std::int64_t> sizes_;  ///< of the nodes' training sets, if the caller gives them
   std::vector<LocalPart> local_parts_;
   std::vector<sim::PartRange> local_ranges_;  ///< by node; empty without `local_test=`
-  std::vector<std::string> metric_names_;
   std::optional<PythonOptimizer> optimizer_;
   /// A built-in model's fingerprint in release 5e45d5a9, whose buffers included batch-norm
   /// counters.
   std::optional<std::uint64_t> counting_fingerprint_;
   sim::Library library_;
-  std::string device_;
 };
 
 }  // namespace consim::python

@@ -1,6 +1,6 @@
 // A torch.optim optimizer for the engine. The Python side is python/consim/_updates/optimizers.py.
 //
-//   put_optimizer(task.attr("optimizer"), scenario, false);  // optimizer.kind = "given"
+//   put_optimizer(recipe, scenario, false);  // optimizer.kind = "given"
 //   const PythonOptimizer optimizer(training, layout, scenario.seed);
 //
 // The methods may be called without the GIL, and throw CallbackError for a Python exception.

@@ -151,7 +151,10 @@ class RuleAdapter final : public sim::Rule {
     for (nb::handle need : rule_.attr("needs")) {
       const auto name = nb::cast<std::string>(need);
       if (!needs().contains(name))
-        throw base::InputError({.key = "needs", .what = "unknown requirement \"" + name + "\""});
+        throw base::InputError(
+            {.key = "needs",
+             .what = "found the unknown requirement \"" + name + "\"",
+             .allowed = "expected fixed_w, doubly_stochastic_w, connected_graph or no_momentum"});
       needs_.push_back(name);
     }
     for (const bool is_first : {false, true})

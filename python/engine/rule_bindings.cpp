@@ -165,6 +165,36 @@ void bind_elementwise(nb::class_<Outbox>& type) {
            "Former name of `div_sqrt`.");
 }
 
+constexpr const char* kCombineDoc =
+    R"(Sets `out` to a linear combination: `combine(v, (v, 0.9), gradient)` is v ← 0.9 v + g.
+
+Args:
+    out: The variable to write. It may also be among the terms.
+    *terms: Variables, pairs of a variable and its weight, or terms of a message.
+    fragment: (k, count) writes only the k-th of `count` equal fragments of `out`, from 0.
+
+Raises:
+    ValueError: If `out` is the gradient, which is read-only.
+    TypeError: If a term has another type.)";
+
+constexpr const char* kCallDoc =
+    R"(Calls `function(step, *reads, *writes)` with a flat tensor for each variable.
+
+The function changes `writes` in place. It runs later and on any thread, so it must depend only on
+its arguments. Its random numbers are seeded for each node, step and call. It takes no simulated
+time.
+
+Args:
+    function: Ordinary tensor code.
+    reads: Variables, or terms of messages, that it only reads.
+    writes: The variables that it changes. Their tensors start with the current values.
+    by_name: Pass a dict from parameter names to tensors of their shapes, instead of each flat
+        tensor.
+
+Raises:
+    InputError: The function changes one of `reads`, replaces an entry of a dict, or returns a new
+        tensor.)";
+
 void bind_outbox(nb::module_& module) {
   nb::class_<Outbox> type(
       module, "Outbox",
@@ -176,16 +206,19 @@ void bind_outbox(nb::module_& module) {
             outbox.apply(direction.id);
           },
           "direction"_a = Variable{sim::kGradient},
-          "Takes an optimizer step on x, with `direction` as the gradient.")
-      .def("combine", &combine,
-           "Sets the first argument to the sum of the others: variables, pairs (variable, weight) "
-           "or terms of a message.\n\n"
-           "    out.combine(self.v, (self.v, 0.9), self.gradient)      # v ← 0.9 v + g")
+          "Takes an optimizer step on `x`, with `direction` as the gradient; by default "
+          "`Rule.gradient`.")
+      .def("combine", &combine, kCombineDoc,
+           nb::sig("def combine(self, out: Variable, *terms: Variable | tuple[Variable, float] | "
+                   "Term, fragment: tuple[int, int] | None = None) -> None"))
       .def("call", &queue_call, "function"_a, "reads"_a = nb::tuple(), "writes"_a = nb::tuple(),
-           "by_name"_a = false,
-           "Calls function(step, *reads, *writes) with tensors; it changes `writes` in place.")
+           "by_name"_a = false, kCallDoc,
+           nb::sig("def call(self, function: collections.abc.Callable[..., object], "
+                   "reads: collections.abc.Sequence[Variable | Term] = (), "
+                   "writes: collections.abc.Sequence[Variable] = (), "
+                   "by_name: bool = False) -> None"))
       .def(
-          "zero", [](Outbox& outbox, Variable variable) { outbox.zero(variable.id); },
+          "zero", [](Outbox& outbox, Variable variable) { outbox.zero(variable.id); }, "variable"_a,
           "Sets a variable to zero and releases its memory.")
       .def(
           "compress",
@@ -221,7 +254,7 @@ void bind_step(nb::module_& module) {
       .def_prop_ro("learning_rate", of_rate(&RuleStep::learning_rate),
                    "Learning rate η of this step.")
       .def_prop_ro("last_learning_rate", of_rate(&RuleStep::last_rate),
-                   "Learning rate of the previous step.")
+                   "Learning rate of the previous step; η in the first step of a phase.")
       .def_ro("done", &RuleStep::done, "Number of steps of the phase so far, including this one.")
       .def_ro("steps", &RuleStep::steps, "Total number of steps of the phase.")
       .def_ro("progress", &RuleStep::progress, "Completed fraction of the phase: done / steps.")
@@ -247,7 +280,9 @@ void bind_variable(nb::module_& module) {
   static constexpr const char* kNoTensor =
       "a rule's variable is a handle, not a tensor; queue operations on it in the Outbox, as in "
       "out.combine(self.x, self.x, (self.gradient, -0.1)) for x -= 0.1 * gradient";
-  nb::class_<Variable> type(module, "Variable", "Handle of a per-node buffer of the model's size.");
+  nb::class_<Variable> type(module, "Variable",
+                            "Handle of a per-node buffer of the model's size, such as `Rule.x` or "
+                            "one of `Rule.variables`.");
   type.def("__repr__", [](Variable variable) {
     return "<variable " + std::to_string(sim::index_of(variable.id)) + ">";
   });
@@ -264,14 +299,16 @@ void bind_variable(nb::module_& module) {
 
 void bind_rules(nb::module_& module) {
   bind_variable(module);
-  const nb::class_<sim::Term> term(module, "Term", "A weighted variable for `Outbox.combine`.");
+  const nb::class_<sim::Term> term(
+      module, "Term", "A weighted variable for `Outbox.combine`, as `Message.term` returns it.");
   module.attr("x") = Variable{sim::kModel};
   module.attr("gradient") = Variable{sim::kGradient};
   bind_step(module);
 
   nb::class_<sim::Received>(module, "Message", "A neighbor's message, as `Rule.receive` gets it.")
       .def_ro("sender", &sim::Received::from, "Index of the sending node.")
-      .def_ro("index", &sim::Received::place, "Position among the node's senders, from 0.")
+      .def_ro("index", &sim::Received::place,
+              "Position of the sender among the node's senders in ascending order, from 0.")
       .def_ro("place", &sim::Received::place, "Former name of `index`.")
       .def_ro("weight", &sim::Received::weight, "Mixing weight w_ij of the sender.")
       .def(
@@ -279,7 +316,9 @@ void bind_rules(nb::module_& module) {
           [](const sim::Received& message, Variable variable) {
             return message.variables.has(variable.id);
           },
-          "variable"_a, "Returns whether the message carries this variable.")
+          "variable"_a,
+          "Returns whether the message carries `variable`, which tells the exchanges of a step "
+          "apart.")
       .def(
           "term",
           [](const sim::Received& message, Variable variable, double weight) {

@@ -19,6 +19,7 @@ namespace consim::python {
 namespace {
 
 namespace nb = nanobind;
+using namespace nb::literals;
 using run::ScriptRun;
 using sim::Replay;
 using Request = Replay::Request;
@@ -84,54 +85,71 @@ void submit(ScriptRun& run, int rank, Fields... fields) {
 }
 
 void bind_calls(nb::class_<ScriptRun>& type) {
-  type.def("compute", &ScriptRun::compute)
-      .def("sleep",
-           [](ScriptRun& run, int rank, double seconds) {
-             run::require_short(seconds, "", "a call of time.sleep");
-             submit<Replay::Sleep>(run, rank, base::round_seconds(seconds));
-           })
-      .def("send",
-           [](ScriptRun& run, int rank, Request request, int to, int channel, std::int64_t size) {
-             submit<Replay::PostSend>(run, rank, request, to, channel, base::Bytes{size});
-           })
-      .def("receive", &submit<Replay::PostReceive, Request, int, int>)
-      .def("collective",
-           [](ScriptRun& run, int rank, Request request, int group, const nb::tuple& call) {
-             using Bytes = std::vector<std::int64_t>;
-             const auto [name, root, bytes, is_nccl, lead, after] =
-                 nb::cast<std::tuple<std::string, int, Bytes, bool, double, std::vector<Request>>>(
-                     call);
-             submit<Replay::PostCollective>(run, rank, request, group,
-                                            named<sim::GroupOperation>(kOperations, name), root,
-                                            bytes, is_nccl, base::round_seconds(lead), after);
-           })
-      .def("wait", &submit<Replay::Wait, Request>)
-      .def("poll", &submit<Replay::Poll, Request>)
-      .def("clock", &submit<Replay::ReadClock>)
-      .def("mark", &submit<Replay::Mark, std::uint32_t>)
-      .def("exit", &submit<Replay::Exit>);
+  type.def("compute", &ScriptRun::compute, "rank"_a, "step"_a, "amount"_a)
+      .def(
+          "sleep",
+          [](ScriptRun& run, int rank, double seconds) {
+            run::require_short(seconds, "", "a call of time.sleep");
+            submit<Replay::Sleep>(run, rank, base::round_seconds(seconds));
+          },
+          "rank"_a, "seconds"_a)
+      .def(
+          "send",
+          [](ScriptRun& run, int rank, Request request, int to, int channel, std::int64_t size) {
+            submit<Replay::PostSend>(run, rank, request, to, channel, base::Bytes{size});
+          },
+          "rank"_a, "request"_a, "to"_a, "channel"_a, "size"_a)
+      .def("receive", &submit<Replay::PostReceive, Request, int, int>, "rank"_a, "request"_a,
+           "source"_a, "channel"_a)
+      .def(
+          "collective",
+          [](ScriptRun& run, int rank, Request request, int group, const nb::tuple& call) {
+            using Bytes = std::vector<std::int64_t>;
+            const auto [name, root, bytes, is_nccl, lead, after] =
+                nb::cast<std::tuple<std::string, int, Bytes, bool, double, std::vector<Request>>>(
+                    call);
+            submit<Replay::PostCollective>(run, rank, request, group,
+                                           named<sim::GroupOperation>(kOperations, name), root,
+                                           bytes, is_nccl, base::round_seconds(lead), after);
+          },
+          "rank"_a, "request"_a, "group"_a, "call"_a)
+      .def("wait", &submit<Replay::Wait, Request>, "rank"_a, "request"_a)
+      .def("poll", &submit<Replay::Poll, Request>, "rank"_a, "request"_a)
+      .def("clock", &submit<Replay::ReadClock>, "rank"_a)
+      .def("mark", &submit<Replay::Mark, std::uint32_t>, "rank"_a, "step"_a)
+      .def("exit", &submit<Replay::Exit>, "rank"_a);
 }
 
 void bind_output(nb::class_<ScriptRun>& type) {
-  type.def("open", &ScriptRun::open)
-      .def("append_step",
-           [](ScriptRun& run, const nb::dict& row) { run.append(row_of<results::StepRow>(row)); })
-      .def("append_evaluation",
-           [](ScriptRun& run, const nb::dict& values, const ScriptRun::Logged& logged) {
-             const auto row = row_of<results::EvaluationRow>(values);
-             run.append(row.step, logged);
-             run.append(row);
-           })
-      .def("note", &ScriptRun::note)
-      .def("set_peak_memory",
-           [](ScriptRun& run, int rank, std::int64_t peak) { run.set_peak_memory(rank, {peak}); })
-      .def("set_message_size",
-           [](ScriptRun& run, std::int64_t size) { run.set_message_size({size}); })
+  type.def("open", &ScriptRun::open, "torch_version"_a)
+      .def(
+          "append_step",
+          [](ScriptRun& run, const nb::dict& row) { run.append(row_of<results::StepRow>(row)); },
+          "row"_a)
+      .def(
+          "append_evaluation",
+          [](ScriptRun& run, const nb::dict& values, const ScriptRun::Logged& logged) {
+            const auto row = row_of<results::EvaluationRow>(values);
+            run.append(row.step, logged);
+            run.append(row);
+          },
+          "row"_a, "logged"_a)
+      .def("note", &ScriptRun::note, "text"_a)
+      .def(
+          "set_peak_memory",
+          [](ScriptRun& run, int rank, std::int64_t peak) { run.set_peak_memory(rank, {peak}); },
+          "rank"_a, "peak"_a)
+      .def(
+          "set_message_size",
+          [](ScriptRun& run, std::int64_t size) { run.set_message_size({size}); }, "size"_a)
       .def("check_output", &ScriptRun::check_output)
-      .def("close", [](ScriptRun& run, const std::string& status, const std::string& reason,
-                       const std::vector<std::int64_t>& steps, std::int64_t parameters) {
-        run.close(named<results::Status>(kStatuses, status), reason, steps, parameters);
-      });
+      .def(
+          "close",
+          [](ScriptRun& run, const std::string& status, const std::string& reason,
+             const std::vector<std::int64_t>& steps, std::int64_t parameters) {
+            run.close(named<results::Status>(kStatuses, status), reason, steps, parameters);
+          },
+          "status"_a, "reason"_a, "steps"_a, "parameters"_a);
 }
 
 void launch(ScriptRun& run) {
@@ -148,26 +166,37 @@ void launch(ScriptRun& run) {
 }  // namespace
 
 void bind_script(nb::module_& module) {
-  nb::class_<ScriptRun> type(module, "ScriptRun");
+  nb::class_<ScriptRun> type(module, "ScriptRun",
+                             "The run of a launched script: run/script.h and sim/kernel/replay.h.");
   type.def("settings", &settings)
       .def("is_stopped", &ScriptRun::is_stopped)
-      .def("time_of",
-           [](const ScriptRun& run, int rank, nb::handle calls) {
-             const sim::StepParts parts = run.time_of(rank, {counted_work(calls)});
-             return std::pair(parts.host, parts.device);
-           })
-      .def("gpu",
-           [](const ScriptRun& run, int rank) {
-             const sim::Device& device = run.device(rank);
-             const auto bytes = device.memory ? std::optional(device.memory->count) : std::nullopt;
-             return nb::make_tuple(device.description, bytes, device.compute_capability);
-           })
-      .def("add_group", [](ScriptRun& run,
-                           const std::vector<int>& ranks) { return run.replay().add_group(ranks); })
+      .def(
+          "time_of",
+          [](const ScriptRun& run, int rank, nb::handle calls) {
+            const sim::StepParts parts = run.time_of(rank, {counted_work(calls)});
+            return std::pair(parts.host, parts.device);
+          },
+          "rank"_a, "calls"_a)
+      .def(
+          "gpu",
+          [](const ScriptRun& run, int rank) {
+            const sim::Device& device = run.device(rank);
+            const auto bytes = device.memory ? std::optional(device.memory->count) : std::nullopt;
+            return nb::make_tuple(device.description, bytes, device.compute_capability);
+          },
+          "rank"_a)
+      .def(
+          "add_group",
+          [](ScriptRun& run, const std::vector<int>& ranks) {
+            return run.replay().add_group(ranks);
+          },
+          "ranks"_a)
       .def("advance", &advance)
-      .def("park_other_than",
-           [](ScriptRun& run, int rank) { return run.replay().park_other_than(rank); })
-      .def("awaited", [](ScriptRun& run, int rank) { return run.replay().awaited(rank); });
+      .def(
+          "park_other_than",
+          [](ScriptRun& run, int rank) { return run.replay().park_other_than(rank); }, "rank"_a)
+      .def(
+          "awaited", [](ScriptRun& run, int rank) { return run.replay().awaited(rank); }, "rank"_a);
   bind_calls(type);
   bind_output(type);
   run::script_launcher() = launch;

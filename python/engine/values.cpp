@@ -47,7 +47,10 @@ Value value_of(nb::handle object, const std::string& key) {
   if (nb::hasattr(object, "__fspath__")) return value_of(object.attr("__fspath__")(), key);
   if (nb::hasattr(object, "tolist")) return value_of(object.attr("tolist")(), key);
   const auto type = nb::cast<std::string>(object.type().attr("__name__"));
-  throw base::InputError({.key = key, .what = "a scenario has no values of type " + type});
+  throw base::InputError(
+      {.key = key,
+       .what = "found a value of type " + type,
+       .allowed = "expected a number, a string, a path, a bool, a list or a dict"});
 }
 
 std::vector<std::string> settings_of(const nb::dict& set) {

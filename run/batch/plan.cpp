@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/errors.h"
+#include "base/option_names.h"
 #include "run/assembly/machine.h"
 #include "run/assembly/phases.h"
 #include "run/problems.h"
@@ -44,7 +45,8 @@ void reject_foreign_results(const std::vector<PlannedRun>& runs) {
                           .key = key,
                           .what = fmt::format("is {} in {}, but {} in the sweep", difference.first,
                                               where, difference.second),
-                          .allowed = "move the results away, or choose another --output-dir"});
+                          .allowed = "move the results away, or choose another " +
+                                     base::spelled(base::kOutputDirOption)});
       if (several) break;
     }
   }

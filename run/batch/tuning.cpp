@@ -12,6 +12,7 @@
 #include "base/description/document.h"
 #include "base/errors.h"
 #include "base/files.h"
+#include "base/option_names.h"
 #include "run/batch/halving.h"
 
 namespace consim::run {
@@ -197,7 +198,7 @@ void require_own_tuning(const fs::path& folder) {
     read_tuning(folder / kFile);
   } catch (const base::InputError& error) {
     base::Problem problem = error.problems().front();
-    problem.allowed = "move it away, or choose another --output-dir";
+    problem.allowed = "move it away, or choose another " + base::spelled(base::kOutputDirOption);
     throw base::InputError(std::move(problem));
   }
 }

@@ -5,6 +5,7 @@
 #include <cmath>
 #include <utility>
 
+#include "base/option_names.h"
 #include "run/inputs/input_files.h"
 #include "run/inputs/phase_summary.h"
 #include "run/inputs/stored_run.h"
@@ -188,9 +189,10 @@ ReferenceRun read_reference(const Scenario& scenario, const ControlReference& re
                       .what = fmt::format("found \"{}\"", reference.path),
                       .allowed = "arms work only in a sweep, with consim batch"});
   if (std::error_code absent; fs::equivalent(reference.path, output, absent))
-    throw base::InputError(base::Problem{.key = reference.key,
-                                         .what = output.string() + ": is the output of this run",
-                                         .allowed = "expected another --output"});
+    throw base::InputError(
+        base::Problem{.key = reference.key,
+                      .what = output.string() + ": is the output of this run",
+                      .allowed = "expected another " + base::spelled(base::kOutputOption)});
   return read_run(scenario, reference, file_of(reference, output));
 }
 

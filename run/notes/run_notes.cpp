@@ -5,11 +5,13 @@
 #include <cmath>
 
 #include "models/files/data_files.h"
+#include "run/notes/notes.h"
 #include "run/resume/checkpoints.h"
 #include "run/resume/numerics.h"
 #include "run/resume/numerics_text.h"
 
 namespace consim::run {
+namespace {
 
 std::string data_place_note(const Assembly& parts) {
   const std::string used = parts.machine.data_dir.value_or("");
@@ -20,6 +22,16 @@ std::string data_place_note(const Assembly& parts) {
   const auto wanted = models::chosen_data_place();
   if (!wanted || used.starts_with(wanted->string())) return "";
   return fmt::format("using the data in {}; $CONSIM_DATA is set, but not used", used);
+}
+
+}  // namespace
+
+std::vector<std::string> first_notes(const scenarios::Scenario& scenario, const Assembly& parts) {
+  std::vector<std::string> notes = notes_on(scenario, parts);
+  if (const std::string place = data_place_note(parts); !place.empty()) notes.push_back(place);
+  if (parts.machine.learner)
+    for (const std::string& note : parts.machine.learner->notes()) notes.push_back(note);
+  return notes;
 }
 
 std::string other_build_note(const std::filesystem::path& checkpoint,

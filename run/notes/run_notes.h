@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "run/assembly/assemble.h"
 #include "sim/record/checkpoint_file.h"
@@ -12,10 +13,12 @@
 
 namespace consim::run {
 
-inline constexpr const char* kLostCurves = "the TensorBoard log couldn't be written completely";
+inline constexpr const char* kLostCurves =
+    "the TensorBoard log couldn't be written completely; export the result to recreate it";
 
-/// Warns if the data comes from a fallback location, where it may not be what the user expects.
-std::string data_place_note(const Assembly& parts);
+/// Returns all notes that are known before the first step: those of notes_on() and of the learner,
+/// and a warning if the data comes from a fallback location.
+std::vector<std::string> first_notes(const scenarios::Scenario& scenario, const Assembly& parts);
 
 /// Describes how the numerics of a checkpoint differ from those of this build.
 std::string other_build_note(const std::filesystem::path& checkpoint,

@@ -10,6 +10,7 @@
 #include "base/archive.h"
 #include "base/errors.h"
 #include "base/hash.h"
+#include "base/option_names.h"
 #include "models/model_learner.h"
 #include "run/inputs/input_files.h"
 #include "run/inputs/stored_run.h"
@@ -34,7 +35,8 @@ namespace {
 
 // Pilots resume even without --resume, so --overwrite wouldn't restart them.
 std::string advice_to_start_over(const fs::path& output) {
-  return is_pilot_path(output) ? advice_to_remove(output) : "start over with --overwrite";
+  return is_pilot_path(output) ? advice_to_remove(output)
+                               : "start over with " + base::spelled(base::kOverwriteOption);
 }
 
 // Throws InputError with the keys in which the stored scenario differs.
@@ -231,10 +233,10 @@ std::optional<record::Checkpoint> own_checkpoint(const fs::path& output, const S
   if (!found) return std::nullopt;
   require_same(file, stored_like(scenario, *found, output), scenario);
   if (!fs::exists(output))
-    throw base::InputError(
-        base::Problem{.file = output.string(),
-                      .what = fmt::format("is missing, but {} needs its rows", file.string()),
-                      .allowed = "restore it, or start over with --overwrite"});
+    throw base::InputError(base::Problem{
+        .file = output.string(),
+        .what = fmt::format("is missing, but {} needs its rows", file.string()),
+        .allowed = "restore it, or start over with " + base::spelled(base::kOverwriteOption)});
   return found;
 }
 

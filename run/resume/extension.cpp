@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "base/errors.h"
+#include "base/option_names.h"
 #include "run/inputs/stored_run.h"
 #include "run/resume/checkpoints.h"
 #include "scenarios/loading/control_references.h"
@@ -71,12 +72,13 @@ bool is_extended(const fs::path& output, const Scenario& scenario) {
     cause = fmt::format("it ended early ({})", file.summary.reason);
   if (cause.empty() && !was_extendable) cause = "it was run without output.extendable = true";
   if (cause.empty()) return true;
-  throw base::InputError(
-      base::Problem{.file = output.string(),
-                    .key = scenario.run.steps ? "run.steps" : "run.epochs",
-                    .what = fmt::format("the run can't be extended from {} to {} steps, since {}",
-                                        before, now, cause),
-                    .allowed = "choose another output, or start over with --overwrite"});
+  throw base::InputError(base::Problem{
+      .file = output.string(),
+      .key = scenario.run.steps ? "run.steps" : "run.epochs",
+      .what = fmt::format("the run can't be extended from {} to {} steps, since {}", before, now,
+                          cause),
+      .allowed =
+          "choose another output, or start over with " + base::spelled(base::kOverwriteOption)});
 }
 
 }  // namespace

@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "base/description/document.h"
+#include "base/option_names.h"
 #include "scenarios/loading/control_references.h"
 #include "scenarios/loading/examples.h"
 #include "scenarios/loading/load.h"
@@ -246,9 +247,11 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
     for (const Change& change : overrides_)
       for (const Arm& arm : sweep_.arms)
         if (std::ranges::any_of(axes_of(sweep_, arm), replaces(change)))
-          return report.add(change.place, {.key = change.key,
-                                           .what = "is an axis of the sweep",
-                                           .allowed = "use --only to select some of its values"});
+          return report.add(change.place,
+                            {.key = change.key,
+                             .what = "is an axis of the sweep",
+                             .allowed = base::spelled({"use --only to select some of its values",
+                                                       "change the values of that axis instead"})});
         else if (std::ranges::any_of(tuned_axes(sweep_, arm), replaces(change)))
           return report.add(change.place, {.key = change.key,
                                            .what = "is tuned by the sweep",

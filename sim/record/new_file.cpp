@@ -18,6 +18,7 @@
 
 #include "base/check.h"
 #include "base/errors.h"
+#include "base/option_names.h"
 #include "sim/record/checkpoint_file.h"
 #include "sim/record/layout.h"
 #include "sim/record/row_table.h"
@@ -46,10 +47,11 @@ void require_writable(const std::filesystem::path& path, bool overwrite) {
   if (resumable && !checkpoint_version(checkpoint))
     base::refuse_file(checkpoint,
                       "is not a consim checkpoint; move it away, or choose another output");
+  const std::string replace = base::spelled(base::kOverwriteOption) + " replaces it";
+  const std::string resume = base::spelled(base::kResumeOption);
   if (!std::filesystem::exists(status)) {
     if (resumable && !overwrite)
-      base::refuse_file(checkpoint,
-                        "belongs to a run whose result is gone; --overwrite replaces it");
+      base::refuse_file(checkpoint, "belongs to a run whose result is gone; " + replace);
     return;
   }
   if (std::filesystem::is_symlink(status))
@@ -57,11 +59,10 @@ void require_writable(const std::filesystem::path& path, bool overwrite) {
   if (!std::filesystem::is_regular_file(status))
     base::refuse_file(path, "exists and is not a regular file");
   if (overwrite) return;
-  if (resumable)
-    base::refuse_file(path, "already exists; --resume continues it, --overwrite replaces it");
+  if (resumable) base::refuse_file(path, "already exists; " + resume + " continues it, " + replace);
   if (std::filesystem::exists(extension_path(path), error))
-    base::refuse_file(path, "already exists; --resume extends it, --overwrite replaces it");
-  base::refuse_file(path, "already exists; --overwrite replaces it");
+    base::refuse_file(path, "already exists; " + resume + " extends it, " + replace);
+  base::refuse_file(path, "already exists; " + replace);
 }
 
 results::LockFile lock_output(const std::filesystem::path& path, bool overwrite) {

@@ -9,6 +9,7 @@
 #include <tuple>
 
 #include "base/errors.h"
+#include "base/option_names.h"
 #include "sim/results/dataset_reader.h"
 #include "sim/results/file_access.h"
 #include "sim/results/hdf5_handle.h"
@@ -432,9 +433,13 @@ StoredModel read_model(const std::filesystem::path& path, const std::optional<st
     const OpenFile open = open_for_reading(path);
     require_own_objects(open.file.id(), path);
     if (!exists(open.file.id(), "model"))
-      refuse("has no trained model", "run it with --set output.models=averaged");
+      refuse("has no trained model",
+             base::spelled({"run it with --set output.models=averaged",
+                            R"(run it with set={"output.models": "averaged"})"}));
     if (node && !exists(open.file.id(), "node_models"))
-      refuse("has no models of single nodes", "run it with --set output.models=all");
+      refuse("has no models of single nodes",
+             base::spelled({"run it with --set output.models=all",
+                            R"(run it with set={"output.models": "all"})"}));
     read(open.file.id(), node, model);
   } catch (const Hdf5Error& error) {
     throw base::InputError({.file = path.string(), .key = "model", .what = error.what()});

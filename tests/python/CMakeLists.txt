@@ -41,6 +41,8 @@ foreach(shard 1 2 3)
   set_tests_properties(python_shard_${shard} PROPERTIES ENVIRONMENT "${environment}" TIMEOUT ${timeout} COST 1000)
 endforeach()
 
+add_test(NAME python_stub COMMAND ${consim_stub_command} --check)
+
 # The first tier uses Debian's PyTorch for TorchScript, which current versions lack, and where its arithmetic or defaults differ.
 if(CONSIM_TEST_PYTHON)
   consim_add_pytest(python_debian_selection

@@ -1,38 +1,57 @@
-"""Stores the notes that the package adds to a run. The engine stores its own, and those of the learner."""
+"""Passes the package's notes to the sink of the current run (run/notes/note_sink.h), and the sink's to the user."""
 
 from __future__ import annotations
 
 import contextlib
 import contextvars
+import inspect
 import warnings
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Iterator
 
 from consim import _engine
 
-_warned: contextvars.ContextVar[list[str]] = contextvars.ContextVar("warned")
+_sink: contextvars.ContextVar[_engine.Notes | None] = contextvars.ContextVar("sink", default=None)
 
 
 def warn(text: str) -> None:
-    """Issues a warning at once, and keeps it for the result of the run that is being prepared."""
-    _warned.get([]).append(text)
-    warnings.warn(text, stacklevel=2)
+    """Adds a note to the current run, whose result stores it. Outside a run, it is only a warning."""
+    sink = _sink.get()
+    (sink.add if sink else _warn_caller)(text)
+
+
+def mention(text: str) -> None:
+    """Reports a remark that the result doesn't store."""
+    sink = _sink.get()
+    (sink.mention if sink else _warn_caller)(text)
 
 
 @contextlib.contextmanager
-def collected() -> Iterator[list[str]]:
-    """Yields the list that receives the texts of `warn`."""
-    token = _warned.set([])
-    try:
-        yield _warned.get()
-    finally:
-        _warned.reset(token)
+def opened(warns: bool = True) -> Iterator[_engine.Notes]:
+    """Yields the sink of one run. With `warns`, each note becomes a warning as it arrives.
 
+    If a filter turns a warning into an error, that is raised at the end, so that it doesn't ruin the result."""
+    errors: list[Warning] = []
 
-def store(summary: Mapping[str, Any], notes: list[str]) -> None:
-    """Adds notes to the result that the engine has just written. A reused result stays as it is."""
-    if "output" in summary and not summary["was_reused"]:  # an estimate has no output
+    def report(text: str) -> None:
         try:
-            _engine.add_notes(summary["output"], notes)
-        except _engine.InputError as error:
-            warnings.warn(f"some notes aren't stored: {error}", stacklevel=2)
+            if warns:
+                _warn_caller(text)
+        except Warning as error:
+            errors.append(error)
+
+    token = _sink.set(sink := _engine.Notes(report))
+    try:
+        yield sink
+        if errors:
+            raise errors[0]
+    finally:
+        _sink.reset(token)
+        errors.clear()  # their tracebacks refer to the sink, which the garbage collector can't look into
+
+
+def _warn_caller(text: str) -> None:
+    """Attributes the warning to the innermost caller outside consim."""
+    frame, level = inspect.currentframe(), 1
+    while frame and frame.f_globals.get("__name__", "").partition(".")[0] in ("consim", "contextlib"):
+        frame, level = frame.f_back, level + 1
+    warnings.warn(text, stacklevel=level)

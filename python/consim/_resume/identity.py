@@ -19,7 +19,6 @@ import glob
 import os
 import pathlib
 import re
-import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
@@ -28,6 +27,7 @@ from consim._fingerprint import evidence, packages
 from consim._fingerprint.description import Description, describe
 from consim._fingerprint.evidence import Signal
 from consim._fingerprint.source import short_hash
+from consim._output import _notes
 from consim._task import legacy_identity
 
 _SUBJECTS = {
@@ -167,7 +167,7 @@ class Identity:
         if self.version is not None and not re.fullmatch(r"[\w.+-]+", self.version):
             raise _engine.InputError(f'version: found {version!r}; expected letters, digits and "._+-", such as "v2"')
         if version is not None and task is None and rule is None:
-            warnings.warn("version has no effect, since neither model= nor rule= is given", stacklevel=4)
+            _notes.warn("version has no effect, since neither model= nor rule= is given")
         self.model = self.rule = None
         if task is not None:
             from consim._resume import probes  # it imports PyTorch
@@ -339,28 +339,29 @@ def pilots_of(output: pathlib.Path) -> list[pathlib.Path]:
     return sorted(output.parent.glob(f"{glob.escape(output.name.removesuffix('.h5'))}.pilot-*.h5"))
 
 
-def stored_layouts(arguments: Mapping[str, Any]) -> Iterator[dict[str, tuple[int, ...]]]:
-    """Yields the arrays in the rows of each run that the engine's `arguments` may continue, the nearest first."""
-    output = pathlib.Path(arguments["output"])
-    resumed = [output, *pilots_of(output)] if arguments["resume"] else []
-    for path in filter(os.path.exists, [*resumed, *arguments["begin_from"]]):
+def stored_layouts(options: _engine.RunOptions) -> Iterator[dict[str, tuple[int, ...]]]:
+    """Yields the arrays in the rows of each run that a run with these options may continue, the nearest first."""
+    resumed = [options.output, *pilots_of(options.output)] if options.resume else []
+    for path in filter(os.path.exists, [*resumed, *options.begin_from]):
         with contextlib.suppress(Exception):  # the engine reports what is wrong with the file
             result = results.Result(path)
             late = result._read(lambda file: [name for name, one in file["model"].items() if "late" in one.attrs])
             yield {name: shape for name, shape in result.model_shapes().items() if name not in late}
 
 
-def of_run(identity: Identity, arguments: Mapping[str, Any], is_temporary: bool) -> tuple[Labeler, list[str]]:
-    """Returns the labeler for the engine's `arguments`, and the list of its notes.
+def of_run(
+    identity: Identity, what: Mapping[str, Any], options: _engine.RunOptions, is_temporary: bool
+) -> tuple[Labeler, list[str]]:
+    """Returns the labeler for the scenario in `what`, and the list of its notes.
 
     Nobody resumes a temporary result, so it needs no probes."""
-    output = pathlib.Path(arguments["output"])
-    references = _mentioned([arguments["scenario"], arguments["set"]], pathlib.Path(arguments["file"]).parent)
+    output, resumes = options.output, options.resume
+    references = _mentioned([what["scenario"], what["set"]], pathlib.Path(what["file"]).parent)
     if is_temporary and not references:
         return lambda _: identity.labels, []
-    nearby = [*([output] if arguments["resume"] else []), *pilots_of(output), *references]
+    nearby = [*([output] if resumes else []), *pilots_of(output), *references]
     outputs = Outputs(identity, nearby, True, "overwrite=True without resume=True starts over")
-    return lambda _: outputs.labels(str(output)) if arguments["resume"] else outputs.new_labels(), outputs.notes
+    return lambda _: outputs.labels(str(output)) if resumes else outputs.new_labels(), outputs.notes
 
 
 def of_sweep(identity: Identity, folder: pathlib.Path, keys: Any, overwrite: bool) -> Outputs:

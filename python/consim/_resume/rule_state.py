@@ -14,7 +14,7 @@ import inspect
 import os
 import pickle
 import textwrap
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from consim import _engine
@@ -63,17 +63,17 @@ class Instances:
         ]
 
 
-def for_run(rule: Rule, arguments: Mapping[str, Any], is_trusted: bool) -> tuple[Instances, dict[str, Any]]:
-    """Returns the rule's instances, and the engine's arguments with which a rule with state still runs correctly.
+def for_run(rule: Rule, options: _engine.RunOptions, is_planned: bool, is_trusted: bool) -> Instances:
+    """Returns the rule's instances, and changes the options so that a rule with state still runs correctly.
 
-    A run of a sweep then starts from step 0 with its own copy of that state. Any other run can't be resumed,
-    unless `is_trusted`."""
+    A run that a sweep has planned then starts from step 0 with its own copy of that state. Any other run can't be
+    resumed, unless `is_trusted`."""
     names = accumulators(type(rule))
     if not names:
-        return Instances(rule), dict(arguments)
-    checkpoint = f"{arguments['output']}.checkpoint"
-    resumes = arguments["resume"] and os.path.exists(checkpoint)
-    if "marker" not in arguments:
+        return Instances(rule)
+    checkpoint = f"{options.output}.checkpoint"
+    resumes = options.resume and os.path.exists(checkpoint)
+    if not is_planned:
         if resumes and not is_trusted:
             raise _engine.InputError(
                 f"{checkpoint}: doesn't save {_listed(names)}, which the rule's hooks change and its updates depend "
@@ -82,13 +82,15 @@ def for_run(rule: Rule, arguments: Mapping[str, Any], is_trusted: bool) -> tuple
         note = (
             f"rule: the run resumed without the saved values of {_listed(names)}, on which its updates seem to depend"
         )
-        return Instances(rule, [note] if resumes else []), dict(arguments)
+        return Instances(rule, [note] if resumes else [])
     own = copy.copy(rule)
     for name in names & _attributes(rule).keys():
         setattr(own, name, copy.deepcopy(getattr(rule, name)))
-    from_start = {"resume": False, "overwrite": True} if resumes else {}
+    options.begin_from = []
+    if resumes:
+        options.resume, options.overwrite = False, True
     note = f"rule: an interrupted run started over, since checkpoints don't save {_listed(names)}"
-    return Instances(own, [note] if resumes else []), {**arguments, **from_start, "begin_from": []}
+    return Instances(own, [note] if resumes else [])
 
 
 def accumulators(kind: type[Rule]) -> set[str]:

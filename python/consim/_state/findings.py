@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Callable
 
 from consim._state.node_state import Form
 
@@ -25,13 +24,11 @@ class Findings:
     computes_loss: bool = False  # the model's outputs include its loss, as those of Hugging Face models do
     output_bytes: int = 0  # size of the model's outputs for one sample
     notes: list[str] = dataclasses.field(default_factory=list)
-    on_note: Callable[[str], None] | None = None  # called once for each new note
+    reported: int = 0  # the number of notes that the engine has taken
 
     def note(self, text: str) -> None:
         if text not in self.notes:
             self.notes.append(text)
-            if self.on_note:
-                self.on_note(text)
 
 
 class RepeatTrial(Exception):

@@ -6,6 +6,7 @@ import dataclasses
 import functools
 from typing import Any
 
+import numpy
 import torch
 from torch import nn
 
@@ -53,8 +54,15 @@ class Task:
         return len(self.data.node_samples) > 0
 
     @property
-    def use_nodes(self) -> Any:
-        return self.data.use_nodes
+    def has_local_tests(self) -> bool:
+        return self.data.local_test is not None
+
+    @property
+    def test_labels(self) -> numpy.ndarray:
+        return self.test.labels
+
+    def use_nodes(self, nodes: int) -> int:
+        return self.data.use_nodes(nodes)
 
     @functools.cached_property
     def legacy_fingerprint(self) -> int:

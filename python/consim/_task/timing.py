@@ -20,8 +20,9 @@ from consim._cost.operators import Call, Counter, without_counters
 from consim._data.batches import Batches, Settings
 from consim._state.findings import Findings
 from consim._state.skeleton import IS_AVAILABLE, is_large, is_meta, skeleton
+from consim._task import model_info
 from consim._task.task import Task
-from consim._torch import ties, torch_state
+from consim._torch import torch_state
 from consim._torch.nested import each, tensors_in
 from consim._torch.precision import Precision
 from consim._updates.optimizers import count_by_loop
@@ -29,28 +30,24 @@ from consim._updates.recipe import Recipe
 
 
 class Timing:
-    """Has the attributes of `Training` that the engine reads in a timing-only run.
+    """Has the members of `Training` that the engine uses in a timing-only run.
 
     Raises:
         NeedsValues: The step depends on the values of the weights.
     """
 
-    numerics, nodes = "", None
-    buffers: tuple[Any, ...] = ()
-    initial_buffers, local_samples = numpy.zeros(0, numpy.float32), numpy.zeros(0, numpy.int64)
+    nodes = None
 
     def __init__(self, task: Task, settings: Settings, findings: Findings, runner: Any) -> None:
         self._task, self._settings, self._findings, self._runner = task, settings, findings, runner
         with torch_state.seeded(0), task.train.unopened():
             self._batches = batches = Batches(task.data, settings, findings.note)
-        named = task.model.named_parameters()
-        self.parameters = [(name, list(one.shape)) for name, one in named if one.requires_grad]
-        self.aliases = ties.aliases(task.model)
-        self.train_samples, self.test_samples = len(batches.train), len(batches.test)
-        self.node_samples, self.labels, self.inputs = batches.node_samples, batches.train.labels, batches.inputs
-        self.classes = self.inputs.outputs if len(self.labels) else 0
-        self.optimizer = task.optimizer and _Update(task, task.optimizer, runner.learning_rate)
+        self.optimizer = _Update(task, task.optimizer, runner.learning_rate) if task.optimizer else None
         self.count_work(batches.trial(settings.batch_size, 0).tolist())
+
+    def describe(self) -> _engine.ModelInfo:
+        trained = [(name, list(one.shape)) for name, one in self._task.model.named_parameters() if one.requires_grad]
+        return model_info.make(self._runner, self._batches, trained)
 
     def count_work(self, samples: list[int]) -> list[Call]:
         task, size = self._task, self._settings.micro_batch_size

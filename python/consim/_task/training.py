@@ -1,4 +1,4 @@
-"""Trains a PyTorch model for the engine, whose side is in python/engine/python_learner.h.
+"""Trains a PyTorch model for the engine, which calls what protocols.py describes.
 
 The contract: a run equals the program that gives each node its own copy of the model and its own optimizer, or it is
 rejected with the cause. The parts that keep it:
@@ -44,10 +44,10 @@ from consim._state.client_state import ClientState
 from consim._state.findings import Findings, RepeatTrial
 from consim._state.frozen import size_of
 from consim._state.replica import Rows
-from consim._state.replicas import Replicas, lock_of
-from consim._task import timing, trial
+from consim._state.replicas import Replicas
+from consim._task import model_info, timing, trial
 from consim._task.task import Options, Task
-from consim._torch import ties, torch_state
+from consim._torch import torch_state
 from consim._torch.precision import Precision
 from consim._updates.optimizers import Optimizer
 
@@ -67,17 +67,16 @@ class Plan:
 
 
 class Runner:
-    """The runs of a task, such as pilots. The engine reads its attributes and the task's. Call `close` at the end."""
+    """The runs of a task, such as pilots. Call `close` at the end."""
 
-    is_built_in = False
+    is_built_in = translates = False
     uncounted: tuple[str, ...] = ()  # operators whose work isn't charged
-    library = torch.__version__
     has_identity = False
-    learning_rate, has_step_time = 0.0, False  # the engine sets these from the scenario
+    learning_rate, has_step_time = 0.0, False
     client_state = ClientState()
 
     def __init__(self, task: Task, options: Options) -> None:
-        self.task, self.options, self.metric_names = task, options, list(task.metrics)
+        self.task, self.options = task, options
         self.findings = Findings(notes=list(task.notes))
         self.plan: Plan | None = None
         self.replicas: Replicas | None = None
@@ -85,17 +84,6 @@ class Runner:
         self.is_parallel = False
         self.pools: weakref.WeakSet[processes.Pool] = weakref.WeakSet()
         self._cleanup = contextlib.ExitStack()
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self.task, name)
-
-    @property
-    def fingerprint(self) -> int:
-        return 0 if self.has_identity else self.task.legacy_fingerprint
-
-    @property
-    def in_processes(self) -> bool:
-        return bool(self.plan and self.plan.in_processes)
 
     def start(self, **settings: Any) -> Training | timing.Timing:
         if timed := timing.timing_of(self.task, Settings(**settings), self.findings, self):
@@ -117,8 +105,18 @@ class Runner:
         """Makes the rows hold the state that a result file has arrays for."""
         self.findings.in_row = {**node_state.forms_in(shapes), **self.findings.in_row}
 
-    def declare_client_state(self, is_private: Callable[[str], bool], moves_attributes: bool | None) -> None:
-        self.client_state = ClientState(is_private, moves_attributes)
+    def configure(
+        self, learning_rate: float, has_step_time: bool, is_private: Callable[[str], bool], moves: bool | None
+    ) -> None:
+        """Takes the scenario's keys for a custom model. The last two are those of `cluster.client_state`."""
+        self.learning_rate, self.has_step_time = learning_rate, has_step_time
+        self.client_state = ClientState(is_private, moves)
+
+    def notes(self) -> list[str]:
+        """Returns the notes so far, which the engine then reports."""
+        notes = list(self.findings.notes)
+        self.findings.reported = len(notes)
+        return notes
 
     def replicas_for(self, loss: Loss) -> Replicas:
         if self.replicas is None:
@@ -165,7 +163,7 @@ class Runner:
 
 
 class Training:
-    """One run of a task. The engine reads the attributes."""
+    """One run of a task."""
 
     def __init__(self, runner: Runner, settings: Settings) -> None:
         self._runner, task, findings = runner, runner.task, runner.findings
@@ -194,7 +192,6 @@ class Training:
             self.shared_generators = runner.shared_generators()
             recipe = task.optimizer
             self.optimizer = Optimizer(recipe, self.replicas, runner.learning_rate, threads) if recipe else None
-            self._describe()
             self._holds_rows = choice.holds_rows(runner.options.backend, self.replicas.first)
             with task.train.unopened():
                 self._plan = runner.plan = self._choose_plan(settings)
@@ -209,24 +206,21 @@ class Training:
         runner.pools.add(self._pool)
         self.nodes = Nodes(self.replicas, weakref.proxy(self))
 
-    def _describe(self) -> None:
+    def describe(self) -> _engine.ModelInfo:
         first, local_test = self.replicas.first, self._runner.task.data.local_test
-        self.parameters = [(name, list(one.shape)) for name, one in first.trained.items()]
-        self.buffers, self.initial_buffers = first.state.blocks, self.replicas.initial_state
-        with lock_of(self._runner.task.model):
-            self.aliases = ties.aliases(self._runner.task.model)
-        self.train_samples, self.test_samples = len(self.batches.train), len(self.batches.test)
-        self.node_samples = self.batches.node_samples
-        self.local_samples = local_test.sizes if local_test else numpy.zeros(0, numpy.int64)
-        self.labels, self.inputs = self.batches.train.labels, self.batches.inputs
-        self.classes = self.inputs.outputs if len(self.labels) else 0
+        calls = f", up to {self._plan.batching.max_nodes} nodes per call" if self._plan.batching else ""
+        return model_info.make(
+            self._runner,
+            self.batches,
+            [(name, list(one.shape)) for name, one in first.trained.items()],
+            buffers=first.state.blocks,
+            initial_buffers=self.replicas.initial_state,
+            local_samples=local_test.sizes if local_test else numpy.zeros(0, numpy.int64),
+            numerics=" in use" * self.uses_kernels + calls + ", device backend" * self._holds_rows,
+        )
 
-    @property
-    def numerics(self) -> str:
-        """The choices that affect rounding, as a suffix to the version of the kernels."""
-        batching = self._plan.batching
-        calls = f", up to {batching.max_nodes} nodes per call" if batching else ""
-        return " in use" * self.uses_kernels + calls + ", device backend" * self._holds_rows
+    def write_initial(self, row: numpy.ndarray) -> None:
+        self.replicas.write_initial(row)
 
     def model_bytes(self, nodes: int) -> int:
         """Estimates the host memory of the nodes' replicas after two steps."""
@@ -295,7 +289,7 @@ class Training:
             return runner.plan
         self.uses_kernels = options.allows_kernels and self._suits_kernels()
         size = 2 if runner.is_built_in else settings.batch_size  # enough for batch norm
-        batch = trial.read_batch(self, min(size, self.train_samples))
+        batch = trial.read_batch(self, min(size, len(self.batches.train)))
         trial.train_node(self, self.optimizer, batch, self._holds_rows)
         if runner.plan:
             return runner.plan
@@ -303,7 +297,8 @@ class Training:
         if self.uses_kernels and not (runner.is_built_in or PlainMlp.of(self.replicas.first)):
             self.uses_kernels = trial.kernels_agree(self, batch)  # the native build always uses them
         # On a CPU, the code of a custom Dataset keeps its parallel workers.
-        suits_cpu = (options.backend, runner.device) == ("auto", "cpu") and not isinstance(runner.train, UserSamples)
+        task = runner.task
+        suits_cpu = (options.backend, task.device) == ("auto", "cpu") and not isinstance(task.train, UserSamples)
         batching = None
         if options.allows_kernels and (self._holds_rows or suits_cpu):
             batching = choice.find_batching(self, settings.batch_size, settings.nodes, self._holds_rows)

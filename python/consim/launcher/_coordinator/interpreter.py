@@ -51,16 +51,19 @@ class _Pickled:
         return pickle.loads(self._data)(**options)
 
 
-def run(arguments: Mapping[str, Any]) -> dict[str, Any]:
-    """Returns the summary of `_engine.run` for these arguments. Ctrl-C stops the run as if it were in this process."""
+def run(
+    what: Mapping[str, Any], options: _engine.RunOptions, notes: _engine.Notes, marker: str | None
+) -> _engine.RunSummary:
+    """Executes a run with the arguments of `runs.execute`. Ctrl-C stops it as if it were in this process."""
     import torch
 
     function = context.launched_function.get()
+    arguments = dict(what), options.resume, options.overwrite, marker
     settings = torch.get_default_dtype(), torch.are_deterministic_algorithms_enabled()
     settings += (torch.is_deterministic_algorithms_warn_only_enabled(),)  # type: ignore[assignment]
     with tempfile.TemporaryDirectory(prefix="consim-launch-") as folder:
         with open(os.path.join(folder, "request"), "wb") as file:
-            pickle.dump((dict(arguments), function and _Pickled(function.call), settings), file)
+            pickle.dump((arguments, function and _Pickled(function.call), settings), file)
         sys.stdout.flush()
         with subprocess.Popen([sys.executable, "-c", _START, folder, *sys.argv], stdin=subprocess.PIPE) as process:
             try:
@@ -72,13 +75,18 @@ def run(arguments: Mapping[str, Any]) -> dict[str, Any]:
         if not os.path.exists(answer := os.path.join(folder, "answer")):
             raise RuntimeError(f"the process that runs the launch ended with exit code {process.returncode}")
         with open(answer, "rb") as file:
-            outcome, returned = pickle.load(file)
+            outcome, reported, returned = pickle.load(file)
+    for text in reported:
+        notes.mention(text)
     if isinstance(outcome, BaseException):
         raise outcome
+    summary: _engine.RunSummary = outcome
+    if not summary.was_reused:
+        notes.use_result(summary.output)
     if function:
         function.returned.update(returned)
-        outcome["late_notes"] = [*outcome["late_notes"], _NEW_PROCESS]
-    return dict(outcome)
+        notes.add(_NEW_PROCESS)
+    return summary
 
 
 def main(folder: str) -> None:
@@ -86,18 +94,19 @@ def main(folder: str) -> None:
     ctypes.CDLL(None).prctl(_SET_PARENT_DEATH_SIGNAL, signal.SIGKILL)
     torch = import_torch()
     with open(os.path.join(folder, "request"), "rb") as file:
-        arguments, call, (dtype, is_deterministic, warn_only) = pickle.load(file)
+        (what, resume, overwrite, marker), call, (dtype, is_deterministic, warn_only) = pickle.load(file)
     torch.set_default_dtype(dtype)
     torch.use_deterministic_algorithms(is_deterministic, warn_only=warn_only)
     function = context.Function(functools.partial(call)) if call else None
     context.is_delegated = True
     context.launched_function.set(function)
     outcome: Any
+    notes = _engine.Notes(lambda text: None)  # the caller reports them
     try:
-        without_model = {"task": None, "rule": None, "make_task": None, "labels": lambda output: ("",) * 4}
-        workers = {"threads": 1, "counts_workers": False, "device": "cpu"}
-        outcome = _engine.run(**arguments, **without_model, **workers, callbacks=None)  # type: ignore[arg-type]
+        resolved = _engine.ResolvedRun(_engine.RunRequest(what["scenario"], what["file"], what["set"]))
+        options = _engine.RunOptions(what["output"], resume=resume, overwrite=overwrite)
+        outcome = resolved.execute(options, notes, marker=marker)
     except (_engine.InputError, KeyboardInterrupt) as error:
         outcome = error
     with open(os.path.join(folder, "answer"), "wb") as file:
-        pickle.dump((outcome, function.returned if function else {}), file)
+        pickle.dump((outcome, notes.reported, function.returned if function else {}), file)

@@ -1,0 +1,63 @@
+"""Collects the facts about a model that the engine reads once: python/engine/model_info.h."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+import numpy
+import torch
+
+from consim import _engine
+from consim._data.batches import Batches
+from consim._state.replicas import lock_of
+from consim._torch import ties
+
+if TYPE_CHECKING:
+    from consim._task.training import Runner
+
+Shapes = Sequence[tuple[str, Sequence[int]]]
+
+_NO_VALUES, _NO_SIZES = numpy.zeros(0, numpy.float32), numpy.zeros(0, numpy.int64)
+
+
+def make(
+    runner: Runner,
+    batches: Batches,
+    parameters: Shapes,
+    *,
+    buffers: Shapes = (),
+    initial_buffers: numpy.ndarray = _NO_VALUES,
+    local_samples: numpy.ndarray = _NO_SIZES,
+    numerics: str = "",
+) -> _engine.ModelInfo:
+    """The defaults are those of a model that is only timed."""
+    task, inputs = runner.task, batches.inputs
+    with lock_of(task.model):
+        aliases = ties.aliases(task.model)
+    return _engine.ModelInfo(
+        parameters=parameters,
+        buffers=buffers,
+        aliases=aliases,
+        initial_buffers=initial_buffers,
+        fingerprint=0 if runner.has_identity else task.legacy_fingerprint,
+        translates=runner.translates,
+        metric_names=list(task.metrics),
+        train_samples=len(batches.train),
+        test_samples=len(batches.test),
+        labels=batches.train.labels,
+        node_samples=batches.node_samples,
+        local_samples=local_samples,
+        input_shape=inputs.shape,
+        outputs=inputs.outputs,
+        is_text=inputs.text,
+        input_mean=inputs.mean,
+        input_deviation=inputs.deviation,
+        device=task.device,
+        library=torch.__version__,
+        numerics=numerics,
+        in_processes=bool(runner.plan and runner.plan.in_processes),
+        moves_gradients=bool(runner.replicas and runner.replicas.moves_gradients),
+        output_bytes=runner.findings.output_bytes,
+        attribute_bytes=runner.findings.attribute_bytes,
+    )

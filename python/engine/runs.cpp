@@ -1,0 +1,282 @@
+#include "python/engine/runs.h"
+
+#include <nanobind/stl/filesystem.h>
+#include <nanobind/stl/optional.h>
+#include <nanobind/stl/pair.h>
+#include <nanobind/stl/shared_ptr.h>
+#include <nanobind/stl/string.h>
+#include <nanobind/stl/vector.h>
+
+#include <atomic>
+#include <filesystem>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "python/engine/callback.h"
+#include "python/engine/caught_signals.h"
+#include "python/engine/given.h"
+#include "python/engine/python_rule.h"
+#include "python/engine/stop_request.h"
+#include "python/engine/values.h"
+#include "python/engine/watcher.h"
+#include "run/execute.h"
+#include "run/forecast.h"
+#include "run/inputs/scenario_source.h"
+#include "run/notes/note_sink.h"
+#include "run/script.h"
+#include "run/with_pilots.h"
+#include "sim/results/schema.h"
+
+namespace consim::python {
+namespace {
+
+using namespace nb::literals;
+using scenarios::Scenario;
+
+/// A request's scenario, with the caller's objects in it.
+struct ResolvedRun {
+  Scenario scenario;
+  Given given;
+};
+
+// A run of a sweep has a `marker` (stop_request.h), and the sweep has run its pilots.
+run::RunSummary execute_resolved(const ResolvedRun& resolved, run::RunOptions options,
+                                 Watcher watcher, const std::optional<std::string>& marker) try {
+  const auto task = [&](const Scenario& one) {
+    return task_of(one, resolved.given, options.device);
+  };
+  const auto execute = [&](const Scenario& one, const run::RunOptions& its) {
+    if (one.script) return execute_script(one, its);
+    run::Run run(one, its, task(one));
+    watcher.expect(run.parts(), its.output != options.output);
+    return run.execute(&watcher);
+  };
+  const Scenario& scenario = resolved.scenario;
+  const run::Executor executor{execute, [&] { return task(scenario); }};
+  run::RunSummary summary;
+  {
+    const nb::gil_scoped_release others;
+    const CaughtSignals caught;
+    const StopRequest stop(marker.value_or(""));
+    options.stop = stop.flag();
+    summary = marker ? execute(scenario, options)
+                     : execute_with_pilots(scenario, options, executor).summary;
+  }
+  if (PyErr_CheckSignals() != 0) throw nb::python_error();
+  if (summary.status == results::Status::kComplete)
+    options.notes->add_all(notes_on_optimizer(scenario));
+  return summary;
+} catch (const base::InputError& error) {
+  throw for_python(error);
+}
+
+run::Forecast estimate_resolved(const ResolvedRun& resolved, const run::RunOptions& options) try {
+  const nb::gil_scoped_release others;
+  std::atomic<bool> stop = false;
+  return run::forecast(
+      resolved.scenario, options.threads, options.device, stop,
+      [&](const Scenario& one) { return task_of(one, resolved.given, options.device); });
+} catch (const base::InputError& error) {
+  throw for_python(error);
+}
+
+void bind_note_sink(nb::module_& module) {
+  using run::NoteSink;
+  const auto make = [](NoteSink* place, nb::object report) {
+    new (place)
+        NoteSink([held = std::make_shared<HeldObject>(std::move(report))](const std::string& note) {
+          const nb::gil_scoped_acquire lock;
+          call(**held, note);
+        });
+  };
+  nb::class_<NoteSink>(module, "Notes", "The sink of a run's notes: run/notes/note_sink.h.")
+      .def("__init__", make, "report"_a,
+           nb::sig("def __init__(self, report: collections.abc.Callable[[str], object]) -> None"))
+      .def("add", &NoteSink::add, "note"_a)
+      .def("add_all", &NoteSink::add_all, "notes"_a)
+      .def("mention", &NoteSink::mention, "remark"_a)
+      .def("use_result", &NoteSink::use_result, "result"_a)
+      .def_prop_ro("reported", &NoteSink::reported);
+}
+
+void bind_request(nb::module_& module) {
+  const auto make = [](RunRequest* place, nb::handle scenario, const std::string& file,
+                       const nb::dict& set, nb::object task, nb::object runner, nb::object rule,
+                       nb::object make_task, nb::object labels) {
+    RunRequest request = request_of(scenario, file, set);
+    request.given = {task, rule, make_task, labels, runner};
+    new (place) RunRequest(std::move(request));
+  };
+  nb::class_<RunRequest>(module, "RunRequest", "A scenario, with a custom model and rule.")
+      .def("__init__", make, "scenario"_a, "file"_a, "set"_a, nb::kw_only(), "task"_a = nb::none(),
+           "runner"_a = nb::none(), "rule"_a = nb::none(), "make_task"_a = nb::none(),
+           "labels"_a = nb::none(),
+           nb::sig("def __init__(self, scenario: str | dict, file: str, set: dict, *, "
+                   "task: consim._task.protocols.Task | None = None, "
+                   "runner: consim._task.protocols.Runner | None = None, "
+                   "rule: consim._task.protocols.RuleInstances | None = None, "
+                   "make_task: consim._task.protocols.MakeTask | None = None, "
+                   "labels: consim._task.protocols.Labeler | None = None) -> None"));
+}
+
+void bind_run_options(nb::module_& module) {
+  using run::RunOptions;
+  using Path = std::filesystem::path;
+  const auto make = [](RunOptions* place, const Path& output, bool resume, bool overwrite,
+                       double until, const std::vector<std::size_t>& keep_phases,
+                       const std::vector<Path>& begin_from) {
+    new (place) RunOptions{.output = output,
+                           .resume = resume,
+                           .overwrite = overwrite,
+                           .until = until,
+                           .keep_phases = keep_phases,
+                           .begin_from = begin_from};
+  };
+  nb::class_<RunOptions>(module, "RunOptions", "How a run is executed: run/options.h.")
+      .def("__init__", make, "output"_a, nb::kw_only(), "resume"_a = false, "overwrite"_a = false,
+           "until"_a = 1.0, "keep_phases"_a = nb::tuple(), "begin_from"_a = nb::tuple())
+      .def_ro("output", &RunOptions::output)
+      .def_rw("threads", &RunOptions::threads)
+      .def_rw("device", &RunOptions::device)
+      .def_rw("resume", &RunOptions::resume)
+      .def_rw("overwrite", &RunOptions::overwrite)
+      .def_rw("begin_from", &RunOptions::begin_from);
+}
+
+// Calls `visit` with the Python name and the member of each field that needs no conversion.
+void for_summary_fields(const auto& visit) {
+  using run::RunSummary;
+  visit("reason", &RunSummary::reason);
+  visit("output", &RunSummary::output);
+  visit("nodes", &RunSummary::nodes);
+  visit("steps", &RunSummary::steps_done);
+  visit("simulated_seconds", &RunSummary::simulated_seconds);
+  visit("host_seconds", &RunSummary::host_seconds);
+  visit("samples_per_second", &RunSummary::samples_per_second);
+  visit("trajectory_hash", &RunSummary::trajectory_hash);
+  visit("was_reused", &RunSummary::nothing_to_do);
+}
+
+// A summary can be pickled, since a launch may run in another process.
+void bind_run_summary(nb::module_& module) {
+  using run::RunSummary;
+  nb::class_<RunSummary> type(module, "RunSummary", "How a run has ended: run/options.h.");
+  type.def_prop_ro(
+      "status", [](const RunSummary& summary) { return std::string(to_string(summary.status)); });
+  for_summary_fields([&](const char* name, auto member) { type.def_ro(name, member); });
+  type.def("__getstate__", [](const RunSummary& summary) {
+    nb::dict state;
+    state["status"] = static_cast<int>(summary.status);
+    for_summary_fields([&](const char* name, auto member) { state[name] = summary.*member; });
+    return state;
+  });
+  type.def("__setstate__", [](RunSummary& place, const nb::dict& state) {
+    RunSummary summary;
+    summary.status = static_cast<results::Status>(nb::cast<int>(state["status"]));
+    for_summary_fields([&]<class T>(const char* name, T RunSummary::* member) {
+      summary.*member = nb::cast<T>(state[name]);
+    });
+    new (&place) RunSummary(std::move(summary));
+  });
+}
+
+void bind_forecast(nb::module_& module) {
+  using run::Forecast;
+  nb::class_<Forecast>(module, "Forecast", "What a run needs: run/forecast.h.")
+      .def_ro("seconds", &Forecast::seconds)
+      .def_ro("steps", &Forecast::steps)
+      .def_ro("memory", &Forecast::memory)
+      .def_ro("budget", &Forecast::budget)
+      .def_ro("disk", &Forecast::disk)
+      .def_ro("notes", &Forecast::notes);
+}
+
+void bind_scenario_facts(nb::class_<ResolvedRun>& type) {
+  using Its = const ResolvedRun&;
+  type.def_prop_ro("is_script", [](Its its) { return its.scenario.script.has_value(); })
+      .def_prop_ro("timing_only", [](Its its) { return its.scenario.run.timing_only; })
+      .def_prop_ro("is_quadratic",
+                   [](Its its) {
+                     return std::holds_alternative<models::QuadraticConfig>(its.scenario.workload);
+                   })
+      .def_prop_ro("evaluates_local_models",
+                   [](Its its) {
+                     return its.scenario.run.evaluate_local_models != sim::LocalModels::kNever &&
+                            its.scenario.run.local_samples > 0;
+                   })
+      .def_prop_ro("output_path", [](Its its) { return its.scenario.output.path.value_or(""); })
+      .def_prop_ro("threads_per_gradient", [](Its its) {
+        const auto* workload = std::get_if<scenarios::NetworkWorkload>(&its.scenario.workload);
+        return workload != nullptr ? workload->threads_per_gradient : 1;
+      });
+}
+
+void bind_resolved_run(nb::module_& module) {
+  const auto make = [](ResolvedRun* place, const RunRequest& request) {
+    try {
+      new (place) ResolvedRun{scenario_of(request), request.given};
+    } catch (const base::InputError& error) {
+      throw for_python(error);
+    }
+  };
+  const auto execute = [](const ResolvedRun& resolved, run::RunOptions options,
+                          std::shared_ptr<run::NoteSink> notes, nb::object progress,
+                          nb::object callbacks, const std::optional<std::string>& marker) {
+    options.notes = std::move(notes);
+    return execute_resolved(resolved, std::move(options),
+                            Watcher(std::move(progress), std::move(callbacks)), marker);
+  };
+  nb::class_<ResolvedRun> type(module, "ResolvedRun", "The validated scenario of a request.");
+  type.def("__init__", make, "request"_a)
+      .def("execute", execute, "options"_a, "notes"_a, nb::kw_only(), "progress"_a = nb::none(),
+           "callbacks"_a = nb::none(), "marker"_a = nb::none(),
+           nb::sig("def execute(self, options: RunOptions, notes: Notes, *, "
+                   "progress: collections.abc.Callable[[int, int], None] | None = None, "
+                   "callbacks: consim._task.protocols.Callbacks | None = None, "
+                   "marker: str | None = None) -> RunSummary"))
+      .def("estimate", &estimate_resolved, "options"_a);
+  bind_scenario_facts(type);
+}
+
+// Reads single keys, which Python needs before it can make the model.
+void bind_scenario_keys(nb::module_& module) {
+  const auto bind = [&](const char* name, auto read) {
+    module.def(
+        name,
+        [read](nb::handle scenario, const std::string& file, const nb::dict& set) {
+          return read(request_of(scenario, file, set));
+        },
+        "scenario"_a, "file"_a, "set"_a);
+  };
+  bind("seed_of", seed_of);
+  bind("params_of", params_of);
+  bind("clients_of", clients_of);
+  module.def("labels_in", &labels_in, "scenario"_a);
+  module.def("toml", &text_of, "scenario"_a);
+  module.def("is_result_file", &run::is_result_file, "file"_a);
+  module.def(
+      "named_text",
+      [](const std::string& name) {
+        auto [file, text] = run::read_any(name, mention);
+        return std::pair(std::move(text), file.string());
+      },
+      "name"_a);
+}
+
+}  // namespace
+
+void bind_runs(nb::module_& module) {
+  bind_note_sink(module);
+  bind_request(module);
+  bind_run_options(module);
+  bind_run_summary(module);
+  bind_forecast(module);
+  bind_resolved_run(module);
+  bind_scenario_keys(module);
+}
+
+}  // namespace consim::python
