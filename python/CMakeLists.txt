@@ -17,7 +17,7 @@ consim_compile_settings(consim_python)
 
 # The target `stub` rewrites consim/_engine.pyi from the built module, and the test python_stub compares the two.
 set(consim_stub_command "${CMAKE_COMMAND}" -E env "PYTHONPATH=${PROJECT_BINARY_DIR}/python:${NB_DIR}/.."
-  "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/generate_stub.py")
+  "${Python_EXECUTABLE}" -B "${CMAKE_CURRENT_SOURCE_DIR}/engine/generate_stub.py")
 set(consim_stub_command "${consim_stub_command}" PARENT_SCOPE)
 add_custom_target(stub COMMAND ${consim_stub_command} DEPENDS consim_python VERBATIM)
 

@@ -107,7 +107,7 @@ class Split(Samples):
 
 
 def _read(origin: tuple[Mapping[str, Any], int], of_training: bool, augment: bool) -> Split:
-    return Split(_engine.Data(*origin), of_training, augment, origin)
+    return Split(_engine.Data(dict(origin[0]), origin[1]), of_training, augment, origin)
 
 
 def network(name: str, data: Data, **keys: Any) -> nn.Module:

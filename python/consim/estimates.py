@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from torch.optim import Optimizer
 
     from consim.built_in import Data
+    from consim.results import Result
     from consim.rule import Rule
 
 
@@ -43,7 +44,7 @@ class Estimate:
 
 
 def estimate(
-    scenario: runs.Scenario,
+    scenario: runs.Scenario | Result,
     *,
     model: nn.Module | Callable[..., nn.Module] | None = None,
     loss: Callable[..., Tensor] | None = None,

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from consim._task.training import Runner
     from consim.built_in import BuiltInRunner, Data
 
-Scenario = Union[str, os.PathLike[str], Mapping[str, Any], Result]
+Scenario = Union[str, os.PathLike[str], Mapping[str, Any]]
 NodeData = Union[Sequence["Data"], Callable[[int], "Data"]]
 Partition = Union[Sequence[Sequence[int]], Mapping[Any, Sequence[int]]]
 
@@ -72,7 +72,7 @@ _OF_MODEL = (
 
 
 def run(
-    scenario: Scenario,
+    scenario: Scenario | Result,
     *,
     model: nn.Module | Callable[..., nn.Module] | None = None,
     loss: Callable[..., Tensor] | None = None,
@@ -499,7 +499,7 @@ def _in_processes(work: Work) -> bool | None:
     return None if work.workers > 1 and not obstacle else False  # one worker never waits for the generators
 
 
-def read(scenario: Scenario) -> tuple[Any, str]:
+def read(scenario: Scenario | Result) -> tuple[Any, str]:
     """Returns a scenario's text (or its dict) and its file name. A result stands for its scenario."""
     if isinstance(scenario, Mapping):
         return with_graphs(scenario), ""

@@ -23,10 +23,10 @@ if TYPE_CHECKING:
     from consim._resume import rule_state
     from consim._task import task, timing, training
     from consim._updates import tensor_calls
+    from consim.callbacks import Row
     from consim.rule import Rule
 
 Array = numpy.ndarray
-Row = dict[str, Any]  # a row of a result's table, by column
 Rows = tuple[Array, Array, Array, tuple[Any, ...]]  # parameters, buffers, an output, and the fields of replica.Choice
 Labeler = Callable[[str], Sequence[str]]  # maps the path of a result to the fields of identity.Labels
 
