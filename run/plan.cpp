@@ -86,7 +86,7 @@ bool has_cycle(Runs& runs) {
       run.problems = {
           {.key = reference.key,
            .what = run.output.stem().string() + " waits, through references, for its own result",
-           .allowed = "a reference is a run with this phase's control off"}};
+           .allowed = "expected a reference with this phase's control off"}};
   return true;
 }
 

@@ -161,7 +161,7 @@ def _sentencepiece() -> Any:
     try:
         import sentencepiece
     except ImportError:
-        raise _engine.InputError("vocabulary: needs SentencePiece: pip install sentencepiece") from None
+        raise _engine.InputError("vocabulary: needs SentencePiece; run pip install sentencepiece") from None
     return sentencepiece
 
 
@@ -212,7 +212,9 @@ def _vl_convert() -> Any:
     try:
         import vl_convert
     except ImportError:
-        raise _engine.InputError("figures are SVG here; for PDF and PNG: pip install vl-convert-python") from None
+        raise _engine.InputError(
+            "PDF and PNG figures need a package that is missing; run pip install vl-convert-python, or write SVG"
+        ) from None
     return vl_convert
 
 

@@ -108,7 +108,7 @@ const std::string kSame = "; expected a run that is the same up to the end of th
 const Wrong kWrong[] = {
     {"[[arms]]\nname = 'a'\nset = { phase.0.algorithm.control = { kind = 'fraction_of_max', "
      "reference = 'arm:a' } }",
-     kKey + "a waits, through references, for its own result; a reference is a run with this "
+     kKey + "a waits, through references, for its own result; expected a reference with this "
             "phase's control off\n"},
     {kControlled + "[[arms]]\nname = 'free'\nset = { phase = [{}] }",
      kKey + "out/free.h5: its phase.0.until is 1.0, not 0.5" + kSame},
@@ -124,7 +124,7 @@ const Wrong kWrong[] = {
     {"[[arms]]\nname = 'a'\nset = { phase.0.algorithm.control = { kind = 'fraction_of_max', "
      "reference = 'arm:b' } }\n[[arms]]\nname = 'b'\nset = { phase.0.algorithm.control = { kind = "
      "'fraction_of_max', reference = 'arm:a' } }",
-     kKey + "a waits, through references, for its own result; a reference is a run with this "
+     kKey + "a waits, through references, for its own result; expected a reference with this "
             "phase's control off\n"},
     {"[set]\nphase.0.algorithm.control = { kind = 'fraction_of_max', reference = 'none.h5' }",
      kKey + "none.h5: there is no such file; expected a run's result file; "

@@ -110,4 +110,4 @@ def _check_parameters(model: Any) -> None:
                 "them, assign the parameter itself: b.weight = a.weight"
             )
     if not addresses:
-        raise _engine.InputError("model: has no parameters to train")
+        raise _engine.InputError("model: has no parameters to train; expected one with requires_grad=True")
