@@ -13,21 +13,6 @@
 namespace consim::apps {
 namespace {
 
-// Rethrows errors in keys under the names of the options that set them, --model and --device.
-[[noreturn]] void rethrow_for_options(const base::InputError& error) {
-  constexpr std::pair<const char*, const char*> kOptions[] = {{"workload.model", "--model"},
-                                                              {"cluster.device", "--device"}};
-  std::vector<base::Problem> problems = error.problems();
-  for (base::Problem& problem : problems)
-    for (const auto& [key, option] : kOptions)
-      if (problem.key == key)
-        problem = {.key = option,
-                   .what = problem.what,
-                   .allowed = problem.allowed,
-                   .suggestion = problem.suggestion};
-  throw base::InputError(std::move(problems));
-}
-
 // Size and class count of three-channel images. The defaults are CIFAR-10's.
 struct ImageShape {
   int pixels = 32;  // height and width
@@ -56,13 +41,27 @@ ImageShape image_shape_of(const SingleModel& network) {
 
 }  // namespace
 
+void rethrow_for_options(const base::InputError& error) {
+  constexpr std::pair<const char*, const char*> kOptions[] = {{"workload.model", "--model"},
+                                                              {"cluster.device", "--device"}};
+  std::vector<base::Problem> problems = error.problems();
+  for (base::Problem& problem : problems)
+    for (const auto& [key, option] : kOptions)
+      if (problem.key == key)
+        problem = {.key = option,
+                   .what = problem.what,
+                   .allowed = problem.allowed,
+                   .suggestion = problem.suggestion};
+  throw base::InputError(std::move(problems));
+}
+
 void note_image_shape(const SingleModel& network) {
   const ImageShape images = image_shape_of(network);
   if (network.pixels == 0 || network.classes == 0)
-    print_note(
-        fmt::format("consim: {} for images of {} × {} pixels with {} classes; change this with "
-                    "--pixels and --classes",
-                    network.model, images.pixels, images.pixels, images.classes));
+    print_note(fmt::format(
+        "consim: {} is built for images of {} × {} pixels with {} classes; change this with "
+        "--pixels and --classes",
+        network.model, images.pixels, images.pixels, images.classes));
 }
 
 scenarios::Scenario scenario_for(const SingleModel& network) {

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "base/errors.h"
 #include "run/assembly/machine.h"
 
 namespace consim::apps {
@@ -24,6 +25,8 @@ struct SingleModel {
   std::vector<std::string> overrides = {};  ///< further key=value pairs
 };
 
+/// Rethrows errors in keys under the names of the options that set them, --model and --device.
+[[noreturn]] void rethrow_for_options(const base::InputError& error);
 /// Throws InputError. Messages name the option, not the scenario's key.
 scenarios::Scenario scenario_for(const SingleModel& network);
 /// Prints the image size and class count, unless the options set both.

@@ -46,11 +46,13 @@ consim_add_module(experiments
   HEADERS
     batch/halving.h batch/plan.h batch/tuned_batch.h batch/tuning.h
   INTERNAL
+    timing/calibration.h timing/measured_steps.h timing/nccl_tests.h timing/step_profile.h timing/topology_ranking.h
     timing/what_if.h
     compare/compared_runs.h compare/continued_runs.h compare/time_to_target.h
     study/answer.h study/design.h study/presentation.h study/study.h
   SOURCES
-    timing/what_if.cpp
+    timing/calibration.cpp timing/measured_steps.cpp timing/nccl_tests.cpp timing/step_profile.cpp
+    timing/topology_ranking.cpp timing/what_if.cpp
     batch/halving.cpp batch/plan.cpp batch/tuned_batch.cpp batch/tuning.cpp
     compare/compared_runs.cpp compare/continued_runs.cpp compare/time_to_target.cpp
     study/answer.cpp study/design.cpp study/presentation.cpp study/sentences.cpp study/study.cpp

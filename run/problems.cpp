@@ -1,14 +1,20 @@
 #include "run/problems.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <utility>
 
 #include "base/errors.h"
 #include "run/assembly/assemble.h"
 #include "run/inputs/reference_run.h"
+#include "run/notes/notes.h"
 #include "run/script.h"
 #include "scenarios/config/scenario.h"
+#include "scenarios/loading/control_references.h"
+#include "scenarios/loading/stored.h"
+#include "sim/results/file_access.h"
+#include "sim/results/reader.h"
 
 namespace consim::run {
 
@@ -20,20 +26,26 @@ bool is_missing(const base::Problem& problem) {
   return problem.key.empty() && problem.line == 0 && problem.offset < 0;
 }
 
+bool has_given_data(const Scenario& scenario) {
+  const auto* network = std::get_if<NetworkWorkload>(&scenario.workload);
+  return network != nullptr && std::holds_alternative<models::GivenData>(network->dataset);
+}
+
 // Without cluster.message_size, budgets need the model's size, and therefore the data.
-void check_budgets_alone(const Scenario& scenario) {
+void check_budgets_alone(const Scenario& scenario,
+                         const std::function<Task(const Scenario&)>& make) {
   if (!has_budget(scenario)) return;
   const std::vector<SharedTopology> topologies = make_topologies(scenario);  // before the data
   const std::optional<base::Bytes>& size = scenario.cluster.message_size;
   check_budgets(scenario, topologies,
                 size ? make_cluster(scenario, {}, *size)
-                     : make_machine(scenario, make_task(scenario)).cluster);
+                     : make_machine(scenario, make ? make(scenario) : make_task(scenario)).cluster);
 }
 
-}  // namespace
-
-Findings problems_of(const Scenario& scenario, Depth depth) {
+Findings findings_of(const Scenario& scenario, Depth depth,
+                     const std::function<Task(const Scenario&)>& make) {
   if (scenario.script) return script_findings(scenario);
+  const bool is_custom = make && has_given_data(scenario);  // nothing of it can be missing
   Findings found;
   std::string gossip_note;
   std::optional<std::string> missing, data_note;
@@ -41,12 +53,15 @@ Findings problems_of(const Scenario& scenario, Depth depth) {
   problems.of([&] { gossip_note = check_gossip(scenario); });
   if (depth == Depth::kAll) {
     problems.of([&] { read_references(scenario, std::nullopt); });
-    of_machine.of([&] { data_note = check_data(scenario); });
-    of_machine.of([&] { found.notes = notes_on(scenario, assemble(scenario)); });
+    if (!is_custom) of_machine.of([&] { data_note = check_data(scenario); });
+    of_machine.of([&] {
+      found.notes = notes_on(
+          scenario, make ? assemble(scenario, std::nullopt, make(scenario)) : assemble(scenario));
+    });
   }
-  of_machine.of([&] { check_budgets_alone(scenario); });
+  of_machine.of([&] { check_budgets_alone(scenario, make); });
   for (const base::Problem& problem : of_machine.all())
-    if (!is_missing(problem))
+    if (is_custom || !is_missing(problem))
       problems.add(problem);
     else if (!missing)
       missing = "couldn't check the data and the model: " + to_string(problem);
@@ -57,6 +72,37 @@ Findings problems_of(const Scenario& scenario, Depth depth) {
   if (!missing) missing = std::move(data_note);
   if (missing) found.notes.push_back(std::move(*missing));
   return found;
+}
+
+}  // namespace
+
+Findings problems_of(const Scenario& scenario, Depth depth) {
+  return findings_of(scenario, depth, {});
+}
+
+Findings validate(const Scenario& scenario, const std::function<Task(const Scenario&)>& make) {
+  Findings found = findings_of(scenario, Depth::kAll, make);
+  for (const ControlReference& reference : control_references(scenario)) {
+    if (reference.is_pilot())
+      found.notes.push_back(
+          fmt::format("the pilot of phase {0} runs first: OUTPUT.pilot-{0}.h5", reference.phase));
+    if (reference.is_arm())
+      found.notes.push_back(
+          fmt::format("{}: \"{}\" works only in a sweep, with consim batch or consim.sweep",
+                      reference.key, reference.path));
+  }
+  return found;
+}
+
+std::optional<Scenario> validate_keys_only(const std::string& file,
+                                           std::vector<std::string>& notes) {
+  if (!results::is_hdf5(file)) return std::nullopt;
+  Scenario scenario = stored_scenario(results::read_description(file).scenario, file);
+  const std::vector<std::string> code = code_in(scenario);
+  if (code.empty()) return std::nullopt;
+  notes.push_back(fmt::format("only the keys are checked, since the scenario in {} runs code: {}",
+                              file, fmt::join(code, ", ")));
+  return scenario;
 }
 
 SharedData::SharedData(const Scenario& scenario) {

@@ -1,7 +1,7 @@
 // Validates a loaded scenario (scenarios/loading/load.h) against its input files, data, topologies
 // and cluster, without running it.
 //
-//   const Findings found = problems_of(scenario);               // consim validate
+//   const Findings found = validate(scenario);                  // consim validate
 //   for (const std::string& note : found.notes) print(note);
 //
 // A run performs the same checks (run/assembly/assemble.h), plus those that need its pilots'
@@ -9,12 +9,14 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "base/errors.h"
 #include "models/dataset.h"
+#include "run/assembly/machine.h"
 #include "scenarios/config/scenario.h"
 
 namespace consim::run {
@@ -33,6 +35,16 @@ enum class Depth : std::uint8_t {
   kGossip,
 };
 Findings problems_of(const scenarios::Scenario& scenario, Depth depth = Depth::kAll);
+
+/// Returns problems_of() the scenario, and also notes on the pilots and arms that its run needs.
+/// `make` builds a custom learner.
+Findings validate(const scenarios::Scenario& scenario,
+                  const std::function<Task(const scenarios::Scenario&)>& make = {});
+
+/// Returns the scenario of a result file if loading it would run its code, such as a library. Only
+/// its keys are checked then, and `notes` says so. Returns nothing for all other files.
+std::optional<scenarios::Scenario> validate_keys_only(const std::string& file,
+                                                      std::vector<std::string>& notes);
 
 // Loads a dataset once, to validate many scenarios that use it.
 //

@@ -10,24 +10,13 @@
 #include "apps/terminal/print.h"
 #include "base/errors.h"
 #include "base/printable.h"
+#include "run/timing/step_profile.h"
 #include "sim/cluster/nodes/profiles.h"
 
 namespace consim::apps {
 namespace {
 
 using Cells = std::vector<std::string>;
-
-const char* name_of(sim::Limit limit) {
-  switch (limit) {
-    case sim::Limit::kKernels:
-      return "kernels";
-    case sim::Limit::kFlops:
-      return "FLOP";
-    case sim::Limit::kMemory:
-      break;
-  }
-  return "memory";
-}
 
 Cells cells_of(const sim::LayerTime& layer, double all_seconds) {
   const sim::OperatorWork& work = layer.work;
@@ -38,7 +27,7 @@ Cells cells_of(const sim::LayerTime& layer, double all_seconds) {
           fmt::format("{}", work.kernels),
           fmt::format("{:.3f}", 1e3 * layer.seconds),
           fmt::format("{:.1f}", all_seconds > 0 ? 100 * layer.seconds / all_seconds : 0),
-          name_of(layer.limit)};
+          run::limit_name(layer.limit)};
 }
 
 sim::LayerTime sum_of(const std::vector<sim::LayerTime>& layers) {
@@ -50,8 +39,8 @@ sim::LayerTime sum_of(const std::vector<sim::LayerTime>& layers) {
   return all;
 }
 
-void print_profile(const run::NamedDevice& device, const sim::StepWork& work) {
-  const std::vector<sim::LayerTime> layers = layer_times(device.profile, work);
+void print_profile(const run::StepProfile& step) {
+  const std::vector<sim::LayerTime>& layers = step.layers;
   const sim::LayerTime all = sum_of(layers);
   std::vector<Cells> lines = {{"layer", "GFLOP", "MB", "FLOP/B", "kernels", "ms", "%", "limit"}};
   for (const sim::LayerTime& layer : layers) lines.push_back(cells_of(layer, all.seconds));
@@ -59,17 +48,15 @@ void print_profile(const run::NamedDevice& device, const sim::StepWork& work) {
   lines.back().back() = "";
   print_text(analysis::aligned(lines));
 
-  const sim::StepParts parts = step_parts(device.profile, work);
-  const double seconds = parts.longer();
+  const sim::StepParts parts = step.parts;
   print_line("");
   print_line(
-      fmt::format("device  {:.2f} ms  {}", 1e3 * parts.device, base::printable(device.name)));
+      fmt::format("device  {:.2f} ms  {}", 1e3 * parts.device, base::printable(step.device)));
   print_line(
       fmt::format("host    {:.2f} ms  to call {} operators", 1e3 * parts.host, all.work.calls));
-  print_line(
-      fmt::format("step    {:.2f} ms  {:.0f} samples/s in batches of {}; the {} is the bottleneck",
-                  1e3 * seconds, seconds > 0 ? static_cast<double>(work.samples) / seconds : 0,
-                  work.samples, parts.host > parts.device ? "host" : "device"));
+  print_line(fmt::format(
+      "step    {:.2f} ms  {:.0f} samples/s in batches of {}; the {} is the bottleneck",
+      1e3 * parts.longer(), step.samples_per_second(), step.batch_size, step.bottleneck()));
 }
 
 struct ProfileOptions {
@@ -81,7 +68,8 @@ struct ProfileOptions {
 
 scenarios::Scenario profiled(const ProfileOptions& options) {
   if (options.scenario.empty() == options.model.empty())
-    reject_option("scenario", options.model.empty() ? "not given" : "given together with --model",
+    reject_option("scenario",
+                  options.model.empty() ? "none is given" : "it is given together with --model",
                   "expected a scenario file or --model");
   if (!options.model.empty()) {
     const SingleModel network{.model = options.model,
@@ -98,7 +86,7 @@ scenarios::Scenario profiled(const ProfileOptions& options) {
        {std::pair{"--pixels", options.pixels}, std::pair{"--classes", options.classes}})
     if (value > 0)
       reject_option(name, "can't be used with a scenario",
-                    "expected --model, or a scenario's own keys");
+                    "use it with --model, or change the scenario's dataset with --set");
   std::vector<std::string> overrides = options.overrides;
   if (!options.device.empty()) {
     sim::load_device(options.device);  // else a wrong name would be reported as that of a --set
@@ -109,28 +97,18 @@ scenarios::Scenario profiled(const ProfileOptions& options) {
   return load_any(options.scenario, overrides);
 }
 
-run::Machine machine_of(const ProfileOptions& options, const scenarios::Scenario& scenario) {
-  if (!options.model.empty()) return machine_for(scenario);
+int profile(const ProfileOptions& options) {
+  const scenarios::Scenario scenario = profiled(options);
   try {
-    return run::make_machine(scenario, run::make_task(scenario));
+    const run::StepProfile step = run::profile_step(scenario);
+    print_profile(step);
+    print_notes(step.notes);
+    return kDone;
   } catch (const base::InputError& error) {
+    if (!options.model.empty()) rethrow_for_options(error);
     throw base::InputError(
         located_in_scenario(error.problems(), options.scenario, options.overrides));
   }
-}
-
-int profile(const ProfileOptions& options) {
-  scenarios::Scenario scenario = profiled(options);
-  scenario.run.timing_only = true;
-  // With a step time, a timing-only run wouldn't count the work.
-  const bool has_step_time = std::exchange(scenario.cluster.step_time, {}).has_value();
-  const run::Machine machine = machine_of(options, scenario);
-  print_profile(run::device_of(scenario.cluster), machine.work);
-  if (scenario.cluster.device.size() > 1)
-    print_note("consim: the nodes have different devices; showing that of node 0");
-  if (has_step_time)
-    print_note("consim: runs of this scenario use cluster.step_time, not this time");
-  return kDone;
 }
 
 }  // namespace

@@ -1,21 +1,23 @@
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <limits>
+#include <cmath>
 #include <memory>
-#include <set>
 #include <string>
 
+#include "analysis/aligned_text.h"
 #include "analysis/topology_comparison.h"
 #include "analysis/topology_picture.h"
 #include "apps/command.h"
 #include "apps/one_network.h"
+#include "apps/run_summary.h"
 #include "apps/terminal/json.h"
 #include "apps/terminal/print.h"
-#include "apps/topology_ranking.h"
 #include "apps/write_file.h"
-#include "sim/cluster/collective.h"
+#include "base/printable.h"
+#include "run/timing/topology_ranking.h"
 #include "sim/cluster/nodes/profiles.h"
 #include "topologies/contraction.h"
 #include "topologies/files/graph_file.h"
@@ -95,9 +97,9 @@ Json topology_json(const topologies::TopologyReport& report, const analysis::Gos
 //   analysis::GossipCost cost = gossip_cost(gossip);   // after parsing; throws InputError
 
 struct GossipOptions {
-  std::string link = "ethernet-10g";
+  std::string link = run::kDefaultLink;
   std::string sharing = "nic";
-  std::string collective;    ///< empty: ring
+  std::string collective = "ring";
   std::string message_size;  ///< empty: the size of the model, or of ResNet-20
   std::string step_time;     ///< empty: the model's time on the device, or 0
   std::string model;         ///< empty: none
@@ -106,9 +108,6 @@ struct GossipOptions {
   int pixels = 0, classes = 0;  ///< 0: the model's default
   int gossip_rounds = 1;
 };
-
-// ResNet-20 for CIFAR-10: 272,474 parameters of 4 bytes.
-constexpr base::Bytes kResnet20{1'089'896};
 
 template <class T>
 T require(const std::optional<T>& value, const std::string& key, const std::string& text,
@@ -164,13 +163,8 @@ void add_options(CLI::App& app, GossipOptions& options) {
 
 // Counts the model's work if one is named, which loads LibTorch.
 analysis::GossipCost gossip_cost(const GossipOptions& options) {
-  analysis::GossipCost cost;
-  const sim::LinkProfile link = sim::load_link(options.link);
+  analysis::GossipCost cost = run::uniform_cost(options.link, options.sharing);
   sim::load_device(options.device);  // validates the name, even without --model
-  cost.link = {.latency = link.latency,
-               .bandwidth = link.bandwidth,
-               .sharing = options.sharing == "nic" ? sim::Sharing::kNic : sim::Sharing::kNone};
-  cost.message = kResnet20;
   cost.rounds_per_step = options.gossip_rounds;
   if (!options.model.empty()) {
     const SingleModel network{.model = options.model,
@@ -190,18 +184,6 @@ analysis::GossipCost gossip_cost(const GossipOptions& options) {
     cost.local_step = require(base::parse_duration(options.step_time), "--step-time",
                               options.step_time, base::kDurationSyntax);
   return cost;
-}
-
-// Returns the cost of a ring all-reduce of the same message over the same links.
-analysis::AllReduceCost all_reduce_cost(const analysis::GossipCost& cost, std::int64_t nodes,
-                                        bool is_pipelined) {
-  const auto kind = is_pipelined ? sim::AllReduce::kPipelinedRing : sim::AllReduce::kRing;
-  const sim::CollectiveCost found =
-      sim::all_reduce_cost(kind, {static_cast<int>(nodes), cost.message}, cost.link,
-                           base::Bandwidth{std::numeric_limits<double>::infinity()});
-  return {.nodes = nodes,
-          .seconds = base::seconds(found.duration),
-          .bytes = static_cast<double>(found.bytes_sent.count)};
 }
 
 constexpr int kMaxNodesForContraction = 512;  // nodes
@@ -237,16 +219,15 @@ std::vector<topologies::TopologySpec> parse_specs(const TopologyOptions& options
   return specs;
 }
 
-topologies::AnalyzeOptions analyze_options(const TopologyOptions& options) {
-  topologies::AnalyzeOptions analyze = options.analyze;
+run::RankingOptions ranking_options(const TopologyOptions& options) {
+  run::RankingOptions ranking{parse_specs(options), options.analyze, options.fraction,
+                              options.gossip.gossip_rounds};
   const auto method = topologies::parse_spectrum_method(options.method);
   if (!method)
-    reject_option("--method", fmt::format("unknown method \"{}\"", options.method),
-                  "allowed: auto, closed_form, dense, shift_invert, lanczos");
-  analyze.method = *method;
-  if (std::ranges::find(analyze.fractions, options.fraction) == analyze.fractions.end())
-    analyze.fractions.push_back(options.fraction);
-  return analyze;
+    reject_option("--method", fmt::format("found the unknown method \"{}\"", options.method),
+                  "expected auto, closed_form, dense, shift_invert or lanczos");
+  ranking.analyze.method = *method;
+  return ranking;
 }
 
 void plot(const topologies::Topology& topology, const topologies::TopologyReport& report,
@@ -265,7 +246,7 @@ topologies::GraphFormat export_format(const TopologyOptions& options) {
   const auto format = topologies::graph_format(options.graph_file);
   if (!format)
     reject_option("--export", fmt::format("\"{}\" has no graph file extension", options.graph_file),
-                  "allowed: " + topologies::graph_extensions());
+                  "expected one of " + topologies::graph_extensions());
   return *format;
 }
 
@@ -280,12 +261,12 @@ void export_graph(const topologies::Topology& topology, const TopologyOptions& o
              options.overwrite);
   if (topology.mixing.period() == 0)
     print_note(options.graph_file +
-               ": only the first round, because the sequence of graphs never repeats");
+               ": the file has only the first round, because the sequence of graphs never repeats");
   else if (!topology.mixing.fixed())
-    print_note(fmt::format("{}: the union of all edges in a period of {} rounds",
+    print_note(fmt::format("{}: the file has the union of all edges in a period of {} rounds",
                            options.graph_file, topology.mixing.period()));
   if (weights.empty() && topology.mixing.fixed() && topology.graph.edges() > 0)
-    print_note(fmt::format("{}: edges without weights: {}", options.graph_file,
+    print_note(fmt::format("{}: the edges have no weights, because {}", options.graph_file,
                            format == topologies::GraphFormat::kMetis
                                ? "METIS files hold only integers"
                                : "W needs more than one weight per edge"));
@@ -303,22 +284,13 @@ void print_one(const topologies::TopologyReport& report, const TopologyOptions& 
   }
 }
 
-void print_all(const std::vector<topologies::TopologyReport>& reports,
-               const TopologyOptions& options, const analysis::GossipCost& cost) {
-  analysis::ComparisonOptions comparison{cost, options.fraction};
-  std::set<std::int64_t> sizes;
-  for (const topologies::TopologyReport& report : reports) sizes.insert(report.nodes);
-  for (const std::int64_t nodes : sizes)
-    comparison.all_reduce.push_back(
-        all_reduce_cost(cost, nodes, options.gossip.collective == "pipelined_ring"));
-  if (!options.json) {
-    print_text(analysis::comparison_table(reports, comparison));
-    return;
-  }
+void print_comparison(const run::LinkComparison& found, bool json) {
+  const auto& [reports, comparison] = found;
+  if (!json) return print_text(analysis::comparison_table(reports, comparison));
   Json list = Json::array();
   for (const std::size_t i : analysis::comparison_order(reports, comparison)) {
     list.push_back(topology_json(reports[i]));
-    list.back()["cost"] = topology_json(reports[i], cost, options.fraction);
+    list.back()["cost"] = topology_json(reports[i], comparison.cost, comparison.fraction);
   }
   Json all_reduce = Json::array();
   for (const analysis::AllReduceCost& one : comparison.all_reduce)
@@ -326,54 +298,103 @@ void print_all(const std::vector<topologies::TopologyReport>& reports,
   print_json({{"topologies", list}, {"all_reduce", all_reduce}});
 }
 
+std::string ranking_text(const std::vector<run::RankedGraph>& graphs, double fraction) {
+  std::vector<std::vector<std::string>> lines = {
+      {"topology", "gap", "steps", "seconds", "in suggested order"}};
+  std::string orders;
+  for (const run::RankedGraph& graph : graphs) {
+    const auto shown = [&](double value, bool is_time = true) {
+      if (std::isnan(value)) return std::string("-");
+      return fmt::format("{}{:.4g}", is_time && graph.is_extrapolated ? "~" : "", value);
+    };
+    const std::string name = base::printable(graph.name);
+    lines.push_back({name, shown(graph.gap, false),
+                     graph.steps == 0 ? "-" : std::to_string(graph.steps), shown(graph.seconds),
+                     graph.hosts.empty() ? "-" : shown(graph.best_seconds)});
+    if (!graph.hosts.empty())
+      orders += fmt::format("{}\n  --set 'cluster.network.hosts=[{}]'\n", name,
+                            fmt::join(graph.hosts, ","));
+  }
+  const bool has_estimates = std::ranges::any_of(graphs, &run::RankedGraph::is_extrapolated);
+  return analysis::aligned(lines) +
+         fmt::format("\nSteps and simulated seconds until the consensus distance falls to {}{}.\n",
+                     fraction, has_estimates ? "; ~: extrapolated from the first steps" : "") +
+         (orders.empty() ? "" : "\nSuggested hosts of the nodes:\n" + orders);
+}
+
+Json ranking_json(const std::vector<run::RankedGraph>& graphs, double fraction) {
+  Json list = Json::array();
+  for (const run::RankedGraph& graph : graphs)
+    list.push_back({{"topology", graph.name},
+                    {"gap", number(graph.gap)},
+                    {"steps", graph.steps == 0 ? Json() : Json(graph.steps)},
+                    {"seconds", number(graph.seconds)},
+                    {"best_seconds", number(graph.best_seconds)},
+                    {"hosts", graph.hosts.empty() ? Json() : Json(graph.hosts)},
+                    {"extrapolated", graph.is_extrapolated}});
+  return {{"fraction", fraction}, {"ranking", list}};
+}
+
 int run_on_cluster(const CLI::App& app, const TopologyOptions& options) {
   for (const char* other : {"--link", "--sharing", "--collective", "--message-size", "--model",
                             "--device", "--batch", "--pixels", "--classes", "--step-time"})
     if (app.count(other) > 0)
-      reject_option(other, "given together with --cluster", "set it in the scenario");
+      reject_option(other, "can't be combined with --cluster", "set it in the scenario");
   for (const char* other :
        {"--eigenvalues", "--fiedler", "--gamma", "--plot", "--export", "--overwrite"})
     if (app.count(other) > 0)
       reject_option(other, "doesn't apply to a ranking", "remove either it or --cluster");
   if (options.specs.empty() && !options.mixing.empty())
-    reject_option("--mixing", "applies to the topologies that are named", "at least one SPEC");
-  const RankingOptions ranking{
-      options.cluster,  parse_specs(options),         analyze_options(options),
-      options.fraction, options.gossip.gossip_rounds, options.json};
-  print_ranking(ranking);
+    reject_option("--mixing", "applies only to topologies on the command line, and there are none",
+                  "name at least one, such as ring:n=32");
+  const run::RankingOptions ranking = ranking_options(options);
+  const run::ClusterRanking found =
+      run::rank_on_cluster(load_any(options.cluster, {}), ranking, options.cluster);
+  print_notes(found.notes);
+  if (options.json)
+    print_json(ranking_json(found.graphs, options.fraction));
+  else
+    print_text(ranking_text(found.graphs, options.fraction));
   return kDone;
 }
 
-int run(const TopologyOptions& options) {
+void reject_options_for_one(const CLI::App& app, const TopologyOptions& options) {
+  for (const char* option : {"--plot", "--export"})
+    if (app.count(option) > 0)
+      reject_option(option,
+                    fmt::format("writes a single topology, but {} are given", options.specs.size()),
+                    "run the command once for each");
+  for (const char* option : {"--eigenvalues", "--fiedler"})
+    if (app.count(option) > 0 && !options.json)
+      reject_option(option, "can't be shown in a comparison table",
+                    "name a single topology, or add --json");
+}
+
+int run_on_links(const CLI::App& app, const TopologyOptions& options) {
   if (options.specs.empty())
-    reject_option("topology", "spec is required", "a topology such as ring:n=32, or --cluster");
-  const std::vector<topologies::TopologySpec> specs = parse_specs(options);
-  topologies::AnalyzeOptions analyze = analyze_options(options);
+    reject_option("topology", "no topology is given",
+                  "name one such as ring:n=32, or pass --cluster");
+  const run::RankingOptions ranking = ranking_options(options);
   const analysis::GossipCost cost = gossip_cost(options.gossip);
-  if (specs.size() == 1 && !options.gossip.collective.empty())
-    reject_option("--collective", "only a comparison shows an all-reduce", "several SPECs");
-  if (specs.size() > 1 && !options.plot.empty())
-    reject_option("--plot", "one file for several topologies", "one SPEC");
-  if (specs.size() > 1 && !options.graph_file.empty())
-    reject_option("--export", "one file for several topologies", "one SPEC");
-  if (specs.size() > 1 && !options.json && (analyze.eigenvalues || analyze.fiedler))
-    reject_option(analyze.eigenvalues ? "--eigenvalues" : "--fiedler",
-                  "can't be shown in a comparison table", "one SPEC, or --json");
+  if (ranking.specs.size() > 1) {
+    reject_options_for_one(app, options);
+    print_comparison(run::compare_on_links(ranking, cost, options.gossip.collective), options.json);
+    return kDone;
+  }
+  if (app.count("--collective") > 0)
+    reject_option("--collective",
+                  "has no effect on a single topology, since only a comparison shows an all-reduce",
+                  "name several topologies, or remove the option");
   if (!options.plot.empty()) require_figure_name("--plot", options.plot);
   if (!options.graph_file.empty()) export_format(options);
-  std::vector<topologies::TopologyReport> reports;
-  for (const topologies::TopologySpec& spec : specs) {
-    const topologies::Topology topology = topologies::make_topology(spec);
-    if (!options.plot.empty() && topology.mixing.fixed()) analyze.eigenvalues = true;
-    reports.push_back(topologies::analyze(topology, analyze));
-    if (!options.plot.empty()) plot(topology, reports.back(), options);
-    if (!options.graph_file.empty()) export_graph(topology, options);
-  }
-  if (!options.analyze.eigenvalues) reports.front().eigenvalues.reset();
-  if (reports.size() == 1)
-    print_one(reports.front(), options, cost);
-  else
-    print_all(reports, options, cost);
+  const topologies::Topology topology = topologies::make_topology(ranking.specs.front());
+  topologies::AnalyzeOptions analyze = ranking.with_fraction();
+  if (!options.plot.empty() && topology.mixing.fixed()) analyze.eigenvalues = true;
+  topologies::TopologyReport report = topologies::analyze(topology, analyze);
+  if (!options.plot.empty()) plot(topology, report, options);
+  if (!options.graph_file.empty()) export_graph(topology, options);
+  if (!options.analyze.eigenvalues) report.eigenvalues.reset();
+  print_one(report, options, cost);
   return kDone;
 }
 
@@ -427,7 +448,8 @@ Command topology_command(CLI::App& program) {
       "  consim topology file:path=club.graphml --export club.dot\n\n"
       "consim list topologies shows the families, consim list mixing the rules.");
   return {app, [app, options] {
-            return options->cluster.empty() ? run(*options) : run_on_cluster(*app, *options);
+            return options->cluster.empty() ? run_on_links(*app, *options)
+                                            : run_on_cluster(*app, *options);
           }};
 }
 

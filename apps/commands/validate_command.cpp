@@ -1,45 +1,14 @@
-#include <fmt/format.h>
-
 #include <memory>
-
-#include <fmt/ranges.h>
 #include <optional>
+
 #include "apps/command.h"
 #include "apps/run_summary.h"
 #include "apps/terminal/print.h"
 #include "base/errors.h"
 #include "run/problems.h"
-#include "scenarios/loading/control_references.h"
 #include "scenarios/loading/load.h"
-#include "scenarios/loading/stored.h"
 
 namespace consim::apps {
-namespace {
-
-void note_references(const scenarios::Scenario& scenario) {
-  for (const scenarios::ControlReference& reference : scenarios::control_references(scenario)) {
-    if (reference.is_pilot())
-      print_note(fmt::format("consim: the pilot of phase {} runs first: OUTPUT.pilot-{}.h5",
-                             reference.phase, reference.phase));
-    if (reference.is_arm())
-      print_note(fmt::format("consim: {}: \"{}\" works only in a sweep, with consim batch",
-                             reference.key, reference.path));
-  }
-}
-
-// Returns a result's scenario if a full check would run its code.
-std::optional<scenarios::Scenario> stored_with_code(const std::string& file) {
-  if (!is_result_file(file)) return std::nullopt;
-  scenarios::Scenario scenario = described_in(file);
-  const std::vector<std::string> code = code_in(scenario);
-  if (code.empty()) return std::nullopt;
-  print_note(
-      fmt::format("consim: only the keys are checked, since the scenario in {} runs code: {}", file,
-                  fmt::join(code, ", ")));
-  return scenario;
-}
-
-}  // namespace
 
 Command validate_command(CLI::App& program) {
   struct Options {
@@ -63,11 +32,13 @@ Command validate_command(CLI::App& program) {
       "Example:\n"
       "  consim validate quickstart --set topology.nodes=8 --print");
   const auto run = [options] {
-    const auto stored =
-        options->overrides.empty() ? stored_with_code(options->scenario) : std::nullopt;
+    run::Findings found;
+    const auto stored = options->overrides.empty()
+                            ? run::validate_keys_only(options->scenario, found.notes)
+                            : std::nullopt;
     const scenarios::Scenario scenario =
         stored ? *stored : load_any(options->scenario, options->overrides);
-    const run::Findings found = stored ? run::Findings() : run::problems_of(scenario);
+    if (!stored) found = run::validate(scenario);
     if (!found.problems.empty())
       throw base::InputError(
           located_in_scenario(found.problems, options->scenario, options->overrides));
@@ -75,8 +46,7 @@ Command validate_command(CLI::App& program) {
       print_text(scenarios::to_toml(scenario));
     else
       print_line(options->scenario + ": valid");
-    for (const std::string& note : found.notes) print_note("consim: " + note);
-    note_references(scenario);
+    print_notes(found.notes);
     return int{kDone};
   };
   return {app, run};

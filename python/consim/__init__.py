@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from consim.explanations import Explanation
     from consim.launcher import LaunchError, declare, end_step, log
     from consim.launches import launch
+    from consim.planning import Calibration, Profile, calibrate, profile, rank_topologies, validate
     from consim.results import Result, open_result
     from consim.rule import Exchange, Message, Outbox, Rule, Step, Variable
     from consim.runs import run
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
     from consim.topologies import Topology, topology
 
 __all__ = [
+    "Calibration",
     "Callback",
     "Context",
     "EarlyStopping",
@@ -39,6 +41,7 @@ __all__ = [
     "LaunchError",
     "Message",
     "Outbox",
+    "Profile",
     "Result",
     "Rule",
     "Step",
@@ -47,6 +50,7 @@ __all__ = [
     "Topology",
     "Variable",
     "__version__",
+    "calibrate",
     "dataset",
     "declare",
     "end_step",
@@ -55,11 +59,14 @@ __all__ = [
     "log",
     "network",
     "open_result",
+    "profile",
+    "rank_topologies",
     "run",
     "study",
     "sweep",
     "table",
     "topology",
+    "validate",
 ]
 
 
@@ -72,6 +79,7 @@ _MODULES = {
     "explanations": ("Explanation",),
     "launcher": ("LaunchError", "declare", "end_step", "log"),
     "launches": ("launch",),
+    "planning": ("Calibration", "Profile", "calibrate", "profile", "rank_topologies", "validate"),
     "results": ("Result", "open_result"),
     "rule": ("Exchange", "Message", "Outbox", "Rule", "Step", "Variable"),
     "runs": ("run",),

@@ -184,4 +184,6 @@ def stored(lines: list[str], ending: str, key: str = "topology") -> str:
             return str(path)
         except OSError:
             continue
-    raise _engine.InputError(f"{key}: it can't be stored in {base} or {tempfile.gettempdir()}")
+    raise _engine.InputError(
+        f"{key}: it can't be stored in {base} or {tempfile.gettempdir()}; set XDG_CACHE_HOME to a writable folder"
+    )

@@ -32,6 +32,7 @@
 #include "python/engine/stop_request.h"
 #include "python/engine/study.h"
 #include "python/engine/sweep.h"
+#include "python/engine/timing.h"
 #include "python/engine/topology.h"
 #include "python/engine/values.h"
 #include "python/engine/watcher.h"
@@ -204,6 +205,9 @@ NB_MODULE(_engine, module) {
   bind_kernels(module);
   bind_script(module);
   bind_runs(module);
+  nb::class_<RunRequest>(module, "RunRequest");
+  module.def("request_of", &request_of);
+  bind_timing(module);
   module.def("usable_cores", &base::usable_cores);
   module.def("supports_locks", [](const std::string& file) { return base::supports_locks(file); });
   module.def("labels_in", &labels_in, "scenario"_a);

@@ -16,15 +16,16 @@
 #include "topologies/spec.h"
 
 namespace consim::python {
-namespace {
-
-using namespace nb::literals;
 
 topologies::TopologySpec spec_of(nb::handle given) {
   if (nb::isinstance<nb::str>(given))
     return topologies::parse_topology_spec(nb::cast<std::string>(given));
   return read_as(topologies::topology_format(), given, "topology");
 }
+
+namespace {
+
+using namespace nb::literals;
 
 nb::object to_python(const auto& value) { return nb::cast(value); }
 

@@ -150,14 +150,14 @@ class Calibrate(program.ProgramTest):
 
     def test_wrong_input_is_refused(self):
         scenario = self.scenario(SCENARIO)
-        for text, says in (("", "steps.csv:1:1: no measurements"),
-                           ("topology.nodes\n2\n", "steps.csv:1:1: no column called step_seconds; found topology.nodes"),
-                           ("topology.nodes,step_seconds\n2\n", "steps.csv:2:1: 1 values; expected 2"),
+        for text, says in (("", "steps.csv:1:1: the table has no measurements"),
+                           ("topology.nodes\n2\n", "steps.csv:1:1: found no column called step_seconds, only topology.nodes"),
+                           ("topology.nodes,step_seconds\n2\n", "steps.csv:2:1: the row has 1 value; expected 2"),
                            ("topology.nodes,step_seconds\n2,-1\n", 'steps.csv:2:3: found "-1"; expected a positive time'),
                            ("topology.nodes,step_seconds\n0,1\n", "steps.csv:2:1: topology.nodes: found 0"),
-                           ('topology.nodes,step_seconds\n"2,1\n', "steps.csv:2:1: unmatched quotation mark"),
-                           ("step_seconds,nodes,topology.nodes\n1,2,2\n", "steps.csv:1:20: several columns called topology.nodes"),
-                           ("step (s),step (ms)\n1,2\n", "steps.csv:1:10: times in")):
+                           ('topology.nodes,step_seconds\n"2,1\n', "steps.csv:2:1: found an unmatched quotation mark"),
+                           ("step_seconds,nodes,topology.nodes\n1,2,2\n", "steps.csv:1:20: found several columns called topology.nodes"),
+                           ("step (s),step (ms)\n1,2\n", "steps.csv:1:10: found times in both")):
             self.refused("calibrate", scenario, "--measured", self.measured(text), "--fit", "cluster.step_time", says=[says])
         twice = ("--fit", "cluster.step_time", "--fit", "cluster.step_time")
         self.refused("calibrate", scenario, "--measured", self.rows(), *twice, says=["given twice"])

@@ -284,7 +284,7 @@ class Files(unittest.TestCase):
         before = path.read_text()
         self.assertIn("already exists", run("ring:n=5", "--export", path, code=2).stderr)
         self.assertEqual(path.read_text(), before)
-        self.assertIn("allowed: .graphml", run("ring:n=4", "--export", "ring.png", code=2).stderr)
+        self.assertIn("expected one of .graphml", run("ring:n=4", "--export", "ring.png", code=2).stderr)
         self.assertIn("METIS", run("exponential:n=8,directed=true", "--export", self.folder / "e.metis",
                                    code=2).stderr)
         (self.folder / "bad.csv").write_text("a,b\na,b,c,d\n")

@@ -21,9 +21,9 @@
 #include <optional>
 #include <string>
 
-#include "apps/measured_steps.h"
+#include "run/timing/measured_steps.h"
 
-namespace consim::apps {
+namespace consim::run {
 
 /// Returns the time of each all-reduce, or nothing if the file has no header of nccl-tests. `nodes`
 /// is the scenario's number of nodes, which applies if the file lists no ranks. The rows override
@@ -31,4 +31,4 @@ namespace consim::apps {
 std::optional<MeasuredSteps> read_nccl_tests(const std::string& path, const std::string& text,
                                              int nodes);
 
-}  // namespace consim::apps
+}  // namespace consim::run

@@ -1,4 +1,4 @@
-#include "apps/measured_steps.h"
+#include "run/timing/measured_steps.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -10,19 +10,19 @@
 #include <string_view>
 #include <utility>
 
-#include "apps/nccl_tests.h"
 #include "base/errors.h"
 #include "base/text_table.h"
+#include "run/timing/nccl_tests.h"
 #include "scenarios/loading/key_docs.h"
 
-namespace consim::apps {
+namespace consim::run {
 namespace {
 
 using Field = base::TextTable::Field;
 
 constexpr std::size_t kMaxTableBytes = std::size_t{256} << 20;
 constexpr int kMaxTitleRows = 10;  // title rows above the header
-constexpr std::string_view kSeconds = "step_seconds";
+constexpr std::string_view kTimeColumn = "step_seconds";
 
 std::string to_lowercase(std::string_view text) {
   std::string small(text);
@@ -32,7 +32,7 @@ std::string to_lowercase(std::string_view text) {
 }
 
 // Splits "Step time (ms)" into step, time and ms. Non-ASCII bytes count as letters, for "µs".
-std::vector<std::string> words_of(std::string_view name) {
+std::vector<std::string> words_of_name(std::string_view name) {
   std::vector<std::string> words = {""};
   for (const char letter : to_lowercase(name))
     if (('a' <= letter && letter <= 'z') || static_cast<unsigned char>(letter) >= 0x80)
@@ -43,33 +43,33 @@ std::vector<std::string> words_of(std::string_view name) {
   return words;
 }
 
-struct Unit {
+struct TimeUnit {
   std::string_view name;
   double seconds;
 };
-constexpr auto kUnits = std::to_array<Unit>({{"s", 1},
-                                             {"sec", 1},
-                                             {"secs", 1},
-                                             {"second", 1},
-                                             {"seconds", 1},
-                                             {"ms", 1e-3},
-                                             {"msec", 1e-3},
-                                             {"millisecond", 1e-3},
-                                             {"milliseconds", 1e-3},
-                                             {"us", 1e-6},
-                                             {"µs", 1e-6},  // the micro sign
-                                             {"μs", 1e-6},  // a Greek letter
-                                             {"microseconds", 1e-6}});
+constexpr auto kTimeUnits = std::to_array<TimeUnit>({{"s", 1},
+                                                     {"sec", 1},
+                                                     {"secs", 1},
+                                                     {"second", 1},
+                                                     {"seconds", 1},
+                                                     {"ms", 1e-3},
+                                                     {"msec", 1e-3},
+                                                     {"millisecond", 1e-3},
+                                                     {"milliseconds", 1e-3},
+                                                     {"us", 1e-6},
+                                                     {"µs", 1e-6},  // the micro sign
+                                                     {"μs", 1e-6},  // a Greek letter
+                                                     {"microseconds", 1e-6}});
 constexpr auto kTimeWords = std::to_array<std::string_view>(
     {"step", "steps", "time", "per", "iteration", "iter", "it", "mean", "measured"});
 
 // Returns the column's unit in seconds if its name consists of a time unit and words from
 // kTimeWords.
-std::optional<double> unit_of(std::string_view name) {
+std::optional<double> time_unit_of(std::string_view name) {
   std::optional<double> unit;
-  for (const std::string& word : words_of(name)) {
-    const auto known = std::ranges::find(kUnits, word, &Unit::name);
-    if (known != kUnits.end())
+  for (const std::string& word : words_of_name(name)) {
+    const auto known = std::ranges::find(kTimeUnits, word, &TimeUnit::name);
+    if (known != kTimeUnits.end())
       unit = known->seconds;
     else if (std::ranges::find(kTimeWords, word) == kTimeWords.end())
       return std::nullopt;
@@ -79,7 +79,7 @@ std::optional<double> unit_of(std::string_view name) {
 
 // Returns the scenario key that a column names, or "". A name with a dot is treated as a key even
 // if it is invalid.
-std::string key_of(std::string_view name) {
+std::string key_of_column(std::string_view name) {
   const auto is_key = [](const std::string& path) {
     const auto& keys = scenarios::scenario_keys();
     return std::ranges::find(keys, path, &scenarios::ScenarioKey::path) != keys.end();
@@ -87,22 +87,24 @@ std::string key_of(std::string_view name) {
   for (const std::string& key : {std::string(name), to_lowercase(name)})
     if (is_key(key)) return key;
   if (name.find('.') != std::string_view::npos) return std::string(name);
-  return scenarios::intended_key(fmt::format("{}", fmt::join(words_of(name), "_")));
+  return scenarios::intended_key(fmt::format("{}", fmt::join(words_of_name(name), "_")));
 }
 
-class Reader {
+class StepTimesReader {
  public:
-  Reader(std::string path, std::string text)
+  StepTimesReader(std::string path, std::string text)
       : path_(std::move(path)), text_(std::move(text)), table_(text_) {}
 
   MeasuredSteps read() {
     const base::TextTable::Ambiguity& ambiguity = table_.ambiguity();
-    if (ambiguity.is_error) refuse(ambiguity.offset, ambiguity.text, "one decimal sign");
+    if (ambiguity.is_error)
+      refuse(ambiguity.offset, ambiguity.text, "the same decimal sign in all numbers");
     read_names();
     MeasuredSteps steps;
+    steps.source = path_;
     while (table_.next()) steps.rows.push_back(measurement(table_.row()));
     if (steps.rows.empty())
-      refuse(0, "no measurements", "a header line followed by lines of values");
+      refuse(0, "the table has no measurements", "a header line followed by lines of values");
     if (!left_out_.empty())
       steps.note = fmt::format("{}: ignored columns that aren't scenario keys: {}", path_,
                                fmt::join(left_out_, ", "));
@@ -130,12 +132,12 @@ class Reader {
   std::optional<std::size_t> place_of_times(std::span<const Field> row) const {
     std::optional<std::size_t> place;
     for (std::size_t k = 0; k < row.size(); ++k) {
-      if (to_lowercase(row[k].text) == kSeconds) return k;
-      if (!unit_of(row[k].text)) continue;
+      if (to_lowercase(row[k].text) == kTimeColumn) return k;
+      if (!time_unit_of(row[k].text)) continue;
       if (place)
         refuse(row[k].offset,
-               fmt::format("times in \"{}\" and in \"{}\"", row[*place].text, row[k].text),
-               fmt::format("one column called {}", kSeconds));
+               fmt::format("found times in both \"{}\" and \"{}\"", row[*place].text, row[k].text),
+               fmt::format("one column of times, or one called {}", kTimeColumn));
       place = k;
     }
     return place;
@@ -148,7 +150,7 @@ class Reader {
       const std::span<const Field> row = table_.row();
       if (const auto times = place_of_times(row)) {
         if (numbers)
-          refuse(*numbers, "a line of numbers above the header",
+          refuse(*numbers, "found a line of numbers above the header",
                  "measurements below it; start a comment with #");
         return take_names(row, *times);
       }
@@ -158,19 +160,19 @@ class Reader {
         first += fmt::format("{}{}", first.empty() ? "" : ", ", field.text.substr(0, 40));
     }
     if (!first.empty())
-      refuse(0, fmt::format("no column called {}; found {}", kSeconds, first),
+      refuse(0, fmt::format("found no column called {}, only {}", kTimeColumn, first),
              "a column of measured times, such as \"step time (ms)\"");
   }
 
   void take_names(std::span<const Field> row, std::size_t times) {
     for (std::size_t k = 0; k < row.size(); ++k) {
       const std::string name(row[k].text);
-      Column column{.key = name.empty() || k == times ? "" : key_of(name)};
-      if (k == times) column.seconds = *unit_of(name);
+      Column column{.key = name.empty() || k == times ? "" : key_of_column(name)};
+      if (k == times) column.seconds = *time_unit_of(name);
       if (column.key.empty() && k != times && !name.empty()) left_out_.push_back(name);
       const auto before = std::ranges::find(columns_, column.key, &Column::key);
       if (!column.key.empty() && before != columns_.end())
-        refuse(row[k].offset, "several columns called " + column.key, "each key once");
+        refuse(row[k].offset, "found several columns called " + column.key, "each key once");
       columns_.push_back(std::move(column));
     }
   }
@@ -178,7 +180,7 @@ class Reader {
   // pandas writes 2.0 for 2 in a column that had gaps.
   std::string value(const Field& field) const {
     if (field.text.starts_with('"') && !field.is_quoted)
-      refuse(field.offset, "unmatched quotation mark", "a closing one");
+      refuse(field.offset, "found an unmatched quotation mark", "a closing one");
     std::string text = table_.with_point(field.text);
     if (table_.number(text) && text.ends_with(".0")) text.resize(text.size() - 2);
     return text;
@@ -195,7 +197,8 @@ class Reader {
 
   MeasuredStep measurement(std::span<const Field> row) {
     if (row.size() != columns_.size())
-      refuse(row.back().offset, fmt::format("{} values", row.size()),
+      refuse(row.back().offset,
+             fmt::format("the row has {} value{}", row.size(), row.size() == 1 ? "" : "s"),
              fmt::format("{}, as in the header", columns_.size()));
     MeasuredStep result{.line = line_of(row[0]), .overrides = {}};
     for (std::size_t k = 0; k < columns_.size(); ++k) {
@@ -223,7 +226,11 @@ class Reader {
 MeasuredSteps read_measured_steps(const std::string& path, int nodes) {
   std::string text = base::read_table_file(path, kMaxTableBytes);
   if (auto all_reduces = read_nccl_tests(path, text, nodes)) return std::move(*all_reduces);
-  return Reader(path, std::move(text)).read();
+  return parse_measured_steps(path, std::move(text));
 }
 
-}  // namespace consim::apps
+MeasuredSteps parse_measured_steps(std::string source, std::string text) {
+  return StepTimesReader(std::move(source), std::move(text)).read();
+}
+
+}  // namespace consim::run

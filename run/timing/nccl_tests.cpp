@@ -1,4 +1,4 @@
-#include "apps/nccl_tests.h"
+#include "run/timing/nccl_tests.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -15,7 +15,7 @@
 #include "base/errors.h"
 #include "base/text_table.h"
 
-namespace consim::apps {
+namespace consim::run {
 namespace {
 
 class NcclLog {
@@ -52,10 +52,11 @@ class NcclLog {
 
   MeasuredSteps result() {
     line_ = 1;
-    if (rows_.empty()) refuse("no measurements", "rows below the header");
+    if (rows_.empty()) refuse("the log has no measurements", "rows below the header");
     const bool sets_nodes =
         std::ranges::any_of(rows_, [&](const Row& row) { return row.nodes != scenario_nodes_; });
     MeasuredSteps steps;
+    steps.source = path_;
     steps.are_all_reduces = true;
     for (const Row& row : rows_) {
       MeasuredStep step{.line = row.line, .overrides = {}, .seconds = row.seconds};
@@ -86,21 +87,21 @@ class NcclLog {
     if (words.size() < 5) return;
     if (words[1] == "Collective" && words[3] == "starting:" &&
         words[4].find("all_reduce") == std::string::npos)
-      refuse("the output of " + words[4], "that of all_reduce_perf");
+      refuse("this is the output of " + words[4], "that of all_reduce_perf");
     if (words[1] != "Rank") return;
     if (words[3] == "Group" && words[4] != "0")
-      refuse("several groups of ranks", "a run without NCCL_TESTS_SPLIT");
+      refuse("the run has several groups of ranks", "a run without NCCL_TESTS_SPLIT");
     ranks_.insert(words[2]);
   }
 
   void start_run(const Words& header) {
     names_.assign(header.begin() + 1, header.end());
     if (place("time") == names_.size())
-      refuse("no column called time", "a run that doesn't report CPU times");
+      refuse("the header has no column called time", "a run that doesn't report CPU times");
     nodes_ = ranks_.empty() ? scenario_nodes_ : static_cast<int>(ranks_.size());
     if (ranks_.empty())
       notes_.insert(fmt::format("no ranks are listed, so the scenario's {} nodes apply", nodes_));
-    if (nodes_ < 2) refuse("one rank, which uses no network", "at least two");
+    if (nodes_ < 2) refuse("the run has one rank, which uses no network", "at least two ranks");
     ranks_.clear();
   }
 
@@ -135,7 +136,7 @@ class NcclLog {
     const std::size_t needed = std::min(names_.size(), place("timestamp"));
     const std::size_t read = std::max({place("time"), place("algbw"), place("busbw")});
     if (row.size() < needed || read >= needed || (needed == names_.size() && row.size() > needed))
-      refuse(fmt::format("{} values", row.size()),
+      refuse(fmt::format("the row has {} value{}", row.size(), row.size() == 1 ? "" : "s"),
              fmt::format("{}, as in the header; NCCL_DEBUG can break up rows", needed));
     if (number(row, names_[0]) == 0) {
       notes_.insert("ignored rows of 0 bytes");
@@ -143,7 +144,7 @@ class NcclLog {
     }
     require_all_reduce(row);
     const double time = number(row, "time");
-    if (!(time > 0)) refuse(fmt::format("a time of {}", time), "a positive time");
+    if (!(time > 0)) refuse(fmt::format("found a time of {}", time), "a positive time");
     rows_.push_back({line_, nodes_, row[0], time * (names_[0] == "bytes" ? 1e-3 : 1e-6)});
   }
 
@@ -230,4 +231,4 @@ std::optional<MeasuredSteps> read_nccl_tests(const std::string& path, const std:
   return log.result();
 }
 
-}  // namespace consim::apps
+}  // namespace consim::run

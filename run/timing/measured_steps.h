@@ -23,7 +23,7 @@
 #include <string>
 #include <vector>
 
-namespace consim::apps {
+namespace consim::run {
 
 struct MeasuredStep {
   int line = 0;
@@ -32,6 +32,7 @@ struct MeasuredStep {
 };
 
 struct MeasuredSteps {
+  std::string source;              ///< names the table in messages
   std::vector<MeasuredStep> rows;  ///< at least one
   std::string note;                ///< lists ignored columns; empty if there are none
   bool are_all_reduces = false;    ///< whether the times are of all-reduces alone, not of steps
@@ -39,5 +40,7 @@ struct MeasuredSteps {
 
 /// Also reads the output of nccl-tests (nccl_tests.h), which needs the scenario's number of nodes.
 MeasuredSteps read_measured_steps(const std::string& path, int nodes = 1);
+/// Reads a table that is passed as text.
+MeasuredSteps parse_measured_steps(std::string source, std::string text);
 
-}  // namespace consim::apps
+}  // namespace consim::run
