@@ -55,8 +55,8 @@ Findings findings_of(const Scenario& scenario, Depth depth,
     problems.of([&] { read_references(scenario, std::nullopt); });
     if (!is_custom) of_machine.of([&] { data_note = check_data(scenario); });
     of_machine.of([&] {
-      found.notes = notes_on(
-          scenario, make ? assemble(scenario, std::nullopt, make(scenario)) : assemble(scenario));
+      found.notes = notes_on(scenario, make ? run::assemble(scenario, std::nullopt, make(scenario))
+                                            : run::assemble(scenario));
     });
   }
   of_machine.of([&] { check_budgets_alone(scenario, make); });

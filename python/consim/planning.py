@@ -7,6 +7,7 @@ import dataclasses
 import numbers
 import os
 import re
+import sys
 import warnings
 from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
@@ -135,6 +136,9 @@ def profile(scenario: runs.Scenario, *, set: Mapping[str, Any] | None = None, **
     import pandas
 
     found = _warned(_ask(_engine.profile, scenario, set, training))
+    compat = sys.modules.get("consim._torch.compat")  # a quadratic objective needs no PyTorch
+    if compat and not compat.NUMBERS_AUTOGRAD_NODES:
+        warnings.warn("PyTorch is older than 2.2, so backward operators may count for the wrong layer", stacklevel=2)
     columns = ["layer", "flops", "bytes", "kernels", "calls", "seconds", "limit"]
     found["layers"] = pandas.DataFrame(found["layers"], columns=columns).set_index("layer")
     return Profile(**{field.name: found[field.name] for field in dataclasses.fields(Profile)})

@@ -227,10 +227,12 @@ class ClusterFit {
     scenario.run.timing_only = true;
     scenario.run.stop_when = {};
     scenario.output.models = scenarios::StoredModels::kNone;
+    scenario.output.messages.clear();
     std::string text = to_toml(scenario);
     try {
       scenarios::parse_scenario(text, {.file = options_.file});
-    } catch (const base::InputError&) {
+    } catch (const base::InputError& error) {
+      if (!error.problems().front().key.ends_with(".control")) throw;
       throw base::InputError(base::Problem{
           .file = options_.file,
           .what = "its number of gossip rounds depends on the training, which a calibration skips",

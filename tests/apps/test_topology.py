@@ -350,7 +350,7 @@ class Command(unittest.TestCase):
                 (["ring:n=4", "--link", "ethernet-11g"], "ethernet-1"),
                 (["ring:n=4", "--message-size", "4"], "expected a number and a unit"),
                 (["ring:n=5000", "--plot", "/nowhere/x.svg"], "too many to draw"),
-                (["ring:n=4", "star:n=4", "--plot", "x.svg"], "several topologies"),
+                (["ring:n=4", "star:n=4", "--plot", "x.svg"], "--plot: writes a single topology, but 2 are given"),
                 (["ring:n=4", "--plot", "/nowhere/x.svg"], "can't be written"),
                 (["ring:n=0", "star:n=x"], "expected an integer")):
             with self.subTest(arguments=arguments):

@@ -66,8 +66,7 @@ class GraphmlReader {
     const std::string_view name = key.attribute("attr.name").as_string(key.attribute("id").value());
     if (of != "edge" && of != "all" && !of.empty())
       return source_.skip("the attributes of nodes and graphs");
-    source_.saw(name);
-    if (name != source_.number.name) return;
+    if (name != source_.number.name) return source_.saw(name);
     number_key_ = id;
     for (const pugi::xml_node child : key)
       if (name_of(child) == "default") default_ = child.text().get();
@@ -141,7 +140,9 @@ class GraphmlReader {
       if (!keys_.contains(key))
         source_.refuse(place_of(data),
                        fmt::format("data of key \"{}\", which isn't declared", key.substr(0, 60)));
-      if (key == number_key_) number = data.text().get();
+      if (key != number_key_) continue;
+      number = data.text().get();
+      source_.saw(source_.number.name);  // a key that is only declared leaves nothing unread
     }
     if (number != nullptr) edge.weight = source_.weight(number, edge.offset);
     graph_.edges.push_back(edge);

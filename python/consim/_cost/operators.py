@@ -77,7 +77,9 @@ class Counter(compat.DispatchMode):
         self.has_autocast = has_autocast
         self.calls: list[Call] = []
         self.notes: list[str] = []
-        self._layers = {_address(p): name.rpartition(".")[0] for name, p in model.named_parameters()}
+        root = type(model).__name__
+        self._layers = {_address(p): name.rpartition(".")[0] or root for name, p in model.named_parameters()}
+        self._layer_of_node: dict[int, str] = {}  # by autograd's sequence number
         self._layer = "input"
         self._paused = False
         self._in_fused_backward = self._has_run_kernel = False
@@ -146,13 +148,24 @@ class Counter(compat.DispatchMode):
 
     def _call(self, name: str, inputs: list[Tensor], outputs: list[Tensor]) -> Call:
         addresses = [_address(tensor) for tensor in inputs]
-        self._layer = next((self._layers[one] for one in addresses if one in self._layers), self._layer)
+        self._enter_layer(addresses)
         read: set[int] = set()
         shapes = []
         for address, (sizes, elements, size) in zip(addresses, map(_shape, inputs)):
             shapes.append((sizes, elements, 0 if address in read else size))  # a tensor given twice is read once
             read.add(address)
         return Call(name, self._layer, shapes, list(map(_shape, outputs)), mode=self._mode(name, inputs + outputs))
+
+    def _enter_layer(self, addresses: list[int]) -> None:
+        """An operator belongs to the layer whose parameter was read last, and so do those of its backward pass."""
+        self._layer = next((self._layers[one] for one in addresses if one in self._layers), self._layer)
+        if not (self._layers and compat.NUMBERS_AUTOGRAD_NODES):
+            return
+        node = compat.running_node()
+        if node is None or torch.is_grad_enabled():  # activation checkpointing repeats a forward pass within a node
+            self._layer_of_node.setdefault(compat.newest_node(), self._layer)
+        else:
+            self._layer = self._layer_of_node.get(node, self._layer)
 
     def _mode(self, name: str, tensors: list[Tensor]) -> Mode:
         is_half = name == "aten::_int_mm" or any(one.is_floating_point() and one.element_size() < 4 for one in tensors)

@@ -36,6 +36,20 @@ _HOOKS = ("_forward_hooks", "_forward_pre_hooks", "_backward_hooks", "_backward_
 _TENSOR_HOOKS = ("_backward_hooks", "_post_accumulate_grad_hooks")[: 1 + HAS_GRADIENT_HOOKS]
 
 
+NUMBERS_AUTOGRAD_NODES = hasattr(torch.autograd, "_get_sequence_nr") and VERSION >= (2, 2)
+
+
+def newest_node() -> int:
+    """Returns the sequence number of the autograd node that this thread has created last."""
+    return int(torch.autograd._get_sequence_nr()) - 1
+
+
+def running_node() -> int | None:
+    """Returns the sequence number of the autograd node whose backward function is running, if any."""
+    node: Any = torch._C._current_autograd_node()
+    return None if node is None else int(node._sequence_nr())
+
+
 def storage_of(tensor: Any) -> Any:
     return tensor.untyped_storage() if VERSION >= (2, 0) else tensor.storage().untyped()
 
