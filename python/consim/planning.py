@@ -219,10 +219,10 @@ def calibrate(
 
 
 def _as_csv(frame: pandas.DataFrame) -> str:
-    frame = frame.reset_index([name for name in frame.index.names if name is not None and name not in frame])
-    for place, dtype in enumerate(frame.dtypes):
-        if dtype.kind == "b":  # TOML has them in lowercase
-            frame.isetitem(place, frame.iloc[:, place].map({True: "true", False: "false"}))
+    levels = [name for name in frame.index.names if name is not None and name not in frame]
+    frame = frame.reset_index(levels) if levels else frame.copy()
+    for name in frame.select_dtypes(["bool", "boolean"]):
+        frame[name] = frame[name].map({True: "true", False: "false"})  # as in TOML
     return str(frame.to_csv(index=False))
 
 

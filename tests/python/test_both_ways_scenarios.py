@@ -10,13 +10,13 @@ import re
 import subprocess
 import sys
 import tempfile
+import tomllib
 import unittest
 import warnings
 from collections.abc import Callable
 from typing import Any
 
 import pandas
-import tomllib
 from environment import current, launches
 
 import consim
@@ -156,7 +156,9 @@ class BothWays(unittest.TestCase):
             records(found.drop("all-reduce")[columns]),
         )
         baseline = found.loc["all-reduce"]
-        self.assertEqual(printed["all_reduce"], [{"nodes": 16, "seconds": baseline.round_seconds, "bytes": baseline.bytes}])
+        self.assertEqual(
+            printed["all_reduce"], [{"nodes": 16, "seconds": baseline.round_seconds, "bytes": baseline.bytes}]
+        )
 
     def test_run(self) -> None:
         printed, result = self.both("run noted.toml -o a.h5 --json", lambda: consim.run("noted.toml"), "no messages")
@@ -172,7 +174,9 @@ class BothWays(unittest.TestCase):
 
     def test_batch(self) -> None:
         pathlib.Path("sweep.toml").write_text('base = "noted.toml"\n[axes]\nseed = [1, 2]\n')
-        _, done = self.both("batch sweep.toml -o a --json", lambda: consim.sweep("sweep.toml", output_dir="b"), "no messages")
+        _, done = self.both(
+            "batch sweep.toml -o a --json", lambda: consim.sweep("sweep.toml", output_dir="b"), "no messages"
+        )
         self.assertEqual(sorted(path.stem for path in pathlib.Path("a").glob("*.h5")), sorted(done.results))
         for name, result in done.results.items():
             stored = consim.open_result(f"a/{name}.h5")

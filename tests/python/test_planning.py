@@ -30,8 +30,8 @@ TIMED = {
 ALL_REDUCE = {"algorithm.kind": "allreduce"}
 
 
-def task(device: str = "cpu") -> dict[str, Any]:
-    model = torch.nn.Sequential(torch.nn.Linear(5, 7, False, device), torch.nn.Linear(7, 3, False, device))
+def task() -> dict[str, Any]:
+    model = torch.nn.Sequential(torch.nn.Linear(5, 7, False), torch.nn.Linear(7, 3, False))
     data = torch.ones(64, 5), torch.arange(64) % 3
     return {"model": model, "loss": F.cross_entropy, "train": data, "test": data}
 
@@ -115,7 +115,7 @@ class Calibrate(Strict):
     def test_only_consensus_control_needs_the_training(self) -> None:
         consim.calibrate(TIMED, self.measured()[1:], set={"output.messages": [{"from": 0, "to": 1}]})
         with self.assertRaisesRegex(consim.InputError, "without consensus control"):
-            consim.calibrate(TIMED, self.measured(), set={"algorithm.control": {"kind": "absolute", "distance": 1.0}})
+            consim.calibrate(TIMED, self.measured(), set={"algorithm.control": {"kind": "target", "distance": 1.0}})
 
     def test_a_wrong_value_is_reported_with_its_row(self) -> None:
         frame = self.measured().set_axis(list("abcd"))
@@ -145,7 +145,9 @@ class Ranking(Strict):
             warnings.filterwarnings("ignore", ".*connected")
             for cluster in (None, TIMED):
                 last = consim.rank_topologies([apart, "ring:n=8"], cluster=cluster).iloc[-1]
-                self.assertEqual((last.name, pandas.isna(last.steps), pandas.isna(last.seconds)), ("graphs[0]", True, True))
+                self.assertEqual(
+                    (last.name, pandas.isna(last.steps), pandas.isna(last.seconds)), ("graphs[0]", True, True)
+                )
 
     def test_arguments_that_do_not_apply_are_rejected(self) -> None:
         for graphs, arguments, says in (
