@@ -21,6 +21,7 @@
 #include "python/engine/script.h"
 #include "python/engine/study.h"
 #include "python/engine/sweep.h"
+#include "python/engine/timing.h"
 #include "python/engine/topology.h"
 #include "run/resume/numerics.h"
 
@@ -59,6 +60,7 @@ NB_MODULE(_engine, module) {
   bind_script(module);
   bind_model_info(module);
   bind_runs(module);
+  bind_timing(module);
   module.def("usable_cores", &base::usable_cores);
   module.def(
       "supports_locks", [](const std::string& file) { return base::supports_locks(file); },

@@ -284,7 +284,7 @@ class Files(unittest.TestCase):
         before = path.read_text()
         self.assertIn("already exists", run("ring:n=5", "--export", path, code=2).stderr)
         self.assertEqual(path.read_text(), before)
-        self.assertIn("allowed: .graphml", run("ring:n=4", "--export", "ring.png", code=2).stderr)
+        self.assertIn("expected one of .graphml", run("ring:n=4", "--export", "ring.png", code=2).stderr)
         self.assertIn("METIS", run("exponential:n=8,directed=true", "--export", self.folder / "e.metis",
                                    code=2).stderr)
         (self.folder / "bad.csv").write_text("a,b\na,b,c,d\n")
@@ -350,7 +350,7 @@ class Command(unittest.TestCase):
                 (["ring:n=4", "--link", "ethernet-11g"], "ethernet-1"),
                 (["ring:n=4", "--message-size", "4"], "expected a number and a unit"),
                 (["ring:n=5000", "--plot", "/nowhere/x.svg"], "too many to draw"),
-                (["ring:n=4", "star:n=4", "--plot", "x.svg"], "several topologies"),
+                (["ring:n=4", "star:n=4", "--plot", "x.svg"], "--plot: writes a single topology, but 2 are given"),
                 (["ring:n=4", "--plot", "/nowhere/x.svg"], "can't be written"),
                 (["ring:n=0", "star:n=x"], "expected an integer")):
             with self.subTest(arguments=arguments):
