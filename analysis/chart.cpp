@@ -1,5 +1,8 @@
 #include "analysis/chart.h"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <array>
 #include <cmath>
@@ -172,7 +175,10 @@ class Drawing {
   }
 
   ChartLayout layout() const {
-    ChartLayout layout{height(), legend_, x_labels_.angle};
+    ChartLayout layout{height(), legend_, x_labels_.angle, x_labels_.size, x_labels_.every};
+    layout.title_size = std::ranges::min(titles_, {}, &Title::size).size;
+    for (const Title& title : titles_)
+      layout.titles.push_back(fmt::format("{}", fmt::join(title.lines, "\n")));
     for (std::size_t panel = 0; panel < chart_.curves.size(); ++panel)
       for (const Curve& curve : chart_.curves[panel])
         layout.marked.push_back(marked_points(curve, panel % chart_.columns.size()));
@@ -437,6 +443,8 @@ std::string draw(const Chart& chart) {
 }
 
 std::vector<std::string> omitted_labels(const Chart& chart) { return Drawing(chart).omitted(); }
+
+std::size_t names_per_label(const Chart& chart) { return layout_of(chart).name_every; }
 
 ChartLayout layout_of(const Chart& chart) { return Drawing(chart).layout(); }
 

@@ -16,6 +16,7 @@
 // Requires finite numbers, and positive ones on a logarithmic axis. Complexity: O(points).
 #pragma once
 
+#include <cstddef>
 #include <optional>
 #include <string>
 #include <vector>
@@ -72,6 +73,10 @@ std::string draw(const Chart& chart);
 
 /// Returns the labels that the legend omits or shortens. It has the preconditions of draw().
 std::vector<std::string> omitted_labels(const Chart& chart);
+
+/// Returns k if a categorical axis has room only for every k-th name, and otherwise 1. It has the
+/// preconditions of draw().
+std::size_t names_per_label(const Chart& chart);
 
 /// Returns a Python script that draws the chart with matplotlib and saves it to `file`.
 std::string matplotlib_script(const Chart& chart, const std::string& file);

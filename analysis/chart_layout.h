@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -26,7 +27,11 @@ SeriesStyle series_style(std::size_t index);
 struct ChartLayout {
   double height = 0;  ///< points
   Legend legend;
-  int name_angle = 0;  ///< rotation of the category names, in degrees
+  int name_angle = 0;                    ///< rotation of the category names, in degrees
+  double name_size = 0;                  ///< font size of the category names
+  std::size_t name_every = 1;            ///< only every so many category names have room
+  std::vector<std::string> titles = {};  ///< of the columns, with their line breaks
+  double title_size = 0;                 ///< the smallest font size of the titles
   /// Indices of the points that get a marker, for each curve of each panel in turn.
   std::vector<std::vector<std::size_t>> marked = {};
 };

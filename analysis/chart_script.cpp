@@ -127,13 +127,16 @@ for row, (label, scale, in_bytes, _) in enumerate(ROWS):
     if in_bytes:
         panels[row][0].yaxis.set_major_formatter(EngFormatter("B"))
 for column, title in enumerate(COLUMNS):
-    panels[0][column].set_title(title, fontsize=8)
+    panels[0][column].set_title(title, fontsize=TITLE_SIZE)
     panels[-1][column].set(xscale=X[1])
     if X[2]:
         panels[-1][column].xaxis.set_major_formatter(EngFormatter("B"))
     if X[3]:
-        panels[-1][column].set_xticks(range(len(X[3])), X[3], rotation=NAME_ANGLE,
+        panels[-1][column].set_xticks(range(0, len(X[3]), NAME_EVERY), X[3][::NAME_EVERY],
+                                      rotation=NAME_ANGLE, fontsize=NAME_SIZE,
+                                      rotation_mode="anchor" if NAME_ANGLE == 45 else "default",
                                       ha="right" if NAME_ANGLE == 45 else "center")
+        panels[-1][column].set_xlim(-0.5, len(X[3]) - 0.5)
 figure.supxlabel(X[0], fontsize=8)
 if LEGEND:
     blank = pyplot.Line2D([], [], linestyle="none")
@@ -153,14 +156,15 @@ std::string matplotlib_script(const Chart& chart, const std::string& file) {
   constexpr double kLargerMargins = 12;  // matplotlib needs more room around the panels
   text += fmt::format(
       "FILE = {}\nWIDTH = {:g}  # in points, 72 per inch\nHEIGHT = {:.0f}\nLINES = {}\n"
-      "ERROR_BARS = {}\nSHARE_X = {}\nNAME_ANGLE = {}\n",
+      "ERROR_BARS = {}\nSHARE_X = {}\nNAME_ANGLE = {}\nNAME_SIZE = {:.2f}\nNAME_EVERY = "
+      "{}\nTITLE_SIZE = {:.2f}\n",
       literal(file), chart.width, layout.height + kLargerMargins, chart.lines ? "True" : "False",
       chart.has_error_bars() ? "True" : "False", chart.shares_x ? "True" : "\"col\"",
-      layout.name_angle);
+      layout.name_angle, layout.name_size, layout.name_every, layout.title_size);
   text += script_styles(chart.labels.size()) + script_legend(layout.legend);
   text += fmt::format("X = {}  # label, scale, in bytes, names\nROWS = [", text_of(chart.x));
   for (const Axis& axis : chart.y) text += text_of(axis) + ", ";
-  text += fmt::format("]\nCOLUMNS = {}\nLABELS = {}\n", list(chart.columns), list(chart.labels));
+  text += fmt::format("]\nCOLUMNS = {}\nLABELS = {}\n", list(layout.titles), list(chart.labels));
   return text + script_curves(chart, layout) + script_guides(chart) + kDrawing;
 }
 

@@ -5,10 +5,12 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <set>
 #include <utility>
 
 #include "analysis/quantity.h"
+#include "analysis/topology_facts.h"
 #include "base/errors.h"
 #include "sim/results/metric_columns.h"
 
@@ -82,6 +84,8 @@ base::Problem with_metric_names(base::Problem problem, std::string_view text,
   constexpr std::size_t kListed = 20;
   std::vector<std::string> names;
   for (const Quantity& metric : metric_quantities(files)) names.push_back(metric.name);
+  if (problem.suggestion.empty() && text.starts_with(kTopologyPrefix))
+    problem.suggestion = base::nearest(text, fact_names(files));
   if (names.empty()) return problem;
   problem.key = text.substr(0, 60);
   if (const std::string nearest = base::nearest(text, names); !nearest.empty())
@@ -92,6 +96,18 @@ base::Problem with_metric_names(base::Problem problem, std::string_view text,
   }
   problem.allowed += fmt::format("; the results' own metrics are {}", fmt::join(names, ", "));
   return problem;
+}
+
+// Returns the property of the topologies that `text` names, if any.
+std::optional<Quantity> fact_quantity(const std::string& text, const ResultFiles& files) {
+  const std::string name =
+      text.starts_with(kTopologyPrefix) ? text : std::string(kTopologyPrefix) + text;
+  if (std::ranges::count(fact_names(files), name) == 0) return {};
+  if (!is_text_fact(files, name)) return Quantity{.column = name};
+  throw base::InputError(
+      {.key = text,
+       .what = "is a text, so it has no mean",
+       .allowed = fmt::format("use it as a key, as in `consim table --rows {}`", name)});
 }
 
 }  // namespace
@@ -131,7 +147,9 @@ std::vector<Quantity> parse_quantities(const std::vector<std::string>& texts,
       if (Goal* goal = quantity.within ? std::get_if<Goal>(&*quantity.within) : nullptr)
         restore(*goal, target);
     } catch (const base::InputError& error) {
-      throw base::InputError(with_metric_names(error.problems().front(), text, files));
+      const std::optional<Quantity> fact = fact_quantity(text, files);
+      if (!fact) throw base::InputError(with_metric_names(error.problems().front(), text, files));
+      quantities.push_back(*fact);
     }
   }
   return quantities;

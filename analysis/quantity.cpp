@@ -10,6 +10,7 @@
 #include <numeric>
 #include <utility>
 
+#include "analysis/topology_facts.h"
 #include "base/errors.h"
 #include "sim/results/metric_columns.h"
 #include "sim/results/schema.h"
@@ -35,8 +36,9 @@ constexpr NamedReduction kReductions[] = {{"last", Reduction::kLast}, {"first", 
 constexpr std::string_view kAcross[] = {"min", "max", "mean", "sum"};
 
 constexpr const char* kAllowed =
-    "a column of /steps, /evaluations, /phases or /nodes, or of /layers or /node_evaluations with "
-    "[WHICH], or steps_done, simulated_seconds, host_seconds, seed, spectral_gap, mixing_time";
+    "expected a column of /steps, /evaluations, /phases or /nodes, or of /layers or "
+    "/node_evaluations with [WHICH], or steps_done, simulated_seconds, host_seconds, seed, "
+    "spectral_gap, mixing_time, or a property such as topology.diameter";
 
 // Calls visit(table, rows) for each table that quantities can refer to.
 template <class Visit>
@@ -144,16 +146,8 @@ std::optional<double> value_of_rows(std::vector<double> values, const Quantity& 
   return std::isnan(value) ? std::nullopt : std::optional(value);
 }
 
-// Returns an attribute of /topology, or NaN.
-double topology_number(const ResultFile& file, const char* name) {
-  const results::Attribute* found = find(file.topology.attributes, name);
-  if (found == nullptr) return results::kNone;
-  if (const auto* real = std::get_if<double>(&found->value)) return *real;
-  const auto* whole = std::get_if<std::int64_t>(&found->value);
-  return whole == nullptr ? results::kNone : static_cast<double>(*whole);
-}
-
 double topology_value(const ResultFile& file, std::string_view name) {
+  if (name.starts_with(kTopologyPrefix)) return fact_number(file, name);
   const auto all_phases = [&](const auto& holds) {
     return !file.phases.empty() && std::ranges::all_of(file.phases, holds);
   };
@@ -163,10 +157,10 @@ double topology_value(const ResultFile& file, std::string_view name) {
     return std::isnan(first) ? second : first;
   };
   if (name == kSpectralGap)
-    return either(topology_number(file, kSpectralGap),
-                  1 - topology_number(file, "contraction_per_round"));
-  return either(topology_number(file, "rounds_to_agreement_0.1"),
-                topology_number(file, "rounds_to_0.1"));  // earlier versions stored only this
+    return either(fact_number(file, "topology.spectral_gap"),
+                  1 - fact_number(file, "topology.contraction_per_round"));
+  return either(fact_number(file, "topology.rounds_to_agreement_0.1"),
+                fact_number(file, "topology.rounds_to_0.1"));  // earlier versions stored only this
 }
 
 double total(const ResultFile& file, std::string_view name) {
@@ -312,13 +306,14 @@ std::optional<Goal> parse_goal(std::string_view text) {
   if (error != std::errc() || (!rest.empty() && rest != "%") || parts.has_how ||
       !(is_metric || is_scalar))
     refuse(text, "is not a valid target",
-           "a column of /steps or /evaluations, >= or <=, and a number, such "
+           "expected a column of /steps or /evaluations, >= or <=, and a number, such "
            "as test_accuracy>=80% or train_loss<=0.5",
            found ? "" : nearest_quantity(name));
   Goal goal{found->group, std::string(parts.column), text[sign] == '>',
             rest.empty() ? value : value / 100, std::string(parts.which)};
   if (goal.value > 1 && is_fraction({.column = goal.column}))
-    refuse(text, "is more than 100 %", "a fraction up to 1, or percent, such as >=80%");
+    refuse(text, "is more than 100 %",
+           "expected a fraction up to 1, or a percentage, such as >=80%");
   return goal;
 }
 
@@ -343,18 +338,20 @@ std::optional<Budget> parse_budget(std::string_view& text) {
   if (const auto bytes = base::parse_bytes(budget)) return *bytes;
   if (const auto goal = parse_goal(budget)) return *goal;
   refuse(whole, fmt::format("\"{}\" is not a time, byte count or target", budget.substr(0, 60)),
-         "a simulated time, the bytes sent or a target, such as @60s, @2GB or @test_accuracy>=80%");
+         "expected a simulated time, the bytes sent or a target, such as @60s, @2GB or "
+         "@test_accuracy>=80%");
 }
 
 void require_which(std::string_view text, const Text& parts, bool wide) {
   const std::string_view name = text.substr(0, text.find_first_of("[:"));
   if (wide && parts.which.empty())
     refuse(text, "has several values per row",
-           fmt::format("{}[WHICH], a layer or metric name, a layer or node index from 0, or {}",
+           fmt::format("expected {}[WHICH], where WHICH is a layer or metric name, a layer or node "
+                       "index from 0, or {}",
                        name, fmt::join(kAcross, ", ")));
   if (!wide && parts.has_which)
     refuse(text, "has one value per row, so [WHICH] doesn't apply",
-           fmt::format("{}, or {}:HOW to choose a row", name, name));
+           fmt::format("use {}, or {}:HOW to choose a row", name, name));
 }
 
 }  // namespace
@@ -396,7 +393,7 @@ Quantity parse_quantity(std::string_view text) {
   const std::string_view group = quantity.group;
   if (within && (group.empty() || group == "phases" || group == "nodes" || group == "clients"))
     refuse(whole, "is a total of the whole run, so a budget doesn't apply",
-           "a column of /steps, /evaluations, /layers or /node_evaluations before @");
+           "expected a column of /steps, /evaluations, /layers or /node_evaluations before @");
   return quantity;
 }
 
@@ -484,6 +481,7 @@ std::string in_words(const Quantity& quantity, bool with_group) {
   std::string words = quantity.column;
   if (with_group && !quantity.group.empty()) words += fmt::format(" ({})", quantity.group);
   std::ranges::replace(words, '_', ' ');
+  if (words.starts_with(kTopologyPrefix)) words[kTopologyPrefix.size() - 1] = ' ';
   if (words.starts_with("max "))
     words.replace(0, 4, quantity.how == Reduction::kMax ? "" : "maximum ");
   if (const std::size_t bleu = words.find("bleu"); bleu != std::string::npos)

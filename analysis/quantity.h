@@ -28,7 +28,9 @@
 // spectral_gap and mixing_time describe the topology of the first phase as `consim topology` does,
 // and may have the prefix "topology.". The mixing time is the number of gossip rounds that shrink
 // any consensus distance to a tenth. A time-varying topology has its long-run gap per round. Both
-// are 1 for all-reduce, and another run that never gossips has neither.
+// are 1 for all-reduce, and another run that never gossips has neither. Given the results,
+// each other number that they store about that topology is a run total too, such as
+// topology.diameter, with or without the prefix.
 //
 //   const Quantity accuracy = parse_quantity("test_accuracy");
 //   std::optional<double> value = quantity_of(read_result("ring.h5"), accuracy);
@@ -55,6 +57,8 @@ inline constexpr const char* kTimeWithAverage = "simulated_time_with_average";
 
 inline constexpr const char* kSpectralGap = "spectral_gap";
 inline constexpr const char* kMixingTime = "mixing_time";
+/// Begins the `column` of each other property of the topology.
+inline constexpr std::string_view kTopologyPrefix = "topology.";
 
 enum class Reduction : std::uint8_t { kLast, kFirst, kMin, kMax, kMean, kSum, kRow };
 
@@ -88,7 +92,8 @@ std::vector<std::string> quantity_names();
 std::vector<Quantity> parse_quantities(const std::vector<std::string>& texts);
 
 using ResultFiles = std::vector<const results::ResultFile*>;
-/// These overloads also accept the names of the results' custom and logged metrics.
+/// These overloads also accept the names of the results' custom and logged metrics, and of the
+/// properties of their topologies.
 Quantity parse_quantity(std::string_view text, const ResultFiles& files);
 std::vector<Quantity> parse_quantities(const std::vector<std::string>& texts,
                                        const ResultFiles& files);
@@ -118,7 +123,8 @@ bool is_fraction(const Quantity& quantity);
 inline double shown_factor(const Quantity& quantity) { return is_fraction(quantity) ? 100 : 1; }
 bool is_bytes(const Quantity& quantity);
 inline bool is_of_topology(const Quantity& quantity) {
-  return quantity.column == kSpectralGap || quantity.column == kMixingTime;
+  return quantity.column == kSpectralGap || quantity.column == kMixingTime ||
+         quantity.column.starts_with(kTopologyPrefix);
 }
 
 /// Whether higher or lower values are better. kNeither applies to distances and norms.

@@ -205,19 +205,21 @@ std::vector<Seeds> seeds_in(const std::vector<ChartRun>& runs, const std::string
 void require_curve(const Quantity& value) {
   const bool has_rows = !value.group.empty() && value.group != "phases" && value.group != "nodes";
   if (has_rows && value.how == Reduction::kLast && !value.within) return;
-  throw base::InputError({.key = label_of(value),
-                          .what = "is a single value per run, not a curve",
-                          .allowed = "--against a key, such as topology.nodes, or another metric"});
+  throw base::InputError(
+      {.key = label_of(value),
+       .what = "is a single value per run, not a curve",
+       .allowed = "use --against with a key, such as topology.nodes, or with another metric"});
 }
 
 [[noreturn]] void refuse(const Quantity& value) {
   const bool has_goal = value.within && std::holds_alternative<Goal>(*value.within);
-  throw base::InputError({.key = label_of(value),
-                          .what = has_goal ? "no complete run reached this target"
-                                           : "these results have no values of it to plot",
-                          .allowed = has_goal ? "another target"
-                                              : "another --value or --against; `consim info --all` "
-                                                "shows what a result has"});
+  throw base::InputError(
+      {.key = label_of(value),
+       .what = has_goal ? "no complete run reached this target"
+                        : "these results have no values of it to plot",
+       .allowed = has_goal ? "choose another target"
+                           : "choose another --value or --against; `consim info --all` "
+                             "shows what a result has"});
 }
 
 }  // namespace

@@ -50,7 +50,8 @@ void require_drawable(const topologies::Graph& graph) {
   problem.key = "plot";
   problem.what =
       fmt::format("{} nodes and {} edges are too many to draw", graph.nodes(), graph.edges());
-  problem.allowed = fmt::format("up to {} nodes and {} edges", kMaxDrawnNodes, kMaxDrawnEdges);
+  problem.allowed =
+      fmt::format("expected at most {} nodes and {} edges", kMaxDrawnNodes, kMaxDrawnEdges);
   throw base::InputError(std::move(problem));
 }
 

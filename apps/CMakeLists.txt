@@ -1,7 +1,7 @@
 consim_embed(notebook consim::apps::embedded_notebooks apps/notebook.h ../docs/first-steps.ipynb)
 add_library(consim_program STATIC
     terminal/print.cpp terminal/progress.cpp terminal/terminal.cpp terminal/time_left.cpp
-    command.cpp compared_runs.cpp measured_steps.cpp nccl_tests.cpp one_network.cpp own_share.cpp program.cpp ranks.cpp
+    command.cpp measured_steps.cpp nccl_tests.cpp one_network.cpp own_share.cpp program.cpp ranks.cpp
     run_summary.cpp topology_ranking.cpp write_file.cpp
     batch/board.cpp batch/child.cpp batch/jobs.cpp batch/run_batch.cpp batch/shared_folder.cpp
     commands/batch_command.cpp commands/benchmark_command.cpp commands/calibrate_command.cpp

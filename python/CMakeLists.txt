@@ -4,7 +4,7 @@ find_package(Python 3.9 REQUIRED COMPONENTS Interpreter Development.Module OPTIO
 find_package(nanobind REQUIRED CONFIG HINTS "${PROJECT_SOURCE_DIR}/build/nanobind/nanobind/cmake")  # from ./dev
 
 # From Python 3.12 on, one binary serves all later versions. That needs Development.SABIModule, from CMake 3.26.
-nanobind_add_module(consim_python STABLE_ABI NB_STATIC engine/caught_signals.cpp engine/data.cpp engine/results.cpp engine/given.cpp engine/module.cpp engine/program.cpp
+nanobind_add_module(consim_python STABLE_ABI NB_STATIC engine/caught_signals.cpp engine/data.cpp engine/evaluation.cpp engine/exports.cpp engine/results.cpp engine/given.cpp engine/module.cpp engine/program.cpp
                    engine/counted_work.cpp engine/cpu_kernels.cpp engine/python_backend.cpp engine/python_learner.cpp engine/python_optimizer.cpp engine/rule_bindings.cpp engine/watcher.cpp
                    engine/python_rule.cpp engine/script.cpp engine/stop_request.cpp engine/study.cpp engine/sweep.cpp engine/topology.cpp engine/values.cpp)
 set_target_properties(consim_python PROPERTIES OUTPUT_NAME _engine

@@ -48,11 +48,14 @@ consim_add_module(experiments
   INTERNAL
     timing/what_if.h
     compare/compared_runs.h compare/continued_runs.h compare/time_to_target.h
+    compare/exports.h compare/grouping.h compare/key_columns.h compare/labels.h compare/run_diff.h study/html_report.h
     study/answer.h study/design.h study/presentation.h study/study.h
   SOURCES
     timing/what_if.cpp
     batch/halving.cpp batch/plan.cpp batch/tuned_batch.cpp batch/tuning.cpp
     compare/compared_runs.cpp compare/continued_runs.cpp compare/time_to_target.cpp
+    compare/exports.cpp compare/grouping.cpp compare/key_columns.cpp compare/labels.cpp compare/run_diff.cpp
+    study/html_report.cpp
     study/answer.cpp study/design.cpp study/presentation.cpp study/sentences.cpp study/study.cpp
   PUBLIC consim::analysis consim::run consim::scenarios
   PRIVATE $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>) # header-only

@@ -2,17 +2,21 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <variant>
 
 #include "base/check.h"
 #include "base/errors.h"
+#include "base/option_names.h"
 #include "run/assembly/machine.h"
 #include "run/inputs/input_files.h"
 #include "run/inputs/stored_run.h"
 #include "scenarios/loading/load.h"
 #include "scenarios/loading/stored.h"
 #include "sim/learning/swarm.h"
+#include "sim/results/metric_columns.h"
 #include "sim/results/reader.h"
+#include "sim/results/schema.h"
 
 namespace consim::run {
 namespace {
@@ -20,15 +24,39 @@ namespace {
 using scenarios::NetworkWorkload;
 using scenarios::Scenario;
 
-NetworkWorkload model_and_data(const Scenario& stored, const std::string& result) {
+// The caller's data may differ from the run's. Their number is all that is known of those.
+void use_custom_data(NetworkWorkload& workload, std::int64_t samples,
+                     const EvaluationOptions& options) {
+  const std::int64_t trained =
+      std::get<models::GivenData>(workload.dataset).train_samples.value_or(samples);
+  workload.dataset = models::GivenData{std::min(samples, trained)};
+  if (samples != trained)
+    options.note(
+        fmt::format("train has {} samples, but the run trained on {}, so the evaluation draws from "
+                    "the first {}",
+                    samples, trained, std::min(samples, trained)));
+  if (workload.validation_samples > 0)
+    options.note("test has no effect, since the run's validation samples replace it");
+}
+
+NetworkWorkload model_and_data(const Scenario& stored, const std::string& result,
+                               const EvaluationOptions& options) {
   const auto* found = std::get_if<NetworkWorkload>(&stored.workload);
-  if (found == nullptr) base::refuse_file(result, "has no neural network, only a parameter vector");
-  if (std::holds_alternative<models::GivenNetwork>(found->model))
+  if (found == nullptr)
+    base::refuse_file(result, "has no neural network, only a parameter vector",
+                      "expected the result of a run that trained a model");
+  const bool is_custom = std::holds_alternative<models::GivenNetwork>(found->model);
+  if (is_custom && !options.custom_samples)
     base::refuse_file(result, "has the weights of a model from Python, but not its code",
-                      "load them in Python: consim.open_result(…).state_dict()");
+                      "pass the model, its loss and its data to consim.evaluate, or load the "
+                      "weights with consim.open_result(…).state_dict()");
+  if (!is_custom && options.custom_samples)
+    base::refuse_file(result, "has a built-in model, but a custom one was passed",
+                      "pass only the result, whose scenario names the model and the data");
   NetworkWorkload workload = *found;
   workload.partition = {};
   workload.start_from = {};
+  if (is_custom) use_custom_data(workload, options.custom_samples(stored), options);
   return workload;
 }
 
@@ -55,11 +83,11 @@ Scenario evaluation_scenario(const std::string& result, const EvaluationOptions&
   Scenario scenario;
   scenario.seed = stored.seed;
   scenario.topology.family = topologies::Complete{1};
-  scenario.workload = model_and_data(stored, result);
+  scenario.workload = model_and_data(stored, result, options);
   scenario.run = evaluated_samples(stored.run, options);
   if (options.recompute_batch_norm && scenario.run.train_samples_evaluated < 2)
     base::refuse_file(result, "can't get batch-norm statistics from fewer than 2 training samples",
-                      "raise --train-samples");
+                      "raise " + base::spelled({"--train-samples", "train_samples"}));
   for (const std::string& code : code_in(scenario))
     options.note("this evaluation runs code: " + code);
   scenario = scenarios::parse_scenario(to_toml(scenario), {.file = result});
@@ -69,13 +97,25 @@ Scenario evaluation_scenario(const std::string& result, const EvaluationOptions&
   return scenario;
 }
 
+StoredScores named_scores(const results::EvaluationRow& row, const results::MetricRow& metrics,
+                          const std::vector<std::string>& metric_names) {
+  StoredScores scores{row.step};
+  for (const auto& column : results::table_of<results::EvaluationRow>().columns)
+    if (const auto* member = std::get_if<double results::EvaluationRow::*>(&column.member);
+        member != nullptr && column.name != "epoch" && column.name != "simulated_time")
+      scores.values.emplace_back(column.name, row.**member);
+  for (const results::MetricColumn& column : results::metric_columns(metric_names, false))
+    if (column.column == "test") scores.values.emplace_back(column.name, column.of(metrics));
+  return scores;
+}
+
 }  // namespace
 
-results::EvaluationRow evaluate_stored_model(const std::string& result,
-                                             const EvaluationOptions& options) {
+StoredScores evaluate_stored_model(const std::string& result, const EvaluationOptions& options) {
   const std::int64_t step = results::read_model(result).step;
   const Scenario scenario = evaluation_scenario(result, options);
-  const Task task = make_task(scenario, options.device);
+  const Task task =
+      options.make_task ? options.make_task(scenario) : make_task(scenario, options.device);
   if (!task.note.empty()) options.note(task.note);
   if (options.recompute_batch_norm && task.learner->statistics_parts() == 0)
     options.note(
@@ -88,7 +128,7 @@ results::EvaluationRow evaluate_stored_model(const std::string& result,
   std::optional<sim::Evaluation> scores = swarm.evaluate();
   CONSIM_ASSERT(scores.has_value(), result);  // nothing requests a stop
   scores->step = step;
-  return *scores;
+  return named_scores(*scores, swarm.metrics(), task.learner->metric_names());
 }
 
 }  // namespace consim::run

@@ -1,23 +1,25 @@
 // Evaluates the averaged model that a result has stored (output.models), without training it.
 //
-//   const auto scores = evaluate_stored_model("ring.h5", {.sharpness = true});
-//   scores.test_accuracy;  scores.hessian_eigenvalue;
+//   for (const auto& [name, value] : evaluate_stored_model("ring.h5", {.sharpness = true}).values) …
 //
 // By default, the model keeps its stored buffers, and the samples are those of the run. So
 // losses and accuracies repeat those of the averaged model in the run's last evaluation
 // (sim/learning/evaluation.h). Of the run's inputs, only the dataset and a TorchScript model are
 // opened.
 //
-// Errors: InputError if the result has no neural network, if the model was passed from Python, or
-// if one of those inputs is missing or has changed since the run.
+// Errors: InputError if the result has no neural network, if the model was passed from Python and
+// isn't passed again, or if one of those inputs is missing or has changed since the run.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
-#include "sim/results/rows.h"
+#include "run/assembly/machine.h"
+#include "scenarios/config/scenario.h"
 
 namespace consim::run {
 
@@ -34,10 +36,20 @@ struct EvaluationOptions {
   std::function<void(const std::string&)> note = [](const std::string&) {};
   /// Replaces the stored batch-norm statistics by those of the evaluated training samples.
   bool recompute_batch_norm = false;
+  /// Set if the caller has a custom model and its data. Prepares them as for a run of the stored
+  /// scenario, and returns the number of training samples.
+  std::function<std::int64_t(const scenarios::Scenario& stored)> custom_samples = {};
+  /// Replaces make_task(), for a caller that has its own PyTorch.
+  std::function<Task(const scenarios::Scenario&)> make_task = {};
 };
 
-/// Returns the scores of the averaged model, with the step after which it was stored.
-results::EvaluationRow evaluate_stored_model(const std::string& result,
-                                             const EvaluationOptions& options);
+struct StoredScores {
+  std::int64_t step = 0;  ///< after which the model was stored
+  /// The scores by their columns in /evaluations, NaN if they weren't measured, and then the custom
+  /// metrics.
+  std::vector<std::pair<std::string, double>> values = {};
+};
+
+StoredScores evaluate_stored_model(const std::string& result, const EvaluationOptions& options);
 
 }  // namespace consim::run

@@ -1,12 +1,12 @@
 #include <fmt/format.h>
 
+#include <cmath>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
 
 #include "apps/command.h"
-#include "apps/run_summary.h"
 #include "apps/terminal/print.h"
 #include "base/cores.h"
 #include "run/stored_model.h"
@@ -24,18 +24,16 @@ struct EvaluateOptions {
 };
 
 int evaluate_result(const EvaluateOptions& options) {
-  const results::EvaluationRow row = run::evaluate_stored_model(options.result, options.evaluation);
-  const Json values = scores(row);
+  const auto [step, values] = run::evaluate_stored_model(options.result, options.evaluation);
   if (options.json) {
-    Json object = {{"result", options.result}, {"step", row.step}};
-    object.update(values);
+    Json object = {{"result", options.result}, {"step", step}};
+    for (const auto& [name, value] : values) object[name] = number(value);
     print_json(object);
     return kDone;
   }
-  print_line(fmt::format("{}: averaged model of step {}", options.result, row.step));
-  for (const auto& value : values.items())
-    if (!value.value().is_null())
-      print_line(fmt::format("{:<25} {:.6g}", value.key(), value.value().get<double>()));
+  print_line(fmt::format("{}: averaged model of step {}", options.result, step));
+  for (const auto& [name, value] : values)
+    if (std::isfinite(value)) print_line(fmt::format("{:<25} {:.6g}", name, value));
   return kDone;
 }
 

@@ -215,8 +215,10 @@ Command info_command(CLI::App& program) {
   app->footer("Example:\n  consim info results/ring-32.h5");
   return {app, [options] {
             if (std::filesystem::is_directory(options->path))
-              base::refuse_file(options->path, "is a folder",
-                                fmt::format("consim table {} compares its results", options->path));
+              base::refuse_file(
+                  options->path, "is a folder",
+                  fmt::format("expected one result file; consim table {} compares its results",
+                              options->path));
             const ResultFile file =
                 results::read_result(options->path, results::Contents::kWithoutEvents);
             if (file.summary.killed() && !base::supports_locks(options->path)) note_missing_locks();

@@ -9,16 +9,18 @@
 #include "analysis/aligned_text.h"
 #include "analysis/run_chart.h"
 #include "analysis/timeline.h"
+#include "analysis/topology_facts.h"
 #include "apps/command.h"
-#include "apps/compared_runs.h"
-#include "apps/run_summary.h"
+#include "apps/label_option.h"
 #include "apps/terminal/print.h"
 #include "apps/write_file.h"
 #include "base/description/overrides.h"
 #include "base/errors.h"
 #include "run/assembly/phases.h"
 #include "run/compare/continued_runs.h"
-#include "run/resume/numerics.h"
+#include "run/compare/exports.h"
+#include "run/compare/grouping.h"
+#include "run/compare/labels.h"
 #include "scenarios/loading/load.h"
 
 namespace consim::apps {
@@ -42,19 +44,8 @@ struct PlotOptions {
   bool overwrite = false;
 };
 
+using run::ComparedRun;
 using Against = decltype(analysis::ChartRequest::against);
-
-bool is_key(const std::string& text, const std::vector<ComparedRun>& runs) {
-  return std::ranges::any_of(runs, [&](const ComparedRun& run) {
-    return scenarios::value_of(run.scenario, text) != scenarios::kNotGiven;
-  });
-}
-
-analysis::ResultFiles plotted_files(const std::vector<ComparedRun>& runs) {
-  analysis::ResultFiles files;
-  for (const ComparedRun* part : all_parts(runs)) files.push_back(&part->file);
-  return files;
-}
 
 // Names a key in words: "phase.0.algorithm.control.fraction" is "control fraction in phase 0".
 std::string key_label(const std::string& key) {
@@ -86,14 +77,16 @@ Against against_of(const std::string& text, const std::vector<ComparedRun>& runs
   const auto is_script = [](const ComparedRun& run) { return run.scenario.script.has_value(); };
   if (text.empty()) return std::ranges::any_of(runs, is_script) ? kStep : kEpoch;
   if (const auto progress = progress_of(text)) return *progress;
-  if (is_key(text, runs)) return key_axis(text);
+  if (is_scenario_key(text, runs) || analysis::is_categorical_fact(compared_files(runs), text))
+    return key_axis(text);
   try {
-    return analysis::parse_quantity(text, plotted_files(runs));
+    return analysis::parse_quantity(text, compared_files(runs));
   } catch (const base::InputError& error) {
-    reject_option("--against", fmt::format("found \"{}\"", text),
-                  "epoch, step, simulated_time or bytes_sent; a scenario key, such as "
-                  "topology.nodes; or a per-run metric, such as consensus_distance:max",
-                  error.problems().front().suggestion);
+    reject_option(
+        "--against", fmt::format("found \"{}\"", text),
+        "expected epoch, step, simulated_time or bytes_sent; a scenario key, such as "
+        "topology.nodes; or a per-run metric, such as consensus_distance:max or topology.diameter",
+        error.problems().front().suggestion);
   }
 }
 
@@ -108,17 +101,18 @@ bool gossips_at(const std::string& key, const scenarios::Scenario& scenario) {
 std::vector<analysis::ChartRun> chart_runs(const std::vector<ComparedRun>& runs,
                                            const Against& against) {
   const auto* axis = std::get_if<analysis::KeyAxis>(&against);
-  const std::vector<std::string> keys = different_keys(runs);
+  const bool is_fact = axis != nullptr && !is_scenario_key(axis->key, runs);
   std::vector<analysis::ChartRun> result;
   for (const ComparedRun& run : runs) {
     analysis::ChartRun& one =
         result.emplace_back(analysis::ChartRun{&run.file, run.row, run.column});
     for (const auto& part : run.earlier) one.earlier.push_back(&part->file);
-    if (axis != nullptr) one.key = scenarios::heading_of(run.scenario, axis->key);
+    if (axis != nullptr)
+      one.key = is_fact ? analysis::fact_label(run.file, axis->key).value_or(scenarios::kNotGiven)
+                        : scenarios::heading_of(run.scenario, axis->key);
     if (one.key == scenarios::kNotGiven && !axis->last.empty())
       one.key = gossips_at(axis->key, run.scenario) ? axis->last : "no gossip";
-    one.config = run::calculations_of(run.file.summary.attributes) + '\n';
-    for (const std::string& key : keys) one.config += scenarios::value_of(run.scenario, key) + '\n';
+    one.config = config_of(run);
   }
   return result;
 }
@@ -150,6 +144,11 @@ void note(const std::vector<ComparedRun>& runs, const analysis::RunChart& made) 
         fmt::format("consim: the legend has no room for {} curves (try --wide, --columns or a "
                     "shorter --label): {}",
                     omitted.size(), fmt::join(omitted, "; ")));
+  if (const std::size_t every = names_per_label(made.chart); every > 1)
+    print_note(
+        fmt::format("consim: the x axis has room for only one in {} of its {} labels; use --wide "
+                    "or fewer --columns",
+                    every, made.chart.x.names.size()));
   if (made.rows_a_point > 1)
     print_note(fmt::format("consim: each point is the mean of {} rows", made.rows_a_point));
   if (!made.left_out.empty())
@@ -202,30 +201,32 @@ analysis::Period period_of(const PlotOptions& options, const analysis::Timeline&
 int draw_timeline(const PlotOptions& options) {
   if (options.results.size() > 1)
     reject_option("--timeline", "can't be used with several results", "expected one result");
-  const analysis::Timeline timeline = analysis::timeline_of(read_traced(options.results.front()));
+  const analysis::Timeline timeline =
+      analysis::timeline_of(run::read_traced(options.results.front()));
   write_figure(options.output, draw(timeline, period_of(options, timeline), width_of(options)),
                options.overwrite);
   return kDone;
 }
 
 // Final values belong to single results, so only curves over the training are joined.
-Parts plotted_parts(const PlotOptions& options) {
+run::ResultParts plotted_parts(const PlotOptions& options) {
   const bool has_curves = options.against.empty() || progress_of(options.against).has_value();
-  return has_curves && !options.by_phase && !options.separate ? Parts::kJoined : Parts::kSeparate;
+  return has_curves && !options.by_phase && !options.separate ? run::ResultParts::kJoined
+                                                              : run::ResultParts::kSeparate;
 }
 
-int run(const PlotOptions& options) {
+int plot_results(const PlotOptions& options) {
   require_figure_name("--output", options.output);
   if (!options.timeline.empty()) return draw_timeline(options);
   if (!options.script.empty() && !options.script.ends_with(".py"))
     reject_option("--script", fmt::format("found \"{}\"", options.script),
-                  "a name that ends in .py");
-  std::vector<ComparedRun> runs =
-      read_runs(options.results, {"seed", options.columns}, plotted_parts(options));
+                  "expected a name that ends in .py");
+  std::vector<ComparedRun> runs = run::read_runs(options.results, {"seed", options.columns},
+                                                 print_one_note, plotted_parts(options));
   if (!options.columns.empty()) require_key("--columns", options.columns, runs);
   for (const std::string& key : options.by) require_key("--by", key, runs);
   std::vector<analysis::Quantity> values =
-      analysis::parse_quantities(options.values, plotted_files(runs));
+      analysis::parse_quantities(options.values, compared_files(runs));
   if (values.empty())
     values = {
         analysis::parse_quantity(options.by_phase ? "generalization_gap" : default_metric(runs))};
@@ -240,11 +241,12 @@ int run(const PlotOptions& options) {
   label_runs(runs,
              {.by = options.by, .axis = axis == nullptr ? "" : axis->key, .for_figure = true});
   if (!options.columns.empty())
-    for (ComparedRun& one : runs) one.column = column_title(options.columns, one.column);
+    for (ComparedRun& one : runs) one.column = run::column_title(options.columns, one.column);
   rename_runs(runs, options.labels);
   run::drop_parts_counted_twice(runs);
   const bool averages_only_seeds = options.by_phase || x_value != nullptr;
-  if (!averages_only_seeds) note_mixed_configs(runs, axis == nullptr ? "" : axis->key);
+  if (!averages_only_seeds)
+    note_mixed_configs(runs, axis == nullptr ? "" : axis->key, print_one_note);
   const analysis::ChartRequest request{.values = values,
                                        .against = against,
                                        .log_x = options.logarithmic.find('x') != std::string::npos,
@@ -316,7 +318,7 @@ Command plot_command(CLI::App& program) {
       "  consim plot results/ -o gap.pdf --against spectral_gap --log x\n"
       "  consim plot results/ -o nodes.pdf --against topology.nodes \\\n"
       "    --value 'simulated_time_with_average@test_accuracy>=80%'");
-  return {app, [options] { return run(*options); }};
+  return {app, [options] { return plot_results(*options); }};
 }
 
 }  // namespace consim::apps

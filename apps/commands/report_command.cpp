@@ -1,139 +1,15 @@
-#include <fmt/format.h>
-
-#include <algorithm>
 #include <memory>
+#include <string>
+#include <vector>
 
-#include <fmt/ranges.h>
-#include <map>
-#include <optional>
-#include <set>
-#include "analysis/report.h"
-#include "analysis/topology_picture.h"
 #include "apps/command.h"
-#include "apps/compared_runs.h"
-#include "apps/write_file.h"
-#include "run/study/study.h"
-#include "scenarios/loading/load.h"
-#include "topologies/report.h"
+#include "apps/label_option.h"
+#include "run/study/html_report.h"
 
 namespace consim::apps {
-namespace {
-
-constexpr std::size_t kMaxTopologies = 4;
-constexpr int kMaxNodes = 256;  ///< keeps the eigendecomposition fast
-
-// Rebuilds a fixed topology from a result's edges and weights. Returns nothing if they don't fit.
-std::optional<topologies::Topology> recorded_topology(topologies::TopologySpec spec,
-                                                      const results::TopologyRecord& record) {
-  using namespace topologies;
-  const int count = nodes(spec);
-  const auto is_node = [&](std::int64_t node) { return 0 <= node && node < count; };
-  const auto has = [&](const results::Attribute& one) {
-    return std::ranges::count(record.attributes, one) > 0;
-  };
-  if (!has({"period", std::int64_t{1}}) || !std::ranges::all_of(record.row, is_node) ||
-      !std::ranges::all_of(record.column, is_node))
-    return std::nullopt;
-  std::vector<Edge> edges;
-  for (const auto& [from, to] : record.edges) {
-    if (!is_node(from) || !is_node(to) || from == to) return std::nullopt;
-    edges.push_back({static_cast<int>(from), static_cast<int>(to)});
-  }
-  std::vector<std::int64_t> starts;
-  for (int row = 0; row <= count; ++row)
-    starts.push_back(std::ranges::count_if(record.row, [&](auto other) { return other < row; }));
-  std::vector<MixingWeight> weights;
-  for (std::size_t k = 0; k < record.weight.size(); ++k)
-    weights.push_back({static_cast<int>(record.column[k]), record.weight[k]});
-  return Topology{
-      std::move(spec),
-      has({"directed", true}) ? Graph::directed(count, edges) : Graph::undirected(count, edges),
-      MixingSequence(MixingMatrix(std::move(starts), std::move(weights)))};
-}
-
-// Of the topologies that come from files, a result has recorded only that of its first phase.
-std::optional<topologies::Topology> topology_in(const ComparedRun& run,
-                                                const topologies::TopologySpec& spec) {
-  if (files_of(spec).empty()) return topologies::make_topology(spec);
-  const scenarios::Scenario& scenario = run.scenario;
-  const auto own = scenario.phase.empty() ? std::nullopt : scenario.phase.front().topology;
-  if (spec != own.value_or(scenario.topology)) return std::nullopt;
-  return recorded_topology(spec, run.file.topology);
-}
-
-// Draws each distinct topology of the runs and their phases, skipping large ones.
-void draw_topologies(const std::vector<ComparedRun>& runs, analysis::Report& report) {
-  std::vector<topologies::TopologySpec> specs;
-  const auto draw = [&](const ComparedRun& run, const topologies::TopologySpec& spec) {
-    if (std::ranges::count(specs, spec) > 0 || report.topologies.size() == kMaxTopologies ||
-        topologies::nodes(spec) > kMaxNodes)
-      return;
-    specs.push_back(spec);
-    const std::optional<topologies::Topology> topology = topology_in(run, spec);
-    if (!topology)
-      report.notes.push_back(
-          fmt::format("The topology {} isn't drawn, since that needs its files.", to_string(spec)));
-    if (!topology || topology->graph.edges() > analysis::kMaxDrawnEdges) return;
-    topologies::AnalyzeOptions options;
-    options.eigenvalues = topology->mixing.fixed();
-    report.topologies.push_back(
-        analysis::draw({*topology, topologies::analyze(*topology, options), {}}));
-  };
-  for (const ComparedRun& run : runs) {
-    if (!run.scenario.script) draw(run, run.scenario.topology);
-    for (const scenarios::Phase& phase : run.scenario.phase)
-      if (phase.topology) draw(run, *phase.topology);
-  }
-}
-
-// Lists each stored note once, with the labels of its runs unless all series have it.
-void add_stored_notes(const std::vector<ComparedRun>& runs, analysis::Report& report) {
-  std::map<std::string, std::set<std::string>> labels;
-  for (const ComparedRun& run : runs)
-    for (const std::string& note : run.file.notes) labels[note].insert(run.row);
-  for (const auto& [note, some] : labels)
-    report.notes.push_back(some.size() == report.series.size()
-                               ? note
-                               : fmt::format("{} ({})", note, fmt::join(some, "; ")));
-}
-
-std::string title_of(const std::vector<ComparedRun>& runs) {
-  if (runs.size() == 1) return runs.front().scenario.name;
-  return fmt::format("{} runs", runs.size());
-}
-
-analysis::Report report_of(const std::vector<ComparedRun>& runs) {
-  analysis::Report report{.title = title_of(runs), .series = {}};
-  report.keys = distinguishing_keys(runs);
-  for (const ComparedRun& run : runs) {
-    const auto same = [&](const auto& series) { return series.label == run.row; };
-    auto found = std::ranges::find_if(report.series, same);
-    if (found == report.series.end()) {
-      found = report.series.insert(found, {run.row, {}});
-      for (const std::string& key : report.keys)
-        found->settings.push_back(scenarios::heading_of(run.scenario, key));
-    }
-    found->seeds.push_back(&run.file);
-  }
-  const auto open = std::ranges::count_if(
-      runs, [](const auto& run) { return analysis::outcome_of(run.file.summary) != ""; });
-  if (open > 0) report.notes.push_back(fmt::format("{} of the runs are not complete.", open));
-  if (const std::string note = border_note(runs); !note.empty()) report.notes.push_back(note);
-  add_stored_notes(runs, report);
-  draw_topologies(runs, report);
-  return report;
-}
-
-}  // namespace
 
 Command report_command(CLI::App& program) {
-  struct Options {
-    std::vector<std::string> results;
-    std::string output;
-    std::vector<std::string> labels;
-    bool overwrite = false;
-  };
-  const auto options = std::make_shared<Options>();
+  const auto options = std::make_shared<run::ReportRequest>();
   CLI::App* app =
       program.add_subcommand("report", "Create an HTML report with interactive figures");
   app->add_option("results", options->results, "result files, or folders of them")->required();
@@ -143,18 +19,7 @@ Command report_command(CLI::App& program) {
   app->add_flag("--overwrite", options->overwrite, "replace the file if it exists");
   app->footer("Example:\n  consim report results/ -o report.html");
   return {app, [options] {
-            if (!options->output.ends_with(".html"))
-              reject_option("--output", fmt::format("found \"{}\"", options->output),
-                            "a name that ends in .html");
-            std::vector<ComparedRun> runs = read_runs(options->results, {"seed", ""});
-            label_runs(runs, {.for_figure = true});
-            mark_tuned_at_border(runs);
-            rename_runs(runs, options->labels);
-            analysis::Report report = report_of(runs);
-            for (const std::string& given : options->results)
-              if (auto study = run::stored_answer(given))
-                report.studies.push_back(std::move(*study));
-            write_file(options->output, report_page(report), options->overwrite);
+            write_report(*options, print_one_note);
             return int{kDone};
           }};
 }

@@ -8,9 +8,11 @@
 #include "analysis/quantity.h"
 #include "analysis/result_table.h"
 #include "apps/command.h"
-#include "apps/compared_runs.h"
+#include "apps/label_option.h"
 #include "apps/terminal/print.h"
 #include "base/errors.h"
+#include "run/compare/grouping.h"
+#include "run/compare/labels.h"
 #include "run/ending.h"
 #include "scenarios/loading/load.h"
 
@@ -20,7 +22,7 @@ namespace {
 using analysis::NumberStyle;
 using analysis::Quantity;
 using analysis::TableEntry;
-using Run = ComparedRun;
+using Run = run::ComparedRun;
 
 struct TableOptions {
   std::vector<std::string> results;
@@ -89,7 +91,7 @@ analysis::ResultTable table_of(const std::vector<TableEntry>& entries,
   const std::string baseline = scenarios::matching_label(options.baseline, labels);
   if (std::ranges::find(labels, baseline) == labels.end())
     reject_option("--baseline", fmt::format("no row is \"{}\"", options.baseline),
-                  fmt::format("the rows are {}", fmt::join(labels, "; ")),
+                  fmt::format("expected one of the rows {}", fmt::join(labels, "; ")),
                   base::nearest(options.baseline, labels));
   compare_rows(table, entries, baseline);
   return table;
@@ -99,25 +101,23 @@ void check(const TableOptions& options, const std::vector<Quantity>& quantities)
   const std::vector<std::string> titles = titles_of(options, quantities);
   for (std::size_t i = 0; i < titles.size(); ++i)
     if (std::ranges::count(titles, titles[i]) > 1)
-      reject_option("--value", fmt::format("{} given twice", options.values[i]),
+      reject_option("--value", fmt::format("{} is given twice", options.values[i]),
                     "give each value once");
   if (!options.columns.empty() && options.values.size() > 1)
-    reject_option("--value", "given several times, together with --columns",
+    reject_option("--value", "is given several times, together with --columns",
                   "give one --value, or no --columns");
 }
 
-int run(TableOptions options) {
-  std::vector<Run> runs =
-      read_runs(options.results, {options.rows.empty() ? "name" : options.rows, options.columns});
-  analysis::ResultFiles files;
-  for (const Run& one : runs) files.push_back(&one.file);
-  std::vector<Quantity> quantities = analysis::parse_quantities(options.values, files);
+int print_comparison(TableOptions options) {
+  std::vector<Run> runs = run::read_runs(
+      options.results, {options.rows.empty() ? "name" : options.rows, options.columns},
+      print_one_note);
+  std::vector<Quantity> quantities =
+      analysis::parse_quantities(options.values, compared_files(runs));
   check(options, quantities);
   if (options.rows.empty()) {
-    label_runs(runs, {});
-    for (Run& one : runs)
-      if (one.row.empty()) one.row = options.columns.empty() ? one.scenario.name : "all runs";
-    note_unlabeled_differences(runs);
+    label_table_rows(runs);
+    note_unlabeled_differences(runs, print_one_note);
   } else {
     require_key("--rows", options.rows, runs);
   }
@@ -129,10 +129,10 @@ int run(TableOptions options) {
   require_values_exist(quantities, runs);
   print_notes(budget_notes(runs, quantities));
   if (!options.columns.empty() && has_captions(options))
-    for (Run& one : runs) one.column = column_title(options.columns, one.column);
+    for (Run& one : runs) one.column = run::column_title(options.columns, one.column);
   rename_runs(runs, options.labels);
-  note_mixed_configs(runs);
-  if (mark_tuned_at_border(runs))
+  note_mixed_configs(runs, "", print_one_note);
+  if (mark_tuned_at_border(runs, print_one_note))
     print_note(
         "consim: * a tuned value is at the edge of the search grid; a value beyond it may be "
         "better");
@@ -159,7 +159,8 @@ Command table_command(CLI::App& program) {
                   "metric to show (default: the test metric, or else the loss), such as "
                   "simulated_seconds, steps/consensus_distance:max, phases/mean_rounds:0, "
                   "layers/consensus_distance[NAME], "
-                  "node_evaluations/distance[max], test_accuracy@60s; repeatable without --columns")
+                  "node_evaluations/distance[max], topology.diameter, test_accuracy@60s; "
+                  "repeatable without --columns")
       ->allow_extra_args(false)
       ->take_all();
   app->add_option("--baseline", options->baseline,
@@ -185,7 +186,7 @@ Command table_command(CLI::App& program) {
       "goes by its own name, as in val/loss:min.\n\n"
       "Example:\n"
       "  consim table results/ --rows name --value test_accuracy --value simulated_seconds");
-  return {app, [options] { return run(*options); }};
+  return {app, [options] { return print_comparison(*options); }};
 }
 
 }  // namespace consim::apps

@@ -1,13 +1,11 @@
 #include <fmt/format.h>
 
 #include <memory>
-#include <ostream>
+#include <string>
 
-#include "analysis/timeline.h"
 #include "apps/command.h"
-#include "apps/run_summary.h"
 #include "apps/terminal/print.h"
-#include "apps/write_file.h"
+#include "run/compare/exports.h"
 
 namespace consim::apps {
 
@@ -29,14 +27,9 @@ Command trace_command(CLI::App& program) {
       "  consim run quickstart --set output.trace=true --set run.epochs=1 -o one.h5\n"
       "  consim trace one.h5 -o trace.json");
   return {app, [options] {
-            const results::ResultFile file = read_traced(options->result);
-            write_file(
-                options->output,
-                [&](std::ostream& out) {
-                  analysis::write_trace(file, [&](std::string_view part) { out << part; });
-                },
-                options->overwrite);
-            print_line(fmt::format("{}  {} events", options->output, file.events.size()));
+            const std::size_t events =
+                run::export_trace(options->result, options->output, options->overwrite);
+            print_line(fmt::format("{}  {} events", options->output, events));
             return int{kDone};
           }};
 }

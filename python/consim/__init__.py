@@ -16,25 +16,30 @@ from consim._engine import InputError, __version__
 if TYPE_CHECKING:
     from consim.built_in import dataset, network
     from consim.callbacks import Callback, EarlyStopping
+    from consim.comparisons import Diff, diff, report, table
     from consim.context import Context
     from consim.estimates import Estimate, estimate
+    from consim.evaluations import evaluate
     from consim.explanations import Explanation
+    from consim.exports import Export, export, trace
     from consim.launcher import LaunchError, declare, end_step, log
     from consim.launches import launch
     from consim.results import Result, open_result
     from consim.rule import Exchange, Message, Outbox, Rule, Step, Variable
     from consim.runs import run
     from consim.studies import Study, study
-    from consim.sweeps import Sweep, sweep, table
+    from consim.sweeps import Sweep, sweep
     from consim.topologies import Topology, topology
 
 __all__ = [
     "Callback",
     "Context",
+    "Diff",
     "EarlyStopping",
     "Estimate",
     "Exchange",
     "Explanation",
+    "Export",
     "InputError",
     "LaunchError",
     "Message",
@@ -49,17 +54,22 @@ __all__ = [
     "__version__",
     "dataset",
     "declare",
+    "diff",
     "end_step",
     "estimate",
+    "evaluate",
+    "export",
     "launch",
     "log",
     "network",
     "open_result",
+    "report",
     "run",
     "study",
     "sweep",
     "table",
     "topology",
+    "trace",
 ]
 
 
@@ -67,16 +77,19 @@ __all__ = [
 _MODULES = {
     "built_in": ("dataset", "network"),
     "callbacks": ("Callback", "EarlyStopping"),
+    "comparisons": ("Diff", "diff", "report", "table"),
     "context": ("Context",),
     "estimates": ("Estimate", "estimate"),
+    "evaluations": ("evaluate",),
     "explanations": ("Explanation",),
+    "exports": ("Export", "export", "trace"),
     "launcher": ("LaunchError", "declare", "end_step", "log"),
     "launches": ("launch",),
     "results": ("Result", "open_result"),
     "rule": ("Exchange", "Message", "Outbox", "Rule", "Step", "Variable"),
     "runs": ("run",),
     "studies": ("Study", "study"),
-    "sweeps": ("Sweep", "sweep", "table"),
+    "sweeps": ("Sweep", "sweep"),
     "topologies": ("Topology", "topology"),
 }
 

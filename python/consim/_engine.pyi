@@ -187,6 +187,38 @@ def compare(paths: list[str], values: list[str], over_seeds: bool) -> dict[str, 
 def add_notes(path: str, notes: list[str]) -> None: ...
 def mixed_numerics(paths: list[str]) -> str: ...
 def explain(path: str, what_if: bool) -> tuple[str, str]: ...
+def diff(
+    first: str, second: str, warn: Callable[[str], None]
+) -> tuple[str, list[tuple[str, str, str]], list[tuple[str, str, str, str, str, int]], bool | None]: ...
+def report(
+    results: list[str], output: str, labels: list[str], overwrite: bool, warn: Callable[[str], None]
+) -> None: ...
+def export(
+    results: list[str],
+    outputs: list[str],
+    node: int | None,
+    overwrite: bool,
+    write_script: Callable[..., None],
+    warn: Callable[[str], None],
+) -> tuple[list[str], list[str], list[str], int, list[float], list[float]]: ...
+def trace(result: str, output: str, overwrite: bool) -> int: ...
+
+class EvaluationOptions:
+    sharpness: bool
+    recompute_batch_norm: bool
+    train_samples: int | None
+    test_samples: int | None
+    gradient_samples: int | None
+    threads: int
+    device: str
+
+def evaluate(
+    result: str,
+    options: EvaluationOptions,
+    custom: Callable[[dict[str, Any], int, int], tuple[Any, int]] | None,
+    make_task: Callable[..., Any],
+    warn: Callable[[str], None],
+) -> dict[str, float]: ...
 def status(path: str) -> str: ...
 def repair(path: str) -> None: ...
 def writer_lives(path: str) -> bool: ...

@@ -217,7 +217,7 @@ class Result:
 
         tables, columns = self._read(lambda file: _columns(file, name))
         if not columns:
-            raise KeyError(f"{name}: {self.path} has {', '.join(tables)}")
+            raise KeyError(f"{name}: {self.path} has no such table; expected one of {', '.join(tables)}")
         return pandas.DataFrame(columns)
 
     def sampled_clients(self) -> pandas.DataFrame:
@@ -243,7 +243,7 @@ class Result:
             return planned[steps < file.attrs["steps_done"]]
 
         if (clients := self._read(read)) is None:
-            raise KeyError(f"{self.path} lists no sampled clients")
+            raise KeyError(f"{self.path} lists no sampled clients; expected a run with cluster.clients above its nodes")
         return clients
 
     def dataset(self, name: str) -> xarray.Dataset:
@@ -368,7 +368,7 @@ class Result:
         if column not in table or (not table[column].notna().any() and column in _engine.columns["steps"]):
             table = self.steps
         if column not in table:
-            raise KeyError(f"{column}: no such column; there are {', '.join([*self.evaluations, *table])}")
+            raise KeyError(f"{column}: there is no such column; expected one of {', '.join([*self.evaluations, *table])}")
         ax = ax or matplotlib.pyplot.gca()
         seen = table[table[column].notna()]
         ax.plot(seen[x], seen[column], **_distinct_style(len(ax.lines), style))

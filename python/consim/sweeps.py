@@ -21,6 +21,7 @@ from consim._fingerprint import evidence
 from consim._output import metric_names
 from consim._resume import identity, rule_state
 from consim._torch import torch_state
+from consim.comparisons import table
 from consim.results import Result
 from consim.sweep_execution import Execution
 
@@ -236,58 +237,6 @@ def execute(
         warn([_ONE_INITIALIZATION])
     warn(_final_notes(planned, done))
     return done
-
-
-def table(
-    results: Result | str | os.PathLike[str] | Iterable[Result | str | os.PathLike[str]],
-    *values: str,
-    over_seeds: bool = False,
-) -> pandas.DataFrame:
-    """Compares results in a table. Warns about incomplete runs, skipped files and incompatible numerics versions.
-
-    Args:
-        results: `Result` objects, result files, or folders of them.
-        *values: Quantities as for `consim table --value`, such as "test_accuracy", "steps/consensus_distance:max" or
-            "simulated_time_with_average@test_accuracy>=80%". The default is the last test accuracy. A custom metric is
-            "test_NAME".
-        over_seeds: Group the runs that differ only in their seeds, as the `consim table` command does. A run
-            that is in several files counts once.
-
-    Returns:
-        A pandas.DataFrame with a row for each run: the keys in which the scenarios differ, the values, and the status.
-        With `over_seeds`, a row for each group: the keys, each value's mean and its sample standard deviation as
-        "VALUE_std", and the number of complete "runs", which are the only ones that count.
-
-    Raises:
-        InputError: A file isn't a result, a folder has none, a quantity is unknown, or two copies of an averaged run
-            disagree.
-
-    Example:
-        >>> _ = consim.sweep("quadratic-ring", axes={"seed": [1, 2]}, output_dir="seeds")
-        >>> len(consim.table("seeds", "train_loss", "simulated_seconds"))
-        2
-    """
-    import pandas
-
-    given = [results] if isinstance(results, (Result, str, os.PathLike)) else list(results)
-    files = [os.fspath(one.path if isinstance(one, Result) else one) for one in given]
-    wanted = list(dict.fromkeys(values or ["test_accuracy"]))
-    found = _engine.compare(files, wanted, over_seeds)
-    paths = [pathlib.Path(path) for path in found["paths"]]
-    names = [path.stem for path in paths]
-    if len(set(names)) < len(names):
-        names = [f"{path.parent.name}/{path.stem}" for path in paths]
-    early = [f"{name} ({how})" for name, how in zip(names, found["statuses"]) if how not in ("complete", "paused")]
-    if early:
-        some = "; ".join(early[:3])
-        warnings.warn(f"{len(early)} of {len(names)} rows are from incomplete runs: {some}", stacklevel=2)
-    for note in found["notes"]:
-        warnings.warn(note, stacklevel=2)
-    frame = pandas.DataFrame(found["rows"], index=None if over_seeds else pandas.Index(names, name="run"))
-    for key in found["keys"]:
-        with contextlib.suppress(ValueError, TypeError):  # a column of text
-            frame[key] = pandas.to_numeric(frame[key])
-    return frame.sort_values(found["keys"], ignore_index=True) if over_seeds else frame
 
 
 def _program_name(work: runs.Work) -> str:

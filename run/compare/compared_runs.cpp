@@ -5,12 +5,15 @@
 #include <algorithm>
 #include <map>
 #include <set>
+#include <sstream>
 #include <utility>
 
 #include "analysis/aligned_text.h"
 #include "analysis/first_difference.h"
 #include "analysis/quantity.h"
+#include "analysis/topology_facts.h"
 #include "base/errors.h"
+#include "run/assembly/phases.h"
 #include "run/batch/tuning.h"
 #include "run/compare/time_to_target.h"
 #include "run/inputs/stored_run.h"
@@ -57,11 +60,11 @@ bool same_results(const ComparedRun& a, const ComparedRun& b) {
 base::Problem contradiction(const ComparedRun& kept, const ComparedRun& other) {
   if (kept.file.summary.totals.trajectory_hash == other.file.summary.totals.trajectory_hash)
     return {.file = other.file.summary.path.string(),
-            .what = fmt::format("the same run as {}, but with different results",
+            .what = fmt::format("is the same run as {}, but with different results",
                                 kept.file.summary.path.string()),
             .allowed = "pass only one of them; consim diff shows where they differ"};
   return {.file = other.file.summary.path.string(),
-          .what = fmt::format("the same run as {}, but with different results (trajectory hash "
+          .what = fmt::format("is the same run as {}, but with different results (trajectory hash "
                               "{:016x} instead of {:016x})",
                               kept.file.summary.path.string(),
                               other.file.summary.totals.trajectory_hash,
@@ -126,10 +129,11 @@ ResultFiles result_files(const std::vector<std::string>& given) {
       base::refuse_file(one, "has no result file (*.h5), but its subfolders do",
                         "pass the subfolders, such as " + files.further_folders.back().string());
     if (inside.empty())
-      throw base::InputError({.file = one,
-                              .what = pilots.size() > pilots_before
-                                          ? "has no result file (*.h5) except those of pilots"
-                                          : "has no result file (*.h5)"});
+      base::refuse_file(one,
+                        pilots.size() > pilots_before
+                            ? "has no result file (*.h5) except those of pilots"
+                            : "has no result file (*.h5)",
+                        "pass result files, or a folder that has some");
     std::ranges::sort(inside);
     files.in_folders.insert(inside.begin(), inside.end());
     files.paths.insert(files.paths.end(), inside.begin(), inside.end());
@@ -245,6 +249,25 @@ bool changes_topology(const ComparedRun& run) {
          run.scenario.phase.end();
 }
 
+// Warns if a stored property of the topology could be taken for something else.
+void note_on_fact(const std::vector<ComparedRun>& runs, const std::string& name,
+                  std::vector<std::string>& notes) {
+  if (name == "topology.nodes") return;
+  const auto unused =
+      std::ranges::count_if(runs, [](const ComparedRun& run) { return !uses_graph(run.scenario); });
+  if (unused > 0)
+    notes.push_back(fmt::format("{}: in {} of {}, this describes a graph that the run doesn't use",
+                                name, unused, analysis::count_text(runs.size(), "run")));
+  const auto has_other_key = [&](const ComparedRun& run) {
+    const std::string value = scenarios::value_of(run.scenario, name);
+    return value != scenarios::kNotGiven && value != analysis::fact_label(run.file, name);
+  };
+  if (std::ranges::any_of(runs, has_other_key))
+    notes.push_back(name +
+                    ": this is the property that `consim info --all` prints, not the scenario key "
+                    "of the same name");
+}
+
 void note_skipped(ResultFiles files, const std::vector<std::string>& given, const Notify& note) {
   std::erase_if(files.further_folders, [&](const fs::path& folder) {
     return std::ranges::any_of(given, [&](const auto& one) { return is_among(folder, {one}); });
@@ -267,6 +290,8 @@ std::vector<std::string> budget_notes(const std::vector<ComparedRun>& runs,
   std::vector<std::string> notes;
   for (const analysis::Quantity& value : values) {
     std::ranges::copy(time_to_target_notes(runs, value), std::back_inserter(notes));
+    if (value.column.starts_with(analysis::kTopologyPrefix))
+      note_on_fact(runs, value.column, notes);
     if (is_of_topology(value) && std::ranges::any_of(runs, changes_topology))
       notes.push_back(label_of(value) +
                       ": where phases have different topologies, this is the "
@@ -315,6 +340,14 @@ std::vector<const ComparedRun*> all_parts(const std::vector<ComparedRun>& runs) 
 bool is_config_key(const std::string& key) {
   return key != "seed" && key != "name" && !key.ends_with(".reference") &&
          !key.starts_with("output.");
+}
+
+std::string config_of(const ComparedRun& run) {
+  std::string config = calculations_of(run.file.summary.attributes);
+  std::istringstream lines(scenarios::run_text(run.scenario));
+  for (std::string line; std::getline(lines, line);)
+    if (is_config_key(line.substr(0, line.find(" = ")))) config += '\n' + line;
+  return config;
 }
 
 std::vector<ComparedRun> read_compared(const std::vector<std::string>& given, const Notify& note) {

@@ -72,6 +72,8 @@ scenarios::FormerValues former_values(const std::vector<ComparedRun>& runs);
 /// Returns whether the key distinguishes configurations. The seed, the name, references and output
 /// keys don't.
 bool is_config_key(const std::string& key);
+/// Returns a text that is equal for runs that differ only in such keys, and have the same numerics.
+std::string config_of(const ComparedRun& run);
 
 /// Returns the given result files and those in the given folders, except the folders' pilot runs.
 std::vector<std::filesystem::path> result_paths(const std::vector<std::string>& given);

@@ -8,12 +8,10 @@
 #include <memory>
 #include <optional>
 #include <set>
-#include <sstream>
 #include <utility>
 
 #include "run/inputs/input_files.h"
 #include "run/inputs/stored_run.h"
-#include "run/resume/numerics.h"
 #include "scenarios/loading/load.h"
 
 namespace consim::run {
@@ -109,15 +107,6 @@ Predecessors predecessors(const std::vector<ComparedRun>& runs, std::vector<std:
       before[i] = found.front();
   }
   return before;
-}
-
-// Returns a text that is equal for runs that differ only in their seeds.
-std::string config_of(const ComparedRun& run) {
-  std::string config = calculations_of(run.file.summary.attributes);
-  std::istringstream lines(scenarios::run_text(run.scenario));
-  for (std::string line; std::getline(lines, line);)
-    if (is_config_key(line.substr(0, line.find(" = ")))) config += '\n' + line;
-  return config;
 }
 
 // Points each `start_from` to the first result that has the configuration of its predecessor.

@@ -5,6 +5,7 @@ import csv
 import json
 import math
 import re
+import runpy
 import unittest
 import xml.etree.ElementTree as xml
 
@@ -70,6 +71,32 @@ class FinalValues(program.ProgramTest):
             self.assertEqual(times[name], time, name)
         self.assertTrue(math.isnan(gaps["local"]))
 
+    def test_each_stored_property_of_the_topology_is_a_value_or_a_key(self):
+        ring = self.home / "graphs" / "gossip,family=ring,seed=1.h5"
+        stored = json.loads(self.run_ok("info", ring, "--json").stdout)["topology"]
+        numbers = {name: one for name, one in stored.items() if isinstance(one, (int, float))}
+        self.assertEqual((numbers["diameter"], numbers["edges"], numbers["bipartite"]), (8, 16, True))
+        for prefix in ("topology.", ""):
+            words = [f"--value={prefix}{name}" for name in numbers]
+            rows = csv.DictReader(self.run_ok("table", ring, *words, "--format", "csv").stdout.splitlines())
+            self.assertEqual({row["column"].removeprefix(prefix): float(row["mean"]) for row in rows}, numbers)
+        words = ("--rows", "topology.spec", "--columns", "topology.diameter", "--format", "csv")
+        [row] = csv.DictReader(self.run_ok("table", ring, *words).stdout.splitlines())
+        self.assertEqual((row["row"], row["column"]), ("ring:nodes=16", "8"))
+        self.refused("table", ring, "--value", "topology.method", says=["is a text", "--rows topology.method"])
+        self.refused("table", ring, "--value", "topology.diamter", says=['did you mean "topology.diameter"'])
+
+    def test_a_stored_property_of_the_topology_is_an_axis(self):
+        texts, curves, notes = self.plot("graphs", "--against", "topology.diameter", "--by", "name")
+        self.assertIn("topology diameter", [one.text for one in texts])
+        places = {curve[2]: curve[3] for curve in curves}
+        expected = {"path": [15], "ring": [8], "torus": [4], "complete": [1]}
+        self.assertEqual({name: places[f"gossip,family={name}"] for name in expected}, expected)
+        self.assertIn("in 4 of 18 runs, this describes a graph that the run doesn't use", notes)
+        for name, labels in (("bipartite", {"true", "false"}), ("spec", {"ring:nodes=16", "path:nodes=16"})):
+            texts, _, _ = self.plot("graphs", "--against", f"topology.{name}")
+            self.assertLess(labels, {one.text for one in texts})
+
     def test_the_first_release_has_both(self):
         result = program.unpack_released("f06fbfa", self.folder) / "controlled.h5"
         with h5py.File(result) as file:
@@ -113,6 +140,26 @@ class FinalValues(program.ProgramTest):
         texts, _, _ = self.plot("graphs", "--against", "topology.family")
         self.assertIn("one_peer_exponential", [one.text for one in texts])
         self.assertGreaterEqual(min(float(one.get("font-size")) for one in texts), 6)
+
+    def test_names_overlap_neither_in_a_figure_nor_in_its_script(self):
+        for count, name, is_thinned in ((4, "a name", False), (9, "a much longer name", False), (44, "run", True)):
+            with self.subTest(count):
+                names, runs = [f"{name} {k:02}" for k in range(count)], self.folder / str(count)
+                for k, one in enumerate(names):
+                    keys = (f'--set=name="{one}"', f"--set=seed={k}", "--set=run.steps=1", "--threads=1")
+                    self.run_ok("run", self.home / "base.toml", "-o", runs / f"{k}.h5", *keys)
+                texts, _, notes = self.plot(runs, "--against", "name")
+                self.assertGreaterEqual(min(float(one.get("font-size")) for one in texts), 5)
+                self.assertEqual("room for only one in 2 of its 44 labels" in notes, is_thinned)
+                shown = [one.text for one in texts if one.text in names]
+                self.assertEqual(len(shown), count // (1 + is_thinned))
+                script = runpy.run_path(str(self.folder / "a.py"))
+                labels = script["panels"][0][0].get_xticklabels()
+                script["figure"].canvas.draw()
+                self.assertEqual([one.get_text() for one in labels], shown)
+                if script["NAME_ANGLE"] != 45:  # the boxes of slanted texts overlap, although the texts don't
+                    boxes = [one.get_window_extent() for one in labels]
+                    self.assertGreater(min(b.x0 - a.x1 for a, b in zip(boxes, boxes[1:])), 0)
 
 
 if __name__ == "__main__":

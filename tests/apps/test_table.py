@@ -129,8 +129,8 @@ class Table(program.ComparisonTest):
         for format, shows in (("text", "distance (max)"), ("markdown", "| distance (max)"), ("latex", "& distance (max)")):
             self.assertIn(shows, self.run_ok("table", self.results / "ring-1.h5", *words, "--format", format).stdout)
         self.refused("table", self.results, "--value", f"layers/consensus_distance[{name}x]",
-                     says=[f"available: {name}, or min, max", f'did you mean "{name}"?'])
-        self.refused("table", self.results, "--value", "distance[8]", says=["available: 0, 1, 2, 3, 4, 5, 6, 7, or"])
+                     says=[f"expected one of {name}, or min, max", f'did you mean "{name}"?'])
+        self.refused("table", self.results, "--value", "distance[8]", says=["expected one of 0, 1, 2, 3, 4, 5, 6, 7, or"])
 
     def test_a_run_counts_once_however_often_its_file_is_given(self):
         copies = self.folder / "copies"
@@ -168,7 +168,7 @@ class Table(program.ComparisonTest):
         with h5py.File(other, "r+") as file:
             file.attrs.modify("trajectory_hash", numpy.bytes_("0123456789abcdef"))
         self.refused("table", ring, other, "--value", "steps_done",
-                     says=[f"other.h5: the same run as {ring}, but with different results (trajectory hash 0123456789abcdef instead"])
+                     says=[f"other.h5: is the same run as {ring}, but with different results (trajectory hash 0123456789abcdef instead"])
 
     def test_pilots_in_a_folder_are_passed_over_with_a_note(self):
         copies = self.folder / "copies"

@@ -1,0 +1,141 @@
+"""Evaluates the model that a result has stored."""
+
+from __future__ import annotations
+
+import contextlib
+import numbers
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, Any
+
+from consim import _engine, runs
+from consim._torch import torch_state
+from consim.comparisons import Source, path_of, warn_caller
+
+if TYPE_CHECKING:
+    from torch import Tensor, nn
+
+    from consim.built_in import Data
+
+_MAX_SAMPLES = 100_000_000  # as for the command's options
+
+
+def evaluate(
+    result: Source,
+    *,
+    model: nn.Module | Callable[..., nn.Module] | None = None,
+    loss: Callable[..., Tensor] | None = None,
+    step: Callable[..., Any] | None = None,
+    train: Data | runs.NodeData | None = None,
+    test: Data | None = None,
+    collate_fn: Callable[[list[Any]], Any] | None = None,
+    local_test: runs.NodeData | None = None,
+    partition: runs.Partition | None = None,
+    metrics: Mapping[str, Any] | None = None,
+    sharpness: bool = False,
+    recompute_batch_norm: bool = False,
+    train_samples: int | None = None,
+    test_samples: int | None = None,
+    gradient_samples: int | None = None,
+    threads: int | None = None,
+    device: str = "cpu",
+) -> dict[str, float]:
+    """Measures the loss, accuracy and sharpness of a result's averaged model, like `consim evaluate`.
+
+    A built-in model needs only the result and its dataset. For a custom model, pass the model, its loss and its data as
+    for `consim.run`. They aren't compared with those of the run, so you can use another test set or new metrics. The
+    model that you pass is not modified.
+
+    Args:
+        result: The `Result` or the result file of a run that has stored its model (`output.models`).
+        model: The custom model, or a function that returns it, which gets the run's seed and params. The stored
+            tensors replace its trained parameters and its buffers.
+        loss: Its loss function.
+        step: Its step function, instead of `loss`.
+        train: Its training samples, on which the training loss and the Hessian are measured.
+        test: Its test samples.
+        collate_fn: A function that turns a list of samples into a batch.
+        local_test: Instead of `test`, a test set for each node. The averaged model is evaluated on all of them.
+        partition: The sample indices of each node.
+        metrics: Custom metrics by name. The metric "f1" is returned as "test_f1".
+        sharpness: Also measure the largest eigenvalue and the trace of the Hessian.
+        recompute_batch_norm: Use the batch-norm statistics of the training samples instead of the stored ones.
+        train_samples: The maximum number of training samples; by default the run's.
+        test_samples: The maximum number of test samples; by default the run's.
+        gradient_samples: The maximum number of training samples for the gradient and the Hessian; by default the
+            run's, or else 1000 with `sharpness`.
+        threads: The number of threads; by default one per available core. Results don't depend on it.
+        device: The device that computes, as for `consim.run`.
+
+    Returns:
+        The "step" after which the model was stored, and the scores under their names in `Result.evaluations`, such as
+        "test_accuracy" and "hessian_eigenvalue". A score that wasn't measured is NaN.
+
+    Raises:
+        InputError: The result has no model, its dataset has changed, or its custom model is missing or doesn't fit.
+
+    Example:
+        >>> import torch
+        >>> x = torch.randn(256, 4)
+        >>> data = (x, (x.sum(1) > 0).long())
+        >>> task = dict(model=torch.nn.Linear(4, 2), loss=torch.nn.functional.cross_entropy, train=data, test=data)
+        >>> result = consim.run({"topology": {"family": "ring", "nodes": 4}, "run": {"steps": 20}}, **task)
+        >>> consim.evaluate(result, **task, sharpness=True)["hessian_eigenvalue"] > 0
+        True
+    """
+    work = runs.Work.of({**locals(), "backend": "host", "kernels": True})
+    options = _engine.EvaluationOptions()
+    options.sharpness, options.recompute_batch_norm = bool(sharpness), bool(recompute_batch_norm)
+    limits = {"train_samples": train_samples, "test_samples": test_samples, "gradient_samples": gradient_samples}
+    for name, limit in limits.items():
+        if limit is None:
+            continue
+        if not (isinstance(limit, numbers.Integral) and 1 <= int(limit) <= _MAX_SAMPLES):
+            raise _engine.InputError(f"{name}: found {limit!r}; expected an integer from 1 to {_MAX_SAMPLES}")
+        setattr(options, name, int(limit))
+    options.threads, options.device = work.workers, str(device)
+    with contextlib.ExitStack() as stack:
+        tasks = _Tasks(work, stack)
+        custom = None if model is None else tasks.custom
+        scores = _engine.evaluate(path_of(result), options, custom, tasks.built_in, warn_caller)
+    if test is not None and local_test is not None:
+        warn_caller("local_test has no effect, since only the averaged model is evaluated, on test")
+    for note in tasks.notes:
+        warn_caller(note)
+    return scores
+
+
+class _Tasks:
+    """Builds the task of an evaluation, as `runs.execute` does for a run. `stack` closes it."""
+
+    def __init__(self, work: runs.Work, stack: contextlib.ExitStack) -> None:
+        if work.model is None:
+            runs.task_of(work)  # rejects the arguments that need a model
+        self._work, self._stack = work, stack
+        self.notes: list[str] = []
+
+    def custom(self, params: dict[str, Any], clients: int, seed: int) -> tuple[Any, int]:
+        from consim._task.training import Runner
+
+        work = self._work.for_params(params, clients).for_seed(seed)
+        self._prepare_pytorch()
+        task = runs.task_of(work)
+        runner = Runner(task, work.options)
+        runner.has_identity = True  # no checkpoint needs a fingerprint of the data
+        return self._opened(runner), task.use_nodes(clients)
+
+    def built_in(self, data: _engine.Data, model: Mapping[str, Any], **settings: Any) -> Any:
+        from consim import built_in
+
+        settings["device"] = self._prepare_pytorch()
+        return self._opened(built_in.task(data, model, **settings, options=self._work.options))
+
+    def _prepare_pytorch(self) -> str:
+        self._stack.enter_context(torch_state.state.kept())
+        device = torch_state.device_named(str(self._work.device))
+        if device != "cpu":
+            torch_state.state.make_deterministic(device)
+        return device
+
+    def _opened(self, runner: Any) -> Any:
+        self.notes = runner.findings.notes
+        return self._stack.enter_context(contextlib.closing(runner))

@@ -1,0 +1,102 @@
+"""Converts results for other tools."""
+
+from __future__ import annotations
+
+import dataclasses
+import operator
+import os
+import pathlib
+from collections.abc import Iterable
+from typing import Any
+
+from consim import _engine
+from consim.comparisons import Source, path_of, some_paths_of, warn_caller
+
+
+@dataclasses.dataclass(frozen=True)
+class Export:
+    """The output of `consim.export`.
+
+    Attributes:
+        paths: The model, the CSV files, the HDF5 file and the TensorBoard folders that were written, in this order.
+        keys: The scenario keys that describe the runs in the HDF5 file.
+        step: The step after which the exported model was stored; None if no model was exported.
+        input_mean: The mean of each channel, if the exported model's inputs are (byte - mean) / deviation.
+        input_deviation: The deviation of each channel.
+    """
+
+    paths: list[pathlib.Path]
+    keys: list[str]
+    step: int | None
+    input_mean: list[float]
+    input_deviation: list[float]
+
+
+def export(
+    results: Source | Iterable[Source],
+    *,
+    csv: str | os.PathLike[str] | None = None,
+    hdf5: str | os.PathLike[str] | None = None,
+    tensorboard: str | os.PathLike[str] | None = None,
+    model: str | os.PathLike[str] | None = None,
+    node: int | None = None,
+    overwrite: bool = False,
+) -> Export:
+    """Exports results as CSV, HDF5 or TensorBoard logs, or exports a trained model, like `consim export`.
+
+    Args:
+        results: `Result` objects, result files, or folders of them. Skipped files cause a warning.
+        csv: A folder in which each result gets a subfolder, named after its file, with steps.csv and other tables.
+        hdf5: A file for the curves of all results in one table, for xarray or h5py.
+        tensorboard: A folder in which each result gets a subfolder with its event file.
+        model: A file for the trained model of one result: NAME.npz for arrays, or NAME.pt for a built-in model as
+            TorchScript.
+        node: Export this node's model instead of the averaged model. The run needs `output.models = "all"`.
+        overwrite: Replace existing files.
+
+    Returns:
+        The paths that were written, and the normalization that the model's inputs need.
+
+    Raises:
+        InputError: No output is given, an output exists, a file isn't a result, or the result has no such model.
+
+    Example:
+        >>> done = consim.export(consim.run("quadratic-ring"), csv="tables", overwrite=True)
+        >>> "steps.csv" in [path.name for path in done.paths]
+        True
+    """
+    outputs = [os.fspath(one or "") for one in (model, csv, hdf5, tensorboard)]
+    node = None if node is None else operator.index(node)
+    tables, logs, keys, step, mean, deviation = _engine.export(
+        some_paths_of(results), outputs, node, bool(overwrite), _write_script, warn_caller
+    )
+    paths = [pathlib.Path(one) for one in (model, *tables, hdf5, *logs) if one]
+    return Export(paths, keys, step if model else None, mean, deviation)
+
+
+def _write_script(*arguments: Any) -> None:
+    from consim import built_in  # imports PyTorch, which other exports don't need
+
+    built_in.write_script(*arguments)
+
+
+def trace(result: Source, output: str | os.PathLike[str], *, overwrite: bool = False) -> int:
+    """Exports a timeline of node activity for Perfetto and chrome://tracing, like `consim trace`.
+
+    Args:
+        result: The `Result` or the result file of a run with `output.trace = true`.
+        output: The JSON file to write.
+        overwrite: Replace an existing file.
+
+    Returns:
+        The number of events that the run has recorded.
+
+    Raises:
+        InputError: The result has no trace, or the output exists.
+
+    Example:
+        >>> traced = consim.run("quadratic-ring", set={"output.trace": True, "run.steps": 5})
+        >>> consim.trace(traced, "trace.json", overwrite=True) == len(traced.table("events"))
+        True
+    """
+    return _engine.trace(path_of(result), os.fspath(output), bool(overwrite))

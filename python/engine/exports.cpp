@@ -1,0 +1,84 @@
+// Python bindings for the library functions behind `consim report`, `diff`, `export` and `trace`.
+#include "run/compare/exports.h"
+
+#include <nanobind/stl/optional.h>
+#include <nanobind/stl/string.h>
+#include <nanobind/stl/vector.h>
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/files.h"
+#include "python/engine/arrays.h"
+#include "python/engine/results.h"
+#include "python/engine/values.h"
+#include "run/compare/run_diff.h"
+#include "run/study/html_report.h"
+
+namespace consim::python {
+namespace {
+
+// Returns the text, the rows of Diff.keys and Diff.rows, and whether the trajectories are the same.
+nb::tuple diff_tuple(const std::string& first, const std::string& second, nb::handle warn) {
+  const run::RunDiff diff = run::diff_runs(first, second, notes_to(warn));
+  nb::list keys, rows;
+  for (const auto& [key, a, b] : diff.keys) keys.append(nb::make_tuple(key, a, b));
+  for (const analysis::FirstDifference& one : diff.tables) {
+    if (one.columns.empty())
+      rows.append(nb::make_tuple(one.group, "", "rows", std::to_string(one.first),
+                                 std::to_string(one.second), one.row));
+    for (const auto& [name, a, b] : one.columns)
+      rows.append(nb::make_tuple(one.group, one.place, name, a, b, one.row));
+  }
+  return nb::make_tuple(to_text(diff), keys, rows, diff.same_trajectory);
+}
+
+// `write_script` is the function of python/consim/built_in.py.
+run::Exported export_with(run::ExportRequest request, nb::handle write_script, nb::handle warn) {
+  request.save_script = [&](const models::NetworkConfig& network, const models::DataShape& data,
+                            const std::vector<base::NamedArray>& tensors, const std::string& file) {
+    nb::dict arrays;
+    for (const base::NamedArray& tensor : tensors)
+      arrays[tensor.name.c_str()] = array_of(tensor.values, tensor.shape);
+    base::PartFile part(file);
+    write_script(to_python(models::network_format().write(network)), data.input, data.outputs,
+                 arrays, part.path().string());
+    part.commit();
+  };
+  return export_results(request, notes_to(warn));
+}
+
+}  // namespace
+
+void bind_exports(nb::module_& module) {
+  using namespace nb::literals;
+  using std::string;
+  module.def("diff", &diff_tuple, "first"_a, "second"_a, "warn"_a);
+  module.def("trace", &run::export_trace, "result"_a, "output"_a, "overwrite"_a);
+  module.def(
+      "report",
+      [](const std::vector<string>& results, const string& output,
+         const std::vector<string>& labels, bool overwrite, nb::handle warn) {
+        run::write_report({results, output, labels, overwrite}, notes_to(warn));
+      },
+      "results"_a, "output"_a, "labels"_a, "overwrite"_a, "warn"_a);
+  // `outputs` are the model, the CSV folder, the HDF5 file and the TensorBoard folder.
+  module.def(
+      "export",
+      [](const std::vector<string>& results, const std::vector<string>& outputs,
+         std::optional<std::int64_t> node, bool overwrite, nb::handle write_script,
+         nb::handle warn) {
+        const run::Exported done = export_with(
+            {results, outputs.at(0), outputs.at(1), outputs.at(2), outputs.at(3), node, overwrite},
+            write_script, warn);
+        nb::list tables;
+        for (const auto& [folder, names] : done.tables)
+          for (const string& name : names) tables.append(folder + '/' + name);
+        return nb::make_tuple(tables, done.logs, done.keys, done.step, done.input_mean,
+                              done.input_deviation);
+      },
+      "results"_a, "outputs"_a, "node"_a.none(), "overwrite"_a, "write_script"_a, "warn"_a);
+}
+
+}  // namespace consim::python
