@@ -16,9 +16,12 @@ from consim._engine import InputError, __version__
 if TYPE_CHECKING:
     from consim.built_in import dataset, network
     from consim.callbacks import Callback, EarlyStopping
+    from consim.comparisons import Diff, diff, report, table
     from consim.context import Context
     from consim.estimates import Estimate, estimate
+    from consim.evaluations import evaluate
     from consim.explanations import Explanation
+    from consim.exports import Export, export, trace
     from consim.launcher import LaunchError, declare, end_step, log
     from consim.launches import launch
     from consim.planning import Calibration, Profile, calibrate, profile, rank_topologies, validate
@@ -26,17 +29,19 @@ if TYPE_CHECKING:
     from consim.rule import Exchange, Message, Outbox, Rule, Step, Variable
     from consim.runs import run
     from consim.studies import Study, study
-    from consim.sweeps import Sweep, sweep, table
+    from consim.sweeps import Sweep, sweep
     from consim.topologies import Topology, topology
 
 __all__ = [
     "Calibration",
     "Callback",
     "Context",
+    "Diff",
     "EarlyStopping",
     "Estimate",
     "Exchange",
     "Explanation",
+    "Export",
     "InputError",
     "LaunchError",
     "Message",
@@ -53,19 +58,24 @@ __all__ = [
     "calibrate",
     "dataset",
     "declare",
+    "diff",
     "end_step",
     "estimate",
+    "evaluate",
+    "export",
     "launch",
     "log",
     "network",
     "open_result",
     "profile",
     "rank_topologies",
+    "report",
     "run",
     "study",
     "sweep",
     "table",
     "topology",
+    "trace",
     "validate",
 ]
 
@@ -74,9 +84,12 @@ __all__ = [
 _MODULES = {
     "built_in": ("dataset", "network"),
     "callbacks": ("Callback", "EarlyStopping"),
+    "comparisons": ("Diff", "diff", "report", "table"),
     "context": ("Context",),
     "estimates": ("Estimate", "estimate"),
+    "evaluations": ("evaluate",),
     "explanations": ("Explanation",),
+    "exports": ("Export", "export", "trace"),
     "launcher": ("LaunchError", "declare", "end_step", "log"),
     "launches": ("launch",),
     "planning": ("Calibration", "Profile", "calibrate", "profile", "rank_topologies", "validate"),
@@ -84,7 +97,7 @@ _MODULES = {
     "rule": ("Exchange", "Message", "Outbox", "Rule", "Step", "Variable"),
     "runs": ("run",),
     "studies": ("Study", "study"),
-    "sweeps": ("Sweep", "sweep", "table"),
+    "sweeps": ("Sweep", "sweep"),
     "topologies": ("Topology", "topology"),
 }
 

@@ -18,6 +18,7 @@ from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from consim import _engine
+from consim._output import _notes
 
 if TYPE_CHECKING:
     import networkx
@@ -39,6 +40,8 @@ class Topology:
     def __init__(self, keys: str | dict[str, Any], eigenvalues: bool = False) -> None:
         self.keys = keys
         self.values = _engine.analyze(keys, eigenvalues)
+        for note in _engine.graph_file_notes(keys):
+            _notes.warn(note)
 
     def __getattr__(self, name: str) -> Any:
         if name in ("keys", "values") or name not in self.values:
