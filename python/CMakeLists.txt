@@ -4,10 +4,12 @@ find_package(Python 3.9 REQUIRED COMPONENTS Interpreter Development.Module OPTIO
 find_package(nanobind REQUIRED CONFIG HINTS "${PROJECT_SOURCE_DIR}/build/nanobind/nanobind/cmake")  # from ./dev
 
 # From Python 3.12 on, one binary serves all later versions. That needs Development.SABIModule, from CMake 3.26.
-nanobind_add_module(consim_python STABLE_ABI NB_STATIC engine/caught_signals.cpp engine/data.cpp engine/evaluation.cpp engine/exports.cpp engine/results.cpp engine/given.cpp engine/module.cpp engine/program.cpp
-                   engine/counted_work.cpp engine/cpu_kernels.cpp engine/python_backend.cpp engine/python_learner.cpp engine/python_optimizer.cpp engine/rule_bindings.cpp engine/watcher.cpp
-                   engine/model_info.cpp engine/runs.cpp
-                   engine/python_rule.cpp engine/script.cpp engine/stop_request.cpp engine/study.cpp engine/sweep.cpp engine/timing.cpp engine/topology.cpp engine/values.cpp)
+nanobind_add_module(consim_python STABLE_ABI NB_STATIC
+  engine/caught_signals.cpp engine/counted_work.cpp engine/cpu_kernels.cpp engine/data.cpp engine/evaluation.cpp
+  engine/exports.cpp engine/given.cpp engine/model_info.cpp engine/module.cpp engine/program.cpp
+  engine/python_backend.cpp engine/python_learner.cpp engine/python_optimizer.cpp engine/python_rule.cpp
+  engine/results.cpp engine/rule_bindings.cpp engine/runs.cpp engine/script.cpp engine/stop_request.cpp engine/study.cpp
+  engine/sweep.cpp engine/timing.cpp engine/topology.cpp engine/values.cpp engine/watcher.cpp)
 set_target_properties(consim_python PROPERTIES OUTPUT_NAME _engine
   LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/python/consim")
 target_include_directories(consim_python PRIVATE "${PROJECT_SOURCE_DIR}")

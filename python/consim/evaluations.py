@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from consim import _engine, runs
-from consim._torch import torch_state
+from consim._torch import loading, torch_state
 from consim.comparisons import Source, path_of, warn_caller
 
 if TYPE_CHECKING:
@@ -113,7 +113,7 @@ class _Tasks:
         self._work, self._stack = work, stack
         self.notes: list[str] = []
 
-    def custom(self, params: dict[str, Any], clients: int, seed: int) -> tuple[Any, int]:
+    def custom(self, params: dict[str, Any], clients: int, seed: int) -> tuple[Any, Any, int]:
         from consim._task.training import Runner
 
         work = self._work.for_params(params, clients).for_seed(seed)
@@ -121,9 +121,10 @@ class _Tasks:
         task = runs.task_of(work)
         runner = Runner(task, work.options)
         runner.has_identity = True  # no checkpoint needs a fingerprint of the data
-        return self._opened(runner), task.use_nodes(clients)
+        return task, self._opened(runner), task.use_nodes(clients)
 
     def built_in(self, data: _engine.Data, model: Mapping[str, Any], **settings: Any) -> Any:
+        loading.require_torch()
         from consim import built_in
 
         settings["device"] = self._prepare_pytorch()

@@ -15,7 +15,7 @@ namespace consim::python {
 namespace {
 
 // `custom` is None for a built-in model. Otherwise it is a function of the run's params, its number
-// of clients and its seed, and returns the task and the number of its training samples.
+// of clients and its seed, and returns the task, its runner and the number of its training samples.
 nb::dict evaluate_stored(const std::string& result, run::EvaluationOptions options,
                          nb::handle custom, nb::handle make_task, nb::handle warn) try {
   Given given{.task = nb::none(), .rule = nb::none(), .make_task = nb::borrow(make_task)};
@@ -31,7 +31,8 @@ nb::dict evaluate_stored(const std::string& result, run::EvaluationOptions optio
         params[name.c_str()] = to_python(description::parse_value(text, {}).value());
       const nb::object made = custom(params, clients(stored), stored.seed);
       given.task = made[0];
-      return nb::cast<std::int64_t>(made[1]);
+      given.runner = made[1];
+      return nb::cast<std::int64_t>(made[2]);
     };
   run::StoredScores scores;
   {
