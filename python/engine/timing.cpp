@@ -206,7 +206,9 @@ nb::dict ranked_on_links(const nb::list& graphs, double fraction, int gossip_rou
 }  // namespace
 
 void bind_timing(nb::module_& module) {
-  module.def("graph_file_notes", [](nb::handle graph) { return run::graph_file_notes(spec_of(graph)); }, "graph"_a);
+  module.def(
+      "graph_file_notes", [](nb::handle graph) { return run::graph_file_notes(spec_of(graph)); },
+      "graph"_a);
   module.def("validate", &validated, "request"_a);
   module.def("validate_keys_only", &validated_keys, "file"_a);
   module.def("profile", &profiled, "request"_a);
