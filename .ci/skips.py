@@ -28,6 +28,7 @@ EXPECTED = [
     ("python_debian_*", "this PyTorch can't train in forked processes"),
     ("python_built_in", "this PyTorch has no TorchScript"),
     ("python_counted_work", "this PyTorch has no TorchScript"),
+    ("python_evaluations", "this PyTorch has no TorchScript"),
     ("python_shard_*", "this PyTorch has no TorchScript"),
     ("python_two_builds", "this PyTorch has no TorchScript"),
     # Debian 13 has Python 3.13.

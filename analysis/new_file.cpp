@@ -11,7 +11,7 @@ namespace consim::analysis {
 const std::string& require_new_file(const std::string& path, bool overwrite) {
   if (!overwrite && std::filesystem::exists(path))
     base::refuse_file(path, "already exists",
-                      "choose another name, or pass " + base::spelled(base::kOverwriteOption));
+                      base::spelled(base::kOverwriteOption) + " replaces it");
   return path;
 }
 

@@ -53,7 +53,7 @@ class FinalValues(program.ProgramTest):
 
     def plot(self, results, *words):
         figure, script = self.folder / "a.svg", self.folder / "a.py"
-        done = self.run_ok("plot", self.home / results, "-o", figure, "--script", script, "--overwrite", *words)
+        done = self.run_ok("plot", self.home / results, *words, "-o", figure, "--script", script, "--overwrite")
         curves = ast.literal_eval(re.search(r"(?ms)^CURVES = (\[.*?^\])", script.read_text())[1])
         return [one for one in xml.parse(figure).iter() if one.get("font-size")], curves, done.stderr
 
@@ -142,17 +142,18 @@ class FinalValues(program.ProgramTest):
         self.assertGreaterEqual(min(float(one.get("font-size")) for one in texts), 6)
 
     def test_names_overlap_neither_in_a_figure_nor_in_its_script(self):
-        for count, name, is_thinned in ((4, "a name", False), (9, "a much longer name", False), (44, "run", True)):
-            with self.subTest(count):
-                names, runs = [f"{name} {k:02}" for k in range(count)], self.folder / str(count)
-                for k, one in enumerate(names):
-                    keys = (f'--set=name="{one}"', f"--set=seed={k}", "--set=run.steps=1", "--threads=1")
-                    self.run_ok("run", self.home / "base.toml", "-o", runs / f"{k}.h5", *keys)
-                texts, _, notes = self.plot(runs, "--against", "name")
+        names = [f"a long name {k:02}" for k in range(14)]
+        for k, name in enumerate(names):
+            keys = (f'--set=name="{name}"', f"--set=workload.dimension={1 + k % 3}", f"--set=seed={k}", "--threads=1")
+            self.run_ok("run", self.home / "base.toml", "-o", self.folder / f"{k}.h5", *keys)
+        for count, panels in ((3, ()), (14, ()), (14, ("--columns", "workload.dimension"))):
+            with self.subTest(count=count, panels=panels):
+                files = [self.folder / f"{k}.h5" for k in range(count)]
+                texts, _, notes = self.plot(*files, "--against", "name", "--by", "topology.family", *panels)
                 self.assertGreaterEqual(min(float(one.get("font-size")) for one in texts), 5)
-                self.assertEqual("room for only one in 2 of its 44 labels" in notes, is_thinned)
-                shown = [one.text for one in texts if one.text in names]
-                self.assertEqual(len(shown), count // (1 + is_thinned))
+                self.assertEqual("room for only one in 2 of its 14 labels" in notes, bool(panels))
+                shown = names[: count : 2 if panels else 1]
+                self.assertEqual({one.text for one in texts} & set(names), set(shown))
                 script = runpy.run_path(str(self.folder / "a.py"))
                 labels = script["panels"][0][0].get_xticklabels()
                 script["figure"].canvas.draw()

@@ -46,6 +46,7 @@ if(CONSIM_TEST_PYTHON)
   consim_add_pytest(python_debian_selection
     test_built_in.py::BuiltIn::test_torchscript_trains_as_in_the_program
     test_counted_work.py::NativeBuild::test_it_counts_torchscript_as_the_package_does
+    test_evaluations.py::Comparisons::test_a_built_in_model_is_exported_as_torchscript
     test_program.py::Program::test_trained_networks_become_torchscript
     test_two_builds.py::Measures::test_a_tie_in_torchscript_is_not_private_by_its_later_name
     test_optimizers.py::Reference::test_an_optimizer_with_unusual_state

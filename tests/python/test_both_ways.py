@@ -22,7 +22,7 @@ import consim
 
 QUADRATIC = 'topology = { family = "ring", nodes = 6 }\nworkload.dataset = "quadratic"\nrun.steps = 6\n'
 MLP = """
-topology = { family = "ring", nodes = 2 }
+topology = { family = "ring", nodes = 4 }
 run.steps = 3
 output.models = "all"
 [workload]
@@ -86,7 +86,7 @@ class BothWays(unittest.TestCase):
         pathlib.Path("runs/broken.h5").write_text("no result")
         shutil.copy("runs/ring-1.h5", "copy.h5")
         command("run", "quadratic.toml", "-o", "longer.h5", "--set=run.steps=9")
-        command("run", "quadratic.toml", "-o", "noted.h5", "--set=run.timing_only=true", "--set=optimizer.momentum=0.5")
+        command("run", "quadratic.toml", "-o", "noted.h5", "--set=cluster.step_time=1ms", "--set=run.gradient_samples=5")
         command("run", "mlp.toml", "-o", "mlp.h5")
 
     def both(self, words, function, *arguments, notes=(), **keywords):
@@ -114,7 +114,7 @@ class BothWays(unittest.TestCase):
     def test_diff(self):
         for first, second, keys, places, same_trajectory in (
             ("runs/ring-1.h5", "copy.h5", [], set(), True),
-            ("runs/ring-1.h5", "runs/star-1.h5", ["topology.family"], {"step 1", "step 6", "node 0"}, False),
+            ("runs/ring-1.h5", "runs/star-1.h5", ["topology.family", "topology.neighbours"], {"step 1"}, False),
             ("quadratic.toml", "longer.h5", ["run.steps"], set(), None),
             ("runs/ring-1.h5", "longer.h5", ["run.steps", "output.trace"], {""}, False),
         ):

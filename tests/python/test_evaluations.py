@@ -134,12 +134,12 @@ class Comparisons(unittest.TestCase):
     def test_errors_name_arguments_instead_of_flags(self):
         result = consim.run(QUADRATIC)
         consim.report(result, self.folder / "a.html")
-        with self.assertRaisesRegex(consim.InputError, "already exists; .* pass overwrite=True"):
+        with self.assertRaisesRegex(consim.InputError, "already exists; overwrite=True replaces it"):
             consim.report(result, self.folder / "a.html")
         with self.assertRaisesRegex(consim.InputError, "pass csv=, hdf5="):
             consim.export(result)
 
-    @unittest.skipUnless(hasattr(torch.jit, "trace"), "needs TorchScript")
+    @unittest.skipUnless(hasattr(torch.jit, "trace"), "this PyTorch has no TorchScript")
     def test_a_built_in_model_is_exported_as_torchscript(self):
         workload = {"dataset": "synthetic_images", "train_samples": 32, "test_samples": 8, "height": 4, "width": 4}
         workload.update(batch_size=4, model={"name": "mlp", "hidden": [5]})
