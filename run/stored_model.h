@@ -1,6 +1,6 @@
 // Evaluates the averaged model that a result has stored (output.models), without training it.
 //
-//   for (const auto& [name, value] : evaluate_stored_model("ring.h5", {.sharpness = true}).values) …
+//   const auto [step, values] = evaluate_stored_model("ring.h5", {.sharpness = true});
 //
 // By default, the model keeps its stored buffers, and the samples are those of the run. So
 // losses and accuracies repeat those of the averaged model in the run's last evaluation

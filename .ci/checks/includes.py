@@ -40,7 +40,7 @@ TABLE = {
                 "recorder", "models", "models_torch", "scenarios"}, {"fmt"}),
     "analysis": Row({"base", "topologies", "cluster", "results"}, {"fmt", "Eigen"}, {"JSON", "Boost"}),
     "experiments": Row({"base", "description", "topologies", "learning", "cluster", "kernel", "algorithms", "results", "record",
-                        "models", "scenarios", "run", "analysis"}, {"fmt"}, {"JSON"}),
+                        "recorder", "models", "scenarios", "run", "analysis"}, {"fmt"}, {"JSON"}),
     "svg": Row({"base", "analysis"}, {"fmt"}, {"librsvg"}),
     "mpi": Row(set(), set(), {"MPI"}),
 }

@@ -368,7 +368,7 @@ class Result:
         if column not in table or (not table[column].notna().any() and column in _engine.columns["steps"]):
             table = self.steps
         if column not in table:
-            raise KeyError(f"{column}: there is no such column; expected one of {', '.join([*self.evaluations, *table])}")
+            raise KeyError(f"{column}: no such column exists; use one of {', '.join([*self.evaluations, *table])}")
         ax = ax or matplotlib.pyplot.gca()
         seen = table[table[column].notna()]
         ax.plot(seen[x], seen[column], **_distinct_style(len(ax.lines), style))

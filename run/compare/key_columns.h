@@ -1,7 +1,7 @@
 // Describes runs by columns of keys, as a DataFrame does, instead of by one label (labels.h).
 //
-//   const std::vector<KeyColumn> columns = group_columns(runs);     // topology.family: ring, ring, star
-//   group_by(columns, runs, print);                                 // 0, 0, 2
+//   const std::vector<KeyColumn> columns = group_columns(runs);  // family: ring, ring, star
+//   group_by(columns, runs, print);                              // 0, 0, 2
 #pragma once
 
 #include <cstddef>

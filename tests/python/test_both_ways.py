@@ -86,7 +86,7 @@ class BothWays(unittest.TestCase):
         pathlib.Path("runs/broken.h5").write_text("no result")
         shutil.copy("runs/ring-1.h5", "copy.h5")
         command("run", "quadratic.toml", "-o", "longer.h5", "--set=run.steps=9")
-        command("run", "quadratic.toml", "-o", "noted.h5", "--set=cluster.step_time=1ms", "--set=run.gradient_samples=5")
+        command("run", "quadratic.toml", "-o", "noted.h5", "--set=run.gradient_samples=5")
         command("run", "mlp.toml", "-o", "mlp.h5")
 
     def both(self, words, function, *arguments, notes=(), **keywords):
@@ -125,7 +125,7 @@ class BothWays(unittest.TestCase):
                 self.assertLessEqual(places, set(found.rows.place))
                 lines = [line.split() for line in text.splitlines()]
                 for row in [*found.keys.itertuples(), *found.rows[found.rows.place != ""].values[:, 2:5]]:
-                    self.assertIn(list(row), lines)
+                    self.assertIn(" ".join(row).split(), lines)
 
     def test_export(self):
         for result, option, name, more, notes in (

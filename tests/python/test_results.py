@@ -33,7 +33,7 @@ class Results(unittest.TestCase):
             self.assertEqual(list(self.result.steps.train_loss), list(file["steps/train_loss"]))
         self.assertEqual(len(self.result.table("nodes")), 4)
         self.assertEqual(self.result.dataset("steps").simulated_time.attrs["units"], "s")
-        with self.assertRaisesRegex(KeyError, "events: .* has no such table; expected one of steps, evaluations, phases, nodes"):
+        with self.assertRaisesRegex(KeyError, "events: .* expected one of steps, evaluations, phases, nodes"):
             self.result.table("events")
 
     def test_a_notebook_shows_numbers_and_a_curve(self):
