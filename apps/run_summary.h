@@ -18,9 +18,6 @@
 
 namespace consim::apps {
 
-/// Reads the result of a run with output.trace = true. Throws InputError if it has no trace.
-results::ResultFile read_traced(const std::string& path);
-
 // Phase summaries as text and JSON, shared by `consim run` and `consim info`.
 //
 //   describe(phases)

@@ -7,18 +7,15 @@
 #include "analysis/aligned_text.h"
 #include "base/errors.h"
 #include "base/printable.h"
+#include "run/inputs/scenario_source.h"
 #include "scenarios/loading/stored.h"
 #include "sim/results/file_access.h"
 
 namespace consim::run {
 namespace {
 
-bool names_a_result(const std::string& file) {
-  return file.ends_with(".h5") || results::is_hdf5(file);
-}
-
 scenarios::Scenario scenario_to_compare(const std::string& file, const Notify& note) {
-  if (names_a_result(file))
+  if (is_result_file(file))
     return scenarios::stored_scenario(results::read_description(file).scenario, file);
   if (scenarios::file_kind(file) == scenarios::FileKind::kSweep)
     base::refuse_file(file, "is a sweep, not a scenario", "expected a scenario or a result");
@@ -51,7 +48,7 @@ std::string first_difference_text(const analysis::FirstDifference& found) {
 
 RunDiff diff_runs(const std::string& first, const std::string& second, const Notify& note) {
   RunDiff diff{first, second};
-  if (!names_a_result(first) || !names_a_result(second)) {
+  if (!is_result_file(first) || !is_result_file(second)) {
     const scenarios::Scenario one = scenario_to_compare(first, note);
     diff.keys = differences(one, scenario_to_compare(second, note));
     return diff;
