@@ -8,6 +8,7 @@
 #include <ostream>
 
 #include "run/assembly/assemble.h"
+#include "run/notes/notes.h"
 #include "scenarios/loading/load.h"
 #include "tests/scenarios/loading.h"
 
