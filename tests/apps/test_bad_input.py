@@ -72,7 +72,7 @@ class BadInput(program.ProgramTest):
         self.refused("validate", path, says=[":10:53: workload.partition.classes_per_node: 16 nodes with 1 of 10 classes"])
         absent = self.run_ok("validate", path, "--set", "workload.partition.classes_per_node=2", "--set",
                              'workload={dataset="cifar10",data_dir="/nowhere",model="mlp",partition={kind="shards"}}')
-        self.assertIn("couldn't check the data and the model: /nowhere: no data_batch_1.bin", absent.stderr)
+        self.assertIn("couldn't check the data and the model: /nowhere: found none of the files data_batch_1.bin", absent.stderr)
         self.refused("validate", path, "--set", 'workload.partition={kind="shards",shards_per_node=3}',
                      says=["--set[1]:1:", "shards_per_node: 3 doesn't divide a node's 20 samples"])
         self.refused("validate", path, "--set", 'workload.partition={kind="dirichlet",alpha=0}',
@@ -114,7 +114,7 @@ class BadInput(program.ProgramTest):
         path = self.scenario(program.QUADRATIC + '[algorithm]\ncontrol = { kind = "budget", bytes = "1 GB" }\n')
         done = self.run_ok("validate", path, "--set",
                            'workload={dataset="cifar10",data_dir="/nowhere",model="mlp"}')
-        self.assertIn("couldn't check the data and the model: /nowhere: no data_batch_1.bin", done.stderr)
+        self.assertIn("couldn't check the data and the model: /nowhere: found none of the files data_batch_1.bin", done.stderr)
 
     def test_help_and_version(self):
         for command in ([], ["run"], ["validate"], ["topology"], ["info"], ["repair"], ["list"]):

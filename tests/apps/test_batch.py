@@ -344,7 +344,7 @@ class Interruptions(BatchTest):
         sweep = self.sweep('base = "scenario.toml"\n[axes]\nrun.timing_only = [true, false]\n', timing)
         done = self.run_ok("batch", sweep, "--output-dir", self.folder / "out", "--dry-run")
         self.assertEqual(done.stderr.count("the data can't be read"), 1, done.stderr)
-        self.assertIn("consim: timing_only=false: the data can't be read: /nowhere: no data_batch_1.bin", done.stderr)
+        self.assertIn("consim: timing_only=false: the data can't be read: /nowhere: found none of the files data_batch_1.bin", done.stderr)
         answer = self.batch(sweep, code=3)
         self.assertEqual([point["status"] for point in answer["points"]], ["complete", "failed"])
         arrays = (

@@ -82,6 +82,7 @@ def _run(keys: str) -> tuple[tuple[Any, ...], str]:
         warnings.simplefilter("ignore")
         result = consim.run(SCENARIO, set=json.loads(keys), threads=1)
     outcome = (result.summary["simulated_seconds"], *result.steps.bytes_sent, *result.evaluations.train_loss)
+    outcome += tuple(result.steps.consensus_distance)  # mixing doesn't change the mean of this objective
     return outcome, "\n".join(result.notes)
 
 

@@ -42,6 +42,11 @@ def opened(warns: bool = True) -> Iterator[_engine.Notes]:
     token = _sink.set(sink := _engine.Notes(report))
     try:
         yield sink
+    except Exception:
+        if errors:  # the warning came first, and may name the cause
+            raise errors[0]  # noqa: B904
+        raise
+    else:
         if errors:
             raise errors[0]
     finally:

@@ -3,22 +3,30 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 import numpy
 import torch
 
 from consim import _engine
 from consim._data.batches import Batches
+from consim._state.findings import Findings
 from consim._state.replicas import lock_of
+from consim._task.task import Task
 from consim._torch import ties
-
-if TYPE_CHECKING:
-    from consim._task.training import Runner
 
 Shapes = Sequence[tuple[str, Sequence[int]]]
 
 _NO_VALUES, _NO_SIZES = numpy.zeros(0, numpy.float32), numpy.zeros(0, numpy.int64)
+
+
+class Runner(Protocol):
+    """The members of `training.Runner` that every run has."""
+
+    task: Task
+    findings: Findings
+    has_identity: bool
+    translates: bool
 
 
 def make(
@@ -30,6 +38,8 @@ def make(
     initial_buffers: numpy.ndarray = _NO_VALUES,
     local_samples: numpy.ndarray = _NO_SIZES,
     numerics: str = "",
+    in_processes: bool = False,
+    moves_gradients: bool = False,
 ) -> _engine.ModelInfo:
     """The defaults are those of a model that is only timed."""
     task, inputs = runner.task, batches.inputs
@@ -56,8 +66,8 @@ def make(
         device=task.device,
         library=torch.__version__,
         numerics=numerics,
-        in_processes=bool(runner.plan and runner.plan.in_processes),
-        moves_gradients=bool(runner.replicas and runner.replicas.moves_gradients),
+        in_processes=in_processes,
+        moves_gradients=moves_gradients,
         output_bytes=runner.findings.output_bytes,
         attribute_bytes=runner.findings.attribute_bytes,
     )

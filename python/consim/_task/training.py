@@ -217,6 +217,8 @@ class Training:
             initial_buffers=self.replicas.initial_state,
             local_samples=local_test.sizes if local_test else numpy.zeros(0, numpy.int64),
             numerics=" in use" * self.uses_kernels + calls + ", device backend" * self._holds_rows,
+            in_processes=self._plan.in_processes,
+            moves_gradients=bool(self.replicas.moves_gradients),
         )
 
     def write_initial(self, row: numpy.ndarray) -> None:
