@@ -54,7 +54,7 @@ def _upward_includes(root: pathlib.Path, name: str) -> Iterator[tree.Finding]:
 
 
 def _loops(includes: tree.Includes, names: list[str]) -> Iterator[tree.Finding]:
-    reaches = collections.defaultdict(set)
+    reaches: dict[str, set[str]] = collections.defaultdict(set)
     for name in names:
         reaches[os.path.splitext(name)[0]] |= {os.path.splitext(one)[0] for one in includes.of(name) if one in names}
     for between in reaches:  # Warshall's transitive closure

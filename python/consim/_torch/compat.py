@@ -35,18 +35,19 @@ SHOWS_AUTOGRAD_MODES = _saved_tensor_hooks is not None
 _HOOKS = ("_forward_hooks", "_forward_pre_hooks", "_backward_hooks", "_backward_pre_hooks")
 _TENSOR_HOOKS = ("_backward_hooks", "_post_accumulate_grad_hooks")[: 1 + HAS_GRADIENT_HOOKS]
 
-
-NUMBERS_AUTOGRAD_NODES = hasattr(torch.autograd, "_get_sequence_nr") and VERSION >= (2, 2)
+_sequence_number: Any = getattr(torch.autograd, "_get_sequence_nr", None)
+_current_node: Any = getattr(torch._C, "_current_autograd_node", None)
+NUMBERS_AUTOGRAD_NODES = _sequence_number is not None and VERSION >= (2, 2)
 
 
 def newest_node() -> int:
     """Returns the sequence number of the autograd node that this thread has created last."""
-    return int(torch.autograd._get_sequence_nr()) - 1
+    return int(_sequence_number()) - 1
 
 
 def running_node() -> int | None:
     """Returns the sequence number of the autograd node whose backward function is running, if any."""
-    node: Any = torch._C._current_autograd_node()
+    node = _current_node()
     return None if node is None else int(node._sequence_nr())
 
 
