@@ -12,7 +12,7 @@ const std::string& require_new_file(const std::string& path, bool overwrite) {
   if (!overwrite && std::filesystem::exists(path))
     base::refuse_file(path, "already exists",
                       base::spelled(base::kOverwriteOption) + " replaces it");
-  return path;
+  return path;  // NOLINT(bugprone-return-const-ref-from-parameter): for an initializer
 }
 
 NewFile::NewFile(std::string path, bool overwrite)

@@ -42,7 +42,7 @@ class Function<Result(Arguments...)> {
       closure(static_cast<Arguments&&>(arguments)...);
     }
   Function(Closure closure)
-      : closure_(new Closure(static_cast<Closure&&>(closure)), &destroy<Closure>),
+      : closure_(new Closure(static_cast<Closure&&>(closure)), &destroy<Closure>),  // NOLINT
         call_(&call<Closure>) {}
 
   explicit operator bool() const { return call_ != nullptr; }

@@ -198,8 +198,9 @@ std::map<std::int64_t, std::string_view> numerics_changes() {
 }
 
 std::int64_t calculations(const Scenario& scenario, const Assembly& parts, std::int64_t program) {
-  for (auto change = kChanges.rbegin(); change != kChanges.rend(); ++change)
-    if (change->version <= program && change->affects(scenario, parts)) return change->version;
+  for (std::size_t i = kChanges.size(); i-- > 0;)
+    if (kChanges[i].version <= program && kChanges[i].affects(scenario, parts))
+      return kChanges[i].version;
   return program;
 }
 
