@@ -39,6 +39,14 @@ std::string key_in(const std::string& line, const std::string& table) {
   return table.empty() ? line.substr(0, end) : table + "." + line.substr(0, end);
 }
 
+// Returns `text` as TOML comments, with line breaks between words.
+std::string comment_lines(const std::string& text) {
+  constexpr std::size_t kWidth = 118;
+  const std::size_t end = text.size() > kWidth ? text.rfind(' ', kWidth) : std::string::npos;
+  if (end == std::string::npos) return "# " + text + '\n';
+  return "# " + text.substr(0, end) + '\n' + comment_lines(text.substr(end + 1));
+}
+
 // Inserts each key's description as a comment above it.
 std::string explained(const std::string& text) {
   std::istringstream lines(text);
@@ -48,7 +56,7 @@ std::string explained(const std::string& text) {
     const auto& keys = scenarios::scenario_keys();
     const auto key = std::ranges::find(keys, key_in(line, table), &scenarios::ScenarioKey::path);
     // Omit the list of choices, which `consim list` shows.
-    if (key != keys.end()) result += "# " + key->doc.substr(0, key->doc.find("; `")) + '\n';
+    if (key != keys.end()) result += comment_lines(key->doc.substr(0, key->doc.find("; `")));
   }
   return result;
 }

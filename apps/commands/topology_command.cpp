@@ -363,7 +363,7 @@ void reject_options_for_one(const CLI::App& app, const TopologyOptions& options)
     if (app.count(option) > 0)
       reject_option(option,
                     fmt::format("writes a single topology, but {} are given", options.specs.size()),
-                    "run the command once for each");
+                    "give one topology, and run the command once for each");
   for (const char* option : {"--eigenvalues", "--fiedler"})
     if (app.count(option) > 0 && !options.json)
       reject_option(option, "can't be shown in a comparison table",
