@@ -136,6 +136,7 @@ VALUES: dict[str, list[Any]] = {
     "params": [{"mu": 0.1}],
     "run.end_after_phase": [0],
     "output.messages": [[{"from": 0, "to": 1}]],
+    "output.messages.0.to": [3],  # the other neighbor of node 0
     "output.path": ["{folder}/other.h5"],
     "output.tensorboard": ["{folder}/curves"],
 }
