@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Union
 
 from consim import _engine
+from consim._output._notes import warn_caller
 from consim.results import Result
 
 if TYPE_CHECKING:
@@ -34,11 +35,6 @@ def some_paths_of(results: Source | Iterable[Source]) -> list[str]:
     if not (paths := paths_of(results)):
         raise _engine.InputError("results: found an empty list; expected at least one result")
     return paths
-
-
-def warn_caller(note: str) -> None:
-    """Warns the caller of the function that has passed this one to the engine."""
-    warnings.warn(note, stacklevel=3)
 
 
 def table(results: Source | Iterable[Source], *values: str, over_seeds: bool = False) -> pandas.DataFrame:

@@ -8,8 +8,9 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from consim import _engine, runs
+from consim._output._notes import warn_caller
 from consim._torch import loading, torch_state
-from consim.comparisons import Source, path_of, warn_caller
+from consim.comparisons import Source, path_of
 
 if TYPE_CHECKING:
     from torch import Tensor, nn

@@ -10,7 +10,8 @@ from collections.abc import Iterable
 from typing import Any
 
 from consim import _engine
-from consim.comparisons import Source, path_of, some_paths_of, warn_caller
+from consim._output._notes import warn_caller
+from consim.comparisons import Source, path_of, some_paths_of
 
 
 @dataclasses.dataclass(frozen=True)

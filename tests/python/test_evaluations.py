@@ -81,6 +81,7 @@ class CustomModels(unittest.TestCase):
         result = consim.run(SCENARIO, **task, set={"workload.validation_samples": 12})
         with self.assertWarnsRegex(UserWarning, "test has no effect"):
             found = consim.evaluate(result, **task)
+        # The run has averaged in double precision, and the stored model is float32.
         self.assertAlmostEqual(found["test_loss"], result.evaluations.test_loss.iloc[-1], delta=1e-6)
         with self.assertWarnsRegex(UserWarning, "train has 90 samples, but the run trained on 60"):
             consim.evaluate(result, **{**task, "train": (X, Y)})

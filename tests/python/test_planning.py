@@ -134,6 +134,7 @@ class Ranking(Strict):
         graphs = [networkx.cycle_graph(8), consim.topology("complete:n=8")]
         found = consim.rank_topologies(graphs, cluster=TIMED, set={"cluster.step_time": "3 ms"})
         self.assertEqual((found.index[-1], found.steps.iloc[-1]), ("graphs[0]", self.STEPS))
+        # Simulated times are whole nanoseconds.
         self.assertAlmostEqual(found.seconds["graphs[0]"], self.STEPS * (3e-3 + 50e-6 + 1e-3), places=9)
         # ethernet-10g has a latency of 30 us and 1.15 GB/s. Times are whole nanoseconds.
         found = consim.rank_topologies(graphs, sharing="none", message_size=1e6, step_time=0.003)

@@ -16,13 +16,13 @@ _sink: contextvars.ContextVar[_engine.Notes | None] = contextvars.ContextVar("si
 def warn(text: str) -> None:
     """Adds a note to the current run, whose result stores it. Outside a run, it is only a warning."""
     sink = _sink.get()
-    (sink.add if sink else _warn_caller)(text)
+    (sink.add if sink else warn_caller)(text)
 
 
 def mention(text: str) -> None:
     """Reports a remark that the result doesn't store."""
     sink = _sink.get()
-    (sink.mention if sink else _warn_caller)(text)
+    (sink.mention if sink else warn_caller)(text)
 
 
 @contextlib.contextmanager
@@ -35,7 +35,7 @@ def opened(warns: bool = True) -> Iterator[_engine.Notes]:
     def report(text: str) -> None:
         try:
             if warns:
-                _warn_caller(text)
+                warn_caller(text)
         except Warning as error:
             errors.append(error)
 
@@ -54,7 +54,7 @@ def opened(warns: bool = True) -> Iterator[_engine.Notes]:
         errors.clear()  # their tracebacks refer to the sink, which the garbage collector can't look into
 
 
-def _warn_caller(text: str) -> None:
+def warn_caller(text: str) -> None:
     """Attributes the warning to the innermost caller outside consim."""
     frame, level = inspect.currentframe(), 1
     while frame and frame.f_globals.get("__name__", "").partition(".")[0] in ("consim", "contextlib"):
