@@ -17,6 +17,7 @@ list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake")
 include(ConsimJobs)
 include(ConsimModule)
 include(ConsimDependencies)
+include(ConsimOptimization)
 
 add_subdirectory(base)
 add_subdirectory(base/description)

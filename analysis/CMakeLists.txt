@@ -13,7 +13,7 @@ consim_add_module(analysis
   SOURCES aligned_text.cpp chart.cpp chart_script.cpp explanation.cpp explanation_figures.cpp first_difference.cpp graph_layout.cpp latex_text.cpp least_squares.cpp legend.cpp metric_quantity.cpp new_file.cpp node_order.cpp quantity.cpp report.cpp result_table.cpp run_chart.cpp svg.cpp table_text.cpp timeline.cpp topology_comparison.cpp topology_facts.cpp topology_picture.cpp training_faults.cpp verdict.cpp "${report_parts}"
   PUBLIC consim::base consim::cluster consim::results consim::topologies
   PRIVATE Boost::headers $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>) # header-only
-consim_optimise_less(consim_analysis)
+consim_use_profile(consim_analysis support)
 if(LIBRSVG_FOUND)
   add_subdirectory(svg_converter)
   add_dependencies(consim_analysis consim_svg)

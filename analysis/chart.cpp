@@ -1,8 +1,5 @@
 #include "analysis/chart.h"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <array>
 #include <cmath>
@@ -14,6 +11,7 @@
 #include "analysis/legend.h"
 #include "analysis/svg.h"
 #include "base/check.h"
+#include "base/joined.h"
 
 namespace consim::analysis {
 
@@ -177,8 +175,7 @@ class Drawing {
   ChartLayout layout() const {
     ChartLayout layout{height(), legend_, x_labels_.angle, x_labels_.size, x_labels_.every};
     layout.title_size = std::ranges::min(titles_, {}, &Title::size).size;
-    for (const Title& title : titles_)
-      layout.titles.push_back(fmt::format("{}", fmt::join(title.lines, "\n")));
+    for (const Title& title : titles_) layout.titles.push_back(base::joined(title.lines, "\n"));
     for (std::size_t panel = 0; panel < chart_.curves.size(); ++panel)
       for (const Curve& curve : chart_.curves[panel])
         layout.marked.push_back(marked_points(curve, panel % chart_.columns.size()));

@@ -1,12 +1,12 @@
 // The script that matplotlib_script() writes: the data, followed by the plotting code.
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <array>
 #include <string_view>
 
 #include "analysis/chart.h"
 #include "analysis/chart_layout.h"
+#include "base/joined.h"
 
 namespace consim::analysis {
 namespace {
@@ -35,7 +35,7 @@ std::string shown(std::string words) {
 std::string list(const std::vector<std::string>& words) {
   std::vector<std::string> literals;
   for (const std::string& one : words) literals.push_back(shown(one));
-  return fmt::format("[{}]", fmt::join(literals, ", "));
+  return fmt::format("[{}]", base::joined(literals, ", "));
 }
 
 std::string text_of(const Axis& axis) {
@@ -76,8 +76,8 @@ std::string script_curves(const Chart& chart, const ChartLayout& layout) {
                           panel % chart.columns.size(), shown(curve.label));
       for (const auto* values :
            {&curve.x, &curve.y, &curve.low, &curve.high, &curve.left, &curve.right})
-        text += fmt::format("     [{}],\n", fmt::join(*values, ", "));
-      text += fmt::format("     [{}]),\n", fmt::join(*marked++, ", "));
+        text += fmt::format("     [{}],\n", base::joined(*values, ", "));
+      text += fmt::format("     [{}]),\n", base::joined(*marked++, ", "));
     }
   return text + "]\n";
 }

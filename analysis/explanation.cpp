@@ -1,7 +1,6 @@
 #include "analysis/explanation.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cmath>
@@ -14,6 +13,7 @@
 #include "analysis/quantity.h"
 #include "analysis/svg.h"
 #include "base/errors.h"
+#include "base/joined.h"
 #include "base/printable.h"
 
 namespace consim::analysis {
@@ -103,7 +103,7 @@ void note_ties(const results::ResultFile& file, Explanation& found) {
   const std::span shown = std::span(others).first(std::min(kShownNodes, others.size()));
   found.notes.push_back(fmt::format("stragglers that are {} node {}: {}{}",
                                     times[own] == shortest ? "slower than" : "at least as slow as",
-                                    first.node, fmt::join(shown, ", "),
+                                    first.node, base::joined(shown, ", "),
                                     shown.size() < others.size()
                                         ? fmt::format(" and {} more", others.size() - shown.size())
                                         : ""));
@@ -172,7 +172,7 @@ std::string causes_text(const Explanation& explanation) {
   std::vector<std::string> shares;
   for (const auto& [cause, ns] : explanation.causes)
     shares.push_back(percent_text(share_of(explanation, ns)) + " " + cause);
-  return fmt::format("{}", fmt::join(shares, ", "));
+  return base::joined(shares, ", ");
 }
 
 Cells part_cells(const Explanation& explanation, std::size_t most) {

@@ -1,12 +1,13 @@
 #include "analysis/graph_layout.h"
 
-#include <Eigen/Cholesky>
-#include <Eigen/QR>
+#include <Eigen/Core>
+#include <algorithm>
 #include <cmath>
 #include <limits>
 #include <numbers>
 
 #include "base/check.h"
+#include "topologies/dense.h"
 #include "topologies/graph_structure.h"
 
 namespace consim::analysis {
@@ -14,7 +15,8 @@ namespace consim::analysis {
 namespace {
 
 using Eigen::MatrixXd;
-using Places = Eigen::MatrixX2d;  ///< one row per node
+using topologies::product;
+using Places = MatrixXd;  ///< one row per node, and two columns
 
 MatrixXd distances_of(const topologies::Graph& graph) {
   const int n = graph.nodes();
@@ -41,20 +43,28 @@ Places circle(int n) {
 
 void centre(Places& x) { x.rowwise() -= x.colwise().mean().eval(); }
 
+// Gram–Schmidt. Returns the lengths that it divides by; a column of length 0 stays 0.
+Eigen::RowVector2d orthonormalize(Places& x) {
+  const double first = x.col(0).norm();
+  x.col(0).normalize();
+  x.col(1) -= x.col(0).dot(x.col(1)) * x.col(0);
+  const double second = x.col(1).norm();
+  x.col(1).normalize();
+  return {first, second};
+}
+
 // The two leading eigenvectors of −½ J D² J times the roots of their eigenvalues, by orthogonal
 // iteration.
 Places classical_scaling(const MatrixXd& d) {
   constexpr int kIterations = 30;
-  const MatrixXd squares = d.array().square();
+  const MatrixXd squares = -0.5 * d.array().square();
   Places x = circle(static_cast<int>(d.rows()));
   Eigen::RowVector2d eigenvalues;
   for (int k = 0; k < kIterations; ++k) {
     centre(x);
-    x = (-0.5 * squares * x).eval();
+    x = product(squares, x);
     centre(x);
-    const Eigen::HouseholderQR<Places> qr(x);
-    eigenvalues = qr.matrixQR().diagonal().cwiseAbs();
-    x = qr.householderQ() * Places::Identity(x.rows(), 2);
+    eigenvalues = orthonormalize(x);
   }
   return x.array().rowwise() * eigenvalues.array().sqrt();
 }
@@ -72,21 +82,24 @@ Places least_stress(const MatrixXd& d) {
   MatrixXd l = -d.array().square().inverse();
   close_laplacian(l);
   l.array() += 1 / n;  // removes the null space of L (translations)
-  const Eigen::LLT<MatrixXd> solver(l);
+  const MatrixXd inverse = topologies::solve_linear(l, MatrixXd::Identity(d.rows(), d.rows()));
 
   Places x = classical_scaling(d);
   double before = std::numeric_limits<double>::infinity();
   MatrixXd apart(d.rows(), d.cols());
   for (int step = 0; step < kMaxSteps; ++step) {
-    for (Eigen::Index i = 0; i < d.cols(); ++i)
-      apart.col(i) = (x.rowwise() - x.row(i)).rowwise().norm().cwiseMax(1e-9);
+    for (Eigen::Index j = 0; j < d.cols(); ++j)
+      for (Eigen::Index i = 0; i < d.rows(); ++i) {
+        const double across = x(i, 0) - x(j, 0), down = x(i, 1) - x(j, 1);
+        apart(i, j) = std::max(1e-9, std::sqrt(across * across + down * down));
+      }
     apart.diagonal().setZero();
     const double stress = (apart - d).cwiseQuotient(d.cwiseMax(1)).squaredNorm();
     if (stress >= (1 - kMinImprovement) * before) break;
     before = stress;
     apart = -(d.cwiseProduct(apart)).cwiseInverse();
     close_laplacian(apart);
-    x = solver.solve(apart * x);
+    x = product(inverse, product(apart, x));
   }
   return x;
 }

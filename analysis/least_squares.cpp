@@ -69,12 +69,17 @@ Fit least_squares(const Residuals& residuals, std::vector<double> start) {
   problem.df(x, jacobian);
   Fit fit{numbers(x), std::vector<double>(start.size(), kInfinite)};
   const Index more = jacobian.rows() - jacobian.cols();
-  const Eigen::CompleteOrthogonalDecomposition<MatrixXd> decomposition(jacobian);
+  const Problem::QRSolver decomposition(jacobian);
   if (more == 0 || decomposition.rank() < jacobian.cols()) return fit;
-  const MatrixXd inverse = decomposition.pseudoInverse();  // (JᵀJ)⁻¹ = J⁺ J⁺ᵀ
+  // The covariance is σ² (JᵀJ)⁻¹ = σ² J⁺ J⁺ᵀ, and column i of J⁺ solves J c = eᵢ.
+  VectorXd squares = VectorXd::Zero(x.size());
+  for (Index i = 0; i < jacobian.rows(); ++i) {
+    const VectorXd unit = VectorXd::Unit(jacobian.rows(), i), column = decomposition.solve(unit);
+    squares += column.cwiseAbs2();
+  }
   const double variance = left.squaredNorm() / static_cast<double>(more);
   for (Index k = 0; k < x.size(); ++k)
-    fit.error[static_cast<std::size_t>(k)] = std::sqrt(variance) * inverse.row(k).norm();
+    fit.error[static_cast<std::size_t>(k)] = std::sqrt(variance * squares[k]);
   return fit;
 }
 

@@ -1,7 +1,6 @@
 // Finds the names of the user's metrics in a quantity. They may contain the grammar's own signs, so
 // each is replaced by a placeholder before parsing.
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <map>
@@ -12,6 +11,8 @@
 #include "analysis/quantity.h"
 #include "analysis/topology_facts.h"
 #include "base/errors.h"
+#include "base/joined.h"
+#include "base/option_names.h"
 #include "sim/results/metric_columns.h"
 
 namespace consim::analysis {
@@ -94,7 +95,7 @@ base::Problem with_metric_names(base::Problem problem, std::string_view text,
     names.resize(kListed);
     names.back() = "…";
   }
-  problem.allowed += fmt::format("; the results' own metrics are {}", fmt::join(names, ", "));
+  problem.allowed += fmt::format("; the results' own metrics are {}", base::joined(names, ", "));
   return problem;
 }
 
@@ -102,12 +103,18 @@ base::Problem with_metric_names(base::Problem problem, std::string_view text,
 std::optional<Quantity> fact_quantity(const std::string& text, const ResultFiles& files) {
   const std::string name =
       text.starts_with(kTopologyPrefix) ? text : std::string(kTopologyPrefix) + text;
-  if (std::ranges::count(fact_names(files), name) == 0) return {};
+  const std::string bare = name.substr(0, name.find_first_of(":@"));
+  if (std::ranges::count(fact_names(files), bare) == 0) return {};
+  if (bare != name)
+    throw base::InputError({.key = text,
+                            .what = "a property of the graph has one value for the whole run",
+                            .allowed = "expected " + bare});
   if (!is_text_fact(files, name)) return Quantity{.column = name};
+  const std::string as_key = fmt::format("use it as a key, as in `consim table --rows {}`", name);
   throw base::InputError(
       {.key = text,
        .what = "is a text, so it has no mean",
-       .allowed = fmt::format("use it as a key, as in `consim table --rows {}`", name)});
+       .allowed = base::spelled({as_key.c_str(), "read it with consim.topology"})});
 }
 
 }  // namespace

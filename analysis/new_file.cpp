@@ -9,6 +9,8 @@
 namespace consim::analysis {
 
 const std::string& require_new_file(const std::string& path, bool overwrite) {
+  if (std::filesystem::is_directory(path))
+    base::refuse_file(path, "is a folder", "expected the name of a file");
   if (!overwrite && std::filesystem::exists(path))
     base::refuse_file(path, "already exists",
                       base::spelled(base::kOverwriteOption) + " replaces it");

@@ -1,7 +1,6 @@
 #include "analysis/quantity.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -12,6 +11,7 @@
 
 #include "analysis/topology_facts.h"
 #include "base/errors.h"
+#include "base/joined.h"
 #include "sim/results/metric_columns.h"
 #include "sim/results/schema.h"
 
@@ -348,7 +348,7 @@ void require_which(std::string_view text, const Text& parts, bool wide) {
     refuse(text, "has several values per row",
            fmt::format("expected {}[WHICH], where WHICH is a layer or metric name, a layer or node "
                        "index from 0, or {}",
-                       name, fmt::join(kAcross, ", ")));
+                       name, base::joined(kAcross, ", ")));
   if (!wide && parts.has_which)
     refuse(text, "has one value per row, so [WHICH] doesn't apply",
            fmt::format("use {}, or {}:HOW to choose a row", name, name));

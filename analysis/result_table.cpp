@@ -260,11 +260,9 @@ ResultTable make_table(const std::string& corner, std::span<const TableEntry> en
 namespace {
 
 void add_value(double value, std::string& line) {
-  if (!std::isnan(value)) fmt::format_to(std::back_inserter(line), "{}", value);
+  if (!std::isnan(value)) line += fmt::format("{}", value);
 }
-void add_value(std::int64_t value, std::string& line) {
-  fmt::format_to(std::back_inserter(line), "{}", value);
-}
+void add_value(std::int64_t value, std::string& line) { line += fmt::format("{}", value); }
 void add_value(const std::string& value, std::string& line) { line += csv_field(value); }
 void add_value(const std::vector<double>& values, std::string& line) {
   for (std::size_t i = 0; i < values.size(); ++i) {

@@ -6,7 +6,6 @@
 #include <array>
 #include <charconv>
 #include <cmath>
-#include <iterator>
 #include <utility>
 
 #include "base/check.h"
@@ -98,36 +97,30 @@ Svg::Svg(double width, double height, std::string_view unit) {
 }
 
 void Svg::line(Point from, Point to, const Stroke& stroke) {
-  fmt::format_to(std::back_inserter(text_),
-                 "<line x1=\"{:.2f}\" y1=\"{:.2f}\" x2=\"{:.2f}\" y2=\"{:.2f}\" {}/>\n", from.x,
-                 from.y, to.x, to.y, stroke_attributes(stroke));
+  text_ += fmt::format("<line x1=\"{:.2f}\" y1=\"{:.2f}\" x2=\"{:.2f}\" y2=\"{:.2f}\" {}/>\n",
+                       from.x, from.y, to.x, to.y, stroke_attributes(stroke));
 }
 
 void Svg::polyline(std::span<const Point> points, const Stroke& stroke) {
   text_ += "<polyline fill=\"none\" points=\"";
-  for (const Point& point : points)
-    fmt::format_to(std::back_inserter(text_), "{:.2f},{:.2f} ", point.x, point.y);
-  fmt::format_to(std::back_inserter(text_), "\" {}/>\n", stroke_attributes(stroke));
+  for (const Point& point : points) text_ += fmt::format("{:.2f},{:.2f} ", point.x, point.y);
+  text_ += fmt::format("\" {}/>\n", stroke_attributes(stroke));
 }
 
 void Svg::area(std::span<const Point> corners, std::string_view fill, double opacity) {
   text_ += "<polygon points=\"";
-  for (const Point& corner : corners)
-    fmt::format_to(std::back_inserter(text_), "{:.2f},{:.2f} ", corner.x, corner.y);
-  fmt::format_to(std::back_inserter(text_), "\" fill=\"{}\" fill-opacity=\"{:.2f}\"/>\n", fill,
-                 opacity);
+  for (const Point& corner : corners) text_ += fmt::format("{:.2f},{:.2f} ", corner.x, corner.y);
+  text_ += fmt::format("\" fill=\"{}\" fill-opacity=\"{:.2f}\"/>\n", fill, opacity);
 }
 
 void Svg::circle(Point centre, double radius, std::string_view fill) {
-  fmt::format_to(std::back_inserter(text_),
-                 "<circle cx=\"{:.2f}\" cy=\"{:.2f}\" r=\"{:.2f}\" fill=\"{}\"/>\n", centre.x,
-                 centre.y, radius, fill);
+  text_ += fmt::format("<circle cx=\"{:.2f}\" cy=\"{:.2f}\" r=\"{:.2f}\" fill=\"{}\"/>\n", centre.x,
+                       centre.y, radius, fill);
 }
 
 void Svg::ring(Point centre, double radius, const Stroke& stroke) {
-  fmt::format_to(std::back_inserter(text_),
-                 "<circle cx=\"{:.2f}\" cy=\"{:.2f}\" r=\"{:.2f}\" fill=\"none\" {}/>\n", centre.x,
-                 centre.y, radius, stroke_attributes(stroke));
+  text_ += fmt::format("<circle cx=\"{:.2f}\" cy=\"{:.2f}\" r=\"{:.2f}\" fill=\"none\" {}/>\n",
+                       centre.x, centre.y, radius, stroke_attributes(stroke));
 }
 
 void Svg::marker(Point center, double radius, Marker kind, std::string_view color) {
@@ -147,8 +140,7 @@ void Svg::marker(Point center, double radius, Marker kind, std::string_view colo
 
 void Svg::text(Point at, std::string_view words, const TextStyle& style) {
   const int angle = style.upwards ? -90 : style.tilted ? -45 : 0;
-  fmt::format_to(
-      std::back_inserter(text_),
+  text_ += fmt::format(
       "<text x=\"{:.2f}\" y=\"{:.2f}\" font-size=\"{:.3g}\" text-anchor=\"{}\" "
       "fill=\"{}\"{}{}>{}</text>\n",
       at.x, at.y, style.size, style.anchor, style.fill, style.bold ? " font-weight=\"bold\"" : "",

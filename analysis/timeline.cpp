@@ -321,7 +321,7 @@ class Writer {
   void event(fmt::format_string<Values...> format, Values&&... values) {
     if (!first_) add(",\n");
     first_ = false;
-    fmt::format_to(std::back_inserter(buffer_), format, std::forward<Values>(values)...);
+    add(fmt::format(format, std::forward<Values>(values)...));
     if (buffer_.size() >= kPart) flush();
   }
   void finish() {
@@ -330,14 +330,14 @@ class Writer {
   }
 
  private:
-  void add(std::string_view text) { buffer_.append(text.data(), text.data() + text.size()); }
+  void add(std::string_view text) { buffer_ += text; }
   void flush() {
-    write_({buffer_.data(), buffer_.size()});
+    write_(buffer_);
     buffer_.clear();
   }
 
   const std::function<void(std::string_view)>& write_;
-  fmt::memory_buffer buffer_;
+  std::string buffer_;
   bool first_ = true;
 };
 

@@ -17,7 +17,7 @@ target_link_libraries(consim_program PRIVATE
   consim::analysis consim::experiments consim::models consim::results consim::run CLI11::CLI11 nlohmann_json::nlohmann_json)
 target_compile_definitions(consim_program PRIVATE CONSIM_VERSION="${CONSIM_VERSION}")
 consim_compile_settings(consim_program)
-consim_optimise_less(consim_program)
+consim_use_profile(consim_program front_end)
 
 add_executable(consim main.cpp)
 target_link_libraries(consim PRIVATE consim_program)

@@ -1,7 +1,6 @@
 #include "apps/program.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -18,6 +17,7 @@
 #include "apps/command.h"
 #include "apps/terminal/print.h"
 #include "base/errors.h"
+#include "base/joined.h"
 #include "base/printable.h"
 #include "scenarios/loading/examples.h"
 #include "scenarios/loading/key_docs.h"
@@ -63,7 +63,7 @@ void require_one_of(const std::vector<std::string>& names, const std::string& wo
   if (std::ranges::find(names, word) != names.end()) return;
   throw base::InputError({.key = word,
                           .what = problem,
-                          .allowed = fmt::format("expected {}", fmt::join(names, ", ")),
+                          .allowed = fmt::format("expected {}", base::joined(names, ", ")),
                           .suggestion = base::nearest(word, names)});
 }
 

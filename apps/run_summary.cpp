@@ -133,10 +133,6 @@ std::string in_minutes(double seconds) {
 
 }  // namespace
 
-scenarios::Scenario described_in(const std::string& result) {
-  return scenarios::stored_scenario(results::read_description(result).scenario, result);
-}
-
 std::optional<scenarios::Scenario> scenario_of(const results::ResultFile& file) {
   try {
     return scenarios::stored_scenario(file.scenario, file.summary.path.string());

@@ -36,8 +36,6 @@ Json to_json(const std::vector<run::PhaseSummary>& phases);
 std::optional<scenarios::Scenario> scenario_of(const results::ResultFile& file);
 /// Returns a line with the last value of each custom or logged metric.
 std::string metric_lines(const results::ResultFile& file);
-/// Returns the scenario of a result file without opening its inputs (scenarios/loading/stored.h).
-scenarios::Scenario described_in(const std::string& result);
 /// Returns the planned number of steps, or 0 if the file doesn't determine it, as with
 /// run.end_after_phase.
 std::int64_t steps_planned(const results::ResultFile& file, const scenarios::Scenario& scenario);

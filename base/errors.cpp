@@ -1,11 +1,11 @@
 #include "base/errors.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cctype>
 
+#include "base/joined.h"
 #include "base/printable.h"
 
 namespace consim::base {
@@ -102,7 +102,7 @@ std::string nearest(std::string_view word, std::span<const std::string> candidat
 }
 
 std::string no_effect(const std::vector<std::string>& keys, const std::string& cause) {
-  return fmt::format("{} {} no effect, since {}", fmt::join(keys, ", "),
+  return fmt::format("{} {} no effect, since {}", joined(keys, ", "),
                      keys.size() == 1 ? "has" : "have", cause);
 }
 

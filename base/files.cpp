@@ -44,6 +44,9 @@ PartFile::PartFile(const fs::path& target)
     : target_(target),
       path_(target.string() + part_mark()),
       descriptor_(open(path_.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666)) {
+  if (descriptor_ < 0 && errno == ENOENT)
+    refuse_file(target.string(), "can't be written, since its folder doesn't exist",
+                "create the folder first");
   if (descriptor_ < 0) refuse(target, "can't be written", errno);
 }
 

@@ -5,6 +5,21 @@
 
 namespace consim::base {
 
+template <class A, class V>
+V variant_from(void* alternative) {
+  return V(std::in_place_type<A>, std::move(*static_cast<A*>(alternative)));
+}
+
+template <class... All>
+std::variant<All...> variant_from(std::size_t index, void* alternative, std::variant<All...>*) {
+  using V = std::variant<All...>;
+  constexpr V (*kMake[])(void*) = {variant_from<All, V>...};
+  return kMake[index](alternative);
+}
+
+template <class V>
+LargeVariant<V>::LargeVariant(Moved moved)
+    : V(variant_from(moved.index, moved.alternative, static_cast<V*>(nullptr))) {}
 template <class V>
 LargeVariant<V>::LargeVariant() : V() {}
 template <class V>

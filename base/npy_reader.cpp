@@ -1,7 +1,6 @@
 #include "base/npy_reader.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -12,6 +11,7 @@
 #include <ranges>
 
 #include "base/file_kinds.h"
+#include "base/joined.h"
 
 namespace consim::base {
 
@@ -198,8 +198,6 @@ void NpyReader::fail(const std::string& what, const std::string& allowed) const 
   throw InputError(std::move(problem));
 }
 
-std::string NpyReader::text(const std::vector<std::int64_t>& shape) {
-  return fmt::format("{}", fmt::join(shape, " × "));
-}
+std::string NpyReader::text(const std::vector<std::int64_t>& shape) { return joined(shape, " × "); }
 
 }  // namespace consim::base

@@ -12,8 +12,10 @@ set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
 
 find_program(CONSIM_CCACHE ccache DOC "Compiler cache, used where it is installed")
 if(CONSIM_CCACHE AND NOT DEFINED CMAKE_CXX_COMPILER_LAUNCHER)
-  # With paths relative to the source tree, all clones and work trees share the cached objects.
-  set(CMAKE_CXX_COMPILER_LAUNCHER "${CMAKE_COMMAND}" -E env "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}" "${CONSIM_CCACHE}")
+  # With paths relative to the source tree, all clones and work trees share the cached objects. Precompiled
+  # headers need the second setting.
+  set(CMAKE_CXX_COMPILER_LAUNCHER "${CMAKE_COMMAND}" -E env "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}"
+    "CCACHE_SLOPPINESS=pch_defines,time_macros" "${CONSIM_CCACHE}")
 endif()
 
 function(consim_compile_settings target)
@@ -29,17 +31,6 @@ function(consim_compile_settings target)
   # GCC 14 warns of copies of vector<bool> without a reason.
   target_compile_options(${target} PRIVATE
     "$<$<AND:$<CXX_COMPILER_ID:GNU>,$<VERSION_GREATER_EQUAL:$<CXX_COMPILER_VERSION>,14>>:-Wno-array-bounds>")
-endfunction()
-
-# Uses -O1 for code that isn't performance-critical, which saves a quarter of its compile time.
-function(consim_optimise_less target)
-  target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)
-endfunction()
-
-# For the simulator's inner loops. GCC stops inlining when a unit has grown by 40 %. A unit of many sources reaches that limit
-# before its small functions are inlined, and runs 6 % more instructions.
-function(consim_inline_more target)
-  target_compile_options(${target} PRIVATE "$<$<CXX_COMPILER_ID:GNU>:SHELL:--param inline-unit-growth=400>")
 endfunction()
 
 # consim_listed_parts(NAME LIST FOLDER): NAME_headers are the headers that the header LIST includes from FOLDER, and

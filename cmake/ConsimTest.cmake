@@ -1,4 +1,4 @@
-# consim_add_test(NAME SOURCES ... LINK ... [LABELS ...] [SUITES ...])
+# consim_add_test(NAME SOURCES ... LINK ... [LABELS ...] [SUITES ...] [OPTIMIZED])
 #
 # One Boost.Test program `test_NAME`, run by CTest as `NAME`, or once for each of its SUITES under the suite's name.
 # Without SUITES, each case that tests/second_tier.txt lists is a separate test, `NAME/SUITE/CASE`.
@@ -8,7 +8,7 @@
 # With CMAKE_UNITY_BUILD the sources of a program are compiled together. A source therefore opens its test suite first and
 # has its helpers inside: two sources may then use the same names.
 #
-# The tests themselves aren't optimized, to save build time. The code under test is.
+# The tests themselves aren't optimized, to save build time, except with OPTIMIZED. The code under test is.
 include(ConsimTiers)
 set(CONSIM_TEST_TIMEOUT 600 CACHE STRING "Seconds that a test may take")
 # Idle threads of OpenBLAS and OpenMP would spin at full load while other tests wait for a core.
@@ -18,13 +18,26 @@ add_library(consim_test_main OBJECT "${PROJECT_SOURCE_DIR}/tests/support/main.cp
 target_link_libraries(consim_test_main PUBLIC Boost::unit_test_framework)
 target_compile_definitions(consim_test_main PUBLIC BOOST_TEST_DYN_LINK)
 consim_compile_settings(consim_test_main)
+# Not fmt: at -O0 its pragmas leave GCC 12 unable to compile Eigen after it.
+consim_add_profile(test nothing <boost/test/unit_test.hpp>)
+if(TARGET consim_test_headers)
+  target_link_libraries(consim_test_headers PRIVATE consim_test_main)
+  set_target_properties(consim_test_headers PROPERTIES POSITION_INDEPENDENT_CODE OFF)
+  target_compile_options(consim_test_headers PRIVATE -fPIE)  # like the programs
+endif()
 
 function(consim_add_test name)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "SOURCES;LINK;LABELS;SUITES")
+  cmake_parse_arguments(PARSE_ARGV 1 arg "OPTIMIZED" "" "SOURCES;LINK;LABELS;SUITES")
   set(target test_${name})
   add_executable(${target} ${arg_SOURCES})
   target_link_libraries(${target} PRIVATE ${arg_LINK} consim_test_main)
-  target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O0>)
+  if(arg_OPTIMIZED)
+    consim_optimise_less(${target})
+  elseif(training IN_LIST arg_LABELS)  # LibTorch's definitions don't match the precompiled headers
+    consim_optimise_nothing(${target})
+  else()
+    consim_use_profile(${target} test)
+  endif()
   if(CMAKE_UNITY_BUILD)  # GCC 12 warns of these without a reason when sources are included.
     target_compile_options(${target} PRIVATE
       "$<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage;-Wno-maybe-uninitialized;-Wno-restrict>")

@@ -16,6 +16,7 @@ consim_add_module(models
   PUBLIC consim::learning consim::base consim::description
   PRIVATE LibArchive::LibArchive ZLIB::ZLIB Boost::headers ${CMAKE_DL_LIBS})
 target_compile_definitions(consim_models PRIVATE CONSIM_VERSION="${CONSIM_VERSION}")
+consim_use_profile(consim_models simulator)
 add_subdirectory(kernels)
 
 # Modules that are loaded on demand, for subword tokenization and for downloads.

@@ -1,6 +1,7 @@
 #include "models/batch_assembly.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <ranges>
 
 #include "base/random.h"
@@ -35,13 +36,19 @@ class Cutter {
 
   void cut(Window window, float black, std::span<float> plane) {
     std::copy(plane.begin(), plane.end(), copy_.begin());
-    for (std::int64_t y = 0; y < height_; ++y)
-      for (std::int64_t x = 0; x < width_; ++x) {
-        const std::int64_t row = y + window.down;
-        const std::int64_t column = (window.mirrored ? width_ - 1 - x : x) + window.right;
-        const bool inside = row >= 0 && row < height_ && column >= 0 && column < width_;
-        plane[pixel(y, x)] = inside ? copy_[pixel(row, column)] : black;
-      }
+    std::ranges::fill(plane, black);
+    // The window shows these columns of the image.
+    const std::int64_t first = std::max(0, window.right);
+    const std::int64_t count = width_ - std::abs(window.right);
+    for (std::int64_t y = 0; y < height_ && count > 0; ++y) {
+      const std::int64_t row = y + window.down, x = first - window.right;
+      if (row < 0 || row >= height_) continue;
+      const float* from = &copy_[pixel(row, first)];
+      if (window.mirrored)
+        std::reverse_copy(from, from + count, &plane[pixel(y, width_ - x - count)]);
+      else
+        std::copy_n(from, count, &plane[pixel(y, x)]);
+    }
   }
 
  private:

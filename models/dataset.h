@@ -70,3 +70,5 @@ std::optional<std::int64_t> known_train_samples(const DatasetConfig& config);
 std::optional<std::string> data_place(const DatasetConfig& config);
 
 }  // namespace consim::models
+
+extern template class consim::base::LargeVariant<consim::models::DatasetConfig::Variant>;

@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <cstdlib>
@@ -12,6 +11,7 @@
 #include <vector>
 
 #include "base/errors.h"
+#include "base/joined.h"
 #include "base/shared_library.h"
 
 namespace consim::models {
@@ -52,7 +52,7 @@ fs::path find(const ModuleFile& module) {
   throw base::InputError(
       {.file = module.name,
        .what = fmt::format("{} not installed", module.what),
-       .allowed = fmt::format("looked for {}{}", fmt::join(searched, ", "), also)});
+       .allowed = fmt::format("looked for {}{}", base::joined(searched, ", "), also)});
 }
 
 std::map<std::string, const void*>& provided() {

@@ -1,9 +1,9 @@
 #include "models/network.h"
 
+#include "base/joined.h"
 #include "base/large_variant_members.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 namespace consim::models {
 namespace {
@@ -11,7 +11,7 @@ namespace {
 std::string describe(const DataShape& data) {
   if (data.text && data.input.size() == 2) return "sentences with translations";
   if (data.text) return fmt::format("a text, in samples of {} tokens", data.input.back());
-  return fmt::format("samples of {}", fmt::join(data.input, " × "));
+  return fmt::format("samples of {}", base::joined(data.input, " × "));
 }
 
 }  // namespace

@@ -47,3 +47,5 @@ description::Format<NetworkConfig> network_format();
 std::vector<base::Problem> check(const NetworkConfig& config, const DataShape& data);
 
 }  // namespace consim::models
+
+extern template class consim::base::LargeVariant<consim::models::NetworkConfig::Variant>;

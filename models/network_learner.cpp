@@ -1,11 +1,11 @@
 #include "models/network_learner.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 
 #include "base/description/fields.h"
+#include "base/joined.h"
 #include "base/random.h"
 #include "models/draws.h"
 
@@ -52,9 +52,10 @@ std::vector<base::Problem> unused(const Start& start, const sim::ParameterLayout
   std::vector<base::Problem> problems;
   for (const std::string& layer : start.from.new_layers)
     if (std::ranges::none_of(names, [&](const auto& name) { return belongs_to(name, layer); }))
-      problems.push_back({.key = "start_from.new_layers",
-                          .what = fmt::format("the model has no {}", layer),
-                          .allowed = fmt::format("its parameters are {}", fmt::join(names, ", "))});
+      problems.push_back(
+          {.key = "start_from.new_layers",
+           .what = fmt::format("the model has no {}", layer),
+           .allowed = fmt::format("its parameters are {}", base::joined(names, ", "))});
   for (const base::NamedArray& tensor : start.tensors)
     if (!start.from.is_new(tensor.name) && !is_optional(tensor.name) &&
         std::ranges::find(names, tensor.name) == names.end())
@@ -78,8 +79,8 @@ void start_with(const Start& start, const std::vector<sim::ParameterBlock>& bloc
       reject(fmt::format("{} has no {}", start.from.file, block.name));
     else if (found->shape != block.shape)
       reject(fmt::format("{} has {} with shape {}, but the model expects {}", start.from.file,
-                         block.name, fmt::join(found->shape, " × "),
-                         fmt::join(block.shape, " × ")));
+                         block.name, base::joined(found->shape, " × "),
+                         base::joined(block.shape, " × ")));
     else
       std::ranges::transform(found->values, row.begin() + block.offset,
                              [](double value) { return static_cast<float>(value); });

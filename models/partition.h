@@ -129,3 +129,5 @@ using DealtPartition = AssignedPartition;  // former name
 using Partition = std::variant<IidPartition, AssignedPartition>;
 
 }  // namespace consim::models
+
+extern template class consim::base::LargeVariant<consim::models::PartitionKind::Variant>;

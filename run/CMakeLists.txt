@@ -38,7 +38,7 @@ consim_former_module(run execution)
 add_dependencies(consim_run consim_git_revision)
 target_compile_definitions(consim_run PRIVATE CONSIM_VERSION="${CONSIM_VERSION}")
 set_source_files_properties("${git_revision}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-consim_optimise_less(consim_run)
+consim_use_profile(consim_run support)
 
 # What is built on runs and on analysis/, for the command and Python alike: questions about time, sweeps, comparisons of
 # results, and consensus studies.
@@ -63,4 +63,4 @@ consim_add_module(experiments
   PUBLIC consim::analysis consim::run consim::scenarios
   PRIVATE $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>) # header-only
 consim_former_module(experiments batch)
-consim_optimise_less(consim_experiments)
+consim_use_profile(consim_experiments front_end)

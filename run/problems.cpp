@@ -1,11 +1,11 @@
 #include "run/problems.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <utility>
 
 #include "base/errors.h"
+#include "base/joined.h"
 #include "run/assembly/assemble.h"
 #include "run/inputs/reference_run.h"
 #include "run/notes/notes.h"
@@ -99,9 +99,14 @@ std::optional<Scenario> validate_keys_only(const std::string& file,
   if (!results::is_hdf5(file)) return std::nullopt;
   Scenario scenario = stored_scenario(results::read_description(file).scenario, file);
   const std::vector<std::string> code = code_in(scenario);
-  if (code.empty()) return std::nullopt;
-  notes.push_back(fmt::format("only the keys are checked, since the scenario in {} runs code: {}",
-                              file, fmt::join(code, ", ")));
+  if (!code.empty())
+    notes.push_back(fmt::format("only the keys are checked, since the scenario in {} runs code: {}",
+                                file, base::joined(code, ", ")));
+  else if (has_given_data(scenario))
+    notes.push_back(fmt::format(
+        "only the keys are checked, since the model and data of {} were passed from Python", file));
+  else
+    return std::nullopt;
   return scenario;
 }
 

@@ -36,7 +36,7 @@ void use_custom_data(NetworkWorkload& workload, std::int64_t samples,
                     "the first {}",
                     samples, trained, std::min(samples, trained)));
   if (workload.validation_samples > 0)
-    options.note("test has no effect, since the run's validation samples replace it");
+    options.note("the test scores are those of test, whereas the run has used validation samples");
 }
 
 NetworkWorkload model_and_data(const Scenario& stored, const std::string& result,
@@ -97,6 +97,19 @@ Scenario evaluation_scenario(const std::string& result, const EvaluationOptions&
   return scenario;
 }
 
+// A caller who passes a model knows nothing of the key that loads the stored one into it.
+Task evaluation_task(const Scenario& scenario, const EvaluationOptions& options) try {
+  return options.make_task ? options.make_task(scenario) : make_task(scenario, options.device);
+} catch (const base::InputError& error) {
+  std::vector<base::Problem> problems = error.problems();
+  for (base::Problem& problem : problems)
+    if (options.custom_samples && problem.key == "workload.start_from")
+      problem = {.key = "model",
+                 .what = problem.what,
+                 .allowed = "expected the model that the run trained"};
+  throw base::InputError(std::move(problems));
+}
+
 StoredScores named_scores(const results::EvaluationRow& row, const results::MetricRow& metrics,
                           const std::vector<std::string>& metric_names) {
   StoredScores scores{row.step};
@@ -114,8 +127,7 @@ StoredScores named_scores(const results::EvaluationRow& row, const results::Metr
 StoredScores evaluate_stored_model(const std::string& result, const EvaluationOptions& options) {
   const std::int64_t step = results::read_model(result).step;
   const Scenario scenario = evaluation_scenario(result, options);
-  const Task task =
-      options.make_task ? options.make_task(scenario) : make_task(scenario, options.device);
+  const Task task = evaluation_task(scenario, options);
   if (!task.note.empty()) options.note(task.note);
   if (options.recompute_batch_norm && task.learner->statistics_parts() == 0)
     options.note(
@@ -125,7 +137,7 @@ StoredScores evaluate_stored_model(const std::string& result, const EvaluationOp
                              scenario.run.gradient_samples));
   sim::Swarm swarm(*task.learner, {.threads = task.learner->workers_for(options.threads),
                                    .plan = {.sharpness = options.sharpness}});
-  std::optional<sim::Evaluation> scores = swarm.evaluate();
+  std::optional<sim::Evaluation> scores = swarm.evaluate(step);
   CONSIM_ASSERT(scores.has_value(), result);  // nothing requests a stop
   scores->step = step;
   return named_scores(*scores, swarm.metrics(), task.learner->metric_names());

@@ -17,4 +17,4 @@ consim_add_module(scenarios
     schema/script_schema.cpp schema/sweep_schema.cpp schema/training_schema.cpp
     "${examples}"
   PUBLIC consim::algorithms consim::base consim::cluster consim::description consim::models consim::topologies)
-consim_optimise_less(consim_scenarios)
+consim_use_profile(consim_scenarios front_end)

@@ -82,3 +82,4 @@ consim_add_module(topologies
     virtual_nodes.cpp
   PUBLIC consim::base consim::description Eigen3::Eigen
   PRIVATE Boost::headers consim_cholmod consim_clp LAPACK::LAPACK pugixml::pugixml Threads::Threads)
+consim_use_profile(consim_topologies simulator)

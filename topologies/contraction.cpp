@@ -1,9 +1,9 @@
 #include "topologies/contraction.h"
 
 #include <Eigen/Core>
-#include <Eigen/LU>
 #include <algorithm>
 #include <cmath>
+#include <utility>
 #include <vector>
 
 #include "base/check.h"
@@ -155,10 +155,10 @@ std::vector<double> shares_of_agreement(const MixingMatrix& w) {
   // Solve (I − Wᵀ) x = 0. The equations sum to 0, so replace the last one with Σ x_i = n.
   Eigen::MatrixXd equations = Eigen::MatrixXd::Identity(n, n) - to_dense(w).transpose();
   equations.row(n - 1).setOnes();
-  Eigen::VectorXd right = Eigen::VectorXd::Zero(n);
-  right(n - 1) = static_cast<double>(n);
-  const Eigen::VectorXd shares = equations.partialPivLu().solve(right);
-  return {shares.begin(), shares.end()};
+  Eigen::MatrixXd right = Eigen::MatrixXd::Zero(n, 1);
+  right(n - 1, 0) = static_cast<double>(n);
+  const Eigen::MatrixXd shares = solve_linear(std::move(equations), std::move(right));
+  return {shares.data(), shares.data() + n};
 }
 
 std::optional<double> effective_neighbours(const Eigenvalues& eigenvalues, double gamma) {

@@ -33,6 +33,8 @@ void dsytrf_(const char* triangle, const int* n, double* a, const int* lda, int*
              double* work, const int* work_size, int* info, std::size_t);
 void dsytrs_(const char* triangle, const int* n, const int* columns, const double* a,
              const int* lda, const int* pivots, double* b, const int* ldb, int* info, std::size_t);
+void dgesv_(const int* n, const int* columns, double* a, const int* lda, int* pivots, double* b,
+            const int* ldb, int* info);
 void dgemm_(const char* transpose_a, const char* transpose_b, const int* m, const int* n,
             const int* k, const double* alpha, const double* a, const int* lda, const double* b,
             const int* ldb, const double* beta, double* c, const int* ldc, std::size_t,
@@ -167,6 +169,18 @@ Eigen::VectorXd singular_values(Eigen::MatrixXd matrix) {
 
 double largest_singular_value(Eigen::MatrixXd matrix) {
   return matrix.size() == 0 ? 0 : singular_values(std::move(matrix))(0);
+}
+
+Eigen::MatrixXd solve_linear(Eigen::MatrixXd a, Eigen::MatrixXd b) {
+  const int n = side(a), columns = static_cast<int>(b.cols());
+  CONSIM_ASSERT(b.rows() == n, b.rows(), n);
+  if (n == 0) return b;
+  const BlasThreads threads(1);
+  std::vector<int> pivots(static_cast<std::size_t>(n));
+  int info = 0;
+  dgesv_(&n, &columns, a.data(), &n, pivots.data(), b.data(), &n, &info);
+  if (info != 0) b.setConstant(std::numeric_limits<double>::quiet_NaN());
+  return b;
 }
 
 Eigen::MatrixXd product(const Eigen::MatrixXd& a, const Eigen::MatrixXd& b) {

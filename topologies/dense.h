@@ -83,6 +83,9 @@ double largest_singular_value(Eigen::MatrixXd matrix);
 /// Returns the matrix product A B (dgemm).
 Eigen::MatrixXd product(const Eigen::MatrixXd& a, const Eigen::MatrixXd& b);
 
+/// Solves A X = B by LU decomposition (dgesv). The result is NaN if A is exactly singular.
+Eigen::MatrixXd solve_linear(Eigen::MatrixXd a, Eigen::MatrixXd b);
+
 /// Returns a unit eigenvector of a symmetric matrix for a computed eigenvalue, by inverse iteration
 /// from a fixed start vector (dsytrf). If `centered` is true, it is orthogonal to 1. Requires a
 /// nonempty matrix, with at least two rows if `centered`. Takes n³/3 operations.

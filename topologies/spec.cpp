@@ -1,16 +1,16 @@
 #include "topologies/spec.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cctype>
 #include <charconv>
+#include <iterator>
 #include <utility>
 
-#include <iterator>
 #include "base/check.h"
 #include "base/description/tagged.h"
+#include "base/joined.h"
 #include "base/large_variant_members.h"
 #include "topologies/files/mixing_file.h"
 
@@ -29,7 +29,7 @@ constexpr const char* kDefaultMixing =
     "for a directed graph";
 
 std::string allowed_rules(const std::vector<std::string>& names, bool files) {
-  return fmt::format("expected {}, with or without the prefix lazy_{}", fmt::join(names, ", "),
+  return fmt::format("expected {}, with or without the prefix lazy_{}", base::joined(names, ", "),
                      files ? ", or a CSV or .npy file" : "");
 }
 
@@ -109,6 +109,16 @@ Option<TopologySpec> family_option(const Part<F>& part) {
                             part.keys.template inside<TopologySpec>(family));
 }
 
+// The options are in the order of Family's alternatives.
+const Tagged<TopologySpec>& families() {
+  static const Tagged<TopologySpec> kFamilies = [] {
+    Tagged<TopologySpec> tagged("family", "the graph family");
+    for_each_part<Family>([&](const auto& part) { tagged.option(family_option(part)); });
+    return tagged;
+  }();
+  return kFamilies;
+}
+
 const std::string& file_family() {
   static const std::string kName = GraphFile::part().name;
   return kName;
@@ -123,12 +133,11 @@ const Entry* find_path(const Table& table) {
 }
 
 bool has_key(const std::string& family, const std::string& name) {
-  bool found = false;
-  for_each_part<Family>([&](const auto& part) {
-    if (part.name != family) return;
-    for (const Key& key : part.keys.keys()) found = found || is_called(key, name);
-  });
-  return found;
+  for (const Option<TopologySpec>& option : families().options())
+    if (option.names.front() == family)
+      return std::ranges::any_of(option.fields.keys(),
+                                 [&](const Key& key) { return is_called(key, name); });
+  return false;
 }
 
 // If an override selects another family or a graph file, drops the earlier keys that don't apply to
@@ -152,9 +161,7 @@ Table settled(Table table) {
 }
 
 Format<TopologySpec> describe() {
-  Tagged<TopologySpec> tagged("family", "the graph family");
-  for_each_part<Family>([&](const auto& part) { tagged.option(family_option(part)); });
-  Format<TopologySpec> format = tagged.format({.section = true});
+  Format<TopologySpec> format = families().format({.section = true});
   format.read = [read = format.read](const Value& value, const At& at, TopologySpec& out) {
     const Table* table = value.get<Table>();
     TopologySpec spec;
@@ -198,26 +205,24 @@ Format<TopologySpec> topology_format() {
 std::string to_string(const TopologySpec& spec) {
   std::vector<std::string> options;
   std::string last;  // an option that must come last, because it consumes the rest of the text
-  const auto add = [&]<class F>(const F& family) {
-    const Part<F> part = F::part();
-    const std::vector<Key> keys = part.keys.keys();
-    Table own, defaults;
-    part.keys.write(family, own);
-    part.keys.write(F{}, defaults);
-    for (std::size_t i = 0; i < keys.size(); ++i) {
-      const Value& value = own.entries[i].value;
-      const std::string text = plain_text(value);
-      const bool open = !keys[i].required && keys[i].default_text.empty();
-      if (value.get<Remark>() || (open && text == plain_text(defaults.entries[i].value))) continue;
-      (std::is_same_v<F, Alternating> ? last : options.emplace_back()) = keys[i].name + '=' + text;
-    }
-    return part.name;
-  };
-  const std::string name = std::visit(add, spec.family);
+  const Option<TopologySpec>& family = families().options()[spec.family.index()];
+  const std::vector<Key> keys = family.fields.keys();
+  Table own, defaults;
+  family.fields.write(spec, own);
+  family.fields.write(family.prototype, defaults);
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    if (keys[i].name == "mixing") continue;
+    const Value& value = own.entries[i].value;
+    const std::string text = plain_text(value);
+    const bool open = !keys[i].required && keys[i].default_text.empty();
+    if (value.get<Remark>() || (open && text == plain_text(defaults.entries[i].value))) continue;
+    const bool is_last = std::holds_alternative<Alternating>(spec.family);
+    (is_last ? last : options.emplace_back()) = keys[i].name + '=' + text;
+  }
   if (spec.mixing != default_mixing(facts(spec)))
     options.push_back("mixing=" + to_string(spec.mixing));
   if (!last.empty()) options.push_back(last);
-  return name + (options.empty() ? "" : ":") + fmt::format("{}", fmt::join(options, ","));
+  return family.names.front() + (options.empty() ? "" : ":") + join(options, ",");
 }
 
 FamilyFacts facts(const TopologySpec& spec) {
@@ -236,7 +241,7 @@ bool has_comma_in_path(const TopologySpec& spec) {
 }
 
 std::string family_name(const TopologySpec& spec) {
-  return std::visit([](const auto& family) { return family.part().name; }, spec.family);
+  return families().options()[spec.family.index()].names.front();
 }
 
 int nodes(const TopologySpec& spec) { return facts(spec).nodes; }
@@ -324,7 +329,8 @@ void improve(base::Problem& problem, const std::string& family) {
   std::string small = family;
   std::ranges::transform(small, small.begin(), [](unsigned char c) { return std::tolower(c); });
   std::vector<std::string> names;
-  for_each_part<Family>([&](const auto& part) { names.push_back(part.name); });
+  for (const Option<TopologySpec>& option : families().options())
+    names.push_back(option.names.front());
   problem.suggestion = graph_format(family) ? "file:path=" + family : base::nearest(small, names);
 }
 

@@ -114,3 +114,5 @@ Topology make_topology(const TopologySpec& spec);
 MixingCheck check_mixing(const Topology& topology);
 
 }  // namespace consim::topologies
+
+extern template class consim::base::LargeVariant<consim::topologies::Family::Variant>;

@@ -1,7 +1,6 @@
 #include "apps/batch/jobs.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cstdlib>
@@ -10,6 +9,7 @@
 #include "apps/terminal/print.h"
 #include "base/cores.h"
 #include "base/errors.h"
+#include "base/joined.h"
 #include "models/module_file.h"
 #include "models/subwords.h"
 
@@ -51,7 +51,7 @@ std::string open_choice(const scenarios::SweepPoint& point) {
   std::vector<std::string> keys;
   for (const description::Change& change : point.tuned)
     keys.push_back(change.key.substr(change.key.rfind('.') + 1));
-  return keys.empty() ? "" : fmt::format("  (its trials choose {})", fmt::join(keys, " and "));
+  return keys.empty() ? "" : fmt::format("  (its trials choose {})", base::joined(keys, " and "));
 }
 
 }  // namespace

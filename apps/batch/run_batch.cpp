@@ -273,7 +273,8 @@ class Processes {
     for (std::size_t i = 0; i < runs_.size(); ++i) {
       if (runs_[i].is_pilot()) continue;
       ++result.points;
-      if (has_reached_goal(runs_[i]))
+      const bool is_running = std::ranges::count(running_, i, &Running::run) > 0;
+      if (has_reached_goal(runs_[i]) && !is_running)  // it may be starting over
         ++result.complete;
       else if (schedule_.has_ended(i))
         ++result.failed;

@@ -1,5 +1,4 @@
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <chrono>
@@ -14,6 +13,7 @@
 #include "apps/terminal/json.h"
 #include "apps/terminal/print.h"
 #include "apps/terminal/progress.h"
+#include "base/joined.h"
 #include "run/batch/halving.h"
 #include "run/batch/tuned_batch.h"
 
@@ -66,7 +66,7 @@ void print_stages(const scenarios::Trials& trials) {
       stages.push_back(fmt::format("{} to {:.3g} %", halving.values_in(stage, count),
                                    100 * halving.end_of(stage)));
     print_line(fmt::format("halving: {} values run {}, which costs as much as {:.3g} full runs",
-                           count, fmt::join(stages, ", "), halving.whole_runs(count)));
+                           count, base::joined(stages, ", "), halving.whole_runs(count)));
   }
 }
 

@@ -1,5 +1,4 @@
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -13,6 +12,7 @@
 #include "apps/terminal/terminal.h"
 #include "base/description/tagged.h"
 #include "base/errors.h"
+#include "base/joined.h"
 #include "models/dataset.h"
 #include "models/download.h"
 
@@ -56,7 +56,7 @@ Set find_set(const std::string& name) {
   for (const Set& set : sets) names.push_back(set.name);
   throw base::InputError({.key = name,
                           .what = "no such dataset",
-                          .allowed = fmt::format("expected {}", fmt::join(names, ", ")),
+                          .allowed = fmt::format("expected {}", base::joined(names, ", ")),
                           .suggestion = base::nearest(name, names)});
 }
 

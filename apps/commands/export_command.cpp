@@ -1,5 +1,4 @@
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <memory>
 #include <string>
@@ -9,6 +8,7 @@
 #include "apps/command.h"
 #include "apps/label_option.h"
 #include "apps/terminal/print.h"
+#include "base/joined.h"
 #include "run/compare/exports.h"
 
 namespace consim::apps {
@@ -20,8 +20,8 @@ void print_exported_model(const run::ExportRequest& request, const run::Exported
                                       : fmt::format("averaged model of step {}", done.step)));
   if (done.input_mean.empty()) return;
   print_line("the model's inputs are (byte - mean) / deviation, per channel, with");
-  print_line(fmt::format("  mean       {:.6g}", fmt::join(done.input_mean, ", ")));
-  print_line(fmt::format("  deviation  {:.6g}", fmt::join(done.input_deviation, ", ")));
+  print_line(fmt::format("  mean       {}", base::joined(done.input_mean, ", ", "{:.6g}")));
+  print_line(fmt::format("  deviation  {}", base::joined(done.input_deviation, ", ", "{:.6g}")));
 }
 
 void print_joint_file(const std::string& file, std::size_t runs, std::vector<std::string> keys) {
@@ -30,14 +30,14 @@ void print_joint_file(const std::string& file, std::size_t runs, std::vector<std
     keys.resize(kListed + 1);
   }
   print_line(
-      fmt::format("{}  {}: {}", file, analysis::count_text(runs, "run"), fmt::join(keys, ", ")));
+      fmt::format("{}  {}: {}", file, analysis::count_text(runs, "run"), base::joined(keys, ", ")));
 }
 
 int print_exports(const run::ExportRequest& request) {
   const run::Exported done = export_results(request, print_one_note);
   if (!request.model.empty()) print_exported_model(request, done);
   for (const auto& [folder, names] : done.tables)
-    print_line(fmt::format("{}  {}", folder, fmt::join(names, ", ")));
+    print_line(fmt::format("{}  {}", folder, base::joined(names, ", ")));
   if (!request.hdf5.empty()) print_joint_file(request.hdf5, done.runs, done.keys);
   for (const std::string& folder : done.logs) print_line(folder);
   if (!done.logs.empty()) print_line("to view them: tensorboard --logdir " + request.tensorboard);

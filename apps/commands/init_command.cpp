@@ -1,5 +1,4 @@
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -11,6 +10,7 @@
 #include "apps/terminal/print.h"
 #include "apps/write_file.h"
 #include "base/errors.h"
+#include "base/joined.h"
 #include "scenarios/loading/examples.h"
 #include "scenarios/loading/key_docs.h"
 
@@ -24,7 +24,7 @@ std::string template_text(const std::string& name) {
     if (one.name == name) return std::string(one.text);
   const std::vector<std::string> names = scenarios::example_names();
   reject_option("--like", fmt::format("found \"{}\"", name),
-                fmt::format("expected {}", fmt::join(names, ", ")), base::nearest(name, names));
+                fmt::format("expected {}", base::joined(names, ", ")), base::nearest(name, names));
 }
 
 void replace_all(std::string& text, const std::string& from, const std::string& to) {
@@ -121,8 +121,9 @@ Command init_command(CLI::App& program) {
   CLI::App* app = program.add_subcommand("init", "Write a commented starter scenario");
   app->add_option("file", options->path,
                   "file to write (default: NAME.toml, with NAME from --like)");
-  app->add_option("--like", options->name,
-                  fmt::format("example to copy: {}", fmt::join(scenarios::example_names(), ", ")))
+  app->add_option(
+         "--like", options->name,
+         fmt::format("example to copy: {}", base::joined(scenarios::example_names(), ", ")))
       ->capture_default_str();
   app->footer(
       "Examples:\n  consim init mine.toml\n  consim init --like topology-study    # a sweep\n"

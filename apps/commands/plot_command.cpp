@@ -1,5 +1,4 @@
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <memory>
@@ -16,6 +15,7 @@
 #include "apps/write_file.h"
 #include "base/description/overrides.h"
 #include "base/errors.h"
+#include "base/joined.h"
 #include "run/assembly/phases.h"
 #include "run/compare/continued_runs.h"
 #include "run/compare/exports.h"
@@ -52,7 +52,7 @@ std::string key_label(const std::string& key) {
   const std::vector<std::string> parts = description::parts_of(key);
   const bool in_phase = parts.size() > 2 && parts[0] == "phase";
   const auto words = std::min<std::ptrdiff_t>(2, std::ssize(parts) - (in_phase ? 2 : 0));
-  std::string label = fmt::format("{}", fmt::join(parts.end() - words, parts.end(), " "));
+  std::string label = base::joined(std::ranges::subrange(parts.end() - words, parts.end()), " ");
   std::ranges::replace(label, '_', ' ');
   return in_phase && parts[1] != "*" ? fmt::format("{} in phase {}", label, parts[1]) : label;
 }
@@ -143,7 +143,7 @@ void note(const std::vector<ComparedRun>& runs, const analysis::RunChart& made) 
     print_note(
         fmt::format("consim: the legend has no room for {} curves (try --wide, --columns or a "
                     "shorter --label): {}",
-                    omitted.size(), fmt::join(omitted, "; ")));
+                    omitted.size(), base::joined(omitted, "; ")));
   if (const std::size_t every = names_per_label(made.chart); every > 1)
     print_note(
         fmt::format("consim: the x axis has room for only one in {} of its {} labels; use --wide "
@@ -153,7 +153,7 @@ void note(const std::vector<ComparedRun>& runs, const analysis::RunChart& made) 
     print_note(fmt::format("consim: each point is the mean of {} rows", made.rows_a_point));
   if (!made.left_out.empty())
     print_note(fmt::format("consim: the logarithmic axis omits non-positive values of {}",
-                           fmt::join(made.left_out, "; ")));
+                           base::joined(made.left_out, "; ")));
   if (made.without > 0)
     print_note(fmt::format("consim: {} complete {} no such value and {} left out", made.without,
                            made.without == 1 ? "run has" : "runs have",

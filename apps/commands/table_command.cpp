@@ -1,5 +1,4 @@
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -11,6 +10,7 @@
 #include "apps/label_option.h"
 #include "apps/terminal/print.h"
 #include "base/errors.h"
+#include "base/joined.h"
 #include "run/compare/grouping.h"
 #include "run/compare/labels.h"
 #include "run/ending.h"
@@ -91,7 +91,7 @@ analysis::ResultTable table_of(const std::vector<TableEntry>& entries,
   const std::string baseline = scenarios::matching_label(options.baseline, labels);
   if (std::ranges::find(labels, baseline) == labels.end())
     reject_option("--baseline", fmt::format("no row is \"{}\"", options.baseline),
-                  fmt::format("expected one of the rows {}", fmt::join(labels, "; ")),
+                  fmt::format("expected one of the rows {}", base::joined(labels, "; ")),
                   base::nearest(options.baseline, labels));
   compare_rows(table, entries, baseline);
   return table;

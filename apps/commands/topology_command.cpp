@@ -1,5 +1,4 @@
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -16,6 +15,7 @@
 #include "apps/terminal/json.h"
 #include "apps/terminal/print.h"
 #include "apps/write_file.h"
+#include "base/joined.h"
 #include "base/printable.h"
 #include "run/timing/topology_ranking.h"
 #include "sim/cluster/nodes/profiles.h"
@@ -313,7 +313,7 @@ std::string ranking_text(const std::vector<run::RankedGraph>& graphs, double fra
                      graph.hosts.empty() ? "-" : shown(graph.best_seconds)});
     if (!graph.hosts.empty())
       orders += fmt::format("{}\n  --set 'cluster.network.hosts=[{}]'\n", name,
-                            fmt::join(graph.hosts, ","));
+                            base::joined(graph.hosts, ","));
   }
   const bool has_estimates = std::ranges::any_of(graphs, &run::RankedGraph::is_extrapolated);
   return analysis::aligned(lines) +

@@ -1,13 +1,13 @@
 #include "apps/terminal/terminal.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cstdio>
 
+#include "base/joined.h"
 #include "base/printable.h"
 
 namespace consim::apps {
@@ -38,7 +38,7 @@ std::string fitted(std::vector<Part> parts, std::size_t columns) {
 }
 
 void LiveText::draw(const std::vector<std::string>& lines) {
-  std::string text = kClear + fmt::format("{}\r", fmt::join(lines, "\n"));
+  std::string text = kClear + fmt::format("{}\r", base::joined(lines, "\n"));
   if (lines.size() > 1) text += fmt::format("\033[{}A", lines.size() - 1);
   std::fputs(text.c_str(), stderr);
   drawn_ = true;

@@ -1,7 +1,6 @@
 #include "base/description/fields.h"
 
 #include <algorithm>
-#include <charconv>
 #include <memory>
 
 #include "base/check.h"
@@ -16,11 +15,6 @@ std::string join(const std::vector<std::string>& names, const std::string& separ
 }
 
 namespace {
-
-bool same(const KeyDoc& a, const KeyDoc& b) {
-  return a.name == b.name && a.allowed == b.allowed && a.default_text == b.default_text &&
-         a.doc == b.doc;
-}
 
 // Lists the allowed keys, for example: expected one of kind; rows goes with kind = "sketch"
 std::string allowed_keys(const std::vector<std::string>& names, const Tag& tag,
@@ -146,36 +140,6 @@ KeySchema key_schema(const Key& key, Table values, const Value& value) {
   for (const FormerName& former : key.former)
     if (!former.is_path()) schema.former.push_back(former.name);
   return schema;
-}
-
-std::optional<int> number_of_tag(const std::string& tag, const std::string& name) {
-  if (!tag.starts_with(name) || tag.size() == name.size() || tag[name.size()] == '0')
-    return std::nullopt;
-  int number = 0;
-  const char* end = tag.data() + tag.size();
-  const auto [rest, error] = std::from_chars(tag.data() + name.size(), end, number);
-  return error == std::errc{} && rest == end && number > 0 ? std::optional(number) : std::nullopt;
-}
-
-std::vector<KeyDoc> merge_docs(const std::string& tag,
-                               const std::vector<std::vector<KeyDoc>>& by_option,
-                               const std::vector<std::string>& labels) {
-  std::vector<KeyDoc> merged;
-  std::vector<std::vector<std::string>> owners;
-  for (std::size_t i = 0; i < by_option.size(); ++i)
-    for (const KeyDoc& doc : by_option[i]) {
-      const auto known =
-          std::ranges::find_if(merged, [&](const KeyDoc& other) { return same(doc, other); });
-      if (known == merged.end()) {
-        merged.push_back(doc);
-        owners.push_back({labels[i]});
-      } else {
-        owners[static_cast<std::size_t>(known - merged.begin())].push_back(labels[i]);
-      }
-    }
-  for (std::size_t i = 0; i < merged.size(); ++i)
-    if (owners[i].size() < labels.size()) merged[i].condition = tag + " = " + join(owners[i], ", ");
-  return merged;
 }
 
 FieldList::FieldList() = default;

@@ -57,6 +57,18 @@ Conversion conversion(const Format<V>& format) {
       [write = format.write](const void* value) { return write(*static_cast<const V*>(value)); }};
 }
 
+/// Restores the type of a conversion that has been made for a V.
+template <class V>
+[[gnu::cold]] Format<V> typed(const std::string& allowed, const Schema& schema,
+                              const Conversion& conversion, const std::vector<KeyDoc>& docs,
+                              bool section) {
+  const auto read = [read = conversion.read](const Value& value, const At& at, V& out) {
+    return read(value, at, &out);
+  };
+  const auto write = [write = conversion.write](const V& whole) { return write(&whole); };
+  return {allowed, schema, read, write, docs, section};
+}
+
 /// A type-erased field. `whole` points to the object that contains the member. Type erasure lets
 /// the functions below be compiled once instead of once per T.
 struct Field {
@@ -231,11 +243,7 @@ template <class T>
 [[gnu::cold]] Format<T> table(const Fields<T>& fields, const Layout& layout = {}) {
   const TableFormat table(fields.list(), layout,
                           {new T{}, [](void* whole) { delete static_cast<T*>(whole); }});
-  const auto read = [read = table.conversion.read](const Value& value, const At& at, T& out) {
-    return read(value, at, &out);
-  };
-  const auto write = [write = table.conversion.write](const T& whole) { return write(&whole); };
-  return {table.allowed, table.schema, read, write, table.docs, layout.section};
+  return typed<T>(table.allowed, table.schema, table.conversion, table.docs, layout.section);
 }
 
 }  // namespace consim::description

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 
 namespace consim::description {
@@ -44,6 +45,8 @@ class Function<Result(Arguments...)> {
   Function(Closure closure)
       : closure_(new Closure(static_cast<Closure&&>(closure)), &destroy<Closure>),  // NOLINT
         call_(&call<Closure>) {}
+  template <class Member, class Class>
+  Function(Member Class::* member) : Function(std::mem_fn(member)) {}
 
   explicit operator bool() const { return call_ != nullptr; }
   bool operator==(std::nullptr_t) const { return call_ == nullptr; }

@@ -112,6 +112,27 @@ Option<V> alternative_option(const Part<V>& part, const V& prototype, Variant va
   });
 }
 
+/// A type-erased Option<V>. The pointers point to a V.
+struct ErasedOption {
+  std::vector<std::string> names;
+  std::string label, note, doc, pattern, former;
+  FieldList fields;
+  const void* prototype = nullptr;
+  Function<bool(const std::string& tag, void* out)> match;
+  Function<std::optional<std::string>(const void* value)> tag_of;
+};
+
+/// Type-erased implementation of Tagged::format(). `owner` keeps what the options refer to.
+struct TaggedFormat {
+  TaggedFormat(const std::string& tag, const std::string& doc, const TagLayout& layout,
+               const std::vector<ErasedOption>& options, const SharedObject& owner);
+
+  std::string allowed;
+  Schema schema;
+  Conversion conversion;
+  std::vector<KeyDoc> docs;
+};
+
 template <class V>
 class Tagged {
  public:
@@ -149,13 +170,14 @@ class Tagged {
   const std::vector<Option<V>>& options() const { return options_; }
 
   [[gnu::cold]] Format<V> format(const TagLayout& layout) const {
-    const auto self = std::make_shared<const Tagged>(*this);  // shared by the closures below
-    const auto read = [self, layout](const Value& value, const At& at, V& out) {
-      return self->read(value, at, out, layout);
-    };
-    const auto write = [self, layout](const V& value) { return self->write(value, layout); };
-    const auto schema = [self, layout] { return self->schema(layout); };
-    return {allowed(layout), schema, read, write, docs(layout), layout.section};
+    using Options = std::vector<Option<V>>;
+    const SharedObject owner(new Options(options_),
+                             [](void* all) { delete static_cast<Options*>(all); });
+    std::vector<ErasedOption> options;
+    for (const Option<V>& option : *static_cast<const Options*>(owner.get()))
+      options.push_back(erased(option));
+    const TaggedFormat tagged(tag_, doc_, layout, options, owner);
+    return typed<V>(tagged.allowed, tagged.schema, tagged.conversion, tagged.docs, layout.section);
   }
 
  private:
@@ -178,125 +200,17 @@ class Tagged {
     option.pattern = name + "[1-9][0-9]*";
   }
 
-  std::vector<std::string> names() const {
-    std::vector<std::string> names;
-    for (const Option<V>& option : options_)
-      names.insert(names.end(), option.names.begin(), option.names.end());
-    return names;
-  }
-
-  std::string tags_text() const {
-    std::string text = one_of_text(names());
-    for (const Option<V>& option : options_) text += option.note;
-    return text;
-  }
-
-  std::string allowed(const TagLayout& layout) const {
-    return layout.bare ? tags_text() + ", or a table" : "a table with " + tag_;
-  }
-
-  const Option<V>* find(const std::string& tag, V& out) const {
-    for (const Option<V>& option : options_) {
-      const bool is_former = !option.former.empty() && tag == option.former;
-      if (std::optional<V> prototype = option.match(is_former ? option.names.front() : tag)) {
-        out = std::move(*prototype);
-        return &option;
-      }
-    }
-    return nullptr;
-  }
-
-  bool wrong_tag(const Value& value, const At& at) const {
-    const auto* text = value.get<std::string>();
-    return at.unexpected(value, tags_text(), text ? base::nearest(*text, names()) : "");
-  }
-
-  // If a key looks like a misspelled tag, report that. The other keys can't be checked without the
-  // tag.
-  bool missing_tag(const Value& value, const At& at) const {
-    const std::string expected = "expected " + tags_text();
-    for (const Entry& entry : value.get<Table>()->entries)
-      if (!base::nearest(entry.key, std::vector{tag_}).empty()) {
-        at.child(entry.key).problem(entry.place, {.what = "unknown key", .suggestion = tag_});
-        return false;
-      }
-    at.child(tag_).problem(value.place, {.what = "missing", .allowed = expected});
-    return false;
-  }
-
-  [[gnu::cold]] bool read(const Value& value, const At& at, V& out, const TagLayout& layout) const {
-    const Table* table = value.get<Table>();
-    if (table == nullptr) {
-      const auto* text = value.get<std::string>();
-      if (!layout.bare && text != nullptr && find(*text, out) != nullptr)
-        return at.unexpected(value, "{ " + tag_ + " = \"" + *text + "\" }");
-      if (!layout.bare || text == nullptr) return at.unexpected(value, allowed(layout));
-      return find(*text, out) != nullptr || wrong_tag(value, at);
-    }
-    const Entry* entry = table->find(tag_);
-    if (entry == nullptr && layout.default_tag.empty()) return missing_tag(value, at);
-    const auto* tag = entry == nullptr ? &layout.default_tag : entry->value.get<std::string>();
-    const Option<V>* option = tag == nullptr ? nullptr : find(*tag, out);
-    if (option == nullptr) return wrong_tag(entry->value, at.child(tag_));
-    const auto others = [this](const std::string& key) { return tags_with(key); };
-    return option->fields.read(value, at, out, {tag_, *tag, others});
-  }
-
-  std::vector<std::string> tags_with(const std::string& key) const {
-    std::vector<std::string> tags;
-    for (const Option<V>& option : options_)
-      if (option.fields.has(key)) tags.push_back(option.names.front());
-    return tags;
-  }
-
-  [[gnu::cold]] Value write(const V& value, const TagLayout& layout) const {
-    Table table;
-    table.section = layout.section;
-    for (const Option<V>& option : options_)
-      if (const std::optional<std::string> tag = option.tag_of(value)) {
-        table.set(tag_, Value{*tag, {}});
-        option.fields.write(value, table);
-        break;
-      }
-    return Value{std::move(table), {}};
-  }
-
-  [[gnu::cold]] Table schema(const TagLayout& layout) const {
-    std::vector<OptionSchema> options;
-    std::vector<std::string> patterns;
-    Table tags = names_schema(names());
-    for (const Option<V>& option : options_) {
-      // A former spelling becomes a pattern, which editors accept but don't suggest.
-      std::string pattern = option.pattern;
-      if (!option.former.empty()) pattern += (pattern.empty() ? "" : "|") + option.former;
-      options.push_back({option.names, pattern, option.fields.schemas(option.prototype)});
-      if (!pattern.empty()) patterns.push_back(pattern);
-    }
-    if (!patterns.empty()) tags = either_schema(tags, pattern_schema(join(patterns, "|")));
-    KeySchema tag{.name = tag_, .values = tags};
-    tag.values.set("description", {doc_, {}});
-    if (!layout.default_tag.empty()) tag.values.set("default", {layout.default_tag, {}});
-    const Table table = tagged_schema(tag, layout.default_tag, options);
-    return layout.bare ? either_schema(tags, table) : table;
-  }
-
-  std::vector<KeyDoc> docs(const TagLayout& layout) const {
-    std::string doc = doc_;
-    std::vector<std::vector<KeyDoc>> by_option;
-    std::vector<std::string> labels;
-    for (const Option<V>& option : options_) {
-      labels.push_back(option.label());
-      doc += "; `" + labels.back() + "`: " + option.doc;
-      by_option.push_back(option.fields.docs(option.prototype));
-    }
-    std::vector<KeyDoc> docs = merge_docs(tag_, by_option, labels);
-    const std::string default_tag =
-        layout.default_tag.empty() ? "required" : "`\"" + layout.default_tag + "\"`";
-    docs.insert(docs.begin(), {tag_, tags_text(), default_tag, doc, "", {}, false});
-    for (const Option<V>& option : options_)
-      if (!option.former.empty())
-        docs.front().former_values.emplace_back(option.former, option.names.front());
-    return docs;
+  static ErasedOption erased(const Option<V>& option) {
+    const auto match = [&option](const std::string& tag, void* out) {
+      std::optional<V> found = option.match(tag);
+      if (found) *static_cast<V*>(out) = std::move(*found);
+      return found.has_value();
+    };
+    const auto tag_of = [&option](const void* value) {
+      return option.tag_of(*static_cast<const V*>(value));
+    };
+    return {option.names,  option.label(),       option.note,       option.doc, option.pattern,
+            option.former, option.fields.list(), &option.prototype, match,      tag_of};
   }
 
   std::string tag_;

@@ -2,6 +2,7 @@
 
 #include "base/description/tagged.h"
 #include "base/errors.h"
+#include "base/option_names.h"
 
 namespace consim::models {
 
@@ -16,9 +17,12 @@ description::Part<GivenData> GivenData::part() {
 }
 
 Dataset GivenData::all_samples(std::uint64_t /*seed*/) const {
-  throw base::InputError({.key = "dataset",
-                          .what = "these data were passed from Python",
-                          .allowed = "start the run from Python: consim.run(…, train=…, test=…)"});
+  throw base::InputError(
+      {.key = "dataset",
+       .what = "these data were passed from Python",
+       .allowed = base::spelled({"use Python, as in consim.run(…, model=…, train=…, test=…)",
+                                 "pass them again, with the model and its loss: model=, loss=, "
+                                 "train= and test="})});
 }
 
 }  // namespace consim::models

@@ -1,7 +1,6 @@
 #include "models/datasets/mnist.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -11,6 +10,7 @@
 
 #include "base/errors.h"
 #include "base/file_kinds.h"
+#include "base/joined.h"
 #include "models/dataset_files.h"
 #include "models/files/data_file_keys.h"
 #include "models/files/packed_file.h"
@@ -36,9 +36,9 @@ void check_magic(const std::string& file, const std::vector<std::uint8_t>& bytes
     if (bytes[i] != expected[i]) {
       base::refuse_known_data_file(file, "an IDX file", ~base::FileKinds::kGzip);
       fail(file, i,
-           fmt::format("isn't an IDX file of this kind: it begins with {:02x}",
-                       fmt::join(bytes.begin(), bytes.begin() + 4, " ")),
-           fmt::format("expected {:02x}", fmt::join(expected, " ")));
+           fmt::format("isn't an IDX file of this kind: it begins with {}",
+                       base::joined(std::span(bytes).first(4), " ", "{:02x}")),
+           "expected " + base::joined(expected, " ", "{:02x}"));
     }
 }
 

@@ -1,11 +1,11 @@
 #include "models/files/data_files.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <cstdlib>
 
 #include "base/errors.h"
+#include "base/joined.h"
 
 namespace consim::models {
 
@@ -65,7 +65,7 @@ std::string DataFiles::describe_search(const std::vector<fs::path>& places,
                                        const std::string& name) const {
   std::vector<std::string> names;
   for (const fs::path& place : places) names.push_back(place.string());
-  std::string searched = fmt::format("looked in {}", fmt::join(names, ", "));
+  std::string searched = fmt::format("looked in {}", base::joined(names, ", "));
   if (data_dir || chosen_data_place()) return searched;
   const std::string elsewhere = "$CONSIM_DATA selects another folder";
   if (name.empty()) return fmt::format("{}; {}", searched, elsewhere);

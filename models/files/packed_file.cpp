@@ -3,7 +3,6 @@
 #include <archive.h>
 #include <archive_entry.h>
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <zlib.h>
 
 #include <algorithm>
@@ -18,6 +17,7 @@
 
 #include "base/errors.h"
 #include "base/file_kinds.h"
+#include "base/joined.h"
 #include "base/text_table.h"
 #include "models/files/data_files.h"
 
@@ -182,7 +182,7 @@ ZipMember::ZipMember(const ZipArchive& zip, const std::string& member)
     if (result == ARCHIVE_EOF || result < ARCHIVE_WARN) refuse_other_than_zip(zip);
     if (result == ARCHIVE_EOF)
       fail(fmt::format("isn't in the archive, which has{}",
-                       fmt::join(found | std::views::take(kMaxNamed + 1), " ")));
+                       base::joined(found | std::views::take(kMaxNamed + 1), " ")));
     if (result < ARCHIVE_WARN) fail("isn't a readable zip archive");
     found.push_back(name_of(entry));
     result = ARCHIVE_OK;

@@ -1,7 +1,6 @@
 #include "models/networks/torchscript.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <torch/csrc/jit/runtime/graph_executor.h>
 #include <torch/csrc/jit/serialization/import.h>
 
@@ -10,6 +9,7 @@
 #include <ranges>
 #include <sstream>
 
+#include "base/joined.h"
 #include "models/files/packed_file.h"
 #include "models/networks/attention.h"
 #include "models/torch/model.h"
@@ -94,7 +94,7 @@ struct ScriptedNetwork {
       return module.get_method(method)({inputs}).toTensor();
     } catch (const std::exception& error) {
       throw problem(config, fmt::format("fails in `{}` for inputs of {}: {}", method,
-                                        fmt::join(inputs.sizes(), " × "), reason(error)));
+                                        base::joined(inputs.sizes(), " × "), reason(error)));
     }
   }
 };
@@ -137,9 +137,9 @@ void check(const TorchScript& config, const Model& model, const DataShape& data)
   Shape expected = {2, data.outputs};
   if (data.text) expected.insert(expected.begin() + 1, data.input.back());
   if (outputs.sizes() != expected)
-    throw problem(config,
-                  fmt::format("returns shape {} for 2 samples", fmt::join(outputs.sizes(), " × ")),
-                  fmt::format("expected {}", fmt::join(expected, " × ")));
+    throw problem(
+        config, fmt::format("returns shape {} for 2 samples", base::joined(outputs.sizes(), " × ")),
+        fmt::format("expected {}", base::joined(expected, " × ")));
   if (!outputs.requires_grad())
     throw problem(config, "returns outputs that don't depend on its parameters");
 }

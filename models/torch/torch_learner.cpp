@@ -1,12 +1,12 @@
 #include "models/torch/torch_learner.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <torch/version.h>
 
 #include <algorithm>
 #include <atomic>
 
+#include "base/joined.h"
 #include "base/numerics_version.h"
 #include "models/torch/compute_device.h"
 #include "models/torch/fast_convolution.h"
@@ -102,6 +102,6 @@ sim::Library TorchLearner::library() const {
                           base::kNumericsVersion, __GNUC__, TORCH_VERSION, base::kKernelsVersion)};
 }
 
-std::string TorchLearner::device() const { return fmt::format("{}", fmt::join(devices_, ", ")); }
+std::string TorchLearner::device() const { return base::joined(devices_, ", "); }
 
 }  // namespace consim::models

@@ -28,6 +28,8 @@ def path_of(result: Source, argument: str = "result") -> str:
 def paths_of(results: Source | Iterable[Source]) -> list[str]:
     if isinstance(results, (str, os.PathLike)) or not isinstance(results, Iterable):
         return [path_of(results, "results")]
+    if isinstance(results, Mapping) and all(isinstance(one, Result) for one in results.values()):  # `Sweep.results`
+        results = results.values()
     return [path_of(one, "results") for one in results]
 
 
@@ -64,6 +66,8 @@ def table(results: Source | Iterable[Source], *values: str, over_seeds: bool = F
     """
     import pandas
 
+    for value in (value for value in values if not isinstance(value, str)):
+        raise TypeError(f"values: found {type(value).__name__}; expected each quantity as an argument of its own")
     wanted = list(dict.fromkeys(values or ["test_accuracy"]))
     found = _engine.compare(paths_of(results), wanted, over_seeds)
     paths = [pathlib.Path(path) for path in found["paths"]]
@@ -108,6 +112,8 @@ def report(
         >>> consim.report(consim.run("quadratic-ring"), "report.html", overwrite=True).name
         'report.html'
     """
+    if not isinstance(labels or {}, Mapping):
+        raise _engine.InputError(f'labels: found {type(labels).__name__}; expected a dict, such as {{"dsgd": "D-SGD"}}')
     pairs = [f"{old}={new}" for old, new in (labels or {}).items()]
     _engine.report(some_paths_of(results), os.fspath(output), pairs, bool(overwrite), warn_caller)
     return pathlib.Path(output)

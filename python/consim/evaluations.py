@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import numbers
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from consim import _engine, runs
 from consim._output._notes import warn_caller
-from consim._torch import loading, torch_state
+from consim._resume import identity
 from consim.comparisons import Source, path_of
 
 if TYPE_CHECKING:
@@ -43,17 +44,18 @@ def evaluate(
     """Measures the loss, accuracy and sharpness of a result's averaged model, like `consim evaluate`.
 
     A built-in model needs only the result and its dataset. For a custom model, pass the model, its loss and its data as
-    for `consim.run`. They aren't compared with those of the run, so you can use another test set or new metrics. The
+    for `consim.run`. They may differ from those of the run, so you can use another test set or new metrics. The
     model that you pass is not modified.
 
     Args:
         result: The `Result` or the result file of a run that has stored its model (`output.models`).
         model: The custom model, or a function that returns it, which gets the run's seed and params. The stored
-            tensors replace its trained parameters and its buffers.
+            tensors replace its trained parameters and its buffers. Frozen parameters aren't stored, so they must be
+            those of the run; a warning says if they may not be.
         loss: Its loss function.
         step: Its step function, instead of `loss`.
         train: Its training samples, on which the training loss and the Hessian are measured.
-        test: Its test samples.
+        test: Its test samples. They are used even if the run has evaluated on validation samples.
         collate_fn: A function that turns a list of samples into a batch.
         local_test: Instead of `test`, a test set for each node. The averaged model is evaluated on all of them.
         partition: The sample indices of each node.
@@ -94,50 +96,26 @@ def evaluate(
             raise _engine.InputError(f"{name}: found {limit!r}; expected an integer from 1 to {_MAX_SAMPLES}")
         setattr(options, name, int(limit))
     options.threads, options.device = work.workers, str(device)
+    if model is None:
+        runs.task_of(work)  # rejects the arguments that need a model
+    path, notes = path_of(result), []
     with contextlib.ExitStack() as stack:
-        tasks = _Tasks(work, stack)
-        custom = None if model is None else tasks.custom
-        scores = _engine.evaluate(path_of(result), options, custom, tasks.built_in, warn_caller)
+        runners = runs.Runners(work, stack)
+
+        def custom(params: dict[str, Any], clients: int, seed: int) -> tuple[Any, Any, int]:
+            from consim._task.training import Runner
+
+            runners.prepare_pytorch()
+            task = runs.task_of(work.for_params(params, clients).for_seed(seed))
+            notes.extend(identity.notes_on_frozen(task, path))
+            task = dataclasses.replace(task, data=dataclasses.replace(task.data, keeps_test=True))
+            runners.add(runner := Runner(task, work.options))
+            runner.has_identity = True  # no checkpoint needs a fingerprint of the data
+            return task, runner, task.use_nodes(clients)
+
+        scores = _engine.evaluate(path, options, None if model is None else custom, runners.built_in, warn_caller)
     if test is not None and local_test is not None:
-        warn_caller("local_test has no effect, since only the averaged model is evaluated, on test")
-    for note in tasks.notes:
+        notes.append("local_test has no effect, since only the averaged model is evaluated, on test")
+    for note in [*notes, *(note for one in runners.all for note in one.findings.notes)]:
         warn_caller(note)
     return scores
-
-
-class _Tasks:
-    """Builds the task of an evaluation, as `runs.execute` does for a run. `stack` closes it."""
-
-    def __init__(self, work: runs.Work, stack: contextlib.ExitStack) -> None:
-        if work.model is None:
-            runs.task_of(work)  # rejects the arguments that need a model
-        self._work, self._stack = work, stack
-        self.notes: list[str] = []
-
-    def custom(self, params: dict[str, Any], clients: int, seed: int) -> tuple[Any, Any, int]:
-        from consim._task.training import Runner
-
-        work = self._work.for_params(params, clients).for_seed(seed)
-        self._prepare_pytorch()
-        task = runs.task_of(work)
-        runner = Runner(task, work.options)
-        runner.has_identity = True  # no checkpoint needs a fingerprint of the data
-        return task, self._opened(runner), task.use_nodes(clients)
-
-    def built_in(self, data: _engine.Data, model: Mapping[str, Any], **settings: Any) -> Any:
-        loading.require_torch()
-        from consim import built_in
-
-        settings["device"] = self._prepare_pytorch()
-        return self._opened(built_in.task(data, model, **settings, options=self._work.options))
-
-    def _prepare_pytorch(self) -> str:
-        self._stack.enter_context(torch_state.state.kept())
-        device = torch_state.device_named(str(self._work.device))
-        if device != "cpu":
-            torch_state.state.make_deterministic(device)
-        return device
-
-    def _opened(self, runner: Any) -> Any:
-        self.notes = runner.findings.notes
-        return self._stack.enter_context(contextlib.closing(runner))

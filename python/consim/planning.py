@@ -48,7 +48,7 @@ def _ask(
 
 def _warned(answer: dict[str, Any]) -> dict[str, Any]:
     for note in answer["notes"]:
-        _notes.warn(note)
+        _notes.warn_caller(note)
     return answer
 
 
@@ -61,8 +61,8 @@ def validate(
     Notes, such as on a key without effect, are issued as warnings.
 
     Args:
-        scenario: A scenario as for `consim.run`. Of a result whose scenario runs code, only the keys are checked,
-            unless you pass further arguments.
+        scenario: A scenario as for `consim.run`. Of a result with a custom model or other code, only the keys are
+            checked, unless you pass further arguments.
         set: Scenario keys to override.
         **training: The arguments of `consim.run` that say what is trained: `model`, `loss`, `step`, `train`, `test`,
             `collate_fn`, `local_test`, `partition`, `optimizer`, `scheduler`, `metrics`, `rule` and `params`.
@@ -78,7 +78,7 @@ def validate(
         'dsgd'
     """
     stored = None
-    if not (isinstance(scenario, Mapping) or set or training):
+    if isinstance(scenario, (str, os.PathLike, Result)) and not (set or training):
         stored = _engine.validate_keys_only(os.fspath(scenario.path if isinstance(scenario, Result) else scenario))
     answer = _warned(stored) if stored else _ask(_engine.validate, scenario, set, training)
     resolved: dict[str, Any] = answer["scenario"]
@@ -176,19 +176,20 @@ def calibrate(
     *,
     fit: str | Iterable[str] = (),
     set: Mapping[str, Any] | None = None,
+    **training: Any,
 ) -> Calibration:
     """Compares simulated and measured step times, and fits keys of the cluster to them, as `consim calibrate` does.
 
     The fit starts from the values in the scenario or its profiles, and minimizes relative errors. No model is trained.
 
     Args:
-        scenario: A scenario as for `consim.run`. For a custom model, set `cluster.step_time` and
-            `cluster.message_size`, which `consim.profile` can supply.
+        scenario: A scenario as for `consim.run`.
         measured: A table with a column of times, such as "step_seconds" or "step time (ms)", and a column for each
             scenario key that varies: a DataFrame, a dict of columns, or a CSV file. A named index counts as columns.
             It may also be a file with the output of `all_reduce_perf` from nccl-tests.
         fit: The keys of `[cluster]` to fit. By default, the times are only compared.
         set: Scenario keys to override.
+        **training: A custom model with its loss, data and optimizer, as for `consim.validate`.
 
     Returns:
         The fitted values, their errors and the remaining differences.
@@ -206,11 +207,14 @@ def calibrate(
 
     keys = [fit] if isinstance(fit, str) else list(fit)
     if isinstance(measured, (str, os.PathLike)):
-        found = _ask(_engine.calibrate, scenario, set, {}, os.fspath(measured), None, keys)
+        found = _ask(_engine.calibrate, scenario, set, training, os.fspath(measured), None, keys)
     else:
+        if isinstance(measured, Mapping) and all(isinstance(one, numbers.Real) for one in measured.values()):
+            example = '{"topology.nodes": [4, 8], "step_seconds": [0.12, 0.14]}'
+            raise _engine.InputError(f"measured: found single numbers; expected columns, such as {example}")
         frame = pandas.DataFrame(measured)
         try:
-            found = _ask(_engine.calibrate, scenario, set, {}, _TABLE, _as_csv(frame), keys)
+            found = _ask(_engine.calibrate, scenario, set, training, _TABLE, _as_csv(frame), keys)
         except _engine.InputError as error:
             raise _engine.InputError(_with_row_labels(str(error), frame)) from None
     table = pandas.DataFrame([dict(one.split("=", 1) for one in overrides) for overrides, _, _ in found["rows"]])
@@ -253,6 +257,7 @@ def rank_topologies(
     collective: str | None = None,
     message_size: int | str | None = None,
     step_time: float | str | None = None,
+    **training: Any,
 ) -> pandas.DataFrame:
     """Ranks graphs and an all-reduce by their time to consensus, as `consim topology` does.
 
@@ -262,7 +267,7 @@ def rank_topologies(
     Args:
         graphs: A list of graphs, each as for `consim.topology` or as returned by it. With `cluster`, the default is the
             scenario's graph and the usual families.
-        cluster: A scenario as for `consim.run`. For a custom model, pass a result file, which has its step times.
+        cluster: A scenario as for `consim.run`. A result has the step times of its model.
         set: Keys of that scenario to override.
         fraction: Consensus is reached when the consensus distance has fallen to this fraction.
         gossip_rounds: The number of gossip rounds after each local step.
@@ -271,13 +276,14 @@ def rank_topologies(
         collective: The all-reduce: "ring", the default, or "pipelined_ring".
         message_size: Bytes, or a size such as "4 MiB". The default is the size of ResNet-20.
         step_time: The seconds of a local step, or a duration such as "20 ms". The default is 0.
+        **training: With `cluster`, a custom model with its loss, data and optimizer, as for `consim.validate`.
 
     Returns:
-        A row for each graph and for the all-reduce, the fastest first. An in-memory graph is labeled like "graphs[0]".
-        `gap` is 1 − the contraction per round; `steps` and `seconds` are those to consensus, and missing if it is never
-        reached. With `cluster`, `hosts` is a faster value of `cluster.network.hosts` or None, `best_seconds` is the
-        time with it, and `extrapolated` says whether only the first steps were simulated. Without it, there are
-        `nodes`, the `rounds` and the `bytes` per node to consensus, and `round_seconds`.
+        A row for each graph and for the all-reduce of each size, the fastest first. An in-memory graph is labeled like
+        "graphs[0]". `gap` is 1 − the contraction per round; `steps` and `seconds` are those to consensus, and missing
+        if it is never reached. With `cluster`, `hosts` is a faster value of `cluster.network.hosts` or None,
+        `best_seconds` is the time with it, and `extrapolated` says whether only the first steps were simulated. Without
+        it, there are `nodes`, the `rounds` and the `bytes` per node to consensus, and `round_seconds`.
 
     Raises:
         InputError: A graph or an argument is invalid, or a graph doesn't have the cluster's number of nodes.
@@ -296,10 +302,12 @@ def rank_topologies(
     if cluster is not None:
         for name in (name for name, value in uniform.items() if value is not None):
             raise _engine.InputError(f"{name}: can't be combined with cluster; set it in the scenario")
-        found = _ask(_engine.rank_on_cluster, cluster, set, {}, specs, fraction, gossip_rounds)
+        found = _ask(_engine.rank_on_cluster, cluster, set, training, specs, fraction, gossip_rounds)
         columns = ["best_seconds", "hosts", "extrapolated"]
     elif set:
         raise _engine.InputError("set: there is no scenario whose keys it could override; pass one as cluster")
+    elif training:
+        raise TypeError(f"unexpected argument {next(iter(training))!r}; a custom model needs a scenario as cluster")
     elif not specs:
         raise _engine.InputError('graphs: none is given; pass a list such as ["ring:n=32"], or a scenario as cluster')
     else:
@@ -315,7 +323,7 @@ def rank_topologies(
 
 def _graphs_of(graphs: Iterable[Any]) -> tuple[list[Any], dict[str, str]]:
     """Returns the graphs for the engine, and a label for the name of each one that was stored in a cache file."""
-    if isinstance(graphs, (str, os.PathLike, Mapping, topologies.Topology)) or any(
+    if isinstance(graphs, (str, os.PathLike, Mapping, Result, topologies.Topology)) or any(
         hasattr(graphs, name) for name in ("edges", "shape")
     ):
         raise _engine.InputError(

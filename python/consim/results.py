@@ -87,6 +87,7 @@ class Result:
         self.path = pathlib.Path(path)
         self.summary = summary or {}
         self._template = None if model is None else state_dicts.Template(model)
+        self._origin: Result | None = None  # the same file before it was resumed, which may own its folder
         if folder is not None:
             weakref.finalize(self, shutil.rmtree, folder, ignore_errors=True)
 

@@ -190,6 +190,8 @@ def run(
                 raise KeyboardInterrupt(f"to continue {output}, pass resume=True") from None
             raise
         result = Result(output, summary=summary, folder=folder, model=work.model)
+        if isinstance(scenario, Result) and scenario.path == result.path:
+            result._origin = scenario
         if summary["is_script"] and summary["status"] == "failed":
             failure = LaunchError(summary["reason"])
             failure.result = result
@@ -306,6 +308,35 @@ class Call:
         return resolved
 
 
+class Runners:
+    """The runners of one call. `stack` closes them, and restores PyTorch's state."""
+
+    def __init__(self, work: Work, stack: contextlib.ExitStack) -> None:
+        self._work, self._stack = work, stack
+        self.all: list[Runner] = []
+        self.evaluated: list[Any] | None = None  # as in `Runner`
+
+    def prepare_pytorch(self) -> str:
+        """Returns the name of the device."""
+        self._stack.enter_context(torch_state.state.kept())
+        device = torch_state.device_named(str(self._work.device))
+        if device != "cpu":
+            torch_state.state.make_deterministic(device)
+        return device
+
+    def add(self, runner: Runner) -> None:
+        self.all.append(self._stack.enter_context(contextlib.closing(runner)))
+        runner.evaluated = self.evaluated
+
+    def built_in(self, data: _engine.Data, model: Mapping[str, Any], **settings: Any) -> BuiltInRunner:
+        loading.require_torch()
+        from consim import built_in
+
+        settings["device"] = self.prepare_pytorch()
+        self.add(made := built_in.task(data, model, **settings, options=self._work.options))
+        return made
+
+
 @contextlib.contextmanager
 def prepared(
     work: Work, what: Mapping[str, Any], is_temporary: bool = False, marker: str | None = None, **how: Any
@@ -326,43 +357,24 @@ def prepared(
     options = _engine.RunOptions(what["output"], **how)
     options.threads, options.device = work.workers, str(work.device)
     with contextlib.ExitStack() as kept:
-        runners: list[Runner] = []
-        evaluated: list[Any] = []
+        runners = Runners(work, kept)
         if work.program is not None:
             kept.callback(launched_function.reset, launched_function.set(Function(functools.partial(work.program))))
 
-        def prepare_pytorch() -> str:
-            kept.enter_context(torch_state.state.kept())
-            device = torch_state.device_named(str(work.device))
-            if device != "cpu":
-                torch_state.state.make_deterministic(device)
-            return device
-
-        def add(runner: Runner) -> None:
-            runners.append(kept.enter_context(contextlib.closing(runner)))
-            runner.evaluated = evaluated if hooks.wants_model else None
-
-        def make_task(data: _engine.Data, model: Mapping[str, Any], **settings: Any) -> BuiltInRunner:
-            loading.require_torch()
-            from consim import built_in
-
-            settings["device"] = prepare_pytorch()
-            add(made := built_in.task(data, model, **settings, options=work.options))
-            return made
-
         def alone(seed: int, with_model: bool) -> contextlib.AbstractContextManager[Any]:
-            if runners:
-                return runners[-1].callback(seed, with_model)
+            if runners.all:
+                return runners.all[-1].callback(seed, with_model)
             return torch_state.seeded(seed) if torch_state.state.runs > 0 else contextlib.nullcontext()
 
         hooks = Dispatcher(work.callbacks or [], what["output"], alone)
+        runners.evaluated = [] if hooks.wants_model else None
         rule, task, runner = instance_of(work.rule, work.params), None, None
         if work.model is not None:
             from consim._task import training
 
-            prepare_pytorch()
+            runners.prepare_pytorch()
             task = task_of(work)
-            add(runner := training.Runner(task, work.options))
+            runners.add(runner := training.Runner(task, work.options))
         elif rule is not None and "torch" in sys.modules:  # for `Outbox.call`
             kept.enter_context(torch_state.state.kept())
         if marker is not None:
@@ -383,10 +395,10 @@ def prepared(
             runner.findings.is_layout_stored = True
         keys = what["scenario"], what["file"], what["set"]
         request = _engine.RunRequest(
-            *keys, task=task, runner=runner, rule=instances, make_task=make_task, labels=labels
+            *keys, task=task, runner=runner, rule=instances, make_task=runners.built_in, labels=labels
         )
         yield Call(work, request, options, hooks, instances, notes)
-    for note in (note for one in runners for note in one.findings.notes[one.findings.reported :]):
+    for note in (note for one in runners.all for note in one.findings.notes[one.findings.reported :]):
         _notes.warn(note)  # no run has reported it
 
 
@@ -504,6 +516,8 @@ def read(scenario: Scenario | Result) -> tuple[Any, str]:
     """Returns a scenario's text (or its dict) and its file name. A result stands for its scenario."""
     if isinstance(scenario, Mapping):
         return with_graphs(scenario), ""
+    if not isinstance(scenario, (str, os.PathLike, Result)):
+        raise TypeError(f"scenario: found {type(scenario).__name__}; expected a dict, a file, an example or a result")
     return _engine.named_text(os.fspath(scenario.path if isinstance(scenario, Result) else scenario))
 
 

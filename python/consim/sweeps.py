@@ -181,6 +181,8 @@ def execute(
     """Runs the sweep in `source` with the arguments of `sweep`. It may be a stage of a `study`."""
     work = runs.Work.of(arguments)
     folder = pathlib.Path(arguments["output_dir"]).absolute()
+    if folder.is_file():
+        raise _engine.InputError(f"output_dir: {folder} is a file; expected a folder")
     set, tune, overwrite = arguments["set"], arguments["tune"], arguments["overwrite"]
     model, rule, retry_failed = work.model, work.rule, arguments["retry_failed"]
     warn_once = warn_once or Warner()
@@ -278,6 +280,9 @@ def _with_metrics(tune: Mapping[str, Any], metrics: Any) -> dict[str, Any]:
 
 
 def _axes(axes: Mapping[str, Sequence[Any]]) -> dict[str, list[Any]]:
+    for key, values in axes.items():
+        if not isinstance(values, Iterable):
+            raise TypeError(f"axes: {key}: found {values!r}; expected a list of values")
     return {key: [runs.with_graphs({key: one})[key] for one in values] for key, values in axes.items()}
 
 

@@ -41,7 +41,7 @@ class Topology:
         self.keys = keys
         self.values = _engine.analyze(keys, eigenvalues)
         for note in _engine.graph_file_notes(keys):
-            _notes.warn(note)
+            _notes.warn_caller(note)
 
     def __getattr__(self, name: str) -> Any:
         if name in ("keys", "values") or name not in self.values:

@@ -5,7 +5,6 @@
 #include <string>
 
 #include "base/description/document.h"
-#include "python/engine/callback.h"
 #include "python/engine/given.h"
 #include "python/engine/results.h"
 #include "python/engine/values.h"
@@ -17,8 +16,9 @@ namespace {
 // `custom` is None for a built-in model. Otherwise it is a function of the run's params, its number
 // of clients and its seed, and returns the task, its runner and the number of its training samples.
 nb::dict evaluate_stored(const std::string& result, run::EvaluationOptions options,
-                         nb::handle custom, nb::handle make_task, nb::handle warn) try {
+                         nb::handle custom, nb::handle make_task, nb::handle warn) {
   Given given{.task = nb::none(), .rule = nb::none(), .make_task = nb::borrow(make_task)};
+  given.keeps_test = true;
   options.note = notes_to(warn);
   options.make_task = [&](const scenarios::Scenario& one) {
     return task_of(one, given, options.device);
@@ -43,8 +43,6 @@ nb::dict evaluate_stored(const std::string& result, run::EvaluationOptions optio
   values["step"] = scores.step;
   for (const auto& [name, value] : scores.values) values[name.c_str()] = value;
   return values;
-} catch (const CallbackError& error) {
-  throw nb::python_error(error.error());
 }
 
 }  // namespace

@@ -286,7 +286,8 @@ run::Task task_of(const Scenario& scenario, const Given& given, const std::strin
   call(given.runner.attr("configure"), scenario.optimizer.learning_rate.peak,
        scenario.cluster.step_time.has_value(), nb::cpp_function(is_private),
        state.attributes ? nb::cast(state.has_attributes()) : nb::none());
-  std::string note = workload.validation_samples > 0 ? "" : note_on_tests(scenario.run, given.task);
+  const bool uses_test = workload.validation_samples == 0 || given.keeps_test;
+  std::string note = uses_test ? note_on_tests(scenario.run, given.task) : "";
   try {
     return {.learner = std::make_unique<PythonLearner>(
                 given.runner, run::network_learner_config(scenario, workload)),

@@ -77,7 +77,7 @@ class Sweep {
         const run::Study* study) try
       : parts_of_(std::move(parts_of)) {
     std::vector<SweepPoint> points = run::load_points(sweep, &notes_);
-    run::require_known_version(sweep.directory);
+    run::require_known_version(sweep.directory, run::Claims::kOfThisProcess);
     run::BatchRequest request{.sweep = std::move(sweep)};
     request.existing = existing;
     request.plan = [this](auto some, const auto& how) { return plan(std::move(some), how); };

@@ -13,7 +13,6 @@
 
 #include "base/description/document.h"
 #include "base/errors.h"
-#include "python/engine/callback.h"
 #include "python/engine/given.h"
 #include "python/engine/topology.h"
 #include "python/engine/values.h"
@@ -39,8 +38,6 @@ void ask_about(const RunRequest& request,
   ask(scenario, [&](const Scenario& one) { return task_of(one, request.given, "cpu"); });
 } catch (const base::InputError& error) {
   throw for_python(error);
-} catch (const CallbackError& error) {
-  throw nb::python_error(error.error());
 }
 
 // Returns the part that all answers have.

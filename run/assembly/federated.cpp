@@ -1,13 +1,13 @@
 #include "run/assembly/federated.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>
 #include <variant>
 
 #include "base/errors.h"
+#include "base/joined.h"
 #include "run/assembly/private_state.h"
 #include "sim/algorithms/list.h"
 #include "sim/learning/learner/custom_optimizer.h"
@@ -293,7 +293,7 @@ std::vector<std::string> federated_notes(const Scenario& scenario, const Assembl
       notes.push_back(fmt::format(
           "cluster.clients: a sampled client inherits the rule's variables {} from another "
           "client; declare each as a \"client\" or a \"node\" variable",
-          fmt::join(names, ", ")));
+          base::joined(names, ", ")));
   }
   return notes;
 }

@@ -1,13 +1,13 @@
 #include "run/assembly/machine.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>
 #include <variant>
 
 #include "base/check.h"
+#include "base/joined.h"
 #include "models/module_file.h"
 #include "models/quadratic.h"
 #include "run/assembly/memory_budget.h"
@@ -146,7 +146,7 @@ void require_custom_parts(const Scenario& scenario, const sim::Learner& learner)
         {.key = "run.stop_when.metric",
          .what = fmt::format("\"{}\" isn't a custom metric", *metric),
          .allowed = names.empty() ? "pass it in Python: consim.run(…, metrics=…)"
-                                  : fmt::format("expected one of {}", fmt::join(names, ", "))});
+                                  : fmt::format("expected one of {}", base::joined(names, ", "))});
 }
 
 }  // namespace

@@ -1,7 +1,6 @@
 #include "run/assembly/methods.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cmath>
@@ -9,6 +8,7 @@
 #include <variant>
 
 #include "base/errors.h"
+#include "base/joined.h"
 #include "scenarios/config/lock_step_obstacle.h"
 #include "sim/algorithms/list.h"
 #include "sim/learning/learner/layer_names.h"
@@ -50,7 +50,7 @@ void require_layers(const std::string& key, const std::vector<std::string>& name
                       min_rank > 1 ? "matrix" : "parameter"),
           fmt::format("expected layers or parameters among [{}]; frozen ones aren't listed, and "
                       "tied ones only under their first name",
-                      fmt::join(tensors, ", ")));
+                      base::joined(tensors, ", ")));
 }
 
 }  // namespace

@@ -1,13 +1,13 @@
 #include "run/assembly/phases.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cmath>
 #include <utility>
 
 #include "base/errors.h"
+#include "base/joined.h"
 #include "run/assembly/membership.h"
 #include "run/assembly/memory_budget.h"
 #include "run/inputs/reference_run.h"
@@ -356,7 +356,7 @@ std::string gossip_note(const Scenario& scenario, const std::vector<SharedTopolo
     const std::string note = (own ? fmt::format("phase.{}.topology: ", i) : "topology: ") + found;
     if (!found.empty() && std::ranges::find(notes, note) == notes.end()) notes.push_back(note);
   }
-  return fmt::format("{}", fmt::join(notes, "; "));
+  return base::joined(notes, "; ");
 }
 
 bool uses_graph(const Scenario& scenario) {

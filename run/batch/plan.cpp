@@ -1,7 +1,6 @@
 #include "run/batch/plan.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <map>
@@ -9,6 +8,7 @@
 #include <utility>
 
 #include "base/errors.h"
+#include "base/joined.h"
 #include "base/option_names.h"
 #include "run/assembly/machine.h"
 #include "run/assembly/phases.h"
@@ -153,7 +153,7 @@ std::string note_on_unused_graphs(const Batch& batch) {
   if (alike.empty()) return "";
   const std::size_t more = alike.size() - 1;
   return fmt::format("{} will have the same results, since their algorithm doesn't use the graph{}",
-                     fmt::join(alike.begin()->second, " and "),
+                     base::joined(alike.begin()->second, " and "),
                      more > 0 ? fmt::format("; the same holds for {} more {} of points", more,
                                             more == 1 ? "set" : "sets")
                               : "");

@@ -80,8 +80,8 @@ Claim open_lock(const fs::path& path) {
 
 fs::path batch_json_of(const fs::path& folder) { return folder / "batch.json"; }
 
-Claim enter_folder(const fs::path& folder) {
-  require_known_version(folder);
+Claim enter_folder(const fs::path& folder, Claims claims) {
+  require_known_version(folder, claims);
   return open_lock(lock_of(folder));
 }
 
@@ -136,7 +136,7 @@ Claim::~Claim() {
 SharedFolder::SharedFolder(const fs::path& folder, Claims claims)
     : path_(fs::absolute(folder).lexically_normal()),
       made_(folder),
-      presence_(enter_folder(folder)),
+      presence_(enter_folder(folder, claims)),
       has_claims_(announce_presence(presence_)),
       claims_(claims) {}
 
@@ -145,7 +145,7 @@ bool SharedFolder::has_locks() const { return has_claims_ && base::supports_lock
 void SharedFolder::mark() const {
   const fs::path file = batch_json_of(path_);
   if (!fs::exists(file))
-    replace_file(file, nlohmann::json{{"batch_version", kFolderVersion}}.dump() + "\n");
+    replace_file(file, nlohmann::ordered_json{{"batch_version", kFolderVersion}}.dump() + "\n");
 }
 
 // Removes the lock file if nobody else has a lock.
@@ -182,13 +182,14 @@ void SharedFolder::leave_in_fork() {
   is_fork_ = true;
 }
 
-void require_known_version(const fs::path& folder) {
+void require_known_version(const fs::path& folder, Claims claims) {
   const fs::path file = batch_json_of(folder);
   if (!fs::exists(file)) return;
   const auto found =
-      nlohmann::json::parse(base::read_text_file(file, kMaxBatchJsonBytes), nullptr, false);
+      nlohmann::ordered_json::parse(base::read_text_file(file, kMaxBatchJsonBytes), nullptr, false);
   const bool is_own = found.is_object() && found.contains("batch_version") &&
                       found["batch_version"].is_number_integer();
+  if (!is_own && claims == Claims::kOfThisProcess) return;
   if (!is_own)
     base::refuse_file(file, "isn't from consim batch", "move it away, or " + another_folder());
   if (found["batch_version"] > kFolderVersion)

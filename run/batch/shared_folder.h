@@ -94,8 +94,9 @@ class SharedFolder {
   bool is_fork_ = false;
 };
 
-/// Throws InputError if the folder's batch.json is foreign, or was written by a newer version.
-void require_known_version(const std::filesystem::path& folder);
+/// Throws InputError if the folder's batch.json was written by a newer version. A foreign one is
+/// rejected too, except with Claims::kOfThisProcess: `consim.sweep` leaves it alone.
+void require_known_version(const std::filesystem::path& folder, Claims claims);
 
 /// Returns the warning for a folder that has no locks.
 std::string note_on_missing_locks(const std::string& folder);

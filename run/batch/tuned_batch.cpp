@@ -9,10 +9,10 @@
 
 #include "base/errors.h"
 #include "run/batch/halving.h"
+#include "run/inputs/scenario_source.h"
 #include "run/resume/numerics.h"
 #include "scenarios/loading/control_references.h"
 #include "scenarios/loading/load.h"
-#include "sim/results/file_access.h"
 #include "sim/results/reader.h"
 
 namespace consim::run {
@@ -138,7 +138,7 @@ std::vector<scenarios::SweepPoint> load_points(const scenarios::SweepRequest& sw
                                                std::vector<std::string>* notes) {
   if (sweep.text) return scenarios::load_sweep(sweep, notes);
   const std::string file = sweep.file.string();
-  if (file.ends_with(".h5") || results::is_hdf5(file))
+  if (is_result_file(file))
     base::refuse_file(file, "is a result, not a sweep",
                       fmt::format("consim run {} runs its scenario again", file));
   try {

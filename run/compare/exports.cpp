@@ -171,7 +171,6 @@ void export_csv(const ExportRequest& request, const Notify& note, Exported& done
 
 // Writes all runs to one file, with the keys in which they differ.
 void export_hdf5(const ExportRequest& request, const Notify& note, Exported& done) {
-  analysis::require_new_file(request.hdf5, request.overwrite);
   std::vector<ComparedRun> runs = read_runs(request.results, {"name", "seed"}, note);
   std::error_code none;
   for (const ComparedRun& run : runs)
@@ -237,6 +236,7 @@ Exported export_results(const ExportRequest& request, const Notify& note) {
                                    "pass csv=, hdf5=, tensorboard= or model="})});
   if (request.node && request.model.empty())
     note(base::no_effect({base::spelled({"--node", "node"})}, "no model is exported"));
+  if (!request.hdf5.empty()) analysis::require_new_file(request.hdf5, request.overwrite);
   Exported done;
   if (!request.model.empty()) export_model(request, note, done);
   if (!request.csv.empty()) export_csv(request, note, done);

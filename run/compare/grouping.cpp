@@ -1,7 +1,6 @@
 #include "run/compare/grouping.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <map>
@@ -9,6 +8,7 @@
 #include <utility>
 
 #include "analysis/topology_facts.h"
+#include "base/joined.h"
 #include "run/compare/continued_runs.h"
 #include "scenarios/loading/key_docs.h"
 #include "scenarios/loading/load.h"
@@ -33,7 +33,7 @@ std::optional<base::Problem> missing_entry(const analysis::Quantity& quantity,
   known.resize(known.size() - more);
   problem.allowed = known.empty() ? fmt::format("none of these results has /{}", quantity.group)
                                   : fmt::format("expected one of {}{}, or min, max, mean, sum",
-                                                fmt::join(known, ", "),
+                                                base::joined(known, ", "),
                                                 more > 0 ? fmt::format(" and {} more", more) : "");
   return problem;
 }
@@ -91,7 +91,7 @@ std::string joined_heading(const ComparedRun& run, const std::string& key,
   }
   if (values.size() == 1 || is_of_start(key)) return values.back();
   std::ranges::replace(values, std::string(scenarios::kNotGiven), std::string("none"));
-  return fmt::format("{}", fmt::join(values, " then "));
+  return base::joined(values, " then ");
 }
 
 std::vector<std::string> headings_of(const std::vector<ComparedRun>& runs, const std::string& key) {
@@ -136,7 +136,7 @@ void note_mixed_configs(const std::vector<ComparedRun>& runs, const std::string&
   constexpr std::size_t kMaxListedKeys = 6;
   const std::size_t more = keys.size() > kMaxListedKeys + 1 ? keys.size() - kMaxListedKeys : 0;
   keys.resize(keys.size() - more);
-  note(fmt::format("runs that are averaged also differ in {}{}", fmt::join(keys, ", "),
+  note(fmt::format("runs that are averaged also differ in {}{}", base::joined(keys, ", "),
                    more > 0 ? fmt::format(" and {} more keys", more) : ""));
 }
 

@@ -1,13 +1,13 @@
 #include "run/compare/key_columns.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <map>
 #include <set>
 #include <utility>
 
+#include "base/joined.h"
 #include "run/compare/labels.h"
 #include "run/resume/numerics.h"
 #include "scenarios/loading/load.h"
@@ -123,7 +123,7 @@ std::vector<std::size_t> group_by(const std::vector<KeyColumn>& columns,
     note(fmt::format(
         "runs that differ only in their names and seeds are averaged in one row, such as {}; the "
         "command `consim table` gives each of these its own row",
-        fmt::join(labels.begin()->second, " and ")));
+        base::joined(labels.begin()->second, " and ")));
   return groups;
 }
 

@@ -1,7 +1,6 @@
 #include "run/compare/labels.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -13,6 +12,7 @@
 #include <utility>
 
 #include "base/errors.h"
+#include "base/joined.h"
 #include "base/option_names.h"
 #include "base/quantity.h"
 #include "run/compare/grouping.h"
@@ -216,7 +216,7 @@ std::pair<std::string, std::string> split_label(const std::string& name,
        .what = fmt::format("found \"{}\"", name),
        .allowed = known.empty() ? "expected none, since the runs form one curve without a label"
                                 : fmt::format("expected OLD=NEW, where OLD is {}",
-                                              fmt::join(known, " or "))});
+                                              base::joined(known, " or "))});
 }
 
 }  // namespace
@@ -243,7 +243,7 @@ void note_unlabeled_differences(const std::vector<ComparedRun>& runs, const Noti
   for (const std::string& key : different_keys(runs))
     if (is_unlabeled(runs, key)) unlabeled.push_back(key);
   if (!unlabeled.empty())
-    note(fmt::format("the runs also differ in {}", fmt::join(unlabeled, ", ")));
+    note(fmt::format("the runs also differ in {}", base::joined(unlabeled, ", ")));
 }
 
 std::vector<std::string> distinguishing_keys(const std::vector<ComparedRun>& runs) {
@@ -262,7 +262,7 @@ void label_runs(std::vector<ComparedRun>& runs, const LabelKeys& keys) {
   for (std::size_t i = 0; i < runs.size(); ++i) {
     Texts values = table[i];
     std::erase(values, "");
-    runs[i].row = fmt::format("{}", fmt::join(values, ", "));
+    runs[i].row = base::joined(values, ", ");
   }
   const auto has_none = [](const ComparedRun& run) { return run.row.empty(); };
   if (std::ranges::all_of(runs, has_none)) return;

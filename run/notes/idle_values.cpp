@@ -131,8 +131,8 @@ class IdleValues {
   bool sends_messages() const {
     const auto does = [](const PhaseParts& phase) {
       const sim::Mixing mixing = sim::rule_of(phase.algorithm.rule)->mixing();
-      return gossips(phase) ||
-             (sim::is_asynchronous(mixing) && !std::holds_alternative<sim::QuorumMeans>(mixing));
+      if (std::holds_alternative<sim::QuorumMeans>(mixing)) return false;
+      return gossips(phase) || sim::is_asynchronous(mixing);
     };
     return std::ranges::any_of(parts_.phases, does) || parts_.clients_take_turns ||
            !parts_.machine.cluster.stays.empty();

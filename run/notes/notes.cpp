@@ -38,16 +38,19 @@ std::vector<std::string> silent_edges(const Scenario& scenario, const Assembly& 
   return notes;
 }
 
-// Returns a note if a phase ends before its first round does.
+// Returns a note if a phase, with those that continue it, ends before its first round does.
 std::string short_phase_note(const Scenario& scenario, const Assembly& parts, std::size_t i) {
   const std::int64_t period = sim::rule_of(parts.phases[i].algorithm.rule)->period();
-  const std::int64_t steps = parts.end_of(i) - parts.phases[i].start;
+  if (i > 0 && continues(parts, i)) return "";
+  std::size_t last = i;
+  while (last + 1 < parts.phases.size() && continues(parts, last + 1)) ++last;
+  const std::int64_t steps = parts.end_of(last) - parts.phases[i].start;
   if (period <= steps) return "";
   const bool has_epochs = passes(scenario) != models::Passes::kContinuous;
   return fmt::format(
       "{}.{} gives rounds of {} steps, but the {} has only {}, so no round is completed",
       algorithm_key(scenario, i), has_epochs ? "local_epochs" : "period", period,
-      scenario.phase.empty() ? "run" : "phase", steps);
+      steps == parts.plan.steps ? "run" : "phase", steps);
 }
 
 }  // namespace

@@ -1,7 +1,6 @@
 #include "run/resume/numerics.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <gnu/libc-version.h>
 
 #include <algorithm>
@@ -10,6 +9,7 @@
 #include <map>
 #include <set>
 
+#include "base/joined.h"
 #include "run/assembly/methods.h"
 #include "run/resume/numerics_text.h"
 #include "sim/algorithms/list.h"
@@ -237,7 +237,7 @@ std::string difference(std::string_view before, std::string_view now) {
 }
 
 std::string calculations_of(const results::RootAttributes& attributes) {
-  return fmt::format("version {}", fmt::join(versions_of(attributes), " and "));
+  return fmt::format("version {}", base::joined(versions_of(attributes), " and "));
 }
 
 std::string mixed_numerics(const std::vector<const results::ResultSummary*>& results) {
@@ -257,7 +257,7 @@ std::string mixed_numerics(const std::vector<const results::ResultSummary*>& res
     names.push_back(fmt::format("{} of {}, such as {}", members.size(), versions,
                                 members.front()->path.string()));
   return fmt::format("these results come from different numerics versions: {}; {}",
-                     fmt::join(names, "; "), kListOfChanges);
+                     base::joined(names, "; "), kListOfChanges);
 }
 
 }  // namespace consim::run

@@ -1,7 +1,6 @@
 #include "run/study/answer.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cmath>
@@ -11,6 +10,7 @@
 
 #include "analysis/training_faults.h"
 #include "base/errors.h"
+#include "base/joined.h"
 #include "run/resume/numerics.h"
 #include "sim/results/reader.h"
 
@@ -149,12 +149,12 @@ analysis::Quantity metric_of(const StudyOptions& options, const std::optional<Re
       return metric;
   throw base::InputError(
       {.key = options.prefix + "metric",
-       .what = fmt::format("the baseline has no value of {}", fmt::join(names, " or ")),
+       .what = fmt::format("the baseline has no value of {}", base::joined(names, " or ")),
        .allowed = "repeat the study with another metric, which reuses the runs"});
 }
 
 std::string seeds_text(const std::vector<std::uint64_t>& seeds) {
-  return fmt::format("{} {}", seeds.size() == 1 ? "seed" : "seeds", fmt::join(seeds, ", "));
+  return fmt::format("{} {}", seeds.size() == 1 ? "seed" : "seeds", base::joined(seeds, ", "));
 }
 
 // Adds a sentence for each kind of fault. Returns false if the baseline is no basis for advice.

@@ -1,7 +1,6 @@
 #include "run/study/design.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <charconv>
@@ -13,6 +12,7 @@
 #include "base/description/document.h"
 #include "base/description/overrides.h"
 #include "base/errors.h"
+#include "base/joined.h"
 #include "run/assembly/phases.h"
 #include "scenarios/loading/load.h"
 #include "scenarios/schema/scenario_schema.h"
@@ -264,7 +264,7 @@ std::string algorithm_line(const Scenario& scenario, std::size_t phase) {
 
 std::string sweep_head(const std::string& base, const std::vector<std::uint64_t>& seeds) {
   return fmt::format("base = \"{}\"\n\n[axes]\nseed = [{}]\n\n[[arms]]\nname = \"all-reduce\"\n",
-                     base, fmt::join(seeds, ", "));
+                     base, base::joined(seeds, ", "));
 }
 
 }  // namespace
@@ -339,7 +339,7 @@ std::string sweep_text(const StudyDesign& design, const std::string& base) {
     text += fmt::format("\n[[arms]]\nname = \"phase-{}\"\n", phase.index);
     text += algorithm_line(with_gossip(design.baseline, phase, target), phase.index);
     text += fmt::format("axes.phase.{}.algorithm.control.fraction = [{}]\n", phase.index,
-                        fmt::join(fractions, ", "));
+                        base::joined(fractions, ", "));
   }
   if (!design.compares_gradients) return text;
   text += "\n[[arms]]\nname = \"all-reduce-gradients\"\n";

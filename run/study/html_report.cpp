@@ -1,7 +1,6 @@
 #include "run/study/html_report.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <map>
@@ -12,6 +11,7 @@
 #include "analysis/report.h"
 #include "analysis/topology_picture.h"
 #include "base/errors.h"
+#include "base/joined.h"
 #include "base/option_names.h"
 #include "run/compare/grouping.h"
 #include "run/compare/labels.h"
@@ -97,7 +97,7 @@ void add_stored_notes(const std::vector<ComparedRun>& runs, analysis::Report& re
   for (const auto& [note, some] : labels)
     report.notes.push_back(some.size() == report.series.size()
                                ? note
-                               : fmt::format("{} ({})", note, fmt::join(some, "; ")));
+                               : fmt::format("{} ({})", note, base::joined(some, "; ")));
 }
 
 std::string report_title(const std::vector<ComparedRun>& runs) {

@@ -1,11 +1,11 @@
 // The answer of a study in words.
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cmath>
 
 #include "analysis/aligned_text.h"
+#include "base/joined.h"
 #include "run/study/presentation.h"
 #include "scenarios/loading/load.h"
 
@@ -20,7 +20,7 @@ std::string listed(Texts parts) {
   if (parts.size() == 1) return parts.front();
   const std::string last = parts.back();
   parts.pop_back();
-  return fmt::format("{}{} and {}", fmt::join(parts, ", "), parts.size() > 1 ? "," : "", last);
+  return fmt::format("{}{} and {}", base::joined(parts, ", "), parts.size() > 1 ? "," : "", last);
 }
 
 // "is harmful (-4.10 ± 0.80 points)"

@@ -1,7 +1,6 @@
 #include "run/study/study.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <fstream>
 #include <nlohmann/json.hpp>
@@ -193,12 +192,12 @@ std::optional<analysis::ReportStudy> stored_answer(const fs::path& folder) {
   analysis::ReportStudy study;
   try {
     const auto stored =
-        nlohmann::json::parse(base::read_text_file(folder / kAnswerFile, kMaxFileBytes));
+        nlohmann::ordered_json::parse(base::read_text_file(folder / kAnswerFile, kMaxFileBytes));
     for (const char* key : {"summary", "caveats"})
       for (const auto& sentence : stored.at(key))
         study.sentences.push_back(sentence.get<std::string>());
     stored.at("table").get_to(study.table);
-  } catch (const nlohmann::json::exception&) {
+  } catch (const nlohmann::ordered_json::exception&) {
     base::refuse_file((folder / kAnswerFile).string(), "isn't the answer of a study",
                       "remove it, and repeat consim study");
   }

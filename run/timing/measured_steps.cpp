@@ -1,7 +1,6 @@
 #include "run/timing/measured_steps.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -11,6 +10,7 @@
 #include <utility>
 
 #include "base/errors.h"
+#include "base/joined.h"
 #include "base/text_table.h"
 #include "run/timing/nccl_tests.h"
 #include "scenarios/loading/key_docs.h"
@@ -87,7 +87,7 @@ std::string key_of_column(std::string_view name) {
   for (const std::string& key : {std::string(name), to_lowercase(name)})
     if (is_key(key)) return key;
   if (name.find('.') != std::string_view::npos) return std::string(name);
-  return scenarios::intended_key(fmt::format("{}", fmt::join(words_of_name(name), "_")));
+  return scenarios::intended_key(base::joined(words_of_name(name), "_"));
 }
 
 class StepTimesReader {
@@ -107,7 +107,7 @@ class StepTimesReader {
       refuse(0, "the table has no measurements", "a header line followed by lines of values");
     if (!left_out_.empty())
       steps.note = fmt::format("{}: ignored columns that aren't scenario keys: {}", path_,
-                               fmt::join(left_out_, ", "));
+                               base::joined(left_out_, ", "));
     if (!ambiguity.text.empty())
       steps.note += (steps.note.empty() ? path_ + ": " : "; ") + ambiguity.text;
     return steps;

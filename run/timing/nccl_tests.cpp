@@ -1,7 +1,6 @@
 #include "run/timing/nccl_tests.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <charconv>
@@ -13,6 +12,7 @@
 #include <vector>
 
 #include "base/errors.h"
+#include "base/joined.h"
 #include "base/text_table.h"
 
 namespace consim::run {
@@ -64,7 +64,7 @@ class NcclLog {
       step.overrides.push_back(fmt::format("cluster.message_size={} B", row.bytes));
       steps.rows.push_back(std::move(step));
     }
-    if (!notes_.empty()) steps.note = fmt::format("{}: {}", path_, fmt::join(notes_, "; "));
+    if (!notes_.empty()) steps.note = fmt::format("{}: {}", path_, base::joined(notes_, "; "));
     return steps;
   }
 

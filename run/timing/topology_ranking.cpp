@@ -16,6 +16,7 @@
 #include "sim/cluster/nodes/profiles.h"
 #include "sim/results/file_access.h"
 #include "sim/results/reader.h"
+#include "topologies/files/graph_file.h"
 
 namespace consim::run {
 namespace {
@@ -223,9 +224,9 @@ LinkComparison compare_on_links(const RankingOptions& options, analysis::GossipC
 }
 
 std::vector<std::string> graph_file_notes(const topologies::TopologySpec& spec) {
-  std::string note = facts(spec).note;
-  if (note.find("in the file:") == std::string::npos) return {};
-  return {std::move(note)};
+  const std::string note = facts(spec).note;
+  if (note.find(topologies::kReadingNote) == std::string::npos) return {};
+  return {to_string(spec) + ": " + note};
 }
 
 }  // namespace consim::run

@@ -395,3 +395,5 @@ std::string prefix_text(std::size_t phase, const Scenario& scenario);
 bool needs_learner(const Scenario& scenario);
 
 }  // namespace consim::scenarios
+
+extern template class consim::base::LargeVariant<consim::scenarios::WorkloadConfig::Variant>;

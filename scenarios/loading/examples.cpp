@@ -1,13 +1,13 @@
 #include "scenarios/loading/examples.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 
 #include "base/description/document.h"
 #include "base/errors.h"
 #include "base/files.h"
+#include "base/joined.h"
 
 namespace consim::scenarios {
 namespace {
@@ -35,7 +35,7 @@ bool is_file(const fs::path& path) {
   const std::vector<std::string> names = example_names();
   base::Problem problem = error.problems().front();
   problem.allowed =
-      fmt::format("expected a file, or one of the examples {}", fmt::join(names, ", "));
+      fmt::format("expected a file, or one of the examples {}", base::joined(names, ", "));
   problem.suggestion = base::nearest(name.stem().string(), names);
   throw base::InputError(problem);
 }

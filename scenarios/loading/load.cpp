@@ -1,7 +1,6 @@
 #include "scenarios/loading/load.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -11,6 +10,7 @@
 #include "base/description/document.h"
 #include "base/description/overrides.h"
 #include "base/errors.h"
+#include "base/joined.h"
 #include "scenarios/loading/examples.h"
 #include "scenarios/loading/key_docs.h"
 #include "scenarios/schema/contradictions.h"
@@ -41,14 +41,16 @@ void throw_if_any(const Report& report) {
   if (!problems.empty()) throw base::InputError(std::move(problems));
 }
 
-// Notes a link profile whose values are both overridden in the same file or override.
+// Notes a link profile whose values are both replaced. Overrides may replace a file's in silence.
 void note_replaced_link(const Value& root, Report& report) {
   const std::string table = "cluster.network.";
   const Value* link = find_value(root, table + "link");
-  for (const char* key : {"latency", "bandwidth"})
-    if (const Value* own = find_value(root, table + key);
-        link == nullptr || own == nullptr || own->place.source != link->place.source)
-      return;
+  if (link == nullptr) return;
+  for (const char* key : {"latency", "bandwidth"}) {
+    const Value* own = find_value(root, table + key);
+    if (own == nullptr || own->place.source < link->place.source) return;
+    if (link->place.source == 0 && own->place.source > 0) return;
+  }
   report.add_notes({base::no_effect({table + "link"}, "latency and bandwidth are both given")});
 }
 
@@ -230,7 +232,7 @@ std::string value_of(const Scenario& scenario, const std::string& key) {
   collect(root, current_path(key, moved_scenario_keys()), found);
   std::vector<std::string> texts;
   for (const Value* value : found) texts.push_back(text_of(*value));
-  return texts.empty() ? kNotGiven : fmt::format("{}", fmt::join(texts, ", "));
+  return texts.empty() ? kNotGiven : base::joined(texts, ", ");
 }
 
 std::string heading_of(const Scenario& scenario, const std::string& key) {
@@ -249,7 +251,7 @@ std::string heading_of(const Scenario& scenario, const std::string& key) {
       texts.push_back(*word);
     else if (entry.value.get<double>() != nullptr || entry.value.get<std::int64_t>() != nullptr)
       texts.push_back(fmt::format("{}={}", entry.key, print_value(entry.value)));
-  return fmt::format("{}", fmt::join(texts, ", "));
+  return base::joined(texts, ", ");
 }
 
 std::vector<std::string> keys_of(const Scenario& scenario) {

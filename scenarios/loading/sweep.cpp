@@ -1,7 +1,6 @@
 #include "scenarios/loading/sweep.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <map>
@@ -14,6 +13,7 @@
 #include <utility>
 
 #include "base/description/document.h"
+#include "base/joined.h"
 #include "base/option_names.h"
 #include "scenarios/loading/control_references.h"
 #include "scenarios/loading/examples.h"
@@ -286,7 +286,7 @@ class Expansion : public std::enable_shared_from_this<Expansion> {
     if (open.empty() && !of_trials_)
       throw base::InputError({.file = "--only",
                               .what = fmt::format("no point of the sweep matches \"{}\"",
-                                                  fmt::join(only_, "\" or \"")),
+                                                  base::joined(only_, "\" or \"")),
                               .allowed = "expected parts of a name such as " + points[0].name});
     std::set<std::size_t> all;
     while (!open.empty()) {

@@ -6,4 +6,4 @@ consim_add_module(algorithms
           mixing_rounds.cpp model_transfers.cpp rule.cpp ${algorithms_sources}
   PUBLIC consim::description consim::kernel consim::topologies)
 target_compile_definitions(consim_algorithms PRIVATE CONSIM_VERSION="${CONSIM_VERSION}")
-target_compile_options(consim_algorithms PRIVATE $<$<NOT:$<CONFIG:Debug>>:-O3>)
+consim_use_profile(consim_algorithms simulator)

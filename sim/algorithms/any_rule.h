@@ -47,8 +47,13 @@ struct AlgorithmLibrary {
   std::shared_ptr<const AnyRule> (*defaults)();
 };
 
-/// Returns the version of consim::algorithms, which CONSIM_ALGORITHM exports.
-std::string algorithms_version();
+/// The version of these headers. Raise the number when the layout of a type that rule libraries use
+/// changes between two releases.
+inline constexpr const char* kRuleInterface = "0.2.0.dev0 with rule interface 5";
+
+/// Returns that version, which CONSIM_ALGORITHM exports. It is hidden, so that a library reports
+/// its own version instead of that of the program that loads it.
+[[gnu::visibility("hidden")]] inline std::string algorithms_version() { return kRuleInterface; }
 
 template <class Config>
 class KnownRule final : public AnyRule {

@@ -85,3 +85,5 @@ inline std::uint16_t pieces_of(const RuleConfig& config) { return first_fragment
 std::optional<Exchange> last_gossip(const RuleConfig& config);
 
 }  // namespace consim::sim
+
+extern template class consim::base::LargeVariant<consim::sim::RuleConfig::Variant>;

@@ -90,10 +90,7 @@ std::optional<Refusal> check_uniform_w(const topologies::Topology& topology) {
   return {};
 }
 
-// Raise the number when the layout of a type that rule libraries use changes between two releases.
-constexpr const char* kRuleInterface = CONSIM_VERSION " with rule interface 4";
-
-std::string algorithms_version() { return kRuleInterface; }
+static_assert(std::string_view(kRuleInterface).starts_with(CONSIM_VERSION " "));
 
 std::shared_ptr<const AnyRule> rule_in(const std::string& file) {
   const void* table = base::exported_table(file, {"consim_algorithm", kRuleInterface});

@@ -26,4 +26,4 @@ consim_add_module(cluster
     pipelined_ring.cpp region_all_reduce.cpp
     "${devices}" "${links}"
   PUBLIC consim::base consim::description consim::learning)
-target_compile_options(consim_cluster PRIVATE $<$<NOT:$<CONFIG:Debug>>:-O3>)
+consim_use_profile(consim_cluster simulator)

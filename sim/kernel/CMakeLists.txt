@@ -2,5 +2,5 @@ consim_add_module(kernel
   HEADERS algorithm.h collectives.h critical_path.h engine.h event.h event_queue.h message_flows.h node_account.h outbox.h phases.h replay.h send_queues.h
   SOURCES collectives.cpp critical_path.cpp engine.cpp event_queue.cpp message_flows.cpp phases.cpp replay.cpp
   PUBLIC consim::base consim::cluster consim::learning)
-target_compile_options(consim_kernel PRIVATE $<$<NOT:$<CONFIG:Debug>>:-O3>)
+consim_optimise_normally(consim_kernel)
 consim_inline_more(consim_kernel)

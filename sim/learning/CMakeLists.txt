@@ -29,6 +29,7 @@ consim_add_module(learning
     node_buffers.cpp node_variables.cpp swarm.cpp
   PUBLIC consim::base consim::results Threads::Threads
   PRIVATE consim::description consim::topologies Eigen3::Eigen)
+consim_optimise_normally(consim_learning)
 consim_inline_more(consim_learning)
 
 # The loops over parameters have their own options.

@@ -282,11 +282,12 @@ StepMeasurement Swarm::measure(std::uint32_t step) {
   return measures_.measure(lock, step);
 }
 
-std::optional<Evaluation> Swarm::evaluate() {
+std::optional<Evaluation> Swarm::evaluate(std::int64_t earlier_steps) {
   Lock lock = work_.lock();
   measures_.score_rest(lock);
-  const ModelChoice mean = measures_.mean_model();
+  ModelChoice mean = measures_.mean_model();
   const bool has_clients = mean.steps > 0 && plan_.evaluates_clients(mean.steps - 1);
+  mean.steps += earlier_steps;
   if (has_clients) {
     std::vector<Score> scores =
         nodes_.client_models().scores(lock, measures_.mean(), measures_.mean_buffers(), mean);

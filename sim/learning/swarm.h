@@ -147,8 +147,9 @@ class Swarm {
   /// Evaluates the averaged model of the last measured step, which must be an evaluation step of
   /// the plan. Before the first step, it evaluates the average of the initial models. Blocks.
   /// Returns nullopt if a stop is requested first (Threads::is_stopped); the evaluation can then be
-  /// repeated after resuming.
-  std::optional<Evaluation> evaluate();
+  /// repeated after resuming. The learner is told of `earlier_steps` more steps, for initial models
+  /// that another run has trained.
+  std::optional<Evaluation> evaluate(std::int64_t earlier_steps = 0);
   /// Returns the custom metrics of the last evaluation; without values if the learner has none.
   const results::MetricRow& metrics() const { return metrics_; }
   /// Returns each client's score in the last evaluation of all clients (Plan::evaluated_clients).

@@ -10,4 +10,5 @@ consim_add_module(recorder
   SOURCES overheard.cpp run_recorder.cpp tensorboard_log.cpp timing_rows.cpp
   PUBLIC consim::kernel consim::learning consim::results
   PRIVATE Boost::headers)
-consim_optimise_less(consim_record)
+consim_use_profile(consim_record support)
+consim_use_profile(consim_recorder simulator)

@@ -1,7 +1,6 @@
 #include "sim/record/overheard.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <fstream>
@@ -10,6 +9,7 @@
 #include <string>
 #include <system_error>
 
+#include "base/joined.h"
 #include "base/text_table.h"
 #include "sim/learning/tasks/store.h"
 
@@ -58,7 +58,7 @@ void MessageLog::start_over() {
   std::ofstream out(file);
   out << "name,shape,begin,end\n";
   for (const auto& [name, shape, offset, size] : config_.parameters)
-    out << fmt::format("{},{},{},{}\n", base::csv_field(name), fmt::join(shape, "x"), offset,
+    out << fmt::format("{},{},{},{}\n", base::csv_field(name), base::joined(shape, "x"), offset,
                        offset + size);
   if (out.flush().fail()) failure_ = file.string() + " can't be written";
 }

@@ -5,4 +5,4 @@ consim_add_module(results
           repair.cpp schema.cpp superblock.cpp
   PUBLIC consim::base
   PRIVATE consim_hdf5)
-consim_optimise_less(consim_results)
+consim_use_profile(consim_results support)

@@ -62,7 +62,7 @@ class Stops(PilotTest):
 
         for change, note in ((changed_version, "x.pilot-0.h5.checkpoint (byte 8): is of format version 1"),
                              (gone_result, "x.pilot-0.h5: is missing"),
-                             (other_name, "x.pilot-0.h5: name: is \"other-pilot-0\" here")):
+                             (other_name, "x.pilot-0.h5: name: is \"other-pilot-0\" in this file")):
             checkpoint = self.stop_in_first_pilot(*words)
             change(checkpoint)
             done = self.run_ok("run", *words)

@@ -98,6 +98,10 @@ class Standalone(ProgramTest):
             self.assertIn(f"runs code: the library {self.home}/in/rule.so", lines[0])
             self.assertEqual(lines[1], "the library is loaded")
 
+    def test_a_library_of_another_version_is_rejected(self):
+        library = os.environ["CONSIM_OUTDATED_LIBRARY"]
+        self.refused("list", "algorithms", library, says=["was built for consim 0.1.0", "rebuild it"])
+
     def test_a_comparison_with_a_stored_run_loads_none_of_its_libraries(self):
         result = self.make("library", project.KINDS["library"])
         self.mark.unlink()

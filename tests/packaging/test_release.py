@@ -10,7 +10,7 @@ import tempfile
 import unittest
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
-PLACES = ["CHANGELOG.md", "CITATION.cff", "CMakeLists.txt", "packaging/recipe.yaml"]
+PLACES = ["CHANGELOG.md", "CITATION.cff", "CMakeLists.txt", "packaging/recipe.yaml", "sim/algorithms/any_rule.h"]
 CHANGES = "### Added\n\n- A ring of rings.\n"
 
 # The version is above all that the changelog will have.
@@ -33,7 +33,7 @@ class Release(unittest.TestCase):
         self.tree = pathlib.Path(tempfile.mkdtemp(prefix="consim-release-"))
         self.addCleanup(shutil.rmtree, self.tree)
         for name in (*PLACES, "packaging/release", ".gitignore"):
-            (self.tree / name).parent.mkdir(exist_ok=True)
+            (self.tree / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(TOP / name, self.tree / name)
         self.edit("CMakeLists.txt", r"(set\(CONSIM_VERSION) [^)]+", r"\1 99.0.0.dev0")
         self.edit("CHANGELOG.md", r"(?s)(## \[Unreleased\]\n).*?(?=\n## |$)", rf"\1\n{CHANGES}")
@@ -96,6 +96,7 @@ class Release(unittest.TestCase):
             ),
             "CMakeLists.txt": before["CMakeLists.txt"].replace("VERSION 99.0.0.dev0)", "VERSION 99.1.0)"),
             "packaging/recipe.yaml": re.sub(r"version: \d\S+", "version: 99.1.0", before["packaging/recipe.yaml"]),
+            PLACES[4]: re.sub(r'"\S+ with rule interface', '"99.1.0 with rule interface', before[PLACES[4]]),
         }
         self.assertEqual(after, expected)
         self.assertEqual(self.git("status", "--porcelain"), "")

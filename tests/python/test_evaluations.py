@@ -76,13 +76,37 @@ class CustomModels(unittest.TestCase):
                 for column in ("train_loss", "test_loss"):  # the run has averaged in double precision
                     self.assertAlmostEqual(found[column], result.evaluations[column].iloc[-1], delta=1e-6)
 
-    def test_data_that_are_not_used_get_a_note(self):
-        task = {"model": small_model, **DATA}
+    def test_a_step_function_gets_the_stored_step(self):
+        def step(model, batch, context):
+            return F.cross_entropy(model(batch[0]) * (1 + context.step), batch[1])
+
+        task = {**DATA, "model": small_model, "loss": None, "step": step}
+        result, model = consim.run(SCENARIO, **task), small_model()
+        model.load_state_dict(result.state_dict())
+        expected = F.cross_entropy(7 * model(X[60:]), Y[60:]).item()
+        self.assertAlmostEqual(consim.evaluate(result, **task)["test_loss"], expected, delta=1e-5)  # float32, times 7
+
+    def test_other_frozen_parameters_get_a_note(self):
+        def frozen():
+            return nn.Sequential(nn.Linear(3, 4).requires_grad_(False), nn.Linear(4, 2))
+
+        model = frozen()
+        result = consim.run(SCENARIO, model=model, **DATA)
+        with self.assertWarnsRegex(UserWarning, "frozen parameters such as 0.weight"):
+            consim.evaluate(result, model=frozen(), **DATA)
+        with warnings.catch_warnings():
+            warnings.simplefilter("error", UserWarning)
+            consim.evaluate(result, model=copy.deepcopy(model), **DATA)
+
+    def test_other_data_than_the_runs_get_a_note(self):
+        task, model = {"model": small_model, **DATA}, small_model()
         result = consim.run(SCENARIO, **task, set={"workload.validation_samples": 12})
-        with self.assertWarnsRegex(UserWarning, "test has no effect"):
+        with self.assertWarnsRegex(UserWarning, "the run has used validation samples"):
             found = consim.evaluate(result, **task)
-        # The run has averaged in double precision, and the stored model is float32.
-        self.assertAlmostEqual(found["test_loss"], result.evaluations.test_loss.iloc[-1], delta=1e-6)
+        model.load_state_dict(result.state_dict())
+        # Both are computed in float32, but the run has averaged in double precision.
+        self.assertAlmostEqual(found["test_loss"], F.cross_entropy(model(X[60:]), Y[60:]).item(), delta=1e-6)
+        self.assertAlmostEqual(found["train_loss"], result.evaluations.train_loss.iloc[-1], delta=1e-6)
         with self.assertWarnsRegex(UserWarning, "train has 90 samples, but the run trained on 60"):
             consim.evaluate(result, **{**task, "train": (X, Y)})
 
@@ -93,7 +117,7 @@ class CustomModels(unittest.TestCase):
             ("pass the model, its loss and its data", {}),
             ("model: missing", DATA),
             ("train: missing", {**task, "train": None}),
-            ("weight", {**task, "model": nn.Linear(3, 2)}),
+            ("model: .*weight.*expected the model that the run trained", {**task, "model": nn.Linear(3, 2)}),
             ("test_samples: found 0", {**task, "test_samples": 0}),
         ):
             with self.subTest(says), self.assertRaisesRegex(consim.InputError, says):
@@ -131,6 +155,34 @@ class Comparisons(unittest.TestCase):
         for results, says in (([], "at least one result"), (3, "found int"), (self.folder, "has no result file")):
             with self.subTest(says), self.assertRaisesRegex(consim.InputError, says):
                 consim.report(results, self.folder / "a.html")
+
+    def test_the_results_of_a_sweep_are_accepted_by_name(self):
+        results = consim.sweep(QUADRATIC, axes={"seed": [1, 2]}, output_dir=self.folder).results
+        self.assertEqual(list(consim.table(results, "train_loss").seed), [1, 2])
+
+    def test_natural_mistakes_name_their_argument(self):
+        result, page = consim.run(QUADRATIC), self.folder / "a.html"
+        for says, call in (
+            ("values: found list", lambda: consim.table(result, ["train_loss"])),
+            ("expected topology.diameter", lambda: consim.table(result, "topology.diameter:max")),
+            ("labels: found list", lambda: consim.report(result, page, labels=["a"])),
+            ("its folder doesn't exist", lambda: consim.report(result, self.folder / "new/a.html")),
+            ("model: found Sequential", lambda: consim.export(result, model=small_model())),
+            ("is a folder", lambda: consim.export(result, hdf5=self.folder, overwrite=True)),
+            ("scenario: found Sequential", lambda: consim.profile(small_model())),
+            ("graphs: found a Result", lambda: consim.rank_topologies(result)),
+            ("measured: found single numbers", lambda: consim.calibrate(QUADRATIC, {2: 0.12})),
+            ("axes: seed: found 1", lambda: consim.sweep(QUADRATIC, axes={"seed": 1}, output_dir=self.folder)),
+            ("output_dir: .* is a file", lambda: consim.sweep(QUADRATIC, axes={"seed": [1]}, output_dir=result.path)),
+        ):
+            with self.subTest(says), self.assertRaisesRegex((consim.InputError, TypeError), says):
+                call()
+
+    def test_an_existing_output_stops_an_export_before_it_writes(self):
+        result = consim.run(QUADRATIC)
+        with self.assertRaisesRegex(consim.InputError, "already exists"):
+            consim.export(result, csv=self.folder, hdf5=result.path)
+        self.assertEqual(list(self.folder.iterdir()), [])
 
     def test_errors_name_arguments_instead_of_flags(self):
         result = consim.run(QUADRATIC)

@@ -51,6 +51,7 @@ IDLE: list[tuple[str, Any, Any, Keys]] = [
     ("cluster.outages", outage("1 h"), outage("20 ms"), {}),
     ("cluster.outages", kind("random", every="9 h", duration="1 s"), kind("random", every="9 ms", duration="1 s"), {}),
     (f"{NETWORK}.loss", {"probability": 0.5}, None, algorithm("allreduce")),
+    (f"{NETWORK}.loss", {"probability": 0.5}, None, algorithm("decoupled_diloco", period=2)),
     (f"{NETWORK}.bucket", "1 MB", "999 kB", GRADIENTS),
     (f"{NETWORK}.window", "2 MB", "0.5 MB", {**FLOWS, f"{NETWORK}.latency": "1 ms", f"{NETWORK}.bandwidth": "1 GB/s"}),
     (f"{NETWORK}.fabric.oversubscription", 8, None, {**FLOWS, f"{NETWORK}.fabric": kind("fat_tree")}),
@@ -126,6 +127,17 @@ class IdleValues(unittest.TestCase):
         both, note = run({f"{RATE}.decay_at": [0.4, 0.5], f"{RATE}.decay_factor": 0.5})
         self.assertEqual((both, ""), run({f"{RATE}.decay_at": [0.5], f"{RATE}.decay_factor": 0.25}))
         self.assertIn("both round up to step 4", note)
+
+    def test_a_link_whose_values_are_both_replaced_gets_a_note(self) -> None:
+        values = {f"{NETWORK}.latency": "1 ms", f"{NETWORK}.bandwidth": "1 GB/s"}
+        with self.assertWarnsRegex(UserWarning, "link has no effect"):
+            result = consim.run(SCENARIO, set={f"{NETWORK}.link": "wan", **values})
+        self.assertEqual(result.simulated_seconds, run(values)[0][0])
+
+    def test_a_round_may_span_equal_phases(self) -> None:
+        keys = algorithm("local_sgd", period=6)
+        self.assertEqual(run({**keys, "phase": [{"until": 0.5}, {}]}), run(keys))
+        self.assertIn("the phase has only 4", run({**keys, "phase": [{"until": 0.5}, algorithm("dsgd")]})[1])
 
     def test_a_run_that_ends_after_a_phase_is_judged_by_its_full_length(self) -> None:
         keys = {"phase": [{"until": 0.5}, {}], "run.end_after_phase": 0, "cluster.outages": outage("20 ms")}

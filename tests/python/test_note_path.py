@@ -82,6 +82,18 @@ class Notes(InFolder):
             consim.run(NOTED, output=self.folder / "a.h5")
         self.assertEqual(consim.open_result(self.folder / "a.h5").status, "complete")
 
+    def test_a_warning_that_is_an_error_does_not_hide_a_failure(self):
+        with warnings.catch_warnings(), self.assertRaises(ZeroDivisionError):
+            warnings.simplefilter("error", UserWarning)
+            consim.run(NOTED, callbacks=[lambda row: 1 / 0])
+
+    def test_a_note_on_another_graph_is_not_stored(self):
+        (graph := self.folder / "g.edges").write_text("0 1\n1 2\n2 0\n0 0\n")
+        with recorded() as caught:
+            result = consim.run(SCENARIO, callbacks=[lambda row: consim.topology(f"file:path={graph}") is None])
+        self.assertRegex(texts(caught)[0], "g.edges.* 1 self-loop dropped")
+        self.assertEqual(result.notes, [])
+
     def test_a_failed_tensorboard_log_is_reported(self):
         def spoil_log(row):
             [log] = (self.folder / "board").rglob("events.*")
@@ -151,6 +163,11 @@ class ResultAsScenario(InFolder):
         self.assertNotEqual(consim.open_result(path).status, "complete")
         self.assertEqual(consim.run(path, resume=True).path, path)
         self.assertEqual(consim.open_result(path).status, "complete")
+
+    def test_a_resumed_temporary_result_outlives_the_first_object(self):
+        result = consim.run(SCENARIO, set={"output.extendable": True})
+        result = consim.run(result, set={"run.steps": 12}, resume=True)
+        self.assertEqual(len(result.steps), 12)
 
     def test_a_changed_input_is_mentioned(self):
         (graph := self.folder / "g.edges").write_text("0 1\n1 2\n2 3\n3 0\n")

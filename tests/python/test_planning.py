@@ -57,6 +57,11 @@ class Validate(Strict):
         with self.assertRaisesRegex(RuntimeError, "shapes cannot be multiplied"):
             consim.validate(RING, **{**task(), "model": torch.nn.Linear(4, 3)})
 
+    def test_the_result_of_a_custom_model_has_only_its_keys_checked(self) -> None:
+        result = consim.run(RING, **task())
+        with self.assertWarnsRegex(UserWarning, "only the keys are checked"):
+            self.assertEqual(consim.validate(result)["run"]["steps"], 3)
+
     def test_a_problem_in_a_file_has_its_line(self) -> None:
         path = self.folder / "a.toml"
         text = 'topology = { family = "ring", nodes = 4 }\nrun.steps = 3\nworkload.dataset = "digits"\n'
@@ -104,6 +109,14 @@ class Calibrate(Strict):
         numpy.testing.assert_allclose(1e3 * found.measurements.simulated_seconds, frame["step time (ms)"], rtol=1e-3)
         with self.assertWarnsRegex(UserWarning, "pipelined_ring"):
             self.assertAlmostEqual(1e3 * consim.run(found.scenario).simulated_seconds / 3, frame.iloc[2, 1], places=3)
+
+    def test_a_custom_model_gives_its_step_time_and_message_size(self) -> None:
+        nodes = [3, 4]
+        seconds = [consim.run(RING, set={"topology.nodes": n}, **task()).simulated_seconds / 3 for n in nodes]
+        found = consim.calibrate(RING, {"nodes": nodes, "step_seconds": seconds}, **task())
+        self.assertLess(found.measurements.difference.abs().max(), 1e-9)  # the same simulation, up to rounding
+        recorded = consim.rank_topologies(cluster=consim.run(RING, **task()))
+        pandas.testing.assert_frame_equal(consim.rank_topologies(cluster=RING, **task()), recorded)
 
     def test_columns_of_any_type_are_read(self) -> None:
         table = pandas.DataFrame({"optimizer.foreach": [True, False], "step_seconds": [1.125, 2.375]})

@@ -90,9 +90,11 @@ class Schedules(InFolder):
         self.assertEqual([file for file in files if "batch.lock" in file], [])
 
     def test_a_file_with_the_name_of_a_run_is_kept(self) -> None:
-        pathlib.Path("seed=1.toml").write_text("mine")
+        files = [pathlib.Path("seed=1.toml"), pathlib.Path("batch.json")]
+        for file in files:
+            file.write_text("mine")
         consim.sweep(SCENARIO, axes={"seed": [1, 2]}, output_dir=".")
-        self.assertEqual(pathlib.Path("seed=1.toml").read_text(), "mine")
+        self.assertEqual([file.read_text() for file in files], ["mine", "mine"])
         self.assertEqual(consim.run("seed=2.toml", output="again.h5").status, "complete")
 
     def test_both_front_ends_give_the_same_notes(self) -> None:

@@ -1,7 +1,6 @@
 #include "topologies/families/torus.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <charconv>
@@ -11,6 +10,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "base/joined.h"
 #include "topologies/families/keys.h"
 
 namespace consim::topologies {
@@ -144,9 +144,8 @@ description::Part<Torus> Torus::part() {
     };
   };
   const auto list = [](const Torus& torus) {
-    return torus.sides.size() == 2
-               ? std::nullopt
-               : std::optional<std::string>(fmt::format("{}", fmt::join(torus.sides, "x")));
+    return torus.sides.size() == 2 ? std::nullopt
+                                   : std::optional<std::string>(base::joined(torus.sides, "x"));
   };
   Fields<Torus> keys;
   keys.add(std::identity(), derived<Torus, int>(node_count(), nodes),

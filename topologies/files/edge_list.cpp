@@ -96,7 +96,7 @@ class EdgeListReader {
   SourceGraph read() {
     if (is_adjacency_list(source_.name)) return read_neighbours(0);
     if (const auto& ambiguity = table_.ambiguity(); ambiguity.is_error)
-      source_.refuse(ambiguity.offset, ambiguity.text, ambiguity.kAllowed);
+      source_.refuse(ambiguity.offset, "that " + ambiguity.text, ambiguity.kAllowed);
     skip_to_names();
     if (!columns_.are_named) skip_titles();
     const Layout layout = columns_.are_named ? Layout() : layout_of(table_);
@@ -281,7 +281,7 @@ class EdgeListReader {
     const auto& ambiguity = table_.ambiguity();
     if (!ambiguity.text.empty() && ambiguity.offset == field.offset &&
         plain.find(',') != plain.npos)
-      source_.refuse(field.offset, ambiguity.text, ambiguity.kAllowed);
+      source_.refuse(field.offset, "that " + ambiguity.text, ambiguity.kAllowed);
     return source_.weight(plain, field.offset);
   }
 

@@ -1,7 +1,6 @@
 #include "topologies/files/graph_file.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <charconv>
@@ -13,6 +12,7 @@
 #include "base/errors.h"
 #include "base/file_kinds.h"
 #include "base/files.h"
+#include "base/joined.h"
 #include "base/names.h"
 #include "topologies/files/graph_source.h"
 #include "topologies/files/mixing_file.h"
@@ -254,8 +254,8 @@ std::string reading_note(const FileGraph& file) {
   for (std::size_t i = 0; i < std::min(file.unread.size(), kMaxListed); ++i)
     ignored.push_back(fmt::format("\"{}\"", file.unread[i].substr(0, 60)));
   if (file.unread.size() > kMaxListed) ignored.emplace_back("…");
-  if (!ignored.empty()) parts.push_back(fmt::format("not read: {}", fmt::join(ignored, ", ")));
-  return parts.empty() ? "" : fmt::format("in the file: {}", fmt::join(parts, ", "));
+  if (!ignored.empty()) parts.push_back(fmt::format("not read: {}", base::joined(ignored, ", ")));
+  return parts.empty() ? "" : fmt::format("{} {}", kReadingNote, base::joined(parts, ", "));
 }
 
 bool is_adjacency_list(const std::string& path) {
@@ -339,7 +339,7 @@ Separator edge_list_separator(const std::string& path) {
 std::string graph_extensions() {
   std::vector<std::string_view> names;
   for (const Extension& extension : kExtensions) names.push_back(extension.text);
-  return fmt::format("{}", fmt::join(names, ", "));
+  return base::joined(names, ", ");
 }
 
 std::size_t most_bytes(GraphFormat) { return std::size_t{256} << 20; }

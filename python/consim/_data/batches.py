@@ -71,6 +71,7 @@ class Data:
     test: Samples
     local_test: PerNode | None = None
     partition: Sequence[numpy.ndarray] | None = None  # each node's indices into `train`
+    keeps_test: bool = False  # validation samples are held out, but don't replace `test`
 
     @property
     def sets(self) -> dict[str, Samples]:
@@ -120,7 +121,7 @@ class Batches:
         )
         if settings.held_out:
             held_out = numpy.asarray(settings.held_out)
-            used, test = used[~held_out], Selection(train, used[held_out])
+            used, test = used[~held_out], test if data.keeps_test else Selection(train, used[held_out])
             self.node_samples = _sizes_without(self.node_samples, held_out)
         self.train = train if len(used) == len(train) and not data.partition else Selection(train, used)
         self.test = test

@@ -10,26 +10,35 @@ from collections.abc import Iterator
 
 from consim import _engine
 
-_sink: contextvars.ContextVar[_engine.Notes | None] = contextvars.ContextVar("sink", default=None)
+# The sink of the current run, and its warnings that a filter has turned into errors.
+_current: contextvars.ContextVar[tuple[_engine.Notes, list[Warning]] | None] = contextvars.ContextVar(
+    "current", default=None
+)
 
 
 def warn(text: str) -> None:
     """Adds a note to the current run, whose result stores it. Outside a run, it is only a warning."""
-    sink = _sink.get()
-    (sink.add if sink else warn_caller)(text)
+    if (current := _current.get()) is None:
+        return warn_caller(text)
+    sink, errors = current
+    earlier = len(errors)
+    sink.add(text)
+    if len(errors) > earlier:
+        raise errors.pop()
 
 
 def mention(text: str) -> None:
     """Reports a remark that the result doesn't store."""
-    sink = _sink.get()
-    (sink.mention if sink else warn_caller)(text)
+    current = _current.get()
+    (current[0].mention if current else warn_caller)(text)
 
 
 @contextlib.contextmanager
 def opened(warns: bool = True) -> Iterator[_engine.Notes]:
     """Yields the sink of one run. With `warns`, each note becomes a warning as it arrives.
 
-    If a filter turns a warning into an error, that is raised at the end, so that it doesn't ruin the result."""
+    If a filter turns a warning of the engine into an error, that is raised at the end, so that it doesn't ruin the
+    result. A failure of the run takes precedence."""
     errors: list[Warning] = []
 
     def report(text: str) -> None:
@@ -39,18 +48,13 @@ def opened(warns: bool = True) -> Iterator[_engine.Notes]:
         except Warning as error:
             errors.append(error)
 
-    token = _sink.set(sink := _engine.Notes(report))
+    token = _current.set((sink := _engine.Notes(report), errors))
     try:
         yield sink
-    except Exception:
-        if errors:  # the warning came first, and may name the cause
-            raise errors[0]  # noqa: B904
-        raise
-    else:
         if errors:
             raise errors[0]
     finally:
-        _sink.reset(token)
+        _current.reset(token)
         errors.clear()  # their tracebacks refer to the sink, which the garbage collector can't look into
 
 

@@ -396,6 +396,18 @@ def _versions(stored: Labels) -> list[str]:
     return [name.rpartition(" ")[2].partition("#")[0] for name in (stored.model, stored.rule) if name]
 
 
+def notes_on_frozen(task: Any, result: str) -> list[str]:
+    """Returns a note if the task's model may have other frozen parameters than the run, whose result lacks them."""
+    frozen = [name for name, one in task.model.named_parameters() if not one.requires_grad]
+    stored = _labels_of(pathlib.Path(result)) if frozen else None
+    if stored is None or "model" not in Identity(task, None, None).differences(stored):
+        return []
+    return [
+        f"model: it differs from the run's, and the result doesn't store frozen parameters such as {frozen[0]}, so the "
+        "scores hold only if those are the same; to be sure, pass the model or the function that the run got"
+    ]
+
+
 def _labels_of(path: pathlib.Path) -> Labels | None:
     with contextlib.suppress(Exception):  # the engine reports what is wrong with the file
         if path.is_file():

@@ -115,3 +115,5 @@ void limit_ports(Fabric& fabric, const std::vector<base::Bandwidth>& ports);
 void add_gpus(Fabric& fabric, int gpus, base::Duration latency, base::Bandwidth bandwidth);
 
 }  // namespace consim::sim
+
+extern template class consim::base::LargeVariant<consim::sim::FabricConfig::Variant>;

@@ -1,10 +1,10 @@
 // Reads a table with one pair of regions per row.
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <span>
 
+#include "base/joined.h"
 #include "sim/cluster/fabrics/link_units.h"
 #include "sim/cluster/fabrics/region_table.h"
 #include "topologies/files/table_layout.h"
@@ -81,12 +81,12 @@ std::size_t pair_value_column(const TextRow& header, const PairColumns& ends,
   if (best.size() != 1)
     reject_matrix(
         fmt::format("{} of the columns \"{}\" may hold the {}", best.empty() ? "none" : "each",
-                    fmt::join(best.empty() ? header : best, "\", \""), column.name),
+                    base::joined(best.empty() ? header : best, "\", \""), column.name),
         fmt::format("expected one column with \"{}\" in its name", column.name));
   std::erase(rest, best[0]);
   if (!rest.empty())
     table.notes.push_back(fmt::format(R"(the {} is read from "{}", and not from "{}")", column.name,
-                                      best[0], fmt::join(rest, "\", \"")));
+                                      best[0], base::joined(rest, "\", \"")));
   table.titles.insert(table.titles.begin(), best[0]);
   return static_cast<std::size_t>(std::ranges::find(header, best[0]) - header.begin());
 }
@@ -140,9 +140,9 @@ bool read_region_pairs(const std::vector<TextRow>& rows, const LinkColumn& colum
   const auto pairs = std::span(rows).subspan(has_header ? 1 : 0);
   for (const TextRow& pair : pairs)
     if (pair.size() != first.size())
-      reject_matrix(fmt::format("found {} fields in \"{:.60}\"", pair.size(),
-                                fmt::format("{}", fmt::join(pair, ","))),
-                    fmt::format("expected {}; quote values with a decimal comma", first.size()));
+      reject_matrix(
+          fmt::format("found {} fields in \"{:.60}\"", pair.size(), base::joined(pair, ",")),
+          fmt::format("expected {}; quote values with a decimal comma", first.size()));
   table.names = names_of_pairs(pairs, *ends);
   note_region_order(pairs, *ends, table);
   table.entries.assign(table.names.size(), TextRow(table.names.size()));

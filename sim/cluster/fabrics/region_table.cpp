@@ -1,12 +1,12 @@
 #include "sim/cluster/fabrics/region_table.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <span>
 
 #include "base/errors.h"
+#include "base/joined.h"
 #include "base/names.h"
 #include "base/text_table.h"
 #include "sim/cluster/fabrics/link_units.h"
@@ -84,7 +84,7 @@ std::size_t count_region_titles(base::TextTable lines) {
 std::vector<TextRow> read_region_rows(base::TextTable& lines, RegionTable& table) {
   for (std::size_t titles = count_region_titles(lines); titles > 0 && lines.next(); --titles) {
     const TextRow row = filled_fields(lines);
-    table.titles.push_back(fmt::format("{}", fmt::join(row, " ")));
+    table.titles.push_back(base::joined(row, " "));
     if (row.size() > 1 && table.notes.empty())
       table.notes.push_back(fmt::format("\"{:.60}\" is read as a title", table.titles.back()));
   }

@@ -5,8 +5,8 @@ consim_compile_settings(consim_flow_case)
 consim_add_test(cluster
   SOURCES collective.cpp device.cpp distribution.cpp flows.cpp disturbances.cpp
     network.cpp
-  LINK consim::cluster consim_flow_case rapidcheck)
-consim_optimise_less(test_cluster) # its oracles compute for some time
+  LINK consim::cluster consim_flow_case rapidcheck
+  OPTIMIZED) # its oracles compute for some time
 
 if(consim_has_simgrid)
   consim_add_test(simgrid SOURCES simgrid.cpp LINK consim::cluster consim_flow_case "${SIMGRID_LIBRARY}")
