@@ -19,6 +19,7 @@ include(ConsimModule)
 include(ConsimDependencies)
 include(ConsimOptimization)
 
+add_subdirectory(cmake/profiles)
 add_subdirectory(base)
 add_subdirectory(base/description)
 add_subdirectory(topologies)

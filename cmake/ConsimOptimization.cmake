@@ -54,7 +54,3 @@ function(consim_use_profile target name)
     target_precompile_headers(${target} REUSE_FROM consim_${name}_headers)
   endif()
 endfunction()
-
-consim_add_profile(simulator normally <fmt/format.h>)
-consim_add_profile(support less <fmt/format.h>)
-consim_add_profile(front_end least <fmt/format.h>)
