@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <filesystem>
+#include <system_error>
 #include <utility>
 
 #include "base/errors.h"
@@ -29,6 +31,13 @@ bool is_missing(const base::Problem& problem) {
 bool has_given_data(const Scenario& scenario) {
   const auto* network = std::get_if<NetworkWorkload>(&scenario.workload);
   return network != nullptr && std::holds_alternative<models::GivenData>(network->dataset);
+}
+
+// Returns whether the problem is that a data file is there, but can't be read.
+bool is_damaged_data(const Scenario& scenario, const base::Problem& problem) {
+  std::error_code ignored;
+  return std::filesystem::is_regular_file(problem.file, ignored) &&
+         SharedData(scenario).unreadable() == to_string(problem);
 }
 
 // Without cluster.message_size, budgets need the model's size, and therefore the data.
@@ -61,7 +70,7 @@ Findings findings_of(const Scenario& scenario, Depth depth,
   }
   of_machine.of([&] { check_budgets_alone(scenario, make); });
   for (const base::Problem& problem : of_machine.all())
-    if (is_custom || !is_missing(problem))
+    if (is_custom || !is_missing(problem) || is_damaged_data(scenario, problem))
       problems.add(problem);
     else if (!missing)
       missing = "couldn't check the data and the model: " + to_string(problem);

@@ -407,32 +407,33 @@ def execute(
     what: Mapping[str, Any],
     is_temporary: bool = False,
     *,
-    notes: _engine.Notes | None = None,
+    notes: _engine.Notes,
     marker: str | None = None,
+    on_idle: Callable[[list[str]], None] | None = None,
     progress: Callable[[int, int], None] | None = None,
     **how: Any,
 ) -> dict[str, Any]:
     """Executes a run with the arguments of `prepared`, and returns `Result.summary`.
 
-    Without the sink `notes`, it issues no warnings, and the caller finds the notes in the summary."""
-    with contextlib.nullcontext(notes) if notes else _notes.opened(warns=False) as sink:
-        with prepared(work, what, is_temporary, marker, **how) as call:
-            resolved, hooks = call.resolve(), call.callbacks
-            sink.add_all(_unused_arguments(work, resolved))
-            sink.add_all(_unused_workers(work, resolved) if marker is None else [])
-            for remark in _unused_without_output(what, call.options, resolved) if is_temporary else ():
-                sink.mention(remark)
-            with hooks:
-                try:
-                    given = hooks if work.callbacks else None
-                    summary = resolved.execute(call.options, sink, progress=progress, callbacks=given, marker=marker)
-                except NeedsNewInterpreter:
-                    summary = interpreter.run(what, call.options, sink, marker)
-                hooks.status = summary.status
-        sink.add_all(_late_notes(call, summary))
+    `on_idle` receives the notes on `threads` and the like instead of the sink `notes`, for a caller whose other runs
+    may need these arguments."""
+    with prepared(work, what, is_temporary, marker, **how) as call:
+        resolved, hooks = call.resolve(), call.callbacks
+        notes.add_all(_unused_arguments(work, resolved))
+        (on_idle or notes.add_all)(_unused_workers(work, resolved))
+        for remark in _unused_without_output(what, call.options, resolved) if is_temporary else ():
+            notes.mention(remark)
+        with hooks:
+            try:
+                given = hooks if work.callbacks else None
+                summary = resolved.execute(call.options, notes, progress=progress, callbacks=given, marker=marker)
+            except NeedsNewInterpreter:
+                summary = interpreter.run(what, call.options, notes, marker)
+            hooks.status = summary.status
+    notes.add_all(_late_notes(call, summary))
     facts = {name: getattr(resolved, name) for name in _OF_SCENARIO}
     outcome = {name: getattr(summary, name) for name in _OF_SUMMARY}
-    return {**outcome, "output": str(summary.output), "notes": sink.reported, **facts}
+    return {**outcome, "output": str(summary.output), "notes": notes.reported, **facts}
 
 
 def _unused_arguments(work: Work, resolved: _engine.ResolvedRun) -> list[str]:

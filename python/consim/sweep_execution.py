@@ -14,13 +14,21 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from consim import _engine, runs
+from consim._output import _notes
 from consim._output.progress import Bar
 from consim.callbacks import STOPPED_BY
 from consim.results import Result
 
 POLLING_INTERVAL = 0.05  # seconds
 
-Outcome = tuple[str, list[str]]  # a run's status and notes
+_NOTES = "consim_notes"  # the attribute in which an exception carries the notes of its run to the sweep
+
+
+@dataclasses.dataclass
+class Outcome:
+    status: str
+    notes: list[str] = dataclasses.field(default_factory=list)
+    idle: list[str] = dataclasses.field(default_factory=list)  # notes on `threads` and the like
 
 
 _open: set[_engine.Sweep] = set()  # the sweeps that may hold locks on their folders
@@ -57,6 +65,7 @@ class Execution:
         self.running: dict[int, Any] = {}
         self.errors: dict[str, str] = {}  # the exceptions of runs, by name
         self.failures: dict[str, str] = {}
+        self.idle: list[list[str]] = []  # Outcome.idle of each run
 
     def __enter__(self) -> Execution:
         _open.add(self.planned)
@@ -110,6 +119,8 @@ class Execution:
                 time.sleep(10 * POLLING_INTERVAL)
         self._show_progress()
         yield from self.planned.finish()
+        if self.idle and not self.reused:
+            yield from (note for note in self.idle[0] if all(note in other for other in self.idle))
         self.all = self.planned.runs()
         self.failures = {
             run["name"]: self.errors.get(run["name"]) or _cause(run)
@@ -136,15 +147,16 @@ class Execution:
     def _end(self, i: int, result: Callable[[], Outcome]) -> list[str]:
         name = self.all[i]["name"]
         try:
-            status, notes = result()
+            outcome = result()
         except Exception as error:
-            status, notes = f"{type(error).__name__}: {error}", []
-            if not isinstance(error, _engine.InputError) and status not in self.errors.values():
+            outcome = Outcome(f"{type(error).__name__}: {error}", vars(error).pop(_NOTES, []))
+            if not isinstance(error, _engine.InputError) and outcome.status not in self.errors.values():
                 lines = traceback.format_exception(type(error), error, error.__traceback__)
-                notes = [f"the run {name} failed:\n{''.join(lines).rstrip()}"]
-            self.errors[name] = status
-        self.planned.end(i, status)
-        return notes
+                outcome.notes.append(f"the run {name} failed:\n{''.join(lines).rstrip()}")
+            self.errors[name] = outcome.status
+        self.idle.append(outcome.idle)
+        self.planned.end(i, outcome.status)
+        return outcome.notes
 
 
 def _cause(run: dict[str, Any]) -> str:
@@ -197,10 +209,16 @@ def _make(
 ) -> Outcome:
     """Executes one run, possibly on another machine."""
     if marker and (_engine.signal_is_pending() or not pathlib.Path(marker).exists()):
-        return "not started: the sweep was stopped, or the worker can't see output_dir", []
+        return Outcome("not started: the sweep was stopped, or the worker can't see output_dir")
     what = {"scenario": run["scenario"], "file": "", "set": {}, "output": run["output"]}
     how = {"resume": not run["starts_over"], "overwrite": run["starts_over"], "keep_phases": run["keep_phases"]}
     how.update(begin_from=begin_from, until=run["until"], marker=marker, progress=progress)
-    summary = runs.execute(work.for_scenario(what), what, **how)
+    idle: list[str] = []
+    with _notes.opened(warns=False) as sink:
+        try:
+            summary = runs.execute(work.for_scenario(what), what, notes=sink, on_idle=idle.extend, **how)
+        except Exception as error:
+            vars(error)[_NOTES] = sink.reported
+            raise
     status = _engine.status(run["output"]) if summary["status"] == "interrupted" else summary["status"]
-    return status, summary["notes"]
+    return Outcome(status, summary["notes"], idle)

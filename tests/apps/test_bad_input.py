@@ -63,6 +63,14 @@ class BadInput(program.ProgramTest):
         self.assertFalse((self.folder / "a.h5").exists())
 
     @unittest.skipUnless(os.environ.get("CONSIM_WITH_TORCH"), "built without LibTorch")
+    def test_validate_rejects_damaged_data_but_not_absent_data(self):
+        path = self.scenario('[topology]\nfamily = "ring"\nnodes = 4\n[workload]\n'
+                             'dataset = "arrays"\nfile = "data.npz"\nmodel = "mlp"\n')
+        self.assertIn("couldn't check the data and the model", self.run_ok("validate", path).stderr)
+        (self.folder / "data.npz").write_bytes(b"PK\x03\x04" + bytes(100))
+        for partition in ("iid", "shards"):
+            self.refused("validate", path, "--set", f"workload.partition.kind={partition}", says=["data.npz"])
+
     def test_pictures_of_a_partition_have_to_be_there(self):
         path = self.scenario('schema = 1\n[topology]\nfamily = "ring"\nnodes = 16\n[workload]\n'
                              'dataset = "synthetic_images"\ntrain_samples = 320\nmodel = "mlp"\n'

@@ -153,6 +153,8 @@ class Calibrate(program.ProgramTest):
         for text, says in (("", "steps.csv:1:1: the table has no measurements"),
                            ("topology.nodes\n2\n", "steps.csv:1:1: found no column called step_seconds, only topology.nodes"),
                            ("topology.nodes,step_seconds\n2\n", "steps.csv:2:1: the row has 1 value; expected 2"),
+                           ("topology.nodes,step_seconds\n2,0,12\n", "3 values; expected 2, as in the header; quote values with a decimal comma"),
+                           ("topology.nodes;step_seconds\n2;0,12 s\n", "its unit belongs in the header"),
                            ("topology.nodes,step_seconds\n2,-1\n", 'steps.csv:2:3: found "-1"; expected a positive time'),
                            ("topology.nodes,step_seconds\n0,1\n", "steps.csv:2:1: topology.nodes: found 0"),
                            ('topology.nodes,step_seconds\n"2,1\n', "steps.csv:2:1: found an unmatched quotation mark"),

@@ -1,5 +1,6 @@
 """A run's notes take one path: each is reported once, when it arises, and stored, in Python as in the command."""
 
+import concurrent.futures
 import contextlib
 import os
 import pathlib
@@ -32,6 +33,11 @@ def command(*words):
 
 def notes_of_command(*words):
     return [line.removeprefix("consim: ") for line in command(*words).stderr.splitlines()]
+
+
+class Failing(consim.Callback):
+    def on_step(self, *_):
+        raise ZeroDivisionError
 
 
 class InFolder(unittest.TestCase):
@@ -138,6 +144,24 @@ class Options(InFolder):
         self.assertEqual(str(raised.exception), f"{output}: already exists; overwrite=True replaces it")
         refused = command("run", self.file_of(SCENARIO), "-o", output)
         self.assertIn(f"{output}: already exists; --overwrite replaces it", refused.stderr)
+
+    def test_a_sweep_reports_the_notes_of_a_run_that_raises(self):
+        callback = Failing()
+        with concurrent.futures.ProcessPoolExecutor(1) as pool:
+            for name, executor in (("here", None), ("pool", pool)):
+                with self.subTest(name), recorded() as caught:
+                    how = {"output_dir": self.folder / name, "executor": executor, "callbacks": [callback]}
+                    consim.sweep(NOTED, axes={"seed": [1]}, **how)
+                    self.assertEqual(sum("algorithm.period" in text for text in texts(caught)), 1, texts(caught))
+                    self.assertIn("ZeroDivisionError", texts(caught)[-1])
+
+    def test_a_sweep_names_an_argument_that_none_of_its_runs_uses(self):
+        with recorded() as caught:
+            consim.sweep(SCENARIO, axes={"seed": [1, 2]}, output_dir=self.folder / "none", kernels=False)
+        self.assertEqual([text.partition(",")[0] for text in texts(caught)], ["kernels has no effect"])
+        with recorded() as caught:  # a quadratic objective uses threads, unless the run is timing-only
+            consim.sweep(SCENARIO, axes={"run.timing_only": [True, False]}, output_dir=self.folder / "one", threads=1)
+        self.assertEqual(texts(caught), [])
 
     def test_a_sweep_is_called_one(self):
         with self.assertRaisesRegex(consim.InputError, "is a sweep, not a scenario.* consim.sweep runs"):
