@@ -19,9 +19,16 @@ std::string escaped(char32_t code) {
   return code < 0x80 ? fmt::format("\\x{:02x}", number) : fmt::format("\\u{:04x}", number);
 }
 
+// Removes the printable ASCII characters from the start of the text, and returns them.
+std::string_view take_plain(std::string_view& text) {
+  std::size_t count = 0;
+  while (count < text.size() && ' ' <= text[count] && text[count] <= '~') ++count;
+  return std::exchange(text, text.substr(count)).substr(0, count);
+}
+
 std::string without_controls(std::string_view text, bool lines) {
-  std::string result;
-  while (!text.empty()) {
+  std::string result(take_plain(text));
+  for (; !text.empty(); result += take_plain(text)) {
     const auto [code, bytes] = first_character(text);
     if (bytes == 0)
       result += fmt::format("\\x{:02x}", static_cast<unsigned char>(text[0]));
@@ -67,8 +74,8 @@ std::string_view first_columns(std::string_view text, std::size_t width) {
 }
 
 std::size_t columns(std::string_view text) {
-  std::size_t count = 0;
-  while (!text.empty()) {
+  std::size_t count = take_plain(text).size();
+  for (; !text.empty(); count += take_plain(text).size()) {
     const auto [code, bytes] = first_character(text);
     count += columns_of(code);
     text.remove_prefix(std::max<std::size_t>(bytes, 1));

@@ -121,6 +121,7 @@ void TextTable::detect_decimal_sign(std::string_view text) {
 
 std::string TextTable::with_point(std::string_view text) const {
   std::string result(text);
+  if (leading_digits(text) == text.size()) return result;
   const WrittenNumber number(text);
   if (!number.is_valid) return result;
   if (number.has_punctuated_groups() && number.decimal_sign == 0 &&

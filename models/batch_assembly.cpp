@@ -142,6 +142,9 @@ TextBatch BatchAssembler::texts(std::span<const std::int64_t> indices) const {
   for (const std::int64_t index : indices)
     for (const auto part : parts_of(samples_, index))
       batch.length = std::max(batch.length, std::ssize(part) - 1);
+  const std::size_t padded = indices.size() * static_cast<std::size_t>(batch.length);
+  batch.inputs.reserve(padded);
+  batch.targets.reserve(padded);
   const auto append = [&](std::span<const Token> tokens) {
     const std::size_t end = batch.inputs.size() + static_cast<std::size_t>(batch.length);
     batch.inputs.insert(batch.inputs.end(), tokens.begin(), tokens.end());

@@ -294,8 +294,9 @@ class ClusterFit {
     std::map<std::vector<std::string>, double> known;
     std::vector<double> seconds;
     for (const MeasuredStep& row : rows_) {
-      if (!known.contains(row.overrides)) known[row.overrides] = simulate(row, x);
-      seconds.push_back(known[row.overrides]);
+      const auto [time, is_new] = known.try_emplace(row.overrides);
+      if (is_new) time->second = simulate(row, x);
+      seconds.push_back(time->second);
     }
     return seconds;
   }

@@ -28,6 +28,7 @@ bool read_content(GraphFile& file, const description::Given& given) {
     for (const base::Problem& found : error.problems()) given.refuse("path", to_string(found));
     return false;
   }
+  file.note = reading_note(*file.content);
   const int nodes = file.content->graph.nodes();
   const std::optional<std::int64_t> expected = number_of(given, "nodes");
   return !expected || *expected == nodes ||
@@ -76,7 +77,7 @@ FamilyFacts GraphFile::facts() const {
   facts.nodes = content->graph.nodes();
   facts.directed = content->graph.directed();
   facts.native = content->weights.empty() ? Native::kNone : Native::kAllowed;
-  facts.note = reading_note(*content);
+  facts.note = note ? *note : reading_note(*content);
   return facts;
 }
 

@@ -30,6 +30,9 @@ struct GraphFile {
   std::optional<bool> directed = {};  ///< overrides the file's directedness
   std::shared_ptr<const FileGraph> content;
   int stored_nodes = 0;  ///< node count of a stored scenario's graph, which has no content
+  /// The reading_note() of `content`, if it is known. It compares the names of all nodes, which
+  /// would be too slow for every call of facts().
+  std::optional<std::string> note = {};
   bool operator==(const GraphFile& other) const;
 
   static description::Part<GraphFile> part();
