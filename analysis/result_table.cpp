@@ -260,9 +260,12 @@ ResultTable make_table(const std::string& corner, std::span<const TableEntry> en
 namespace {
 
 void add_value(double value, std::string& line) {
-  if (!std::isnan(value)) line += fmt::format("{}", value);
+  if (std::isnan(value)) return;
+  fmt::memory_buffer digits;
+  fmt::format_to(fmt::appender(digits), "{}", value);
+  line.append(digits.data(), digits.size());
 }
-void add_value(std::int64_t value, std::string& line) { line += fmt::format("{}", value); }
+void add_value(std::int64_t value, std::string& line) { line += fmt::format_int(value).c_str(); }
 void add_value(const std::string& value, std::string& line) { line += csv_field(value); }
 void add_value(const std::vector<double>& values, std::string& line) {
   for (std::size_t i = 0; i < values.size(); ++i) {

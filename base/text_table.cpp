@@ -14,8 +14,9 @@ constexpr std::string_view kBlanks = " \t";
 constexpr int kFirstRows = 200;
 
 std::string_view trimmed(std::string_view text) {
-  text.remove_prefix(std::min(text.find_first_not_of(kBlanks), text.size()));
-  return text.substr(0, text.find_last_not_of(kBlanks) + 1);
+  while (text.starts_with(' ') || text.starts_with('\t')) text.remove_prefix(1);
+  while (text.ends_with(' ') || text.ends_with('\t')) text.remove_suffix(1);
+  return text;
 }
 
 // Returns whether a line has two or more space-separated fields made only of numeric characters.

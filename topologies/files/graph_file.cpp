@@ -156,7 +156,8 @@ FileGraph assemble(const GraphSource& source, SourceGraph read) {
   if (!read.directed)
     for (SourceEdge& edge : edges)
       if (edge.edge.from > edge.edge.to) std::swap(edge.edge.from, edge.edge.to);
-  std::ranges::stable_sort(edges, {}, &SourceEdge::edge);
+  if (!std::ranges::is_sorted(edges, {}, &SourceEdge::edge))  // as most programs write them
+    std::ranges::stable_sort(edges, {}, &SourceEdge::edge);
   std::vector<Edge> kept;
   kept.reserve(edges.size());
   for (std::size_t k = 0; k < edges.size(); ++k) {

@@ -210,7 +210,8 @@ MixingMatrix parse_mixing_matrix(std::string_view text, const std::string& name,
     if (entry.row == entry.column) own[static_cast<std::size_t>(entry.row)] = true;
   for (int i = 0; i < nodes; ++i)
     if (!own[static_cast<std::size_t>(i)]) weights.push_back({i, i, 0});
-  std::ranges::sort(weights, {}, [](const Weight& w) { return std::pair(w.row, w.column); });
+  const auto place = [](const Weight& w) { return std::pair(w.row, w.column); };
+  if (!std::ranges::is_sorted(weights, {}, place)) std::ranges::sort(weights, {}, place);
   std::vector<std::int64_t> row_start(static_cast<std::size_t>(nodes) + 1);
   std::vector<MixingWeight> entries;
   for (std::size_t k = 0; k < weights.size(); ++k) {
