@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <system_error>
 #include <utility>
@@ -33,11 +34,18 @@ bool has_given_data(const Scenario& scenario) {
   return network != nullptr && std::holds_alternative<models::GivenData>(network->dataset);
 }
 
-// Returns whether the problem is that a data file is there, but can't be read.
+// Returns whether the problem is that a data file is there, but can't be read. The members of an
+// archive are named like files in a folder.
 bool is_damaged_data(const Scenario& scenario, const base::Problem& problem) {
+  const auto* network = std::get_if<NetworkWorkload>(&scenario.workload);
+  const std::filesystem::path file = problem.file;
   std::error_code ignored;
-  return std::filesystem::is_regular_file(problem.file, ignored) &&
-         SharedData(scenario).unreadable() == to_string(problem);
+  if (network == nullptr ||
+      !(is_regular_file(file, ignored) || is_regular_file(file.parent_path(), ignored)))
+    return false;
+  base::AllProblems of_data;
+  of_data.of([&] { models::load(network->dataset); });
+  return std::ranges::count(of_data.all(), problem.file, &base::Problem::file) > 0;
 }
 
 // Without cluster.message_size, budgets need the model's size, and therefore the data.

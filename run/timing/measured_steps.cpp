@@ -197,11 +197,12 @@ class StepTimesReader {
 
   MeasuredStep measurement(std::span<const Field> row) {
     if (row.size() != columns_.size())
-      refuse(
-          row.back().offset,
-          fmt::format("the row has {} value{}", row.size(), row.size() == 1 ? "" : "s"),
-          fmt::format("{}, as in the header{}", columns_.size(),
-                      row.size() > columns_.size() ? "; quote values with a decimal comma" : ""));
+      refuse(row.back().offset,
+             fmt::format("the row has {} value{}", row.size(), row.size() == 1 ? "" : "s"),
+             fmt::format("{}, as in the header{}", columns_.size(),
+                         row.size() > columns_.size() && table_.separator() == ','
+                             ? "; quote values with a decimal comma"
+                             : ""));
     MeasuredStep result{.line = line_of(row[0]), .overrides = {}};
     for (std::size_t k = 0; k < columns_.size(); ++k) {
       if (!columns_[k].key.empty())
@@ -210,7 +211,8 @@ class StepTimesReader {
       const std::optional<double> time = table_.number(row[k].text);
       if (!time || !(*time > 0))
         refuse(row[k].offset, fmt::format("found \"{}\"", row[k].text),
-               "a positive time as a number; its unit belongs in the header");
+               time ? "a positive time"
+                    : "a positive time as a number; its unit belongs in the header");
       result.seconds = *time * columns_[k].seconds;
     }
     return result;

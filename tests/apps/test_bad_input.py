@@ -71,6 +71,7 @@ class BadInput(program.ProgramTest):
         for partition in ("iid", "shards"):
             self.refused("validate", path, "--set", f"workload.partition.kind={partition}", says=["data.npz"])
 
+    @unittest.skipUnless(os.environ.get("CONSIM_WITH_TORCH"), "built without LibTorch")
     def test_pictures_of_a_partition_have_to_be_there(self):
         path = self.scenario('schema = 1\n[topology]\nfamily = "ring"\nnodes = 16\n[workload]\n'
                              'dataset = "synthetic_images"\ntrain_samples = 320\nmodel = "mlp"\n'
