@@ -110,10 +110,9 @@ ToyLearner::ToyLearner(const Config& config)
   if (config_.layers.empty()) config_.layers = {config.dimension};
   std::int64_t offset = 0;
   for (const std::int64_t size : config_.layers) {
-    layout_.blocks.push_back({.name = layout_.blocks.empty() ? "x" : "x" + std::to_string(offset),
-                              .shape = {size},
-                              .offset = offset,
-                              .size = size});
+    std::string name = "x";
+    if (!layout_.blocks.empty()) name += std::to_string(offset);
+    layout_.blocks.push_back({.name = name, .shape = {size}, .offset = offset, .size = size});
     offset += size;
   }
 }
