@@ -145,6 +145,7 @@ class Loader {
   void in_place(std::vector<Values>&... values) {
     (load_in_place(values), ...);
   }
+  std::uint32_t version() const { return version_; }
   /// Loads values that were added in `version`. Leaves them unchanged if the state is older.
   template <class... Values>
   void since(std::uint32_t version, Values&... values) {

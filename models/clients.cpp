@@ -15,18 +15,28 @@ using sim::BatchPlace;
 using sim::ConstRow;
 using sim::Row;
 
-ClientSampler::ClientSampler(const Config& config, std::vector<Rounds> rounds)
-    : config_(config), rounds_(std::move(rounds)) {
-  CONSIM_ASSERT(!rounds_.empty() && rounds_.front().start == 0, rounds_.size());
+namespace {
+
+sim::Rounds::Config with_spans(const std::vector<ClientSampler::Rounds>& rounds) {
+  sim::Rounds::Config config;
+  config.spans.clear();
+  for (const auto& [start, steps] : rounds) config.spans.push_back({start, steps});
+  return config;
 }
 
+}  // namespace
+
+ClientSampler::ClientSampler(const Config& config, const std::vector<Rounds>& rounds)
+    : config_(config), rounds_(with_spans(rounds)) {}
+
 sim::NodeId ClientSampler::client(BatchPlace place) const {
-  const Rounds& rounds =
-      *std::prev(std::ranges::upper_bound(rounds_, place.step, {}, &Rounds::start));
-  const std::int64_t begin = place.step - (place.step - rounds.start) % rounds.steps;
+  const sim::Rounds::Round round = rounds_.at(place.step);
+  if (const auto& given = config_.given; !given.empty())
+    return given[static_cast<std::size_t>(round.number) % given.size()].at(
+        static_cast<std::size_t>(place.node));
   const KeyedPermutation drawn(static_cast<std::uint64_t>(config_.clients),
                                base::RandomStream(config_.seed, base::Purpose::kClients,
-                                                  {0, static_cast<std::uint64_t>(begin)}));
+                                                  {0, static_cast<std::uint64_t>(round.begin)}));
   return static_cast<sim::NodeId>(drawn(static_cast<std::uint64_t>(place.node)));
 }
 

@@ -3,8 +3,9 @@
 //
 // In the round that begins at step s, node i runs client π_s(i), where π_s is a pseudo-random
 // permutation of all clients (models/draws.h). Sampling is thus uniform and without replacement
-// within a round. State stays with the node, unless it is declared to belong to the client
-// (sim/learning/client_states.h and client_models.h).
+// within a round. Alternatively, the caller lists the clients of each round. State stays with the
+// node, unless it is declared to belong to the client (sim/learning/client_states.h and
+// client_models.h).
 //
 //   const ClientSampler sampler({.clients = 100, .seed = 1}, {{.start = 0, .steps = 20}});
 //   sampler.client({.node = 3, .step = 45});       // the client in steps 40 to 59
@@ -19,6 +20,7 @@
 #include <vector>
 
 #include "sim/learning/learner/learner.h"
+#include "sim/learning/learner/rounds.h"
 
 namespace consim::models {
 
@@ -27,6 +29,8 @@ class ClientSampler {
   struct Config {
     int clients = 1;
     std::uint64_t seed = 1;
+    /// The client of each node in each round, instead of sampled ones. The list is repeated.
+    std::vector<std::vector<int>> given = {};
   };
   /// A phase of equally long rounds, which lasts from step `start` until the next phase.
   struct Rounds {
@@ -35,13 +39,13 @@ class ClientSampler {
   };
 
   /// Requires phases sorted by `start`, with the first starting at step 0.
-  ClientSampler(const Config& config, std::vector<Rounds> rounds);
+  ClientSampler(const Config& config, const std::vector<Rounds>& rounds);
 
   sim::NodeId client(sim::BatchPlace place) const;
 
  private:
   Config config_;
-  std::vector<Rounds> rounds_;
+  sim::Rounds rounds_;
 };
 using ClientTurns = ClientSampler;  // former name
 

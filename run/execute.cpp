@@ -10,6 +10,7 @@
 #include "base/errors.h"
 #include "base/hash.h"
 #include "base/option_names.h"
+#include "run/assembly/client_results.h"
 #include "run/assembly/client_rounds.h"
 #include "run/ending.h"
 #include "run/inputs/reference_run.h"

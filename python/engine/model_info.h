@@ -47,8 +47,13 @@ struct ModelInfo {
   bool moves_gradients = false;      ///< a worker holds the gradient of one parameter at a time
   std::int64_t output_bytes = 0;     ///< size of the model's outputs for one sample
   std::int64_t attribute_bytes = 0;  ///< size of what steps change besides the rows
+
+  // The rounds.
+  std::vector<int> buffer_owners;  ///< the sim::StateOwner of each of `buffers`
+  bool has_round_hooks = false;
 };
 
+/// Binds ModelInfo, and the Rounds that Python gets in return.
 void bind_model_info(nb::module_& module);
 
 }  // namespace consim::python

@@ -20,6 +20,7 @@
 #include "python/engine/python_backend.h"
 #include "python/engine/python_models.h"
 #include "python/engine/values.h"
+#include "sim/learning/learner/rounds.h"
 
 namespace consim::python {
 namespace {
@@ -332,6 +333,9 @@ PythonLearner::InitialModel PythonLearner::initial_model() const {
   model.layout.buffers = std::ssize(model.buffers);
   model.layout.blocks = blocks_of(info_.parameters);
   model.layout.buffer_blocks = blocks_of(info_.buffers);
+  for (std::size_t i = 0; i < info_.buffer_owners.size(); ++i)
+    model.layout.buffer_blocks.at(i).owner = static_cast<sim::StateOwner>(info_.buffer_owners[i]);
+  model.layout.has_round_hooks = info_.has_round_hooks;
   for (const sim::ParameterBlock& block : model.layout.blocks) model.layout.dimension += block.size;
   for (const auto& [first, second] : info_.aliases) model.layout.aliases.push_back({first, second});
   model.layout.has_effects = is_custom(config());
@@ -351,6 +355,11 @@ void PythonLearner::write_initial(sim::Row parameters) const {
 void PythonLearner::initial_point(sim::NodeId node, sim::Row parameters, sim::Row buffers) const {
   ModelLearner::initial_point(node, parameters, buffers);
   if (initial_.parameters.empty()) write_initial(parameters);
+}
+
+void PythonLearner::use_rounds(const std::shared_ptr<const sim::Rounds>& rounds) {
+  const nb::gil_scoped_acquire lock;
+  training_.attr("use_rounds")(sim::Rounds(*rounds));
 }
 
 // Adopts an older checkpoint's layout. Later checkpoints keep that layout and its fingerprint.

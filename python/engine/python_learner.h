@@ -40,6 +40,7 @@ class PythonLearner final : public models::ModelLearner {
   PythonLearner& operator=(const PythonLearner&) = delete;
 
   void initial_point(sim::NodeId node, sim::Row parameters, sim::Row buffers) const override;
+  void use_rounds(const std::shared_ptr<const sim::Rounds>& rounds) override;
   int threads_per_gradient() const override {
     return info_.device == "cpu" ? config().threads_per_gradient : 1;
   }

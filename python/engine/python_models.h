@@ -39,6 +39,15 @@ class PythonModels final : public sim::NodeModels {
     const nb::gil_scoped_acquire lock;
     call(nodes_->attr("set_attributes"), node, bytes_of(attributes));
   }
+  void call_round_hook(sim::RoundEdge edge, sim::BatchPlace place, sim::Row parameters,
+                       sim::Row buffers) override {
+    const nb::gil_scoped_acquire lock;
+    const OutputArray x(parameters), state(buffers);
+    call(nodes_->attr("call_round_hook"), edge == sim::RoundEdge::kEnd, place.node, place.step,
+         x.array(), state.array());
+    x.commit();
+    state.commit();
+  }
   void add_to_mean(sim::NodeId node, std::string& mean, std::int64_t k) override {
     const nb::gil_scoped_acquire lock;
     mean = string_of(call(nodes_->attr("add_to_mean"), node, bytes_of(mean), k));

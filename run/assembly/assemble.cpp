@@ -8,6 +8,7 @@
 
 #include "base/errors.h"
 #include "base/memory.h"
+#include "run/assembly/client_results.h"
 #include "run/assembly/client_rounds.h"
 #include "run/assembly/federated.h"
 #include "run/assembly/limits.h"
@@ -109,14 +110,14 @@ void add_clients(const Scenario& scenario, Assembly& parts) {
   parts.clients_take_turns = parts.clients > nodes(scenario.topology);
   parts.has_private_state = !state.tensors.empty() || state.has_attributes();
   resolve_local_epochs(scenario, parts);
+  parts.rounds = std::make_shared<sim::Rounds>(rounds_of(parts));
   parts.private_columns = checked_private_columns(scenario, parts);
   check_federated(scenario, parts);
   if (scenario.run.timing_only) return;
   parts.shard_sizes = unequal_shard_sizes(parts);
-  if (!parts.clients_take_turns || !parts.machine.learner) return;
-  if (scenario.run.evaluates_all_clients && parts.plan.local_models != sim::LocalModels::kNever &&
-      parts.machine.learner->evaluation_parts(sim::Split::kLocalTest) > 0)
-    parts.plan.evaluated_clients = parts.clients;
+  if (!parts.machine.learner) return;
+  parts.plan.evaluated_clients = evaluated_clients(scenario, parts);
+  if (!parts.clients_take_turns) return;
   parts.machine.learner = models::on_nodes(std::move(parts.machine.learner),
                                            nodes(scenario.topology), sampler_of(parts));
 }

@@ -3,10 +3,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <vector>
 
 #include "run/assembly/machine.h"
 #include "run/assembly/phases.h"
+#include "sim/learning/learner/rounds.h"
 #include "sim/learning/operations/private_state.h"
 #include "sim/learning/optimizers/optimizer.h"
 #include "sim/learning/schedules/plan.h"
@@ -29,6 +31,7 @@ struct Assembly {
   int clients = 1;  ///< as many as nodes without client sampling
   sim::PrivateColumns private_columns = {};
   bool has_private_state = false;  ///< is known even without a learner
+  std::shared_ptr<const sim::Rounds> rounds = {};
 
   /// Returns the first logical step after `phase`.
   std::int64_t end_of(std::size_t phase) const {

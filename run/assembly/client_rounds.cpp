@@ -97,6 +97,15 @@ void resolve_local_epochs(const Scenario& scenario, Assembly& parts) {
     require_start_of_epoch(parts, change, "cluster.members");
 }
 
+sim::Rounds rounds_of(const Assembly& parts) {
+  const sim::Cluster& cluster = parts.machine.cluster;
+  sim::Rounds::Config config{.members = sim::Members(cluster.nodes, cluster.stays),
+                             .client = client_of(parts)};
+  config.spans.clear();
+  for (const auto& [start, steps] : round_lengths(parts)) config.spans.push_back({start, steps});
+  return sim::Rounds(config);
+}
+
 models::ClientSampler sampler_of(const Assembly& parts) {
   return {{parts.clients, parts.machine.cluster.seed}, round_lengths(parts)};
 }
@@ -138,22 +147,6 @@ results::RoundsRecord rounds_record(const Assembly& parts) {
     record.client.push_back(client);
   });
   return record;
-}
-
-std::vector<results::ClientRow> client_rows(const Assembly& parts, std::int64_t steps,
-                                            const std::vector<sim::Score>& scores) {
-  std::vector<results::ClientRow> rows;
-  for (int client = 0; client < parts.plan.evaluated_clients; ++client)
-    rows.push_back({.client = client});
-  if (rows.empty()) return rows;
-  for (std::size_t i = 0; i < std::min(rows.size(), scores.size()); ++i) {
-    rows[i].test_samples = scores[i].samples;
-    rows[i].local_test_accuracy = scores[i].accuracy();
-  }
-  for_each_turn(parts, steps, [&](std::int64_t, base::NodeId client) {
-    ++rows[static_cast<std::size_t>(client)].rounds;
-  });
-  return rows;
 }
 
 std::vector<std::string> round_notes(const Assembly& parts) {

@@ -21,6 +21,9 @@ namespace consim::run {
 /// the same kind of passes, and all rounds begin with an epoch.
 void resolve_local_epochs(const scenarios::Scenario& scenario, Assembly& parts);
 
+/// Returns the rounds. Requires a learner with one node per client, if there is a learner.
+sim::Rounds rounds_of(const Assembly& parts);
+
 models::ClientSampler sampler_of(const Assembly& parts);
 /// Returns the client by node and step. Without client sampling, that is the node.
 std::function<base::NodeId(base::NodeId, std::int64_t)> client_of(const Assembly& parts);
@@ -33,9 +36,6 @@ std::int64_t trained_steps(const Assembly& parts, base::NodeId node, std::int64_
 
 /// Returns the clients of all rounds, or none if they aren't sampled or too many to store.
 results::RoundsRecord rounds_record(const Assembly& parts);
-/// Returns the rows of /clients after this many steps, given Swarm::client_scores.
-std::vector<results::ClientRow> client_rows(const Assembly& parts, std::int64_t steps,
-                                            const std::vector<sim::Score>& scores);
 
 /// Returns notes on clients that can't take part, or whose rounds aren't stored.
 std::vector<std::string> round_notes(const Assembly& parts);

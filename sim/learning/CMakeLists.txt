@@ -2,7 +2,7 @@ consim_listed_parts(optimizers optimizers/optimizer.h sim/learning/optimizers)
 consim_add_module(learning
   HEADERS
     learner/custom_optimizer.h learner/layer_names.h learner/learner.h learner/members.h learner/node_effects.h
-    learner/node_models.h learner/remote_worker.h
+    learner/node_models.h learner/remote_worker.h learner/rounds.h
     operations/aggregation.h operations/attacks.h operations/column_kernels.h operations/compression.h
     operations/cosine_blocks.h operations/gram.h operations/low_rank.h operations/operation.h operations/private_state.h
     operations/random_fragments.h operations/tensor_function.h operations/variable.h operations/vector_clones.h
@@ -12,12 +12,12 @@ consim_add_module(learning
     tasks/row_pool.h tasks/sender_mean.h tasks/store.h tasks/task_executor.h tasks/tensor_task.h tasks/tensor_work.h
     tasks/versions.h
     adversary.h backlog.h client_models.h client_states.h common_rows.h evaluation.h lock_step.h measures.h
-    node_variables.h swarm.h
+    node_variables.h sent_buffers.h swarm.h
     ${optimizers_headers}
   INTERNAL
     tasks/row_owner.h tasks/store_views.h
   SOURCES
-    learner/members.cpp learner/remote_worker.cpp
+    learner/members.cpp learner/remote_worker.cpp learner/rounds.cpp
     operations/aggregation.cpp operations/attacks.cpp operations/compression.cpp
     operations/private_state.cpp
     schedules/learning_rate.cpp schedules/measurement.cpp schedules/stop_when.cpp
@@ -26,7 +26,7 @@ consim_add_module(learning
     tasks/row_memory.cpp tasks/sender_mean.cpp tasks/task_executor.cpp tasks/tensor_work.cpp tasks/training_tasks.cpp
     tasks/versions.cpp
     adversary.cpp backlog.cpp client_models.cpp evaluation.cpp lock_step.cpp measures.cpp node_averages.cpp
-    node_buffers.cpp node_variables.cpp swarm.cpp
+    node_hooks.cpp node_variables.cpp sent_buffers.cpp swarm.cpp
   PUBLIC consim::base consim::results Threads::Threads
   PRIVATE consim::description consim::topologies Eigen3::Eigen)
 consim_optimise_normally(consim_learning)

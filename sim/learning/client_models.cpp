@@ -163,6 +163,20 @@ void ClientModels::persist(base::Saver& saver) {
       saver(copy->step, copy->parameters, copy->buffers, copy->attributes);
 }
 
+// What has become private since then starts from its initial value.
+std::vector<std::byte> ClientModels::in_present_columns(std::span<const std::byte> former) const {
+  Store& store = work_.store;
+  base::require_loaded(
+      former.size() ==
+          static_cast<std::size_t>(width_of(columns().former_buffers)) * size_of(store.scalar),
+      "a client's private state has the wrong size");
+  std::vector<std::byte> bytes(store.bytes_of_buffers());
+  const Row row = store.buffers_in(bytes);
+  scatter(initial_->buffers, columns().buffers, row);
+  scatter(former, columns().former_buffers, row);
+  return gather(row, columns().buffers);
+}
+
 void ClientModels::persist(base::Loader& loader) {
   if (!moves()) return;
   std::vector<NodeId> owners;
@@ -172,6 +186,7 @@ void ClientModels::persist(base::Loader& loader) {
   for (const NodeId client : owners) {
     Copy& copy = *copies_[client].emplace_back(std::make_shared<Copy>());
     loader(copy.step, copy.parameters, copy.buffers, copy.attributes);
+    if (loader.version() < 15) copy.buffers = in_present_columns(copy.buffers);
     base::require_loaded(copy.parameters.size() == initial_->parameters.size() &&
                              copy.buffers.size() == initial_->buffers.size(),
                          "a client's private state has the wrong size");

@@ -84,6 +84,9 @@ class ClientModels {
   /// Returns the client's state at the end of a step.
   SharedCopy after(NodeId client, std::int64_t step) const;
 
+  /// Converts the private buffers of a checkpoint before format 15.
+  std::vector<std::byte> in_present_columns(std::span<const std::byte> former) const;
+
   TensorWork& work_;
   Config config_;
   const std::uint16_t* mask_ = nullptr;

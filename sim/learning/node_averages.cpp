@@ -1,4 +1,4 @@
-// The members of NodeVariables that compute exact averages.
+// The members of NodeVariables that compute exact averages, and that mix the models' buffers.
 #include <algorithm>
 #include <functional>
 #include <utility>
@@ -50,9 +50,26 @@ RowId NodeVariables::mean_of(Lock& lock, std::span<const Term> terms, Variable v
   return mean;
 }
 
+// Ends one receiver's use of a variable of a version.
+void NodeVariables::release(VersionId version, Variable variable) {
+  work_.release(versions_.take(version, variable));
+  if (!versions_.has(version)) sent_buffers_.forget(version);
+}
+
+void NodeVariables::combine_buffers(const Operation& operation) {
+  sent_buffers_.combine(operation.node, operation.terms);
+  for (const Term& term : operation.terms)
+    if (term.version != kNoVersion && !term.kept) release(term.version, term.variable);
+}
+
 void NodeVariables::average(Lock& lock, const Operation& operation) {
   Versions::Shared means{versions_.shared_variables(operation.version)};
   means.variables.for_each([&](Variable variable) {
+    if (config_.variables.buffers().has(variable)) {
+      sent_buffers_.average(operation.terms, operation.version);
+      for (const Term& term : operation.terms) release(term.version, variable);
+      return;
+    }
     const RowId mean = mean_of(lock, operation.terms, variable);
     if (mean == kNoRow) return;
     work_.store.pool.use(mean, static_cast<std::int32_t>(operation.number) - 1);

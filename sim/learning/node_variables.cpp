@@ -68,6 +68,7 @@ NodeVariables::NodeVariables(TensorWork& work, Measures& measures, const Adversa
       versions_(work.store.nodes, config_.variables.size()),
       clients_(config_.clients),
       client_models_(work, config_.client_models),
+      sent_buffers_(work, config_.client_models.columns.unsent_buffers),
       common_(work),
       nodes_(static_cast<std::size_t>(work.store.nodes)) {
   Lock lock = work.lock();
@@ -128,7 +129,7 @@ void NodeVariables::run(Lock& lock, const Operation& operation) {
       client_models_.end_step(id, operation.number, row_of(id, kModel));
       return measures_.end_step(id, operation.number, row_of(id, kModel));
     case Operation::kCombine:
-      if (config_.variables.buffers().has(operation.variable)) return set_buffers(lock, operation);
+      if (config_.variables.buffers().has(operation.variable)) return combine_buffers(operation);
       return operation.call ? call(lock, operation) : combine(lock, operation);
     case Operation::kCompress:
       return compress(lock, id, operation.variable, operation.from.a);
@@ -137,8 +138,10 @@ void NodeVariables::run(Lock& lock, const Operation& operation) {
       return share(lock, operation);
     case Operation::kDrop:
       return versions_.shared_variables(operation.version).for_each([&](Variable variable) {
-        work_.release(versions_.take(operation.version, variable));
+        release(operation.version, variable);
       });
+    case Operation::kRoundHook:
+      return call_round_hook(lock, operation);
     case Operation::kAverage:
       return average(lock, operation);
   }
@@ -533,7 +536,7 @@ void NodeVariables::share(Lock& lock, const Operation& operation) {
   const bool is_forged = operation.kind == Operation::kShare && adversary_.forges(id, step(id));
   shared.variables.for_each([&](Variable variable) {
     if (config_.variables.buffers().has(variable)) {
-      shared.rows[shared.variables.place(variable)] = row_of_buffers(lock, id);
+      sent_buffers_.share(id, operation.version);
       return;
     }
     const RowId row = is_forged ? adversary_.forge(work_, versions_, id, step(id), variable)
@@ -579,6 +582,14 @@ void NodeVariables::resume() {
         "invalid optimizer state of a client");
   for (const NodeEffects& effects : work_.store.effects)
     effects.require_fit(work_.learner.layout());
+  config_.variables.buffers().for_each([&](Variable buffers) {
+    for (const VersionId version : versions_.carrying(buffers)) {
+      if (const RowId row = versions_.look(version, buffers); row != kNoRow)
+        sent_buffers_.adopt_row(version, row);
+      base::require_loaded(work_.store.buffer_size == 0 || sent_buffers_.has(version),
+                           "the buffers of a message are missing");
+    }
+  });
   work_.store.forget_tasks();
   folds_.clear();
   common_.unmark_all();

@@ -31,6 +31,7 @@
 #include "sim/learning/measures.h"
 #include "sim/learning/operations/operation.h"
 #include "sim/learning/optimizers/optimizer.h"
+#include "sim/learning/sent_buffers.h"
 #include "sim/learning/tasks/versions.h"
 
 namespace consim::sim {
@@ -79,6 +80,7 @@ class NodeVariables {
     for (NodeEffects& effects : work_.store.effects) archive.since(9, effects);
     if (has_client_states()) archive(clients_);
     archive(client_models_);
+    archive.since(15, sent_buffers_);
     for (NodeId node = 0; work_.store.models && node < work_.store.nodes; ++node) {
       std::string state = Archive::kLoading ? std::string() : work_.store.models->save(node);
       archive.since(13, state);
@@ -114,8 +116,9 @@ class NodeVariables {
   }
   bool has_client_states() const;
   ClientStates::Progress* client_optimizer(NodeId node);
-  RowId row_of_buffers(Lock& lock, NodeId node);
-  void set_buffers(Lock& lock, const Operation& operation);
+  void release(VersionId version, Variable variable);
+  void combine_buffers(const Operation& operation);
+  void call_round_hook(Lock& lock, const Operation& operation);
   void enter_round(Lock& lock, const Operation& operation);
   void initialize(Lock& lock, const Members& members);
   std::size_t max_rows() const;
@@ -153,6 +156,7 @@ class NodeVariables {
   Versions versions_;
   ClientStates clients_;
   ClientModels client_models_;
+  SentBuffers sent_buffers_;
   CommonRows common_;
   std::vector<Node> nodes_;
   std::vector<TaskRef> after_;  ///< dependencies of the next task

@@ -187,6 +187,10 @@ void Swarm::leave_gradient(NodeId node) {
 
 void Swarm::drop_gradient(NodeId node) { issue({.kind = Operation::kDropGradient, .node = node}); }
 
+void Swarm::call_round_hook(NodeId node, RoundEdge edge) {
+  issue({.kind = Operation::kRoundHook, .node = node, .number = static_cast<std::uint32_t>(edge)});
+}
+
 void Swarm::enter_mixing(NodeId node, std::uint32_t step) {
   issue({.kind = Operation::kEnterMixing, .node = node, .number = step});
 }
@@ -389,10 +393,11 @@ void Swarm::require_valid(const Operation& one) {
     return exists(term.variable) && (term.version == kNoVersion || versions.has(term.version));
   };
   base::require_loaded(
-      one.kind <= Operation::kAverage && one.node >= 0 && one.node < work_.store.nodes &&
+      one.kind <= Operation::kRoundHook && one.node >= 0 && one.node < work_.store.nodes &&
           exists(one.variable) && exists(one.from.a) && exists(one.from.b) &&
           one.slice.number < one.slice.count && std::ranges::all_of(one.terms, is_term) &&
-          (one.kind < Operation::kShare || versions.has(one.version)),
+          (!one.has_version() || versions.has(one.version)) &&
+          (one.kind != Operation::kRoundHook || work_.learner.layout().has_round_hooks),
       "invalid pending operation");
 }
 

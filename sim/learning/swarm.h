@@ -44,6 +44,7 @@
 #include "base/node.h"
 #include "sim/learning/adversary.h"
 #include "sim/learning/backlog.h"
+#include "sim/learning/learner/node_models.h"
 #include "sim/learning/measures.h"
 #include "sim/learning/node_variables.h"
 #include "sim/learning/schedules/plan.h"
@@ -138,6 +139,8 @@ class Swarm {
   void leave_gradient(NodeId node);
   /// Discards the pending gradient of a node that did not finish computing it.
   void drop_gradient(NodeId node);
+  /// Calls NodeModels::call_round_hook. Requires a layout with `has_round_hooks`.
+  void call_round_hook(NodeId node, RoundEdge edge);
   void enter_mixing(NodeId node, std::uint32_t step);
   void end_step(NodeId node, std::uint32_t step);
 

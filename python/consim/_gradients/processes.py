@@ -228,6 +228,7 @@ _WRITTEN = {
     "sample_gradient": (2,),
     "hessian_product": (2,),
     "nodes.update": (0, 1),
+    "nodes.call_round_hook": (0, 1),
 }
 
 

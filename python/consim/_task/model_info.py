@@ -40,6 +40,8 @@ def make(
     numerics: str = "",
     in_processes: bool = False,
     moves_gradients: bool = False,
+    buffer_owners: Sequence[int] = (),
+    has_round_hooks: bool = False,
 ) -> _engine.ModelInfo:
     """The defaults are those of a model that is only timed."""
     task, inputs = runner.task, batches.inputs
@@ -70,4 +72,6 @@ def make(
         moves_gradients=moves_gradients,
         output_bytes=runner.findings.output_bytes,
         attribute_bytes=runner.findings.attribute_bytes,
+        buffer_owners=buffer_owners,
+        has_round_hooks=has_round_hooks,
     )

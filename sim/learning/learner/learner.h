@@ -129,12 +129,21 @@ class Row {
   std::int64_t size_ = 0;
 };
 
+/// The owner of a tensor in the row of buffers, which also holds other state of a custom model.
+enum class StateOwner : std::uint8_t {
+  kModel,       ///< a buffer: it is averaged on request, and otherwise stays on its node
+  kUndeclared,  ///< an attribute without a declared owner, which is treated like a buffer
+  kNode,        ///< stays on its node, and is never sent
+  kClient       ///< follows its client, and is never sent
+};
+
 /// One named tensor within the parameter row, such as a layer's weight.
 struct ParameterBlock {
   std::string name;
   std::vector<std::int64_t> shape;
   std::int64_t offset = 0;
   std::int64_t size = 0;
+  StateOwner owner = StateOwner::kModel;
 };
 
 /// A later name of a tied tensor. Its block has the first name.
@@ -152,6 +161,7 @@ struct ParameterLayout {
   std::vector<ParameterBlock> buffer_blocks = {};  ///< tensors of the buffer row
   bool has_effects = false;  ///< workers report StepEffects, which requires Scalar::kFloat
   std::vector<TensorAlias> aliases = {};
+  bool has_round_hooks = false;  ///< the nodes' models implement NodeModels::call_round_hook
 };
 
 /// Side effects of a training step, besides its gradient. The next optimizer update accounts for
@@ -313,6 +323,7 @@ struct Library {
 class Backend;
 class CustomOptimizer;
 class NodeModels;
+class Rounds;
 class Store;
 struct BackendOptions;
 
@@ -330,6 +341,9 @@ class Learner {
   /// Returns the fraction of a mini-batch that half_gradient uses, or 0 if a batch cannot be split.
   virtual double half_batch_share() const { return 0; }
   virtual void initial_point(NodeId node, Row parameters, Row buffers) const = 0;
+  /// Tells a learner with one node per client the rounds of its run (rounds.h), before training.
+  /// Throws InputError if the model can't train in them.
+  virtual void use_rounds(const std::shared_ptr<const Rounds>&) {}
   /// Returns the number of independent parts in which a split is evaluated, or 0 if there is no
   /// such split. Their scores are summed in order.
   virtual std::int64_t evaluation_parts(Split split) const = 0;

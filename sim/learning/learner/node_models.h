@@ -19,8 +19,12 @@
 #include "base/check.h"
 #include "base/node.h"
 #include "base/npy_reader.h"
+#include "sim/learning/learner/learner.h"
 
 namespace consim::sim {
+
+/// The moment before a client's first local step of a round, or after its last one.
+enum class RoundEdge : std::uint8_t { kStart, kEnd };
 
 class NodeModels {
  public:
@@ -29,6 +33,10 @@ class NodeModels {
   /// Replaces a node's attributes by those that any node has had. Its optimizers stay as they are.
   virtual void set_attributes(base::NodeId node, const std::string& /*attributes*/) {
     CONSIM_ASSERT(false, node);
+  }
+  /// Lets a node's model act at the edge of a round. It may change its parameters and buffers.
+  virtual void call_round_hook(RoundEdge, BatchPlace place, Row /*parameters*/, Row /*buffers*/) {
+    CONSIM_ASSERT(false, place.node);
   }
   /// Adds the attributes of the k-th node, from k = 1, to those of the averaged model.
   virtual void add_to_mean(base::NodeId node, std::string& mean, std::int64_t k) = 0;

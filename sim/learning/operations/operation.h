@@ -33,6 +33,7 @@ struct Operation {
     kSnapshot,  ///< fulfills `version` with the node's true values
     kDrop,      ///< releases `version`; has no node
     kAverage,   ///< fulfills `version` with the mean of `terms`, for `number` receivers; no node
+    kRoundHook,  ///< `number` is the RoundEdge
   };
 
   Kind kind = kCompute;
@@ -46,11 +47,12 @@ struct Operation {
   std::optional<Aggregation> by = {};
   std::optional<FunctionCall> call = {};  ///< reads `terms`; a checkpoint can't store it
 
-  bool has_node() const { return kind < kDrop; }
+  bool has_node() const { return kind != kDrop && kind != kAverage; }
+  bool has_version() const { return kShare <= kind && kind <= kAverage; }
   /// Whether it involves nothing but the variables of its node.
   bool is_local() const {
     const auto is_own = [](const Term& term) { return term.version == kNoVersion; };
-    return kind <= kCombine && std::ranges::all_of(terms, is_own);
+    return (kind <= kCombine || kind == kRoundHook) && std::ranges::all_of(terms, is_own);
   }
 
   template <class Archive>

@@ -23,20 +23,31 @@ description::Format<PrivateState> PrivateState::format() {
   return table(fields);
 }
 
+// In the row of buffers, the name of a value that isn't a plain tensor ends with '@' and its type.
 bool PrivateState::has(const ParameterBlock& block) const {
-  const std::size_t type = block.name.find('@');
-  if (has_attributes() && type != std::string::npos) return true;
-  return !tensors.empty() && DeclaredSize{.include = tensors}.selects(block.name.substr(0, type));
+  if (block.owner == StateOwner::kClient) return true;
+  return !tensors.empty() &&
+         DeclaredSize{.include = tensors}.selects(block.name.substr(0, block.name.find('@')));
 }
 
 PrivateColumns private_columns(const PrivateState& state, const ParameterLayout& layout) {
-  const auto among = [&](const std::vector<ParameterBlock>& blocks) {
+  const auto among = [](const std::vector<ParameterBlock>& blocks, const auto& is_selected) {
     std::vector<ColumnRange> ranges;
     for (const ParameterBlock& block : blocks)
-      if (state.has(block)) ranges.push_back({block.offset, block.offset + block.size});
+      if (is_selected(block)) ranges.push_back({block.offset, block.offset + block.size});
     return ranges;
   };
-  return {among(layout.blocks), among(layout.buffer_blocks), state.has_attributes()};
+  const auto is_private = [&](const ParameterBlock& block) { return state.has(block); };
+  const auto is_unsent = [&](const ParameterBlock& block) {
+    return state.has(block) || block.owner == StateOwner::kNode;
+  };
+  const auto was_private = [&](const ParameterBlock& block) {
+    return state.has({block.name, {}}) ||
+           (state.has_attributes() && block.name.find('@') != std::string::npos);
+  };
+  return {among(layout.blocks, is_private), among(layout.buffer_blocks, is_private),
+          state.has_attributes(), among(layout.buffer_blocks, is_unsent),
+          among(layout.buffer_blocks, was_private)};
 }
 
 std::int64_t width_of(std::span<const ColumnRange> ranges) {

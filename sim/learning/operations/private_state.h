@@ -30,7 +30,7 @@ struct PrivateState {
   static description::Format<PrivateState> format();
 
   bool has_attributes() const { return attributes == Owner::kClient; }
-  /// Whether a block of the layout is private. A name with '@' is that of an attribute.
+  /// Whether a block of the layout is private.
   bool has(const ParameterBlock& block) const;
 };
 
@@ -38,6 +38,10 @@ struct PrivateState {
 struct PrivateColumns {
   std::vector<ColumnRange> parameters = {}, buffers = {};
   bool has_attributes = false;
+  /// The columns of buffers that are never sent: the private ones, and those that a node owns.
+  std::vector<ColumnRange> unsent_buffers = buffers;
+  /// The private columns of buffers in checkpoints before format 15.
+  std::vector<ColumnRange> former_buffers = buffers;
 
   bool any() const { return !parameters.empty() || !buffers.empty() || has_attributes; }
 };

@@ -57,6 +57,13 @@ void Versions::index_loaded() {
   }
 }
 
+std::vector<VersionId> Versions::carrying(Variable variable) const {
+  std::vector<VersionId> found;
+  for (VersionId id = 0; id < std::ssize(versions_); ++id)
+    if (has(id) && at(id).promised == 0 && at(id).variables.has(variable)) found.push_back(id);
+  return found;
+}
+
 std::vector<RowId> Versions::rows_in_use() const {
   std::vector<RowId> rows = rows_;
   for (const Version& version : versions_) {

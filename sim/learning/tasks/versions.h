@@ -93,6 +93,8 @@ class Versions {
     for (auto& [version, rows] : overflow_) archive.in_place(rows);
   }
 
+  /// Returns the versions that carry this variable and have their rows.
+  std::vector<VersionId> carrying(Variable variable) const;
   /// Returns all referenced rows. Throws ArchiveError if a loaded message has no variables or lacks
   /// its row of x.
   std::vector<RowId> rows_in_use() const;
